@@ -85,7 +85,7 @@ public:
     virtual ~Disk() = default;
 
     // Errors: kNotFound, kAlreadyExists, kDiskFull, kIoError (also: no access, or a file system
-    // that is read-only); the message names the path.
+    //         that is read-only); the message names the path.
     virtual async::Task<Result<std::unique_ptr<File>>> open(std::string path,
                                                             OpenOptions options) = 0;
 

@@ -127,8 +127,7 @@ public:
     [[nodiscard]] std::vector<KeyspaceInfo> keyspaces() const;
     // Names are 1 to 128 of a-z A-Z 0-9 . _ - and '/' between parts; "system" is taken.
     // Errors: kAlreadyExists, kInvalidArgument, kUnimplemented (quorum, until several nodes can
-    // hold
-    //         it), kOverloaded (too many), and a write's errors.
+    //         hold it), kOverloaded (too many), and a write's errors.
     // `split_at`: the first key of each shard but the first, rising; at most kSplitPointsMax.
     static constexpr std::size_t kSplitPointsMax = 255;
     async::Task<Result<KeyspaceHandle>> create_keyspace(CallContext context,
@@ -207,8 +206,7 @@ public:
     // The views in `command` must live until the call returns: a caller keeps what they show in its
     // own frame.
     // Errors: as submit(), then as Proposal::on_failed(); kDeadlineExceeded: effect none when it
-    // had
-    //         passed before the call, unknown when it passes before the outcome is known.
+    //         had passed before the call, unknown when it passes before the outcome is known.
     //         Conditions that do not hold are outcomes, not errors.
     async::Task<Result<CommandOutcome>> execute(CallContext context,
                                                 KeyspaceHandle keyspace,

@@ -172,8 +172,7 @@ public:
 
     // Makes an empty shard, durable when it returns.
     // Errors: kAlreadyExists (also a fenced one), kUnavailable (stopping); kDiskFull, kIoError: the
-    // folder may remain,
-    //         and counts for nothing.
+    //         folder may remain, and counts for nothing.
     virtual async::Task<Result<Group*>> create_shard(ShardDescription description) = 0;
 
     // Ends the replica, also a fenced one, and removes its folder. Its proposals fail with

@@ -21,8 +21,7 @@ namespace kvstore::replication {
 //
 // Suspends: until `work` has run. The shard cannot go away meanwhile; it can right after.
 // Errors:   kUnavailable when the shard is closing; those of `work`, of which kCorruption is told
-// to
-//           the group.
+//           to the group.
 template <typename T, typename Work>
 async::Task<Result<T>> read_view(env::Env* env, Group* group, Work work) {
     async::Gate& gate = group->gate();

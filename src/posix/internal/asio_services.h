@@ -15,8 +15,7 @@
 namespace kvstore::posix {
 
 // Lifetime  Owned by the core. Its thread starts with the first call; destroying it joins the
-// thread
-//           and forgets what is under way.
+//           thread and forgets what is under way.
 // Runs on   One core; answers come through its scheduler.
 class AsioServices {
 public:

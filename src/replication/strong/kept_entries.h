@@ -75,7 +75,7 @@ public:
                             std::vector<raft::Entry>& out);
 
     // Suspends: until nothing touches a file any more. The files stay for the next start, which
-    // removes them.
+    //           removes them.
     async::Task<void> stop();
 
 private:

@@ -53,8 +53,7 @@ public:
     void send(ShardId shard, NodeId to);
     // Receives a state and installs it. Returns: an empty answer.
     // Errors: for the sender: kNotFound (this node has no replica of the shard), kUnavailable
-    // (another is under way, or stopping), kConflict (not
-    //         wanted), and those of storing it.
+    //         (another is under way, or stopping), kConflict (not wanted), and those of storing it.
     async::Task<Result<Bytes>> receive(NodeId from,
                                        Bytes header,
                                        std::unique_ptr<rpc::IncomingStream> stream);

@@ -24,8 +24,7 @@
 namespace kvstore::storage::memory {
 
 // Lifetime    Shared by the engine and by snapshots that still read it; ends before the
-// EpochDomain,
-//             and after the last reader inside it has left.
+//             EpochDomain, and after the last reader inside it has left.
 // Runs on     One core, but for find_from_any_core().
 // Invariants  tree and hash hold the same refs
 class MemoryTable {
