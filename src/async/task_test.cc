@@ -156,7 +156,7 @@ TEST(Task, ReturnsErrorsThroughTheMacros) {
         co_return value + 1;
     };
     const auto check = [](bool is_good) -> Task<Status> {
-        KVSTORE_CO_CHECK_OK(is_good ? Status() : Status(Code::kConflict, "bad"));
+        KVSTORE_CO_TRY_OK(is_good ? Status() : Status(Code::kConflict, "bad"));
         co_return Status(Code::kInternal, "reached the end");
     };
     const auto three = []() -> Task<Result<int>> {

@@ -4,7 +4,7 @@
 // every question below is a constant false and the wrong branch is gone from the program.
 //
 //     if (!planted_bug(PlantedBug::kWalSkipSync)) {
-//         KVSTORE_CO_CHECK_OK(co_await file->sync());
+//         KVSTORE_CO_TRY_OK(co_await file->sync());
 //     }
 //
 // Adding one: an enumerator here with a line that says what goes wrong, its name in planted_bug.cc,

@@ -146,8 +146,8 @@ private:
     }                                                             \
     declaration = std::move(KVSTORE_CONCAT(try_result_, __LINE__)).value()
 
-// KVSTORE_CHECK_OK(f());  for a Status: goes on, or returns it.
-#define KVSTORE_CHECK_OK(expression)                     \
+// KVSTORE_TRY_OK(f());  for a Status: goes on, or returns it.
+#define KVSTORE_TRY_OK(expression)                       \
     do {                                                 \
         ::kvstore::Status kvstore_status = (expression); \
         if (!kvstore_status.ok()) {                      \
@@ -155,7 +155,7 @@ private:
         }                                                \
     } while (false)
 
-#define KVSTORE_CO_CHECK_OK(expression)                  \
+#define KVSTORE_CO_TRY_OK(expression)                    \
     do {                                                 \
         ::kvstore::Status kvstore_status = (expression); \
         if (!kvstore_status.ok()) {                      \

@@ -114,7 +114,7 @@ Result<int> quarter(int number) {
 }
 
 Status check_even(int number) {
-    KVSTORE_CHECK_OK(half(number).status());
+    KVSTORE_TRY_OK(half(number).status());
     return {};
 }
 

@@ -191,13 +191,13 @@ async::Task<Status> DemoCluster::start(async::Deadline deadline) {
     for (std::size_t i = 0; i < kDemoNodes; ++i) {
         nodes_[i].name = "n" + std::to_string(i + 1);
     }
-    KVSTORE_CO_CHECK_OK(co_await env_.disk.create_directories(""));
-    KVSTORE_CO_CHECK_OK(co_await choose_ports());
+    KVSTORE_CO_TRY_OK(co_await env_.disk.create_directories(""));
+    KVSTORE_CO_TRY_OK(co_await choose_ports());
     for (std::size_t i = 0; i < kDemoNodes; ++i) {
-        KVSTORE_CO_CHECK_OK(spawn(i));
+        KVSTORE_CO_TRY_OK(spawn(i));
     }
     for (std::size_t i = 0; i < kDemoNodes; ++i) {
-        KVSTORE_CO_CHECK_OK(co_await wait_ready(i, deadline));
+        KVSTORE_CO_TRY_OK(co_await wait_ready(i, deadline));
     }
     co_return Status();
 }
@@ -206,7 +206,7 @@ async::Task<Status> DemoCluster::start_node(std::size_t at, async::Deadline dead
     if (is_running(at)) {
         co_return Status(Code::kAlreadyExists, "node " + nodes_[at].name + " runs already");
     }
-    KVSTORE_CO_CHECK_OK(spawn(at));
+    KVSTORE_CO_TRY_OK(spawn(at));
     co_return co_await wait_ready(at, deadline);
 }
 

@@ -233,7 +233,7 @@ async::Task<Result<std::string>> Demo::start_node(std::vector<std::string> words
         co_return Status(Code::kInvalidArgument, "use START n1, n2 or n3");
     }
     const auto deadline = async::Deadline::after(env_.clock.now(), kStartPatience);
-    KVSTORE_CO_CHECK_OK(co_await cluster_.start_node(*at, deadline));
+    KVSTORE_CO_TRY_OK(co_await cluster_.start_node(*at, deadline));
     co_return "OK";
 }
 

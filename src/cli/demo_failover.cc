@@ -217,7 +217,7 @@ async::Task<Status> run_failover(env::Env* env,
                                  Writers* writers,
                                  std::size_t victim) {
     DemoNode& node = cluster->nodes()[victim];
-    KVSTORE_CO_CHECK_OK(co_await wait_writes(env, writers, 1));
+    KVSTORE_CO_TRY_OK(co_await wait_writes(env, writers, 1));
     co_await env->clock.sleep(kWarmUp);
     tell("kill -9 " + std::to_string(node.process->id()) + ": " + node.name + ", which leads");
     writers->begin_watch();
@@ -225,15 +225,15 @@ async::Task<Status> run_failover(env::Env* env,
     const std::uint64_t before = writers->acknowledged().size();
     auto elected = co_await wait_leader(env, cluster);
     KVSTORE_CO_TRY(const std::size_t heir, std::move(elected));
-    KVSTORE_CO_CHECK_OK(co_await wait_writes(env, writers, before + kWritesAfterwards));
+    KVSTORE_CO_TRY_OK(co_await wait_writes(env, writers, before + kWritesAfterwards));
     tell(cluster->nodes()[heir].name + " leads now; writes stood still for " +
          seconds_text(writers->longest_gap()));
     co_await env->clock.sleep(kAfterwards);
 
     const MonotonicTime began = env->clock.now();
     const auto deadline = async::Deadline::after(began, kPatience);
-    KVSTORE_CO_CHECK_OK(co_await cluster->start_node(victim, deadline));
-    KVSTORE_CO_CHECK_OK(co_await wait_level(env, cluster, victim, heir));
+    KVSTORE_CO_TRY_OK(co_await cluster->start_node(victim, deadline));
+    KVSTORE_CO_TRY_OK(co_await wait_level(env, cluster, victim, heir));
     tell(node.name + " is started again: serving, and level with the others, after " +
          seconds_text(env->clock.now() - began));
     co_return Status();
@@ -260,8 +260,8 @@ async::Task<Result<std::string>> show_failover(env::Env* env, DemoCluster* clust
     tell(cluster->nodes()[victim].name + " leads; four clients write through the other nodes");
     const Status shown = co_await run_failover(env, cluster, &writers, victim);
     co_await writers.stop();
-    KVSTORE_CO_CHECK_OK(shown);
-    KVSTORE_CO_CHECK_OK(co_await check_nothing_lost(env, cluster, &writers));
+    KVSTORE_CO_TRY_OK(shown);
+    KVSTORE_CO_TRY_OK(co_await check_nothing_lost(env, cluster, &writers));
     co_return summary(writers, cluster->nodes()[victim]);
 }
 

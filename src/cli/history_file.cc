@@ -297,12 +297,12 @@ void put_bytes(json::object& to, const std::string& name, const MaybeValue& valu
 Result<Operation> parse_history_line(std::string_view line) {
     KVSTORE_TRY(const json::object object, parse_object(line));
     const LineMembers members(line, object);
-    KVSTORE_CHECK_OK(members.check_names(kMembers, "an operation"));
+    KVSTORE_TRY_OK(members.check_names(kMembers, "an operation"));
     Operation operation;
-    KVSTORE_CHECK_OK(read_question(members, operation));
-    KVSTORE_CHECK_OK(read_answer(members, operation));
-    KVSTORE_CHECK_OK(read_circumstances(members, operation));
-    KVSTORE_CHECK_OK(read_life(members, operation));
+    KVSTORE_TRY_OK(read_question(members, operation));
+    KVSTORE_TRY_OK(read_answer(members, operation));
+    KVSTORE_TRY_OK(read_circumstances(members, operation));
+    KVSTORE_TRY_OK(read_life(members, operation));
     if (const Status checked = history::check_operation(operation); !checked.ok()) {
         return invalid(column_of(line, "operation"), std::string(checked.message()));
     }
@@ -374,7 +374,7 @@ bool is_fault_line(std::string_view line) {
 Result<history::Fault> parse_fault_line(std::string_view line) {
     KVSTORE_TRY(const json::object object, parse_object(line));
     const LineMembers members(line, object);
-    KVSTORE_CHECK_OK(members.check_names(kFaultMembers, "a fault"));
+    KVSTORE_TRY_OK(members.check_names(kFaultMembers, "a fault"));
     history::Fault fault;
     KVSTORE_TRY(const std::string_view what, members.text("fault"));
     KVSTORE_TRY(const auto from, members.number<std::int64_t>("from"));

@@ -125,8 +125,8 @@ Result<ImportRecord> ImportRecordBuilder::finish() {
     if (!value_) {
         return invalid("needs either 'value' or 'value_base64'");
     }
-    KVSTORE_CHECK_OK(check_size("key", key_->size(), mvcc::kKeyBytesMax));
-    KVSTORE_CHECK_OK(check_size("value", value_->size(), mvcc::kValueBytesMax));
+    KVSTORE_TRY_OK(check_size("key", key_->size(), mvcc::kKeyBytesMax));
+    KVSTORE_TRY_OK(check_size("value", value_->size(), mvcc::kValueBytesMax));
     return ImportRecord{.key = *std::exchange(key_, std::nullopt),
                         .value = *std::exchange(value_, std::nullopt),
                         .ttl_seconds = std::exchange(ttl_seconds_, std::nullopt)};
@@ -147,13 +147,13 @@ Result<ImportRecord> import_record_of(const json::object& from) {
             }
             boost::system::error_code no_number;
             const auto seconds = value.to_number<std::uint64_t>(no_number);
-            KVSTORE_CHECK_OK(
+            KVSTORE_TRY_OK(
                 builder.set(*field, no_number ? json::serialize(value) : std::to_string(seconds)));
         } else if (!value.is_string()) {
             return invalid("'" + std::string(member.key()) + "' must be a string");
         } else {
             const json::string& text = value.as_string();
-            KVSTORE_CHECK_OK(builder.set(*field, {text.data(), text.size()}));
+            KVSTORE_TRY_OK(builder.set(*field, {text.data(), text.size()}));
         }
     }
     return builder.finish();

@@ -61,7 +61,7 @@ Result<std::optional<std::string_view>> LineReader::peek_line() {
 
 Result<std::string_view> LineReader::peek() {
     if (begin_ == buffer_.size()) {
-        KVSTORE_CHECK_OK(read_more().status());
+        KVSTORE_TRY_OK(read_more().status());
     }
     return std::string_view(buffer_).substr(begin_);
 }

@@ -160,10 +160,10 @@ private:
                     "`iconv -f WINDOWS-1252 -t UTF-8`");
             }
             has_value = has_value || is_value;
-            KVSTORE_CHECK_OK(builder.set(*columns_[i], cells[i]));
+            KVSTORE_TRY_OK(builder.set(*columns_[i], cells[i]));
         }
         if (has_empty_value && !has_value) {
-            KVSTORE_CHECK_OK(builder.set(ImportField::kValue, ""));
+            KVSTORE_TRY_OK(builder.set(ImportField::kValue, ""));
         }
         return builder.finish();
     }
@@ -193,7 +193,7 @@ Result<std::unique_ptr<RecordFormat>> open_table(std::string_view header) {
         }
         if (std::ranges::any_of(columns, is_key_field) &&
             std::ranges::any_of(columns, is_value_field)) {
-            KVSTORE_CHECK_OK(unclear.with_context("the first line"));
+            KVSTORE_TRY_OK(unclear.with_context("the first line"));
             return std::unique_ptr<RecordFormat>(
                 std::make_unique<Table>(separator, blanks, std::move(columns)));
         }

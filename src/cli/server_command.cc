@@ -169,7 +169,7 @@ Status check_variables(const ServerFlags& flags) {
 template <typename Action>
 Status on_stop_signals(posix::Runtime& runtime, Action action) {
     for (const int signal : {SIGTERM, SIGINT}) {
-        KVSTORE_CHECK_OK(runtime.on_signal(signal, action));
+        KVSTORE_TRY_OK(runtime.on_signal(signal, action));
     }
     return {};
 }
@@ -202,22 +202,22 @@ Result<server::Config> read_server_config(const std::vector<std::string>& argume
     config.own_hosts = posix::own_addresses();
     if (!flags.config_file.empty()) {
         KVSTORE_TRY(const std::string content, read_small_file(flags.config_file));
-        KVSTORE_CHECK_OK(server::apply_yaml(config, content, flags.config_file));
+        KVSTORE_TRY_OK(server::apply_yaml(config, content, flags.config_file));
     }
     if (const auto dotenv = read_small_file(".env"); dotenv.ok()) {
-        KVSTORE_CHECK_OK(server::apply_dotenv(config, *dotenv, ".env"));
+        KVSTORE_TRY_OK(server::apply_dotenv(config, *dotenv, ".env"));
     }
     if (const char* address = lookup_environment("NODE_ADDRESS"); address != nullptr) {
-        KVSTORE_CHECK_OK(
+        KVSTORE_TRY_OK(
             server::apply_dotenv(config, "NODE_ADDRESS=" + std::string(address), "environment"));
     }
-    KVSTORE_CHECK_OK(server::apply_environment(config, lookup_environment));
+    KVSTORE_TRY_OK(server::apply_environment(config, lookup_environment));
     for (const auto& [setting, value] : flags.values) {
-        KVSTORE_CHECK_OK(setting->set(config, value).with_context(setting->flag()));
+        KVSTORE_TRY_OK(setting->set(config, value).with_context(setting->flag()));
     }
-    KVSTORE_CHECK_OK(check_variables(flags));
+    KVSTORE_TRY_OK(check_variables(flags));
     server::settle_hosts(config);
-    KVSTORE_CHECK_OK(server::check_config(config));
+    KVSTORE_TRY_OK(server::check_config(config));
     return config;
 }
 

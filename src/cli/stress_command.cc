@@ -129,7 +129,7 @@ async::Task<Status> measure(env::Env* env, async::Task<Status> load, StressRun* 
 }
 
 async::Task<Status> stress_server(env::Env* env, env::Address server, StressRun* run) {
-    KVSTORE_CO_CHECK_OK(co_await fill_resp(env, server, run));
+    KVSTORE_CO_TRY_OK(co_await fill_resp(env, server, run));
     co_return co_await measure(env, load_resp(env, server, run), run);
 }
 
@@ -231,7 +231,7 @@ Result<StressPlan> read_stress_plan(const Arguments& arguments) {
     }
     plan.distribution =
         distribution == "hot-cold" ? Distribution::kHotCold : Distribution::kUniform;
-    KVSTORE_CHECK_OK(read_counts(arguments, plan));
+    KVSTORE_TRY_OK(read_counts(arguments, plan));
     KVSTORE_TRY(const std::uint64_t seconds, number_flag(arguments, "seconds", 10));
     KVSTORE_TRY(plan.operation_count, number_flag(arguments, "operations", 0));
     if (seconds == 0 || seconds > 1'000'000) {

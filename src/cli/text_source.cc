@@ -136,7 +136,7 @@ TextSource::~TextSource() {
 
 Result<Bytes> TextSource::read() {
     if (!knows_format_) {
-        KVSTORE_CHECK_OK(find_format());
+        KVSTORE_TRY_OK(find_format());
         knows_format_ = true;
     }
     for (;;) {
@@ -173,7 +173,7 @@ Status TextSource::read_start(Bytes& start, Read more) {
 }
 
 Status TextSource::find_format() {
-    KVSTORE_CHECK_OK(read_start(stored_, &TextSource::read_stored));
+    KVSTORE_TRY_OK(read_start(stored_, &TextSource::read_stored));
     for (const ForeignFormat& format : kForeignFormats) {
         if (stored_.starts_with(format.start)) {
             return invalid(std::string(format.what));
@@ -182,7 +182,7 @@ Status TextSource::find_format() {
     if (stored_.starts_with("\x1f\x8b")) {
         gunzip_ = std::make_unique<Gunzip>();
     }
-    KVSTORE_CHECK_OK(read_start(unpacked_, &TextSource::read_unpacked));
+    KVSTORE_TRY_OK(read_start(unpacked_, &TextSource::read_unpacked));
     const TextStart start = look_at_start(unpacked_);
     encoding_ = start.encoding;
     unpacked_.erase(0, start.mark_size);

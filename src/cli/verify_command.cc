@@ -61,7 +61,7 @@ async::Task<Status> verify_tables(env::Env* env, storage::Engine* engine) {
 }
 
 async::Task<Status> verify_engine(env::Env* env, storage::Engine* engine, ShardReport* report) {
-    KVSTORE_CO_CHECK_OK(co_await engine->verify());
+    KVSTORE_CO_TRY_OK(co_await engine->verify());
     auto opened = co_await mvcc::Shard::open(engine, report->description.history_ms);
     if (!opened.ok()) {
         co_return opened.status();

@@ -128,7 +128,7 @@ private:
     async::Task<Status> look() {
         internal::Survey survey = make_survey();
         const Status read = co_await survey.read();
-        KVSTORE_CO_CHECK_OK(read);
+        KVSTORE_CO_TRY_OK(read);
         co_await complete(&survey);
         co_return Status();
     }
@@ -227,7 +227,7 @@ Result<std::vector<MetadataChange>> reserve(const ClusterState& state,
     node.name = name;
     node.state = NodeState::kExpected;
     node.is_learner = is_learner;
-    KVSTORE_CHECK_OK(check_record(node));
+    KVSTORE_TRY_OK(check_record(node));
     cluster.next_node_id = cluster.next_node_id.next();
     std::vector<MetadataChange> changes = change_of(state, node_key(node.id), node, encode_node);
     changes.push_back({.key = Bytes(kClusterKey),
@@ -251,7 +251,7 @@ std::vector<std::string> join_addresses(const ClusterState& state) {
 async::Task<Result<std::vector<MemberInfo>>> ClusterAdministration::members() {
     Request request(*this);
     const Status looked = co_await request.read();
-    KVSTORE_CO_CHECK_OK(looked);
+    KVSTORE_CO_TRY_OK(looked);
     const ClusterState& state = request.state();
     std::vector<MemberInfo> members;
     for (const NodeRecord& record : state.view->metadata.nodes) {
@@ -285,7 +285,7 @@ async::Task<Result<std::vector<MemberInfo>>> ClusterAdministration::members() {
 async::Task<Result<std::vector<ShardInfo>>> ClusterAdministration::shards() {
     Request request(*this);
     const Status looked = co_await request.read();
-    KVSTORE_CO_CHECK_OK(looked);
+    KVSTORE_CO_TRY_OK(looked);
     const ClusterState& state = request.state();
     std::vector<ShardInfo> shards;
     for (const ShardRecord& record : state.view->map->shards()) {
@@ -306,7 +306,7 @@ async::Task<Result<NewMember>> ClusterAdministration::add_member(std::string nam
         return reserve(state, name, role);
     };
     const Status written = co_await request.write(std::move(judge));
-    KVSTORE_CO_CHECK_OK(written);
+    KVSTORE_CO_TRY_OK(written);
     NewMember member;
     member.record = *request.state().view->metadata.find_named(name);
     member.join = join_addresses(request.state());
@@ -327,7 +327,7 @@ async::Task<Result<Progress>> ClusterAdministration::change_member(std::string n
         return change_of(state, internal::changed_member(state, id, change));
     };
     const Status written = co_await request.write(std::move(judge));
-    KVSTORE_CO_CHECK_OK(written);
+    KVSTORE_CO_TRY_OK(written);
     log_info("member change asked", {{"change", member_change_name(change)}, {"node", id.value()}});
     Request::Left left = [&](const ClusterState& state) {
         return internal::left_of(state, id, change);
@@ -350,7 +350,7 @@ async::Task<Result<Progress>> ClusterAdministration::move_leader(ShardId shard,
         return change_of(state, internal::led_by(state, shard, leader));
     };
     const Status written = co_await request.write(std::move(judge));
-    KVSTORE_CO_CHECK_OK(written);
+    KVSTORE_CO_TRY_OK(written);
     Request::Left left = [&](const ClusterState& state) {
         return internal::left_of_leader(state, shard);
     };
@@ -372,7 +372,7 @@ async::Task<Result<Progress>> ClusterAdministration::move_shard(ShardId shard,
         return change_of(state, internal::moved(state, shard, nodes));
     };
     const Status written = co_await request.write(std::move(judge));
-    KVSTORE_CO_CHECK_OK(written);
+    KVSTORE_CO_TRY_OK(written);
     Request::Left left = [&](const ClusterState& state) {
         return internal::left_of_move(state, shard);
     };

@@ -159,7 +159,7 @@ private:
     async::Task<Status> carry_out(const ShardStep* step) {
         if (step->record_before.has_value()) {
             const Status written = co_await write(step->record_before, step->taker);
-            KVSTORE_CO_CHECK_OK(written);
+            KVSTORE_CO_TRY_OK(written);
         }
         for (std::size_t i = 0; i < step->acts.size(); ++i) {
             if (!owner_.may_go_on()) {
@@ -172,18 +172,18 @@ private:
             }
             const Status done = co_await owner_.members_.act(
                 survey_.leader_of(step->shard), act.kind, step->shard, act.node, deadline);
-            KVSTORE_CO_CHECK_OK(done);
+            KVSTORE_CO_TRY_OK(done);
         }
         if (step->record_after.has_value()) {
             const Status written = co_await write(step->record_after, NodeId());
-            KVSTORE_CO_CHECK_OK(written);
+            KVSTORE_CO_TRY_OK(written);
         }
         co_return Status();
     }
 
     // Errors: kInvalidArgument: no record may be so; those of the store.
     async::Task<Status> write(std::optional<ShardRecord> next, NodeId taker) {
-        KVSTORE_CO_CHECK_OK(check_record(*next));
+        KVSTORE_CO_TRY_OK(check_record(*next));
         std::vector<MetadataChange> changes;
         Bytes key = shard_key(next->id);
         std::optional<Bytes> before = view_->rows.find(key);

@@ -7,7 +7,7 @@ namespace kvstore::cluster {
 Result<std::shared_ptr<const ClusterView>> ClusterView::build(SystemRows rows) {
     auto view = std::make_shared<ClusterView>();
     for (const auto& [key, value] : rows.rows) {
-        KVSTORE_CHECK_OK(view->metadata.add_row(key, value));
+        KVSTORE_TRY_OK(view->metadata.add_row(key, value));
     }
     KVSTORE_TRY(view->map, ShardMap::build(rows.version, view->metadata.shards));
     view->rows = std::move(rows);

@@ -227,7 +227,7 @@ async::Task<Result<std::vector<Founder>>> meet(env::Env* env,
                 co_return Status(Code::kConflict, std::string(called.status().message()));
             }
             if (called.status().code() == Code::kInvalidArgument) {
-                KVSTORE_CO_CHECK_OK(co_await check_not_running(stranger, founder, deadline));
+                KVSTORE_CO_TRY_OK(co_await check_not_running(stranger, founder, deadline));
             }
             Result<Answer> answer =
                 called.ok() ? decode_answer(called->bytes) : Result<Answer>(called.status());
@@ -237,7 +237,7 @@ async::Task<Result<std::vector<Founder>>> meet(env::Env* env,
                            "): " + std::string(answer.status().message());
                 continue;
             }
-            KVSTORE_CO_CHECK_OK(take_answer(*answer, founder));
+            KVSTORE_CO_TRY_OK(take_answer(*answer, founder));
             take_met(answer->met, self, founders);
         }
         if (missing.empty()) {

@@ -154,7 +154,7 @@ async::Task<Result<Program>> Members::own_program(Level rise_to) {
     }
     if (rise_to > kFirstLevel && parts_.rise) {
         const Status risen = co_await parts_.rise(rise_to);
-        KVSTORE_CO_CHECK_OK(risen);
+        KVSTORE_CO_TRY_OK(risen);
     }
     program.shards_below = parts_.actor.shards_below(parts_.directory.view()->level()).size();
     co_return program;
@@ -516,15 +516,15 @@ async::Task<Result<Bytes>> Members::answer(NodeId from, Bytes request) {
         const async::Deadline deadline = in(kServePatience);
         const Status admitted =
             co_await internal::admit_announcement(store_, from, std::move(facts), deadline);
-        KVSTORE_CO_CHECK_OK(admitted);
+        KVSTORE_CO_TRY_OK(admitted);
         co_return Bytes();
     }
-    KVSTORE_CO_CHECK_OK(check_member(from));
+    KVSTORE_CO_TRY_OK(check_member(from));
     if (const auto* step = std::get_if<internal::ActRequest>(&decoded); step != nullptr) {
         const async::Deadline deadline = in(step->patience);
         const Status done =
             co_await parts_.actor.act(step->kind, step->shard, step->node, deadline);
-        KVSTORE_CO_CHECK_OK(done);
+        KVSTORE_CO_TRY_OK(done);
         co_return Bytes();
     }
     if (const auto* asked = std::get_if<internal::ProgramRequest>(&decoded); asked != nullptr) {

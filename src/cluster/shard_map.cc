@@ -64,7 +64,7 @@ Status check_cover(std::span<const ShardRecord> shards) {
                            " (start of " + shard_text(first) + ")");
     }
     for (std::size_t i = 1; i < shards.size(); ++i) {
-        KVSTORE_CHECK_OK(check_border(shards[i - 1], shards[i]));
+        KVSTORE_TRY_OK(check_border(shards[i - 1], shards[i]));
     }
     const ShardRecord& last = shards.back();
     if (!last.range_end.empty()) {
@@ -104,8 +104,8 @@ Result<std::shared_ptr<const ShardMap>> ShardMap::build(MapVersion version,
     auto map = std::make_shared<ShardMap>();
     map->version_ = version;
     map->shards_ = std::move(shards);
-    KVSTORE_CHECK_OK(map->index_ids());
-    KVSTORE_CHECK_OK(map->index_keyspaces());
+    KVSTORE_TRY_OK(map->index_ids());
+    KVSTORE_TRY_OK(map->index_keyspaces());
     return std::shared_ptr<const ShardMap>(std::move(map));
 }
 
@@ -133,7 +133,7 @@ Status ShardMap::index_keyspaces() {
         ++keyspaces_.back().count;
     }
     for (const Keyspace& keyspace : keyspaces_) {
-        KVSTORE_CHECK_OK(check_cover(shards().subspan(keyspace.first, keyspace.count)));
+        KVSTORE_TRY_OK(check_cover(shards().subspan(keyspace.first, keyspace.count)));
     }
     return {};
 }

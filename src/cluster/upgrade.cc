@@ -166,7 +166,7 @@ private:
 async::Task<Result<Upgrade>> ClusterAdministration::upgrade() {
     Look look(parts_);
     const Status looked = co_await look.look();
-    KVSTORE_CO_CHECK_OK(looked);
+    KVSTORE_CO_TRY_OK(looked);
     co_return look.found();
 }
 
@@ -175,7 +175,7 @@ async::Task<Result<Upgrade>> ClusterAdministration::end_upgrade(Duration wait) {
     for (;;) {
         Look look(parts_);
         const Status looked = co_await look.look();
-        KVSTORE_CO_CHECK_OK(looked);
+        KVSTORE_CO_TRY_OK(looked);
         const Upgrade& found = look.found();
         if (!found.hindrances.empty()) {
             co_return Status(Code::kConflict,
@@ -187,7 +187,7 @@ async::Task<Result<Upgrade>> ClusterAdministration::end_upgrade(Duration wait) {
         }
         if (found.level < found.next) {
             const Status marked = co_await look.mark_directories();
-            KVSTORE_CO_CHECK_OK(marked);
+            KVSTORE_CO_TRY_OK(marked);
             const Status raised = co_await look.raise();
             if (raised.ok()) {
                 log_info("the cluster has risen to a new level",

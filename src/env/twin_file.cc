@@ -64,7 +64,7 @@ async::Task<Result<std::optional<TwinFile>>> read_twin_file(Disk* disk,
 }
 
 async::Task<Status> write_twin_file(Disk* disk, std::string name, Bytes content) {
-    KVSTORE_CO_CHECK_OK(co_await write_file_atomically(disk, twin_name(name), content));
+    KVSTORE_CO_TRY_OK(co_await write_file_atomically(disk, twin_name(name), content));
     co_return co_await write_file_atomically(disk, std::move(name), std::move(content));
 }
 

@@ -118,7 +118,7 @@ void append_shown(std::string& text, char c) {
 }  // namespace
 
 Status check_operation(const Operation& operation) {
-    KVSTORE_CHECK_OK(check_question(operation));
+    KVSTORE_TRY_OK(check_question(operation));
     return check_answer(operation);
 }
 

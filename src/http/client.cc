@@ -251,7 +251,7 @@ async::Task<Status> Client::connect(async::Deadline deadline) {
 
 async::Task<Result<Response>> Client::request(ClientRequest request, async::Deadline deadline) {
     if (!is_connected()) {
-        KVSTORE_CO_CHECK_OK(co_await connect(deadline));
+        KVSTORE_CO_TRY_OK(co_await connect(deadline));
     }
     Answer answer(env_.scheduler);
     link_->begin(request, server_, &answer, deadline);

@@ -51,7 +51,7 @@ async::Task<Result<NewMember>> AloneAdministration::add_member(std::string /*nam
 async::Task<Result<Progress>> AloneAdministration::change_member(std::string node,
                                                                  MemberChange change,
                                                                  Duration /*wait*/) {
-    KVSTORE_CO_CHECK_OK(check_self(node));
+    KVSTORE_CO_TRY_OK(check_self(node));
     const bool is_so = change == MemberChange::kUndrain || change == MemberChange::kRecommission ||
                        change == MemberChange::kPromote;
     if (!is_so) {
@@ -66,9 +66,9 @@ async::Task<Result<Progress>> AloneAdministration::move_leader(ShardId shard,
                                                                std::optional<std::string> node,
                                                                Duration /*wait*/) {
     const Status known = co_await check_shard(shard);
-    KVSTORE_CO_CHECK_OK(known);
+    KVSTORE_CO_TRY_OK(known);
     if (node.has_value()) {
-        KVSTORE_CO_CHECK_OK(check_self(*node));
+        KVSTORE_CO_TRY_OK(check_self(*node));
     }
     co_return Progress();
 }
@@ -77,12 +77,12 @@ async::Task<Result<Progress>> AloneAdministration::move_shard(ShardId shard,
                                                               std::optional<Move> move,
                                                               Duration /*wait*/) {
     const Status known = co_await check_shard(shard);
-    KVSTORE_CO_CHECK_OK(known);
+    KVSTORE_CO_TRY_OK(known);
     if (!move.has_value()) {
         co_return Progress();
     }
-    KVSTORE_CO_CHECK_OK(check_self(move->from));
-    KVSTORE_CO_CHECK_OK(check_self(move->to));
+    KVSTORE_CO_TRY_OK(check_self(move->from));
+    KVSTORE_CO_TRY_OK(check_self(move->to));
     co_return alone("there is no other place for the shard");
 }
 
@@ -103,7 +103,7 @@ async::Task<Result<Upgrade>> AloneAdministration::upgrade() {
 async::Task<Result<Upgrade>> AloneAdministration::end_upgrade(Duration /*wait*/) {
     if (rise_) {
         const Status marked = co_await rise_(kNewestLevel);
-        KVSTORE_CO_CHECK_OK(marked);
+        KVSTORE_CO_TRY_OK(marked);
     }
     const auto deadline = async::Deadline::after(kv_.env().clock.now(), kPatience);
     KVSTORE_CO_TRY(cluster::SystemRows rows, co_await kv_.metadata().read(deadline));
@@ -115,7 +115,7 @@ async::Task<Result<Upgrade>> AloneAdministration::end_upgrade(Duration /*wait*/)
     changes[0].value = cluster::encode_cluster(record);
     changes[0].expected = view->rows.find(cluster::kClusterKey);
     const Status written = co_await kv_.metadata().write(std::move(changes), deadline);
-    KVSTORE_CO_CHECK_OK(written);
+    KVSTORE_CO_TRY_OK(written);
     kv_.host().set_level(kNewestLevel);
     co_return co_await upgrade();
 }

@@ -110,7 +110,7 @@ async::Deadline Kv::Catalog::patience() const {
 
 async::Task<Status> Kv::Catalog::load() {
     replication::Host& host = kv_.host_;
-    KVSTORE_CO_CHECK_OK(check_none_missing());
+    KVSTORE_CO_TRY_OK(check_none_missing());
     if (kv_.is_alone() && host.find_group(kSystemShard) == nullptr) {
         if (!host.shards().empty() || !kv_.options_.is_new) {
             co_return Status(Code::kCorruption,
@@ -129,10 +129,10 @@ async::Task<Status> Kv::Catalog::load() {
     }
     kv_.directory().add_listener([this](const ClusterView& newest) { follow(newest); });
     if (std::optional<cluster::SystemRows> rows = store_->read_local(kv_.directory().version())) {
-        KVSTORE_CO_CHECK_OK(kv_.directory().update(*std::move(rows)));
+        KVSTORE_CO_TRY_OK(kv_.directory().update(*std::move(rows)));
     }
-    KVSTORE_CO_CHECK_OK(show(view()));
-    KVSTORE_CO_CHECK_OK(check_not_lost());
+    KVSTORE_CO_TRY_OK(show(view()));
+    KVSTORE_CO_TRY_OK(check_not_lost());
     if (kv_.is_alone() && !view().metadata.cluster.has_value()) {
         NodeRecord self;
         self.id = kv_.self();
@@ -141,10 +141,10 @@ async::Task<Status> Kv::Catalog::load() {
         self.state = cluster::NodeState::kActive;
         std::vector<NodeRecord> nodes{self};
         std::vector<NodeId> voters{self.id};
-        KVSTORE_CO_CHECK_OK(co_await found(std::move(nodes), std::move(voters)));
+        KVSTORE_CO_TRY_OK(co_await found(std::move(nodes), std::move(voters)));
     }
-    KVSTORE_CO_CHECK_OK(co_await reconcile());
-    KVSTORE_CO_CHECK_OK(check_none_missing());
+    KVSTORE_CO_TRY_OK(co_await reconcile());
+    KVSTORE_CO_TRY_OK(check_none_missing());
     if (!kv_.is_alone()) {
         gate_.spawn(reconcile_loop());
     }
@@ -152,7 +152,7 @@ async::Task<Status> Kv::Catalog::load() {
 }
 
 async::Task<Status> Kv::Catalog::found(std::vector<NodeRecord> nodes, std::vector<NodeId> voters) {
-    KVSTORE_CO_CHECK_OK(co_await refresh());
+    KVSTORE_CO_TRY_OK(co_await refresh());
     if (view().metadata.cluster.has_value()) {
         co_return Status(Code::kAlreadyExists, "the cluster has been founded");
     }
@@ -177,7 +177,7 @@ async::Task<Status> Kv::Catalog::found(std::vector<NodeRecord> nodes, std::vecto
         changes.push_back(add_row(cluster::shard_key(shard.id), cluster::encode_shard(shard)));
     }
     changes.push_back(add_row(Bytes(cluster::kClusterKey), cluster::encode_cluster(record)));
-    KVSTORE_CO_CHECK_OK(co_await store_->write(std::move(changes), patience()));
+    KVSTORE_CO_TRY_OK(co_await store_->write(std::move(changes), patience()));
     co_return co_await refresh();
 }
 
@@ -256,7 +256,7 @@ std::vector<KeyspaceInfo> Kv::Catalog::list() const {
 template <typename T>
 async::Task<T> Kv::Catalog::in_turn(async::Task<T> change) {
     const Inside inside(gate_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     co_await changes_.acquire();
     auto outcome = co_await std::move(change);
     changes_.release();
@@ -328,19 +328,19 @@ std::vector<std::vector<NodeId>> Kv::Catalog::choose_voters(std::uint32_t replic
 async::Task<Result<KeyspaceHandle>> Kv::Catalog::create_alone(std::string name,
                                                               KeyspaceOptions options,
                                                               std::vector<Bytes> split_at) {
-    KVSTORE_CO_CHECK_OK(check_keyspace_name(name));
-    KVSTORE_CO_CHECK_OK(check_options(options));
-    KVSTORE_CO_CHECK_OK(check_split_points(split_at, kv_.options_.limits));
+    KVSTORE_CO_TRY_OK(check_keyspace_name(name));
+    KVSTORE_CO_TRY_OK(check_options(options));
+    KVSTORE_CO_TRY_OK(check_split_points(split_at, kv_.options_.limits));
     Status created(Code::kConflict, "");
     for (int i = 0; i < kAttemptsMax && created.code() == Code::kConflict; ++i) {
-        KVSTORE_CO_CHECK_OK(co_await refresh());
+        KVSTORE_CO_TRY_OK(co_await refresh());
         const KeyspaceHandle known = find(name);
         if (known != nullptr) {
             const bool is_going = co_await is_being_dropped(known);
             if (!is_going) {
                 co_return Status(Code::kAlreadyExists, "keyspace '" + name + "' exists already");
             }
-            KVSTORE_CO_CHECK_OK(co_await drop_alone(name, known->info().shard));
+            KVSTORE_CO_TRY_OK(co_await drop_alone(name, known->info().shard));
         }
         const std::size_t count_max = kv_.options_.limits.keyspace_count_max;
         if (keyspaces_.size() >= count_max) {
@@ -355,7 +355,7 @@ async::Task<Result<KeyspaceHandle>> Kv::Catalog::create_alone(std::string name,
         KeyspaceInfo info{.name = name, .options = options, .shard = *taken};
         created = co_await create_once(std::move(info), split_at);
     }
-    KVSTORE_CO_CHECK_OK(created);
+    KVSTORE_CO_TRY_OK(created);
     const Status refreshed = co_await refresh();
     if (refreshed.ok()) {
         (void)co_await reconcile();
@@ -383,7 +383,7 @@ async::Task<Result<ShardId>> Kv::Catalog::take_shard_ids(std::size_t count) {
     changes[0].expected = view().rows.find(cluster::kClusterKey);
     record.next_shard_id = ShardId(taken.value() + count);
     changes[0].value = cluster::encode_cluster(record);
-    KVSTORE_CO_CHECK_OK(co_await store_->write(std::move(changes), patience()));
+    KVSTORE_CO_TRY_OK(co_await store_->write(std::move(changes), patience()));
     co_return taken;
 }
 
@@ -453,7 +453,7 @@ async::Task<Result<KeyspaceInfo>> Kv::Catalog::change_alone(std::string name,
 
 async::Task<Result<KeyspaceInfo>> Kv::Catalog::change_once(std::string name,
                                                            KeyspaceChange change) {
-    KVSTORE_CO_CHECK_OK(co_await refresh());
+    KVSTORE_CO_TRY_OK(co_await refresh());
     const KeyspaceHandle handle = find(name);
     if (handle == nullptr) {
         co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
@@ -462,10 +462,10 @@ async::Task<Result<KeyspaceInfo>> Kv::Catalog::change_once(std::string name,
     info.options.history = change.history.value_or(info.options.history);
     info.options.replication_factor =
         change.replication_factor.value_or(info.options.replication_factor);
-    KVSTORE_CO_CHECK_OK(check_options(info.options));
+    KVSTORE_CO_TRY_OK(check_options(info.options));
     if (change.history) {
         // The shard first: it is what acts on it, and doing it twice does no harm.
-        KVSTORE_CO_CHECK_OK(co_await configure(handle, info.options.history));
+        KVSTORE_CO_TRY_OK(co_await configure(handle, info.options.history));
         follow(view());
     }
     const std::optional<Bytes> stored = view().rows.find(keyspace_key(name));

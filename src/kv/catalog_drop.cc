@@ -173,14 +173,14 @@ async::Task<Result<KeyspaceHandle>> Kv::Catalog::find_newest(std::string name,
         context.deadline = deadline;
         const auto row =
             co_await kv_.get(std::move(context), system_, keyspace_key(name), Revision());
-        KVSTORE_CO_CHECK_OK(row.status());
+        KVSTORE_CO_TRY_OK(row.status());
         if (!row->has_value()) {
             co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
         }
         KVSTORE_CO_TRY(const KeyspaceInfo newest, decode_keyspace(name, (*row)->value));
         known = find(name);
         if (known == nullptr || known->info().shard != newest.shard) {
-            KVSTORE_CO_CHECK_OK(co_await refresh());
+            KVSTORE_CO_TRY_OK(co_await refresh());
             known = find(name);
         }
     }

@@ -164,7 +164,7 @@ async::Task<Status> Kv::Catalog::reconcile_alone() {
         }
     }
     kv_.host_.forget_lost_log();
-    KVSTORE_CO_CHECK_OK(first);
+    KVSTORE_CO_TRY_OK(first);
     co_return co_await remove_unlisted();
 }
 
@@ -263,7 +263,7 @@ async::Task<Status> Kv::Catalog::remove_unlisted() {
     for (const ShardId shard : doubtful) {
         replication::RaftGroup* const group = kv_.host_.find_raft_group(shard);
         if (lists_shard(gone, shard)) {
-            KVSTORE_CO_CHECK_OK(co_await remove_shard(shard));
+            KVSTORE_CO_TRY_OK(co_await remove_shard(shard));
         } else if (group != nullptr) {
             group->resume();
         }
@@ -289,7 +289,7 @@ async::Task<Status> Kv::Catalog::put_away() {
             });
         // What the node shows of itself reads the system shard.
         if (is_held && shard != kSystemShard) {
-            KVSTORE_CO_CHECK_OK(co_await remove_shard(shard));
+            KVSTORE_CO_TRY_OK(co_await remove_shard(shard));
         }
     }
     co_return Status();

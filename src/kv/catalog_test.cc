@@ -347,7 +347,7 @@ TEST_F(Catalog, ADroppedKeyspaceIsGoneAndSoAreItsData) {
     EXPECT_EQ(scan({}).status().code(), Code::kNotFound);
     EXPECT_EQ(run(kv_->get_many({}, handle, {"key"})).status().code(), Code::kNotFound);
     mvcc::Record record;
-    EXPECT_EQ(kv_->find(*handle, "key", &record), storage::Lookup::kMustLoad);
+    EXPECT_EQ(kv_->find(*handle, "key", &record), storage::Lookup::kMustWait);
     keyspace_.reset();
     create("k");
     EXPECT_EQ(value_in("k", "key"), std::nullopt);

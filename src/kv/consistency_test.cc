@@ -96,7 +96,7 @@ TEST_F(KvConsistency, ALinearizableReadAsksForABarrierEachTime) {
     EXPECT_TRUE(read(at(Consistency::kLinearizable)).ok());
     EXPECT_TRUE(read(at(Consistency::kLinearizable, session_at(revision()))).ok());
     EXPECT_EQ(group_->barriers, 2);
-    EXPECT_EQ(find(at(Consistency::kLinearizable)), storage::Lookup::kMustLoad);
+    EXPECT_EQ(find(at(Consistency::kLinearizable)), storage::Lookup::kMustWait);
 }
 
 // Moving a shard fails no read: the next node is asked, not the client told.
@@ -119,7 +119,7 @@ TEST_F(KvConsistency, AnExcludedNodeAnswersNobodyHoweverWeakly) {
     kv_->exclude({Code::kUnavailable, "it was removed"});
 
     EXPECT_EQ(read(at(Consistency::kEventual)).status().message(), "it was removed");
-    EXPECT_EQ(find(at(Consistency::kEventual)), storage::Lookup::kMustLoad);
+    EXPECT_EQ(find(at(Consistency::kEventual)), storage::Lookup::kMustWait);
     EXPECT_EQ(run(kv_->get_many(at(Consistency::kEventual), real_, {"k"})).status().message(),
               "it was removed");
     EXPECT_EQ(run(kv_->scan(at(Consistency::kEventual), real_, {})).status().message(),
@@ -148,7 +148,7 @@ TEST_F(KvConsistency, ABoundedReadAsksOnlyWhereTheReplicaMayBeOlder) {
     EXPECT_EQ(group_->barriers, 0);
 
     group_->stale += std::chrono::nanoseconds(1);
-    EXPECT_EQ(find(context), storage::Lookup::kMustLoad);
+    EXPECT_EQ(find(context), storage::Lookup::kMustWait);
     EXPECT_TRUE(read(context).ok());
     EXPECT_EQ(group_->barriers, 1);
 
@@ -185,7 +185,7 @@ TEST_F(KvConsistency, AReplicaThatHasFailedShowsNothingAtAnyLevel) {
     group_->failure = Status(Code::kCorruption, "a bad block");
     for (const auto level : {Consistency::kEventual, Consistency::kCausal}) {
         EXPECT_EQ(read(at(level)).status().code(), Code::kCorruption);
-        EXPECT_EQ(find(at(level)), storage::Lookup::kMustLoad);
+        EXPECT_EQ(find(at(level)), storage::Lookup::kMustWait);
     }
     lose_majority();
     EXPECT_THAT(std::string(read(at(Consistency::kLinearizable)).status().message()),
@@ -210,7 +210,7 @@ TEST_F(KvConsistency, AReadWaitsUntilTheReplicaHasWhatTheSessionHasSeen) {
     const Revision seen = revision().next();
     CallContext context = at(Consistency::kCausal, session_at(seen));
     context.deadline = async::Deadline::after(world_.now(), seconds(2));
-    EXPECT_EQ(find(context), storage::Lookup::kMustLoad);
+    EXPECT_EQ(find(context), storage::Lookup::kMustWait);
     begin(context);
     EXPECT_EQ(group_->waited_for, seen);
     EXPECT_EQ(group_->waited_until.at, context.deadline.at);
@@ -342,7 +342,7 @@ TEST_F(KvConsistency, OfAShardThatTheSessionForgotTheNewestIsShown) {
         session->note(ShardId(1'000 + i), Revision(1));
     }
     ASSERT_TRUE(session->has_forgotten(shard()));
-    EXPECT_EQ(find(at(Consistency::kEventual, session)), storage::Lookup::kMustLoad);
+    EXPECT_EQ(find(at(Consistency::kEventual, session)), storage::Lookup::kMustWait);
     EXPECT_TRUE(read(at(Consistency::kEventual, session)).ok());
     EXPECT_EQ(group_->barriers, 1);
     EXPECT_TRUE(read(at(Consistency::kCausal, session)).ok()) << "now it is known again";

@@ -37,8 +37,8 @@ std::optional<std::uint64_t> count_in(const replication::RaftGroup& group, Index
 
 async::Task<Result<Holders>> Kv::count_holders(ShardHandle shard, HoldersQuestion question) {
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
-    KVSTORE_CO_CHECK_OK(shard->check_not_gone());
+    KVSTORE_CO_TRY_OK(inside.status());
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     question.wait = std::clamp(question.wait, Duration(0), kHoldersWaitMax);
     const replication::RaftGroup* const group = host_.find_raft_group(shard->id());
     if (group != nullptr && group->is_leader()) {
@@ -63,8 +63,8 @@ async::Task<Result<Holders>> Kv::count_holders_here(ShardHandle shard, HoldersQu
     if (holders.index == Index()) {
         // What was acknowledged through another leader is applied here behind this.
         const async::Deadline deadline{.at = end + kAskPatience};
-        KVSTORE_CO_CHECK_OK(co_await shard->group().read_barrier(deadline));
-        KVSTORE_CO_CHECK_OK(shard->check_not_gone());
+        KVSTORE_CO_TRY_OK(co_await shard->group().read_barrier(deadline));
+        KVSTORE_CO_TRY_OK(shard->check_not_gone());
         if (!shard->group().has_replica()) {
             co_return Status(Code::kUnavailable, "the shard has left this node");
         }

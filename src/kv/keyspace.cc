@@ -62,9 +62,7 @@ Status Keyspace::check_in(const KeyspaceShard& shard, const mvcc::Operation& ope
         case mvcc::OperationKind::kConfigure:
         case mvcc::OperationKind::kRaiseLevel: return {};  // of the shard, not of a key
         case mvcc::OperationKind::kMove:
-        case mvcc::OperationKind::kCopy:
-            KVSTORE_CHECK_OK(check_in(shard, operation.argument));
-            break;
+        case mvcc::OperationKind::kCopy: KVSTORE_TRY_OK(check_in(shard, operation.argument)); break;
         case mvcc::OperationKind::kDeleteRange: {
             const bool ends_within =
                 shard.range_end().empty() ||
@@ -86,9 +84,9 @@ Result<KeyspaceShard*> Keyspace::route(const mvcc::Operation& operation) const {
     if (shards_.size() == 1) {
         return shards_.front().get();
     }
-    KVSTORE_CHECK_OK(check_not_dropped());
+    KVSTORE_TRY_OK(check_not_dropped());
     KeyspaceShard* const shard = shard_of(operation.key).get();
-    KVSTORE_CHECK_OK(check_in(*shard, operation));
+    KVSTORE_TRY_OK(check_in(*shard, operation));
     return shard;
 }
 
@@ -96,19 +94,19 @@ Result<KeyspaceShard*> Keyspace::route(const mvcc::Command& command) const {
     if (shards_.size() == 1) {
         return shards_.front().get();
     }
-    KVSTORE_CHECK_OK(check_not_dropped());
+    KVSTORE_TRY_OK(check_not_dropped());
     KeyspaceShard* shard = nullptr;
     for (const mvcc::KeyCondition& condition : command.conditions) {
         if (planted_bug(PlantedBug::kRouteIgnoresConditionKeys)) {
             break;
         }
         shard = shard != nullptr ? shard : shard_of(condition.key).get();
-        KVSTORE_CHECK_OK(check_in(*shard, condition.key));
+        KVSTORE_TRY_OK(check_in(*shard, condition.key));
     }
     for (const auto* operations : {&command.operations, &command.else_operations}) {
         for (const mvcc::Operation& operation : *operations) {
             shard = shard != nullptr ? shard : shard_of(operation.key).get();
-            KVSTORE_CHECK_OK(check_in(*shard, operation));
+            KVSTORE_TRY_OK(check_in(*shard, operation));
         }
     }
     return shard != nullptr ? shard : shards_.front().get();

@@ -41,7 +41,7 @@ Bytes encode_keyspace(const KeyspaceInfo& info) {
 }
 
 Result<Bytes> change_keyspace_record(ByteView stored, const KeyspaceInfo& info) {
-    KVSTORE_CHECK_OK(decode_keyspace(info.name, stored).status());
+    KVSTORE_TRY_OK(decode_keyspace(info.name, stored).status());
     Decoder decoder(stored);
     Bytes changed;
     put_varint(changed, decoder.varint());

@@ -377,7 +377,7 @@ TEST_F(DividedKeyspace, WhatASessionHasSeenOfOneShardHoldsUpNoOther) {
     };
 
     EXPECT_EQ(find("a"), storage::Lookup::kFound);
-    EXPECT_EQ(find("z"), storage::Lookup::kMustLoad);
+    EXPECT_EQ(find("z"), storage::Lookup::kMustWait);
 }
 
 TEST_F(DividedKeyspace, AReadOfSeveralShardsFailsWhereOneOfThemDoes) {

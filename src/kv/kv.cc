@@ -75,7 +75,7 @@ Kv::~Kv() {
 async::Task<Result<std::unique_ptr<Kv>>> Kv::open(env::Env* env,
                                                   replication::Host* host,
                                                   Options options) {
-    KVSTORE_CO_CHECK_OK(check_configured(options.limits));
+    KVSTORE_CO_TRY_OK(check_configured(options.limits));
     auto kv = std::make_unique<Kv>(OpenKey(), *env, *host, std::move(options));
     const Status opened = co_await kv->open_catalog();
     if (!opened.ok()) {
@@ -87,7 +87,7 @@ async::Task<Result<std::unique_ptr<Kv>>> Kv::open(env::Env* env,
 async::Task<Status> Kv::open_catalog() {
     catalog_ = std::make_unique<Catalog>(*this);
     host_.set_ask_server(this);
-    KVSTORE_CO_CHECK_OK(co_await catalog_->load());
+    KVSTORE_CO_TRY_OK(co_await catalog_->load());
     if (is_alone() && default_ == nullptr) {
         std::vector<Bytes> unsplit;
         const auto created =
@@ -146,7 +146,7 @@ async::Task<Status> Kv::refresh_keyspaces(async::Deadline deadline) {
         co_return Status();
     }
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     co_return co_await catalog_->refresh(deadline);
 }
 
@@ -214,11 +214,11 @@ std::uint64_t Kv::age_ms(const Keyspace& keyspace, ByteView key, Version stamp) 
 storage::Lookup Kv::find(Keyspace& keyspace, ByteView key, mvcc::Record* record) {
     // What does not answer is told by get().
     if (keyspace.is_dropped() || gate_.is_closing() || !exclusion_.ok()) {
-        return storage::Lookup::kMustLoad;
+        return storage::Lookup::kMustWait;
     }
     replication::Group& group = keyspace.shard_of(key)->group();
     if (!group.can_read_now()) {
-        return storage::Lookup::kMustLoad;
+        return storage::Lookup::kMustWait;
     }
     const storage::Lookup found = group.shard().find(key, group.now_ms(), record);
     if (found == storage::Lookup::kFound) {

@@ -157,9 +157,9 @@ public:
     [[nodiscard]] std::uint64_t age_ms(const Keyspace& keyspace, ByteView key, Version stamp);
 
     // Reads the newest record. Views last until the next call into kv or the end of the turn.
-    // kMustLoad: the read has to wait; use get().
+    // kMustWait: the read has to wait; use get().
     storage::Lookup find(Keyspace& keyspace, ByteView key, mvcc::Record* record);
-    // The same for a call that has a level or a session. kMustLoad also where the replica here is
+    // The same for a call that has a level or a session. kMustWait also where the replica here is
     // not fresh enough by itself.
     storage::Lookup find(const CallContext& context,
                          Keyspace& keyspace,

@@ -576,7 +576,7 @@ TEST_F(KvOperations, StopWaitsForWhatIsUnderWayAndRefusesTheRest) {
     EXPECT_EQ(run(kv_->change_keyspace({}, "default", {})).status().code(), Code::kUnavailable);
     on_core([&] {
         mvcc::Record record;
-        EXPECT_EQ(kv_->find(*keyspace(), "k", &record), storage::Lookup::kMustLoad);
+        EXPECT_EQ(kv_->find(*keyspace(), "k", &record), storage::Lookup::kMustWait);
         EXPECT_EQ(kv_->submit(*keyspace(), put_of("m", "v"), nullptr).code(), Code::kUnavailable);
     });
     kv_.reset();

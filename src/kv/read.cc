@@ -47,7 +47,7 @@ void note_seen(const CallContext& context, ShardId shard, Revision revision) {
 
 // A replica may move away while a read waits for it.
 Status check_is_here(const KeyspaceShard& shard) {
-    KVSTORE_CHECK_OK(shard.check_not_gone());
+    KVSTORE_TRY_OK(shard.check_not_gone());
     if (!shard.group().has_replica()) {
         return {Code::kUnavailable, "the shard has just left this node; read again"};
     }
@@ -95,21 +95,21 @@ async::Task<Status> begin_read(env::Env* env,
     if (context->deadline.has_passed(env->clock.now())) {
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed");
     }
-    KVSTORE_CO_CHECK_OK(check_is_here(*shard));
+    KVSTORE_CO_TRY_OK(check_is_here(*shard));
     const bool is_ahead =
         as_of > shard->group().shard().state().revision && !shard->group().can_read_now();
     if (is_ahead || !suits_level(*context, shard->id(), shard->group())) {
         const Status barrier = co_await shard->group().read_barrier(context->deadline);
-        KVSTORE_CO_CHECK_OK(shard->check_not_gone());
-        KVSTORE_CO_CHECK_OK(unconfirmed(barrier, shard->group()));
-        KVSTORE_CO_CHECK_OK(check_is_here(*shard));
+        KVSTORE_CO_TRY_OK(shard->check_not_gone());
+        KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));
+        KVSTORE_CO_TRY_OK(check_is_here(*shard));
     }
     if (seen_by(*context, shard->id()) > shard->group().shard().state().revision) {
         const Revision wanted = seen_by(*context, shard->id());
         const Status applied = co_await shard->group().wait_applied(wanted, context->deadline);
-        KVSTORE_CO_CHECK_OK(shard->check_not_gone());
-        KVSTORE_CO_CHECK_OK(applied);
-        KVSTORE_CO_CHECK_OK(check_is_here(*shard));
+        KVSTORE_CO_TRY_OK(shard->check_not_gone());
+        KVSTORE_CO_TRY_OK(applied);
+        KVSTORE_CO_TRY_OK(check_is_here(*shard));
     }
     co_return check_replica(shard->group());
 }
@@ -206,21 +206,21 @@ storage::Lookup Kv::find(const CallContext& context,
                          mvcc::Record* record) {
     // What does not answer is told by get().
     if (keyspace.is_dropped() || gate_.is_closing() || !exclusion_.ok()) {
-        return storage::Lookup::kMustLoad;
+        return storage::Lookup::kMustWait;
     }
     const ShardId id = keyspace.shard_of(key)->id();
     replication::Group& group = keyspace.shard_of(key)->group();
     if (!group.has_replica()) {
-        return storage::Lookup::kMustLoad;
+        return storage::Lookup::kMustWait;
     }
     mvcc::Shard& shard = group.shard();
     const Revision revision = shard.state().revision;
     if (!suits_level(context, id, group) || seen_by(context, id) > revision ||
         group.gate().is_closing() || !check_replica(group).ok()) {
-        return storage::Lookup::kMustLoad;
+        return storage::Lookup::kMustWait;
     }
     const storage::Lookup found = shard.find(key, group.now_ms(), record);
-    if (found != storage::Lookup::kMustLoad) {
+    if (found != storage::Lookup::kMustWait) {
         note_seen(context, id, revision);
     }
     if (found == storage::Lookup::kFound) {
@@ -274,7 +274,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
     mvcc::Shard& state = shard->group().shard();
     const std::uint64_t now = hiding_time(env_, shard->group(), began);
     const storage::Lookup lookup = state.find(*key, now, &record);
-    if (lookup != storage::Lookup::kMustLoad) {
+    if (lookup != storage::Lookup::kMustWait) {
         gate.leave();
         show_end(record, shard->group());
         note_seen(*context, id, state.state().revision);
@@ -383,7 +383,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
                                                         Bytes key,
                                                         Revision as_of) {
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok()) {
@@ -398,7 +398,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
             }
             why = found.status();
         }
-        KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, std::move(why)));
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, std::move(why)));
     }
 }
 
@@ -437,7 +437,7 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Kv::get_many(
     std::vector<Bytes> keys,
     std::size_t values_bytes_max) {
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok()) {
@@ -451,7 +451,7 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Kv::get_many(
             }
             why = records.status();
         }
-        KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, std::move(why)));
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, std::move(why)));
     }
 }
 
@@ -507,20 +507,20 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan(CallContext context,
                                              KeyspaceHandle keyspace,
                                              mvcc::ScanRequest request) {
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     for (;;) {
         auto page = co_await scan_all(&context, keyspace, request);
         if (page.ok()) {
             co_return page;
         }
-        KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, page.status()));
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, page.status()));
     }
 }
 
 async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
                                                  KeyspaceHandle keyspace,
                                                  mvcc::ScanRequest request) {
-    KVSTORE_CO_CHECK_OK(keyspace->check_not_dropped());
+    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
     if (keyspace->shards().size() == 1) {
         ShardHandle shard = keyspace->shards().front();
         co_return co_await scan_in(context, std::move(shard), std::move(request));
@@ -564,19 +564,19 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
 
 async::Task<Result<std::uint64_t>> Kv::count_keys(CallContext context, KeyspaceHandle keyspace) {
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     for (;;) {
         const auto count = co_await count_all(&context, keyspace);
         if (count.ok()) {
             co_return count;
         }
-        KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, count.status()));
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, count.status()));
     }
 }
 
 async::Task<Result<std::uint64_t>> Kv::count_all(const CallContext* context,
                                                  KeyspaceHandle keyspace) {
-    KVSTORE_CO_CHECK_OK(keyspace->check_not_dropped());
+    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
     const std::vector<ShardHandle> shards = keyspace->shards();
     std::uint64_t count = 0;
     for (std::size_t at = 0; at < shards.size(); ++at) {

@@ -41,7 +41,7 @@ async::Task<Result<RemoteAnswer>> Kv::ask(const CallContext* context,
     Bytes request = encode_remote_read(*read);
     auto asked = co_await shard->group().ask(
         std::move(request), whom(context->consistency), context->deadline);
-    KVSTORE_CO_CHECK_OK(shard->check_not_gone());
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     Result<RemoteAnswer> answered = Status(Code::kUnavailable, "no answer");
     if (asked.ok()) {
         answered = decode_remote_answer(*asked);
@@ -124,7 +124,7 @@ async::Task<Result<RemoteAnswer>> Kv::answer(ShardId shard, Bytes request) {
     }
     if (read.consistency != Consistency::kLinearizable) {
         // Whoever asked goes on to the next; two that have nothing would ask each other for ever.
-        KVSTORE_CO_CHECK_OK(check_replica(handle->group()));
+        KVSTORE_CO_TRY_OK(check_replica(handle->group()));
     }
     CallContext context;
     context.consistency = read.consistency;

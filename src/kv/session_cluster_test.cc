@@ -142,7 +142,7 @@ protected:
         CallContext context = client.context(level);
         context.deadline = async::Deadline::after(world_.now(), patience);
         const auto found = run(id, at(id).kv->get(context, at(id).keyspace, "k", {}));
-        KVSTORE_CHECK_OK(found.status());
+        KVSTORE_TRY_OK(found.status());
         client.token = context.session->text();
         return found->has_value() ? std::stoull((*found)->value) : 0;
     }

@@ -157,18 +157,18 @@ Status Kv::check_value(ByteView value) const {
 // is the end of its shard.
 Status Kv::check_limits(const mvcc::Operation& operation) const {
     const std::size_t key_bytes_max = options_.limits.key_bytes_max;
-    KVSTORE_CHECK_OK(check_value(operation.condition.value));
+    KVSTORE_TRY_OK(check_value(operation.condition.value));
     switch (operation.kind) {
         case mvcc::OperationKind::kDeleteRange:
             // A bound may be the first key after one of the longest.
-            KVSTORE_CHECK_OK(check_key(operation.key, key_bytes_max + 1));
+            KVSTORE_TRY_OK(check_key(operation.key, key_bytes_max + 1));
             return check_key(operation.argument, key_bytes_max + 1);
         case mvcc::OperationKind::kMove:
         case mvcc::OperationKind::kCopy:
-            KVSTORE_CHECK_OK(check_key(operation.key, key_bytes_max));
+            KVSTORE_TRY_OK(check_key(operation.key, key_bytes_max));
             return check_key(operation.argument, key_bytes_max);
         default:
-            KVSTORE_CHECK_OK(check_key(operation.key, key_bytes_max));
+            KVSTORE_TRY_OK(check_key(operation.key, key_bytes_max));
             return check_value(operation.argument);
     }
 }
@@ -183,12 +183,12 @@ Status Kv::check_limits(const mvcc::Command& command) const {
                     std::to_string(command.conditions.size()) + "; divide it into several"};
     }
     for (const mvcc::KeyCondition& condition : command.conditions) {
-        KVSTORE_CHECK_OK(check_key(condition.key, options_.limits.key_bytes_max));
-        KVSTORE_CHECK_OK(check_value(condition.condition.value));
+        KVSTORE_TRY_OK(check_key(condition.key, options_.limits.key_bytes_max));
+        KVSTORE_TRY_OK(check_value(condition.condition.value));
     }
     for (const auto* operations : {&command.operations, &command.else_operations}) {
         for (const mvcc::Operation& operation : *operations) {
-            KVSTORE_CHECK_OK(check_limits(operation));
+            KVSTORE_TRY_OK(check_limits(operation));
         }
     }
     return {};
@@ -231,7 +231,7 @@ Status Kv::submit(const Keyspace& keyspace,
     if (gate_.is_closing()) {
         return stopping_status();
     }
-    KVSTORE_CHECK_OK(exclusion_);
+    KVSTORE_TRY_OK(exclusion_);
     KVSTORE_TRY(KeyspaceShard* const routed, keyspace.route(operation));
     if (shard != nullptr) {
         *shard = routed->id();
@@ -246,7 +246,7 @@ Status Kv::submit(const Keyspace& keyspace,
     if (gate_.is_closing()) {
         return stopping_status();
     }
-    KVSTORE_CHECK_OK(exclusion_);
+    KVSTORE_TRY_OK(exclusion_);
     KVSTORE_TRY(KeyspaceShard* const routed, keyspace.route(command));
     if (shard != nullptr) {
         *shard = routed->id();
@@ -258,9 +258,9 @@ Status Kv::submit_in(const Keyspace& keyspace,
                      KeyspaceShard& shard,
                      const mvcc::Operation& operation,
                      replication::Proposal* proposal) {
-    KVSTORE_CHECK_OK(check_limits(operation));
+    KVSTORE_TRY_OK(check_limits(operation));
     if (is_memory_full_ && adds_data(operation)) {
-        KVSTORE_CHECK_OK(check_room(keyspace));
+        KVSTORE_TRY_OK(check_room(keyspace));
     }
     if (!grows(operation)) {
         return shard.group().propose(operation, proposal);
@@ -274,10 +274,10 @@ Status Kv::submit_in(const Keyspace& keyspace,
                      KeyspaceShard& shard,
                      const mvcc::Command& command,
                      replication::Proposal* proposal) {
-    KVSTORE_CHECK_OK(check_limits(command));
+    KVSTORE_TRY_OK(check_limits(command));
     if (is_memory_full_ && (std::ranges::any_of(command.operations, adds_data) ||
                             std::ranges::any_of(command.else_operations, adds_data))) {
-        KVSTORE_CHECK_OK(check_room(keyspace));
+        KVSTORE_TRY_OK(check_room(keyspace));
     }
     if (!std::ranges::any_of(command.operations, grows) &&
         !std::ranges::any_of(command.else_operations, grows)) {
@@ -301,7 +301,7 @@ async::Task<Result<CommandOutcome>> Kv::execute(CallContext context,
                                                 KeyspaceHandle keyspace,
                                                 const mvcc::Command* command) {
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     if (context.deadline.has_passed(env_.clock.now())) {
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
     }
@@ -316,13 +316,13 @@ async::Task<Result<CommandOutcome>> Kv::execute(CallContext context,
         ShardId shard;
         const Status refused = submit(*keyspace, sent, collector.get(), &shard);
         if (!refused.ok()) {
-            KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, refused));
+            KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, refused));
             continue;
         }
         collector->keep_until_told(collector, context.deadline);
         auto outcome = co_await collector->done();
         if (!outcome.ok()) {
-            KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, outcome.status()));
+            KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, outcome.status()));
             continue;
         }
         if (context.session != nullptr && !planted_bug(PlantedBug::kKvForgetsOwnWrites)) {
@@ -338,13 +338,13 @@ async::Task<Result<CommandOutcome>> Kv::execute(CallContext context,
 async::Task<Result<BatchOutcome>> Kv::execute_batch(
     CallContext context, KeyspaceHandle keyspace, const std::vector<mvcc::Operation>* operations) {
     const Inside inside(gate_, exclusion_);
-    KVSTORE_CO_CHECK_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inside.status());
     for (;;) {
         auto batch = co_await execute_batch_in(&context, keyspace, operations);
         if (batch.ok()) {
             co_return batch;
         }
-        KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, batch.status()));
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, batch.status()));
     }
 }
 
@@ -409,7 +409,7 @@ async::Task<Result<std::uint64_t>> Kv::delete_range(CallContext context,
                                                     Bytes from,
                                                     Bytes to) {
     if (keyspace->is_dropped()) {
-        KVSTORE_CO_CHECK_OK(co_await renew(&context, &keyspace, keyspace->check_not_dropped()));
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, keyspace->check_not_dropped()));
     }
     std::uint64_t deleted = 0;
     bool has_begun = false;

@@ -49,10 +49,10 @@ Status Applier::apply(ByteView encoded, ApplySink* sink) {
         refuse_above(needed, sink);
         return {};
     }
-    KVSTORE_CHECK_OK(decode_command(encoded, command_));
+    KVSTORE_TRY_OK(decode_command(encoded, command_));
     writer_.begin_command(command_.stamp);
     KVSTORE_TRY(const bool hold, all_hold(command_.conditions));
-    KVSTORE_CHECK_OK(apply_operations(hold ? command_.operations : command_.else_operations, sink));
+    KVSTORE_TRY_OK(apply_operations(hold ? command_.operations : command_.else_operations, sink));
     end_command(hold, sink);
     return {};
 }
@@ -64,7 +64,7 @@ Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink
     }
     writer_.begin_command(stamp);
     result_ = OperationResult();
-    KVSTORE_CHECK_OK(apply_operation(operation));
+    KVSTORE_TRY_OK(apply_operation(operation));
     if (sink != nullptr) {
         sink->on_operation(0, result_);
     }
@@ -96,7 +96,7 @@ void Applier::end_command(bool conditions_held, ApplySink* sink) {
 
 Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
     for (const KeyCondition& condition : conditions) {
-        KVSTORE_CHECK_OK(writer_.look_up(condition.key, found_));
+        KVSTORE_TRY_OK(writer_.look_up(condition.key, found_));
         if (!holds(condition.condition, found_)) {
             return false;
         }
@@ -108,7 +108,7 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
     std::size_t at = 0;
     for (const Operation& operation : operations) {
         result_ = OperationResult();
-        KVSTORE_CHECK_OK(apply_operation(operation));
+        KVSTORE_TRY_OK(apply_operation(operation));
         if (sink != nullptr) {
             sink->on_operation(at, result_);
         }
@@ -132,7 +132,7 @@ Status Applier::apply_operation(const Operation& operation) {
 }
 
 Result<bool> Applier::admit(const Operation& operation, ByteView key) {
-    KVSTORE_CHECK_OK(writer_.look_up(key, found_));
+    KVSTORE_TRY_OK(writer_.look_up(key, found_));
     result_.had_previous = found_.present;
     if (holds(operation.condition, found_) || planted_bug(PlantedBug::kMvccSkipsConditions)) {
         return true;

@@ -71,7 +71,7 @@ Status Applier::move(const Operation& operation) {
     const ByteView from = operation.key;
     const ByteView to = operation.argument;
     Found source;
-    KVSTORE_CHECK_OK(writer_.look_up(from, source));
+    KVSTORE_TRY_OK(writer_.look_up(from, source));
     if (!source.present) {
         refuse(Code::kNotFound);
         return {};
@@ -105,7 +105,7 @@ Status Applier::move(const Operation& operation) {
 }
 
 Status Applier::expire(const Operation& operation) {
-    KVSTORE_CHECK_OK(writer_.look_up(operation.key, found_));
+    KVSTORE_TRY_OK(writer_.look_up(operation.key, found_));
     result_.had_previous = found_.present;
     const bool is_the_same =
         !found_.present && found_.record.mod_revision == operation.condition.revision;
@@ -137,7 +137,7 @@ Status Applier::erase_range(const Operation& operation) {
     }
     Bytes from(operation.key);
     for (bool done = false; !done;) {
-        KVSTORE_CHECK_OK(erase_slice(from, operation.argument, &done));
+        KVSTORE_TRY_OK(erase_slice(from, operation.argument, &done));
     }
     return {};
 }
@@ -155,11 +155,11 @@ Status Applier::erase_slice(Bytes& from, ByteView to, bool* done) {
             slice_.emplace_back(cursor->key());
             cursor->next();
         }
-        KVSTORE_CHECK_OK(cursor->status());
+        KVSTORE_TRY_OK(cursor->status());
         *done = !cursor->valid() || (!to.empty() && cursor->key() >= to);
     }
     for (const Bytes& key : slice_) {
-        KVSTORE_CHECK_OK(writer_.look_up(key, found_));
+        KVSTORE_TRY_OK(writer_.look_up(key, found_));
         if (!found_.exists) {
             return corruption("a view shows a key that the engine does not find:", key);
         }
@@ -191,7 +191,7 @@ Result<std::uint64_t> Applier::count_expired() {
         }
         ++count;
     }
-    KVSTORE_CHECK_OK(cursor->status());
+    KVSTORE_TRY_OK(cursor->status());
     if (count > state_.key_count) {
         return Status(Code::kCorruption, "more expiry entries than keys");
     }

@@ -68,9 +68,9 @@ public:
                 slice_.log_begin = log_->key();
             }
             ++slice_.log_count;
-            KVSTORE_CHECK_OK(sweep_change(*position, *entry));
+            KVSTORE_TRY_OK(sweep_change(*position, *entry));
         }
-        KVSTORE_CHECK_OK(log_->status());
+        KVSTORE_TRY_OK(log_->status());
         return std::move(slice_);
     }
 
@@ -84,7 +84,7 @@ private:
         }
         if (is_own) {
             const Bytes index_key(index_->key());
-            KVSTORE_CHECK_OK(sweep_older_base(position.revision, entry.key));
+            KVSTORE_TRY_OK(sweep_older_base(position.revision, entry.key));
             KVSTORE_TRY(const bool needed, is_needed(entry.key, position.revision, own->kind));
             if (!needed) {
                 slice_.index_keys.push_back(index_key);
@@ -106,7 +106,7 @@ private:
             return false;
         }
         index_->seek(prefix_);
-        KVSTORE_CHECK_OK(index_->status());
+        KVSTORE_TRY_OK(index_->status());
         return index_->valid() && internal::is_index_key_of(index_->key(), prefix_) &&
                internal::index_key_revision(index_->key()) > compacted_;
     }
@@ -127,7 +127,7 @@ private:
     Result<std::optional<IndexEntry>> entry_at(ByteView key, Revision revision) {
         internal::make_index_key(key, revision, scratch_);
         index_->seek(scratch_);
-        KVSTORE_CHECK_OK(index_->status());
+        KVSTORE_TRY_OK(index_->status());
         if (!index_->valid() || !internal::is_index_key_of(index_->key(), prefix_)) {
             return std::optional<IndexEntry>();
         }

@@ -11,7 +11,7 @@ Result<std::optional<std::uint64_t>> Shard::next_expiry_ms(storage::View* view) 
     const auto cursor = view->cursor(Table::kExpiry);
     cursor->seek({});
     if (!cursor->valid()) {
-        KVSTORE_CHECK_OK(cursor->status());
+        KVSTORE_TRY_OK(cursor->status());
         return std::optional<std::uint64_t>();
     }
     const auto entry = internal::parse_expiry_key(cursor->key());
@@ -42,7 +42,7 @@ Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
         }
         expired.push_back({.key = Bytes(entry->key), .mod_revision = record->mod_revision});
     }
-    KVSTORE_CHECK_OK(cursor->status());
+    KVSTORE_TRY_OK(cursor->status());
     return expired;
 }
 
@@ -72,7 +72,7 @@ Result<DatedKeys> Shard::dated(storage::View* view, ByteView from, std::size_t c
                                   .wall_ms = wall_ms});
         }
     }
-    KVSTORE_CHECK_OK(cursor->status());
+    KVSTORE_TRY_OK(cursor->status());
     return dated;
 }
 

@@ -40,7 +40,7 @@ Result<std::uint64_t> change_time_ms(storage::Cursor& log, Revision revision) {
     Bytes log_key;
     internal::make_log_key({.revision = revision}, log_key);
     log.seek(log_key);
-    KVSTORE_CHECK_OK(log.status());
+    KVSTORE_TRY_OK(log.status());
     const auto position =
         log.valid() ? internal::parse_log_key(log.key()) : std::optional<internal::LogPosition>();
     const auto entry =
@@ -58,7 +58,7 @@ Result<std::optional<Record>> Shard::find_as_of(storage::View* view,
                                                 Revision revision,
                                                 Bytes* value) {
     KVSTORE_TRY(const ShardState state, internal::read_state(*view));
-    KVSTORE_CHECK_OK(internal::check_retained(state, revision));
+    KVSTORE_TRY_OK(internal::check_retained(state, revision));
     const auto index = view->cursor(Table::kIndex);
     Bytes scratch;
     KVSTORE_TRY(PastRecord past, internal::read_past(*view, *index, key, revision, scratch));
@@ -105,7 +105,7 @@ Result<std::vector<Change>> Shard::changes(storage::View* view,
         bytes += kChangeOverhead + change.key.size() + change.stored_record.size();
         changes.push_back(std::move(change));
     }
-    KVSTORE_CHECK_OK(log->status());
+    KVSTORE_TRY_OK(log->status());
     return changes;
 }
 

@@ -35,7 +35,7 @@ Result<std::uint64_t> count_expired(storage::View& view, std::uint64_t now_ms) {
         }
         ++count;
     }
-    KVSTORE_CHECK_OK(cursor->status());
+    KVSTORE_TRY_OK(cursor->status());
     return count;
 }
 
@@ -87,7 +87,7 @@ Result<ScanPage> Shard::scan(storage::View* view, const ScanRequest& request) {
     ScanPage page;
     page.revision = is_past ? request.as_of : state.revision;
     if (is_past) {
-        KVSTORE_CHECK_OK(internal::check_retained(state, request.as_of));
+        KVSTORE_TRY_OK(internal::check_retained(state, request.as_of));
     }
     if (request.count_only && !is_past && request.from.empty() && request.to.empty()) {
         KVSTORE_TRY(page.count, count_all(*view, state, request.now_ms));
@@ -99,7 +99,7 @@ Result<ScanPage> Shard::scan(storage::View* view, const ScanRequest& request) {
         KVSTORE_TRY(page.count, count_records(*walk));
         return page;
     }
-    KVSTORE_CHECK_OK(fill_page(*walk, request, page));
+    KVSTORE_TRY_OK(fill_page(*walk, request, page));
     return page;
 }
 

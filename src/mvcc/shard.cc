@@ -152,7 +152,7 @@ Lookup Shard::find(ByteView key, std::uint64_t now_ms, Record* record) {
     }
     const auto decoded = decode_record(stored);
     if (!decoded) {
-        return Lookup::kMustLoad;
+        return Lookup::kMustWait;
     }
     if (decoded->has_expired(now_ms)) {
         return Lookup::kAbsent;

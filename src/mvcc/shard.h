@@ -168,9 +168,9 @@ public:
     // ---- reads at the newest state ----
 
     // The record of `key`, if it has not expired at `now_ms`. Views last until the next call on the
-    // shard or the end of the turn. kMustLoad also where the record is unreadable: load() names it.
+    // shard or the end of the turn. kMustWait also where the record is unreadable: load() names it.
     storage::Lookup find(ByteView key, std::uint64_t now_ms, Record* record);
-    // The same when find() answers kMustLoad. `*stored` holds the bytes that the record views.
+    // The same when find() answers kMustWait. `*stored` holds the bytes that the record views.
     static async::Task<Result<std::optional<Record>>> load(storage::Engine* engine,
                                                            Bytes key,
                                                            std::uint64_t now_ms,

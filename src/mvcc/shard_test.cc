@@ -80,7 +80,7 @@ TEST(Shard, ReadsWhatOnlyTheDiskKnows) {
     fixture.put("k", "v");
     fixture.engine().set_resident(false);
     Record record;
-    EXPECT_EQ(fixture.shard().find("k", 0, &record), storage::Lookup::kMustLoad);
+    EXPECT_EQ(fixture.shard().find("k", 0, &record), storage::Lookup::kMustWait);
     EXPECT_EQ(fixture.value("k"), "v");
     EXPECT_FALSE(fixture.value("other"));
     const auto told = fixture.put("k", "w");
@@ -235,7 +235,7 @@ TEST(Shard, NamesTheKeyOfARecordThatItCannotRead) {
     fixture.put("the key", "v");
     fixture.engine().rows(Table::kCurrent)["the key"] = "\xff";
     Record record;
-    EXPECT_EQ(fixture.shard().find("the key", 0, &record), storage::Lookup::kMustLoad);
+    EXPECT_EQ(fixture.shard().find("the key", 0, &record), storage::Lookup::kMustWait);
     Bytes stored;
     const auto loaded = run_now(Shard::load(&fixture.engine(), "the key", 0, &stored));
     EXPECT_EQ(loaded.status().code(), Code::kCorruption);

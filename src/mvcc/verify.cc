@@ -21,9 +21,9 @@ public:
     Verification(storage::View& view, const ShardState& state) : view_(view), state_(state) {}
 
     Status run() {
-        KVSTORE_CHECK_OK(check_records());
-        KVSTORE_CHECK_OK(check_expiries());
-        KVSTORE_CHECK_OK(check_log());
+        KVSTORE_TRY_OK(check_records());
+        KVSTORE_TRY_OK(check_expiries());
+        KVSTORE_TRY_OK(check_log());
         return check_index();
     }
 
@@ -43,9 +43,9 @@ private:
             const ByteView head = stored.substr(0, stored.size() - record->value.size());
             digest += internal::entry_hash(hash64(cursor->key()), head, record->value);
             ++count;
-            KVSTORE_CHECK_OK(check_record(cursor->key(), *record));
+            KVSTORE_TRY_OK(check_record(cursor->key(), *record));
         }
-        KVSTORE_CHECK_OK(cursor->status());
+        KVSTORE_TRY_OK(cursor->status());
         if (count != state_.key_count) {
             return mismatch("records", count, state_.key_count);
         }
@@ -91,7 +91,7 @@ private:
             }
             ++count;
         }
-        KVSTORE_CHECK_OK(cursor->status());
+        KVSTORE_TRY_OK(cursor->status());
         if (count != expiring_count_) {
             return mismatch("expiry entries", count, expiring_count_);
         }
@@ -122,9 +122,9 @@ private:
                 return corruption("the log leaves out a change before", cursor->key());
             }
             ++next.number;
-            KVSTORE_CHECK_OK(check_logged(*position, *entry));
+            KVSTORE_TRY_OK(check_logged(*position, *entry));
         }
-        KVSTORE_CHECK_OK(cursor->status());
+        KVSTORE_TRY_OK(cursor->status());
         const Revision last = next.number > 0 ? next.revision : state_.compacted_revision;
         if (last != state_.revision) {
             return mismatch("the log's last revision", last.value(), state_.revision.value());
@@ -163,7 +163,7 @@ private:
             const bool is_newest = !any_indexed_ || key != newer_key;
             any_indexed_ = true;
             newer_key = key;
-            KVSTORE_CHECK_OK(check_indexed(key, revision, *entry, is_newest));
+            KVSTORE_TRY_OK(check_indexed(key, revision, *entry, is_newest));
         }
         return cursor->status();
     }

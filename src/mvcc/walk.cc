@@ -36,7 +36,7 @@ public:
         for (;;) {
             step();
             if (!cursor_->valid() || !is_within(cursor_->key(), request_)) {
-                KVSTORE_CHECK_OK(cursor_->status());
+                KVSTORE_TRY_OK(cursor_->status());
                 return false;
             }
             const auto record = decode_record(cursor_->value());
@@ -136,8 +136,8 @@ private:
             }
             index = is_within(index_key_, request_);
         }
-        KVSTORE_CHECK_OK(current_->status());
-        KVSTORE_CHECK_OK(index_->status());
+        KVSTORE_TRY_OK(current_->status());
+        KVSTORE_TRY_OK(index_->status());
         if (!current && !index) {
             return false;
         }

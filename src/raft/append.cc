@@ -24,7 +24,7 @@ std::size_t payload_bytes(const std::vector<Entry>& entries) {
 
 // The last of an overlong burst is let in, so that one entry larger than the limit can
 // pass at all, and empty ones always do: a new leader's opening entry must.
-bool reserve_uncommitted(Core& core, std::size_t bytes) {
+bool reserve_uncommitted(ConsensusState& core, std::size_t bytes) {
     if (core.uncommitted_bytes > 0 && bytes > 0 &&
         core.uncommitted_bytes + bytes > core.config.uncommitted_bytes_max) {
         return false;
@@ -33,7 +33,7 @@ bool reserve_uncommitted(Core& core, std::size_t bytes) {
     return true;
 }
 
-void acknowledge(Core& core, NodeId to, Index index) {
+void acknowledge(ConsensusState& core, NodeId to, Index index) {
     // An acknowledgement stands for all before it: one a Ready is enough.
     if (core.config.coalesce_appends && !core.send_after_persist.empty()) {
         Message& last = core.send_after_persist.back();
@@ -50,7 +50,7 @@ void acknowledge(Core& core, NodeId to, Index index) {
     send(core, std::move(reply));
 }
 
-void refuse(Core& core, const Message& message) {
+void refuse(ConsensusState& core, const Message& message) {
     // Thesis 3.5: rather than step back one by one, tell where the logs can agree at
     // most: the last entry here whose term is not above the leader's at that place.
     const Log::Place hint =
@@ -81,14 +81,14 @@ bool is_consecutive(const Message& message) {
 
 // Leader completeness (thesis 3.6.3): whoever leads in this term holds all that is
 // committed here. One that does not shows that somebody broke a promise.
-bool denies_commit(const Core& core, const Message& message) {
+bool denies_commit(const ConsensusState& core, const Message& message) {
     const std::optional<Term> held = core.log.term(message.index);
     return message.index <= core.log.committed() && held.has_value() && *held != message.log_term &&
            !KVSTORE_RAFT_MUTANTS_ACTIVE;
 }
 
 // Stores what is new. All of it stands above the commit index.
-void store(Core& core, std::vector<Entry> entries) {
+void store(ConsensusState& core, std::vector<Entry> entries) {
     std::optional<std::size_t> first = core.log.first_difference(entries);
     if (KVSTORE_RAFT_MUTANT(kAppendAlwaysTruncates)) {
         first = entries.empty() ? first : std::optional<std::size_t>(0);
@@ -101,7 +101,7 @@ void store(Core& core, std::vector<Entry> entries) {
 
 // A majority's match by what a planted bug takes for one.
 #ifdef KVSTORE_RAFT_MUTANTS
-Index planted_majority(const Core& core, Index reached) {
+Index planted_majority(const ConsensusState& core, Index reached) {
     const auto match = [&core](NodeId id) {
         const Progress* progress = core.peers().find(id);
         return progress != nullptr ? progress->match() : Index();
@@ -121,12 +121,12 @@ Index planted_majority(const Core& core, Index reached) {
     }
 }
 #else
-Index planted_majority(const Core&, Index reached) {
+Index planted_majority(const ConsensusState&, Index reached) {
     return reached;
 }
 #endif
 
-void send_heartbeat(Core& core, NodeId to, const Progress& progress) {
+void send_heartbeat(ConsensusState& core, NodeId to, const Progress& progress) {
     Message heartbeat;
     heartbeat.kind = MessageKind::kHeartbeat;
     heartbeat.to = to;
@@ -141,7 +141,7 @@ void send_heartbeat(Core& core, NodeId to, const Progress& progress) {
 
 }  // namespace
 
-bool append_own(Core& core, std::vector<Entry> entries) {
+bool append_own(ConsensusState& core, std::vector<Entry> entries) {
     if (!reserve_uncommitted(core, payload_bytes(entries))) {
         return false;
     }
@@ -168,11 +168,11 @@ bool append_own(Core& core, std::vector<Entry> entries) {
     return true;
 }
 
-void send_append(Core& core, NodeId to) {
+void send_append(ConsensusState& core, NodeId to) {
     maybe_send_append(core, to, WhenEmpty::kSend);
 }
 
-void broadcast_append(Core& core) {
+void broadcast_append(ConsensusState& core) {
     for (const auto& [id, progress] : core.peers()) {
         if (id != core.id()) {
             send_append(core, id);
@@ -180,7 +180,7 @@ void broadcast_append(Core& core) {
     }
 }
 
-void request_broadcast(Core& core) {
+void request_broadcast(ConsensusState& core) {
     if (core.config.coalesce_appends) {
         core.broadcast_due = true;
     } else {
@@ -188,7 +188,7 @@ void request_broadcast(Core& core) {
     }
 }
 
-void flush_broadcast(Core& core) {
+void flush_broadcast(ConsensusState& core) {
     if (!core.broadcast_due) {
         return;
     }
@@ -206,7 +206,7 @@ void flush_broadcast(Core& core) {
     }
 }
 
-bool maybe_send_append(Core& core, NodeId to, WhenEmpty when_empty) {
+bool maybe_send_append(ConsensusState& core, NodeId to, WhenEmpty when_empty) {
     Progress& progress = *core.peers().find(to);
     if (progress.is_paused()) {
         return false;
@@ -245,7 +245,7 @@ bool maybe_send_append(Core& core, NodeId to, WhenEmpty when_empty) {
     return true;
 }
 
-void broadcast_heartbeat(Core& core) {
+void broadcast_heartbeat(ConsensusState& core) {
     begin_lease_round(core);
     for (auto& [id, progress] : core.peers()) {
         if (id != core.id()) {
@@ -255,11 +255,11 @@ void broadcast_heartbeat(Core& core) {
     }
 }
 
-bool has_committed_in_term(const Core& core) {
+bool has_committed_in_term(const ConsensusState& core) {
     return core.log.matches(core.log.committed(), core.term);
 }
 
-Index first_lacking(const Core& core, std::uint32_t stalled_rounds_max) {
+Index first_lacking(const ConsensusState& core, std::uint32_t stalled_rounds_max) {
     const Index end = core.log.last_index().next();
     if (!core.is_leader()) {
         return end;
@@ -280,7 +280,7 @@ Index first_lacking(const Core& core, std::uint32_t stalled_rounds_max) {
     return first;
 }
 
-bool maybe_commit(Core& core) {
+bool maybe_commit(ConsensusState& core) {
     const Index reached = core.voters().committed([&core](NodeId id) {
         const Progress* progress = core.peers().find(id);
         return progress != nullptr ? progress->match() : Index();
@@ -296,7 +296,7 @@ bool maybe_commit(Core& core) {
     return true;
 }
 
-void on_match(Core& core, NodeId from, Index index) {
+void on_match(ConsensusState& core, NodeId from, Index index) {
     Progress& progress = *core.peers().find(from);
     progress.recently_active = true;
     // A probe's answer moves the peer on even when it tells no new match: the peer
@@ -333,7 +333,7 @@ void on_match(Core& core, NodeId from, Index index) {
     on_heir_progress(core, from);
 }
 
-void on_append(Core& core, Message&& message) {
+void on_append(ConsensusState& core, Message&& message) {
     if (denies_commit(core, message)) {
         quarantine(core, "a leader lacks what is committed here");
         return;
@@ -367,7 +367,7 @@ void on_append(Core& core, Message&& message) {
                 KVSTORE_RAFT_MUTANT(kAcknowledgesWholeLog) ? core.log.last_index() : last_new);
 }
 
-void on_append_reply(Core& core, const Message& message) {
+void on_append_reply(ConsensusState& core, const Message& message) {
     Progress* progress = core.peers().find(message.from);
     if (progress == nullptr) {
         return;
@@ -398,7 +398,7 @@ void on_append_reply(Core& core, const Message& message) {
     }
 }
 
-void on_heartbeat(Core& core, const Message& message) {
+void on_heartbeat(ConsensusState& core, const Message& message) {
     if (message.commit > core.log.last_index() && !KVSTORE_RAFT_MUTANTS_ACTIVE) {
         // The leader was told that this member holds the entry. It does no longer: the
         // disk has lost what it had promised to keep.
@@ -417,7 +417,7 @@ void on_heartbeat(Core& core, const Message& message) {
     }
 }
 
-void on_heartbeat_reply(Core& core, const Message& message) {
+void on_heartbeat_reply(ConsensusState& core, const Message& message) {
     Progress* progress = core.peers().find(message.from);
     if (progress == nullptr) {
         return;
@@ -433,7 +433,7 @@ void on_heartbeat_reply(Core& core, const Message& message) {
     on_round_confirmed(core, message.from, message.read_round);
 }
 
-void on_unreachable(Core& core, NodeId peer) {
+void on_unreachable(ConsensusState& core, NodeId peer) {
     Progress* progress = core.peers().find(peer);
     // Optimistic sending means that several appends may be lost; probing finds the gap.
     if (core.is_leader() && progress != nullptr && progress->state() == ProgressState::kReplicate) {
@@ -441,7 +441,7 @@ void on_unreachable(Core& core, NodeId peer) {
     }
 }
 
-void on_forgetful(Core& core, NodeId peer) {
+void on_forgetful(ConsensusState& core, NodeId peer) {
     Progress* progress = core.peers().find(peer);
     if (core.is_leader() && progress != nullptr && peer != core.id() &&
         progress->state() != ProgressState::kSnapshot) {
@@ -449,7 +449,7 @@ void on_forgetful(Core& core, NodeId peer) {
     }
 }
 
-void on_log_loaded(Core& core) {
+void on_log_loaded(ConsensusState& core) {
     core.apply_awaits_log = false;
     if (!core.is_leader()) {
         return;

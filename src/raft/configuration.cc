@@ -109,7 +109,7 @@ Status apply_simple(Membership& membership,
         return {Code::kConflict, "can't apply simple config change in joint config"};
     }
     Membership next = membership;
-    KVSTORE_CHECK_OK(take_steps(next, steps, newcomer));
+    KVSTORE_TRY_OK(take_steps(next, steps, newcomer));
     if (differing(membership.configuration.voters.incoming, next.configuration.voters.incoming) >
             1 &&
         !KVSTORE_RAFT_MUTANT(kManyVotersWithoutJoint)) {
@@ -131,7 +131,7 @@ Status enter_joint(Membership& membership,
     }
     Membership next = membership;
     next.configuration.voters.outgoing = next.configuration.voters.incoming;
-    KVSTORE_CHECK_OK(take_steps(next, steps, newcomer));
+    KVSTORE_TRY_OK(take_steps(next, steps, newcomer));
     next.configuration.auto_leave = auto_leave;
     membership = std::move(next);
     return {};

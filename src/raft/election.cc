@@ -15,7 +15,7 @@ namespace kvstore::raft {
 namespace {
 
 // What every change of role begins with.
-void reset(Core& core, Term term) {
+void reset(ConsensusState& core, Term term) {
     if (core.term != term) {
         KVSTORE_ASSERT(term > core.term);
         core.term = term;
@@ -49,7 +49,7 @@ void reset(Core& core, Term term) {
     }
 }
 
-void become_pre_candidate(Core& core) {
+void become_pre_candidate(ConsensusState& core) {
     // Neither term nor vote changes: that is the point of it (thesis 9.6).
     wake(core);
     core.tally.clear();
@@ -57,13 +57,13 @@ void become_pre_candidate(Core& core) {
     core.role = Role::kPreCandidate;
 }
 
-void become_candidate(Core& core) {
+void become_candidate(ConsensusState& core) {
     reset(core, core.term.next());
     core.vote = core.id();
     core.role = Role::kCandidate;
 }
 
-void become_leader(Core& core) {
+void become_leader(ConsensusState& core) {
     KVSTORE_ASSERT(core.role == Role::kCandidate);
     reset(core, core.term);
     core.leader = core.id();
@@ -85,7 +85,7 @@ void become_leader(Core& core) {
 
 // A committed change that is not applied yet means that this member does not know by
 // whose votes it would win.
-bool has_unapplied_change(const Core& core) {
+bool has_unapplied_change(const ConsensusState& core) {
     Index low = core.log.applied().next();
     constexpr std::size_t kPageBytes = 1U << 20U;
     while (low <= core.log.committed()) {
@@ -109,21 +109,21 @@ bool has_unapplied_change(const Core& core) {
 // refuse it for entries that nobody will ever commit: without a leader, nobody would
 // tell the candidate (tikv issue 9349). So vote messages tell. Whoever holds the named
 // entry holds all before it (log matching, thesis 3.5) and may commit through it.
-void attach_commit(const Core& core, Message& message) {
+void attach_commit(const ConsensusState& core, Message& message) {
     if (core.config.commit_in_votes && !KVSTORE_RAFT_MUTANT(kVotesDoNotSpreadCommit)) {
         message.commit = core.log.committed();
         message.commit_term = core.log.term(core.log.committed()).value_or(Term());
     }
 }
 
-void spread_commit(Core& core, const Message& message) {
+void spread_commit(ConsensusState& core, const Message& message) {
     const bool told = core.config.commit_in_votes && message.commit_term != Term();
     if (told && !core.is_leader() && core.log.matches(message.commit, message.commit_term)) {
         core.log.commit_to(message.commit);
     }
 }
 
-void ask_for_votes(Core& core, Campaign campaign) {
+void ask_for_votes(ConsensusState& core, Campaign campaign) {
     const bool pre = campaign == Campaign::kPreVote;
     const Term asked = pre ? core.term.next() : core.term;
     for (const NodeId id : core.voters().ids()) {
@@ -147,7 +147,7 @@ void ask_for_votes(Core& core, Campaign campaign) {
     }
 }
 
-void run_campaign(Core& core, Campaign campaign) {
+void run_campaign(ConsensusState& core, Campaign campaign) {
     ++core.counters.elections_started;
     if (campaign == Campaign::kPreVote) {
         become_pre_candidate(core);
@@ -157,7 +157,7 @@ void run_campaign(Core& core, Campaign campaign) {
     ask_for_votes(core, campaign);
 }
 
-void count_vote(Core& core, NodeId from, Vote vote) {
+void count_vote(ConsensusState& core, NodeId from, Vote vote) {
     core.tally.record(from, vote);
     const VoteResult result =
         core.voters().result([&core](NodeId id) { return core.tally.of(id); });
@@ -184,7 +184,7 @@ void count_vote(Core& core, NodeId from, Vote vote) {
 
 // Thesis 6.2: a leader that a majority has not answered for an election timeout steps
 // down, so that clients are not held by it and another can be elected.
-void check_quorum(Core& core) {
+void check_quorum(ConsensusState& core) {
     const VoteResult result = core.voters().result([&core](NodeId id) {
         const Progress* progress = core.peers().find(id);
         const bool active = id == core.id() || (progress != nullptr && progress->recently_active);
@@ -201,7 +201,7 @@ void check_quorum(Core& core) {
     }
 }
 
-void tick_leader(Core& core) {
+void tick_leader(ConsensusState& core) {
     ++core.heartbeat_elapsed;
     ++core.election_elapsed;
     if (core.election_elapsed >= core.config.election_ticks) {
@@ -225,7 +225,7 @@ void tick_leader(Core& core) {
     maybe_fall_asleep(core);
 }
 
-bool has_open_vote(const Core& core, const Message& message) {
+bool has_open_vote(const ConsensusState& core, const Message& message) {
     // A vote once cast is repeated for the same candidate and for nobody else. Nobody's
     // vote is open while a leader of this term is known. A pre-vote binds nothing.
     const bool pre = message.kind == MessageKind::kPreVote;
@@ -235,19 +235,19 @@ bool has_open_vote(const Core& core, const Message& message) {
 
 }  // namespace
 
-void become_follower(Core& core, Term term, NodeId leader) {
+void become_follower(ConsensusState& core, Term term, NodeId leader) {
     reset(core, term);
     core.leader = leader;
     core.role = Role::kFollower;
 }
 
-bool may_lead(const Core& core) {
+bool may_lead(const ConsensusState& core) {
     const Progress* own = core.peers().find(core.id());
     return own != nullptr && (!own->learner || KVSTORE_RAFT_MUTANT(kLearnerCampaigns)) &&
            !core.log.is_installing();
 }
 
-void start_campaign(Core& core, Campaign campaign) {
+void start_campaign(ConsensusState& core, Campaign campaign) {
     if (core.is_leader() || !may_lead(core)) {
         return;
     }
@@ -260,16 +260,16 @@ void start_campaign(Core& core, Campaign campaign) {
     run_campaign(core, campaign);
 }
 
-bool believes_in_leader(const Core& core) {
+bool believes_in_leader(const ConsensusState& core) {
     return core.config.check_quorum && core.leader != kNoNode &&
            core.election_elapsed < core.config.election_ticks;
 }
 
-bool may_elect_yet(const Core& core) {
+bool may_elect_yet(const ConsensusState& core) {
     return core.ticks >= core.elects_from_tick;
 }
 
-void tick(Core& core) {
+void tick(ConsensusState& core) {
     if (core.asleep) {
         return;
     }
@@ -285,7 +285,7 @@ void tick(Core& core) {
     }
 }
 
-void on_vote_request(Core& core, const Message& message) {
+void on_vote_request(ConsensusState& core, const Message& message) {
     const bool pre = message.kind == MessageKind::kPreVote;
     Message reply;
     reply.kind = pre ? MessageKind::kPreVoteReply : MessageKind::kVoteReply;
@@ -310,7 +310,7 @@ void on_vote_request(Core& core, const Message& message) {
     send(core, std::move(reply));
 }
 
-void on_vote_reply(Core& core, const Message& message) {
+void on_vote_reply(ConsensusState& core, const Message& message) {
     const bool awaited =
         (core.role == Role::kCandidate && message.kind == MessageKind::kVoteReply) ||
         (core.role == Role::kPreCandidate && message.kind == MessageKind::kPreVoteReply);
@@ -322,7 +322,7 @@ void on_vote_reply(Core& core, const Message& message) {
     count_vote(core, message.from, message.reject ? Vote::kNo : Vote::kYes);
 }
 
-void on_own_vote(Core& core, const SelfAnswer& answer) {
+void on_own_vote(ConsensusState& core, const SelfAnswer& answer) {
     const bool pre = answer.kind == MessageKind::kPreVoteReply;
     const bool awaited = pre ? core.role == Role::kPreCandidate && answer.term == core.term.next()
                              : core.role == Role::kCandidate && answer.term == core.term;

@@ -9,7 +9,7 @@ namespace kvstore::raft {
 
 namespace {
 
-bool is_at_rest(const Core& core) {
+bool is_at_rest(const ConsensusState& core) {
     const Log& log = core.log;
     if (log.committed() != log.last_index() || log.applied() != log.committed() || log.has_tail() ||
         core.voters().joint() || core.heir != kNoNode || !core.reads.pending.empty() ||
@@ -30,7 +30,7 @@ bool is_at_rest(const Core& core) {
 
 }  // namespace
 
-void maybe_fall_asleep(Core& core) {
+void maybe_fall_asleep(ConsensusState& core) {
     if (core.config.hibernate_after_ticks == 0 ||
         ++core.idle_ticks < core.config.hibernate_after_ticks || !is_at_rest(core)) {
         return;
@@ -49,13 +49,13 @@ void maybe_fall_asleep(Core& core) {
     core.asleep = true;
 }
 
-void follow_into_sleep(Core& core, const Message& message) {
+void follow_into_sleep(ConsensusState& core, const Message& message) {
     if (message.commit == core.log.last_index() && core.log.committed() == message.commit) {
         core.asleep = true;
     }
 }
 
-void wake(Core& core) {
+void wake(ConsensusState& core) {
     core.idle_ticks = 0;
     if (!core.asleep || KVSTORE_RAFT_MUTANT(kNeverWakes)) {
         return;
@@ -69,7 +69,7 @@ void wake(Core& core) {
     }
 }
 
-void wake_all(Core& core) {
+void wake_all(ConsensusState& core) {
     if (!core.asleep) {
         core.idle_ticks = 0;
         return;
@@ -85,7 +85,7 @@ void wake_all(Core& core) {
     }
 }
 
-void doubt_leader(Core& core) {
+void doubt_leader(ConsensusState& core) {
     if (!core.asleep) {
         return;
     }

@@ -11,16 +11,16 @@
 
 namespace kvstore::raft {
 
-void maybe_fall_asleep(Core& core);
-void follow_into_sleep(Core& core, const Message& message);
+void maybe_fall_asleep(ConsensusState& core);
+void follow_into_sleep(ConsensusState& core, const Message& message);
 
 // Time goes on for this member, with a full election timeout ahead of it.
-void wake(Core& core);
+void wake(ConsensusState& core);
 // And its peers hear of it.
-void wake_all(Core& core);
+void wake_all(ConsensusState& core);
 // Wakes a member of which the host says that nothing has come from its leader's node for an
 // election timeout: the time asleep counts as silence, and an election may begin as soon as
 // chance has it.
-void doubt_leader(Core& core);
+void doubt_leader(ConsensusState& core);
 
 }  // namespace kvstore::raft

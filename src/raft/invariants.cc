@@ -66,7 +66,7 @@ const char* check_log(const Observation& before, const Observation& after, const
     return nullptr;
 }
 
-const char* check_roles(const Core& core) {
+const char* check_roles(const ConsensusState& core) {
     switch (core.role) {
         case Role::kLeader:
             if (core.leader != core.id()) {
@@ -98,7 +98,7 @@ const char* check_roles(const Core& core) {
     return nullptr;
 }
 
-const char* check_peer(const Core& core, NodeId id, const Progress& progress) {
+const char* check_peer(const ConsensusState& core, NodeId id, const Progress& progress) {
     if (progress.next() <= progress.match() && id != core.id()) {
         return "next is not above match (etcd/raft issue 148)";
     }
@@ -144,7 +144,7 @@ const char* check_configuration(const Configuration& configuration) {
 }  // namespace
 
 Observation observe(const Node& node) {
-    const Core& core = node.core();
+    const ConsensusState& core = node.core();
     return {.term = core.term,
             .vote = core.vote,
             .role = core.role,
@@ -159,7 +159,7 @@ Observation observe(const Node& node) {
 }
 
 const char* find_violation(const Observation& before, const Node& after) {
-    const Core& core = after.core();
+    const ConsensusState& core = after.core();
     if (core.quarantined) {
         return core.send_now.empty() && core.send_after_persist.empty()
                    ? nullptr

@@ -43,8 +43,8 @@ protected:
     std::string after(std::uint64_t id, Damage&& damage) {
         Node& node = cluster_.node(id);
         const Observation before = observe(node);
-        Core& core = const_cast<Core&>(node.core());
-        const Core kept = core;
+        ConsensusState& core = const_cast<ConsensusState&>(node.core());
+        const ConsensusState kept = core;
         damage(core);
         const std::string rule = broken(before, id);
         core = kept;
@@ -52,7 +52,7 @@ protected:
         return rule;
     }
 
-    Progress& peer(Core& core) { return *core.peers().find(kTwo); }
+    Progress& peer(ConsensusState& core) { return *core.peers().find(kTwo); }
 
     Cluster cluster_{3, plain()};
 };
@@ -107,62 +107,66 @@ TEST_F(RaftInvariants, NoticeACommitByCountingInAnOlderTerm) {
     before.role = Role::kLeader;
 
     EXPECT_EQ(broken(before), "");
-    const_cast<Core&>(cluster_.node(1).core()).term = before.term = Term(9);
+    const_cast<ConsensusState&>(cluster_.node(1).core()).term = before.term = Term(9);
     EXPECT_NE(broken(before).find("3.6.2"), std::string::npos);
 }
 
 TEST_F(RaftInvariants, NoticeRolesThatDoNotFit) {
-    EXPECT_NE(after(1, [](Core& core) { core.leader = kNoNode; }), "");
-    EXPECT_NE(after(2, [](Core& core) { core.leader = core.id(); }), "");
+    EXPECT_NE(after(1, [](ConsensusState& core) { core.leader = kNoNode; }), "");
+    EXPECT_NE(after(2, [](ConsensusState& core) { core.leader = core.id(); }), "");
     EXPECT_NE(after(1,
-                    [](Core& core) {
+                    [](ConsensusState& core) {
                         core.vote = kNoNode;
                         core.term = core.term.next();
                     }),
               "");
     EXPECT_NE(after(2,
-                    [](Core& core) {
+                    [](ConsensusState& core) {
                         core.role = Role::kCandidate;
                         core.term = core.term.next();
                         core.vote = kOne;
                     }),
               "");
-    EXPECT_NE(after(2, [](Core& core) { core.role = Role::kPreCandidate; }), "");
+    EXPECT_NE(after(2, [](ConsensusState& core) { core.role = Role::kPreCandidate; }), "");
 }
 
 TEST_F(RaftInvariants, NoticeWhatALeaderBelievesOfItsPeersWrongly) {
-    EXPECT_NE(after(1, [this](Core& core) { peer(core).set_match(peer(core).next()); }), "");
+    EXPECT_NE(after(1, [this](ConsensusState& core) { peer(core).set_match(peer(core).next()); }),
+              "");
     EXPECT_NE(after(1,
-                    [this](Core& core) {
+                    [this](ConsensusState& core) {
                         peer(core).sent_entries(9, 1);
                         peer(core).set_match(Index(9));
                     }),
               "");
-    EXPECT_NE(after(1, [this](Core& core) { peer(core).sent_entries(9, 1); }), "");
-    EXPECT_NE(after(1, [this](Core& core) { peer(core).learner = true; }), "");
+    EXPECT_NE(after(1, [this](ConsensusState& core) { peer(core).sent_entries(9, 1); }), "");
+    EXPECT_NE(after(1, [this](ConsensusState& core) { peer(core).learner = true; }), "");
     EXPECT_NE(after(1,
-                    [this](Core& core) {
+                    [this](ConsensusState& core) {
                         core.config.inflight_messages_max = 0;
                         core.log.append({{core.term, core.log.last_index().next(), {}, {}}});
                         peer(core).sent_entries(1, 1);
                     }),
               "");
-    EXPECT_NE(after(1, [](Core& core) { core.voters().incoming.erase(kTwo); }), "");
+    EXPECT_NE(after(1, [](ConsensusState& core) { core.voters().incoming.erase(kTwo); }), "");
 }
 
 TEST_F(RaftInvariants, NoticeConfigurationsThatContradictThemselves) {
-    const auto configuration = [](Core& core) -> Configuration& {
+    const auto configuration = [](ConsensusState& core) -> Configuration& {
         return core.membership.configuration;
     };
-    EXPECT_NE(after(2, [&](Core& core) { configuration(core).learners.insert(kOne); }), "");
-    EXPECT_NE(after(2, [&](Core& core) { configuration(core).learners_next.insert(kOne); }), "");
-    EXPECT_NE(after(2, [&](Core& core) { configuration(core).auto_leave = true; }), "");
+    EXPECT_NE(after(2, [&](ConsensusState& core) { configuration(core).learners.insert(kOne); }),
+              "");
+    EXPECT_NE(
+        after(2, [&](ConsensusState& core) { configuration(core).learners_next.insert(kOne); }),
+        "");
+    EXPECT_NE(after(2, [&](ConsensusState& core) { configuration(core).auto_leave = true; }), "");
 }
 
 TEST_F(RaftInvariants, NoticeAQuarantinedMemberThatSpeaks) {
-    EXPECT_EQ(after(2, [](Core& core) { core.quarantined = true; }), "");
+    EXPECT_EQ(after(2, [](ConsensusState& core) { core.quarantined = true; }), "");
     EXPECT_NE(after(2,
-                    [](Core& core) {
+                    [](ConsensusState& core) {
                         core.quarantined = true;
                         core.send_now.emplace_back();
                     }),

@@ -19,7 +19,7 @@ bool is_leave(const ConfChange& change) {
     return change.steps.empty() && change.transition == Transition::kAutomatic;
 }
 
-Status check_proposal(const Core& core, const ConfChange& change) {
+Status check_proposal(const ConsensusState& core, const ConfChange& change) {
     if (!core.is_leader() || core.peers().find(core.id()) == nullptr) {
         return {Code::kNotLeader, "another member leads"};
     }
@@ -52,8 +52,8 @@ Status check_proposal(const Core& core, const ConfChange& change) {
 
 }  // namespace
 
-Result<Proposed> propose_conf_change(Core& core, const ConfChange& change) {
-    KVSTORE_CHECK_OK(check_proposal(core, change));
+Result<Proposed> propose_conf_change(ConsensusState& core, const ConfChange& change) {
+    KVSTORE_TRY_OK(check_proposal(core, change));
     wake_all(core);
     std::vector<Entry> entries(1);
     entries.front().kind = EntryKind::kConfChange;
@@ -69,7 +69,7 @@ Result<Proposed> propose_conf_change(Core& core, const ConfChange& change) {
     return Proposed{core.term, core.log.last_index()};
 }
 
-ConfState apply_conf_change(Core& core, const ConfChange& change) {
+ConfState apply_conf_change(ConsensusState& core, const ConfChange& change) {
     wake_all(core);
     Membership next = core.membership;
     const Status applied = apply_change(next, change, core.newcomer());
@@ -81,7 +81,7 @@ ConfState apply_conf_change(Core& core, const ConfChange& change) {
     return core.membership.configuration.state();
 }
 
-void switch_to(Core& core, Membership membership) {
+void switch_to(ConsensusState& core, Membership membership) {
     core.membership = std::move(membership);
     const Progress* own = core.peers().find(core.id());
     core.is_learner = own != nullptr && own->learner;
@@ -117,7 +117,7 @@ void switch_to(Core& core, Membership membership) {
     }
 }
 
-void maybe_leave_joint(Core& core) {
+void maybe_leave_joint(ConsensusState& core) {
     if (!core.membership.configuration.auto_leave || !core.is_leader() ||
         core.log.applied() < core.pending_conf_index || KVSTORE_RAFT_MUTANT(kNeverLeavesJoint)) {
         return;

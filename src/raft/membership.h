@@ -15,16 +15,16 @@ namespace kvstore::raft {
 //                     the present state (joint or not)
 //   kInvalidArgument  it would leave the group without voters
 //   kOverloaded       too much is uncommitted
-[[nodiscard]] Result<Proposed> propose_conf_change(Core& core, const ConfChange& change);
+[[nodiscard]] Result<Proposed> propose_conf_change(ConsensusState& core, const ConfChange& change);
 
 // The committed change is applied here. A change that does not fit quarantines the
 // member, since others have applied another history.
-ConfState apply_conf_change(Core& core, const ConfChange& change);
+ConfState apply_conf_change(ConsensusState& core, const ConfChange& change);
 
 // Puts a configuration in force and does what follows from it on a leader.
-void switch_to(Core& core, Membership membership);
+void switch_to(ConsensusState& core, Membership membership);
 
 // The state machine has reached the end of a joint configuration: its leader leaves it.
-void maybe_leave_joint(Core& core);
+void maybe_leave_joint(ConsensusState& core);
 
 }  // namespace kvstore::raft

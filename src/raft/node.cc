@@ -30,7 +30,7 @@ bool is_vote_request(MessageKind kind) {
 }
 
 // Whether a message of a later term is to be looked at further.
-bool enter_later_term(Core& core, const Message& message) {
+bool enter_later_term(ConsensusState& core, const Message& message) {
     if (is_vote_request(message.kind)) {
         // Thesis 4.2.3 and 6.2: a member that hears from a leader neither votes nor moves
         // on, so that removed or cut-off members cannot disturb the group.
@@ -50,7 +50,7 @@ bool enter_later_term(Core& core, const Message& message) {
 }
 
 // A message of an earlier term is of no use; but whoever sent it may need to hear so.
-void answer_earlier_term(Core& core, const Message& message) {
+void answer_earlier_term(ConsensusState& core, const Message& message) {
     ++core.counters.messages_dropped;
     Message reply;
     reply.to = message.from;
@@ -72,7 +72,7 @@ void answer_earlier_term(Core& core, const Message& message) {
 
 // A leader of this very term speaks: whoever campaigns has lost, whoever follows knows
 // whom.
-bool accept_leader(Core& core, const Message& message) {
+bool accept_leader(ConsensusState& core, const Message& message) {
     switch (core.role) {
         case Role::kLeader:
             // Two leaders of one term: somebody voted twice.
@@ -89,13 +89,13 @@ bool accept_leader(Core& core, const Message& message) {
 
 // Lease mode: the answer to a leader is a promise to elect nobody else for a while, and
 // outlives this member's own doubts about that leader (thesis 6.4.1).
-void bind_to_leader(Core& core) {
+void bind_to_leader(ConsensusState& core) {
     if (core.config.reads == ReadMode::kLease && !KVSTORE_RAFT_MUTANT(kLeaseForgottenWithLeader)) {
         core.elects_from_tick = core.ticks + core.config.election_ticks;
     }
 }
 
-void dispatch_from_leader(Core& core, Message&& message) {
+void dispatch_from_leader(ConsensusState& core, Message&& message) {
     if (!accept_leader(core, message)) {
         return;
     }
@@ -107,7 +107,7 @@ void dispatch_from_leader(Core& core, Message&& message) {
     }
 }
 
-void dispatch(Core& core, Message&& message) {
+void dispatch(ConsensusState& core, Message&& message) {
     switch (message.kind) {
         case MessageKind::kPreVote:
         case MessageKind::kVote:
@@ -153,7 +153,7 @@ Status check_recovered(const LogView& log, const Recovered& recovered) {
     return {};
 }
 
-void recover(Core& core, const LogView& log, const Recovered& recovered) {
+void recover(ConsensusState& core, const LogView& log, const Recovered& recovered) {
     const Status sound = check_recovered(log, recovered);
     if (!sound.ok()) {
         quarantine(core, std::string(sound.message()));
@@ -191,7 +191,7 @@ bool hears_in_sleep(const Message& message) {
 }  // namespace
 
 Node::Node(const Config& config, const LogView& log, const Recovered& recovered)
-    : core_(std::make_unique<Core>(config, log)) {
+    : core_(std::make_unique<ConsensusState>(config, log)) {
     KVSTORE_ASSERT(config.id != kNoNode);
     KVSTORE_ASSERT(config.heartbeat_ticks > 0);
     KVSTORE_ASSERT(config.election_ticks > config.heartbeat_ticks);
@@ -200,13 +200,13 @@ Node::Node(const Config& config, const LogView& log, const Recovered& recovered)
     recover(*core_, log, recovered);
 }
 
-Node::Node(std::unique_ptr<Core> core) : core_(std::move(core)) {}
+Node::Node(std::unique_ptr<ConsensusState> core) : core_(std::move(core)) {}
 Node::~Node() = default;
 Node::Node(Node&&) noexcept = default;
 Node& Node::operator=(Node&&) noexcept = default;
 
 Node Node::clone(const LogView& log) const {
-    auto copy = std::make_unique<Core>(*core_);
+    auto copy = std::make_unique<ConsensusState>(*core_);
     copy->log.set_view(log);
     return Node(std::move(copy));
 }
@@ -218,7 +218,7 @@ void Node::tick() {
 }
 
 void Node::step(Message message) {
-    Core& core = *core_;
+    ConsensusState& core = *core_;
     if (core.quarantined) {
         return;
     }
@@ -234,7 +234,7 @@ void Node::step(Message message) {
 }
 
 void Node::step_message(Message&& message) {
-    Core& core = *core_;
+    ConsensusState& core = *core_;
     if (message.term > core.term) {
         if (!enter_later_term(core, message)) {
             return;
@@ -249,7 +249,7 @@ void Node::step_message(Message&& message) {
 }
 
 void Node::campaign() {
-    Core& core = *core_;
+    ConsensusState& core = *core_;
     if (core.quarantined) {
         return;
     }
@@ -258,7 +258,7 @@ void Node::campaign() {
 }
 
 Result<Proposed> Node::propose(std::span<const Payload> commands) {
-    Core& core = *core_;
+    ConsensusState& core = *core_;
     KVSTORE_ASSERT(!commands.empty());
     if (core.quarantined) {
         return Status(Code::kCorruption, "this member is quarantined");

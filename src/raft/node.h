@@ -16,7 +16,7 @@
 
 namespace kvstore::raft {
 
-struct Core;
+struct ConsensusState;
 
 // What a member begins with: what its disk holds, or nothing.
 struct Recovered {
@@ -127,17 +127,17 @@ public:
     [[nodiscard]] std::uint64_t state_hash() const;
 
     // The whole state, for the invariants checker of this module.
-    [[nodiscard]] const Core& core() const { return *core_; }
+    [[nodiscard]] const ConsensusState& core() const { return *core_; }
 
     // Replaces the randomized timeout until the next change of role. For replays.
     void set_election_timeout(std::uint32_t ticks);
 
 private:
-    explicit Node(std::unique_ptr<Core> core);
+    explicit Node(std::unique_ptr<ConsensusState> core);
 
     void step_message(Message&& message);
 
-    std::unique_ptr<Core> core_;
+    std::unique_ptr<ConsensusState> core_;
 };
 
 }  // namespace kvstore::raft

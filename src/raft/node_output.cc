@@ -15,7 +15,7 @@ namespace kvstore::raft {
 
 namespace {
 
-void take_self_answer(Core& core, const SelfAnswer& answer) {
+void take_self_answer(ConsensusState& core, const SelfAnswer& answer) {
     if (answer.kind != MessageKind::kAppendReply) {
         on_own_vote(core, answer);
         return;
@@ -27,7 +27,7 @@ void take_self_answer(Core& core, const SelfAnswer& answer) {
     on_match(core, core.id(), answer.index);
 }
 
-void finish_applied(Core& core, Index index) {
+void finish_applied(ConsensusState& core, Index index) {
     const std::size_t freed = core.log.on_applied(index);
     core.uncommitted_bytes -= std::min(core.uncommitted_bytes, freed);
     maybe_leave_joint(core);
@@ -57,7 +57,7 @@ void add_ids(Fingerprint& print, const Majority& majority) {
 }  // namespace
 
 bool Node::has_ready() const {
-    const Core& core = *core_;
+    const ConsensusState& core = *core_;
     if (core.quarantined) {
         return false;
     }
@@ -69,7 +69,7 @@ bool Node::has_ready() const {
 }
 
 Ready Node::ready() {
-    Core& core = *core_;
+    ConsensusState& core = *core_;
     Ready ready;
     if (core.quarantined) {
         return ready;
@@ -110,14 +110,14 @@ Ready Node::ready() {
 }
 
 void Node::on_persisted(std::uint64_t seq) {
-    Core& core = *core_;
+    ConsensusState& core = *core_;
     if (core.quarantined) {
         return;
     }
     KVSTORE_ASSERT(seq <= core.last_seq);
     core.persisted_seq = std::max(core.persisted_seq, seq);
     while (!core.writes.empty() && core.writes.front().seq <= seq) {
-        const Core::Write write = std::move(core.writes.front());
+        const ConsensusState::Write write = std::move(core.writes.front());
         core.writes.pop_front();
         for (const SelfAnswer& answer : write.self_answers) {
             take_self_answer(core, answer);
@@ -130,7 +130,7 @@ void Node::on_persisted(std::uint64_t seq) {
 }
 
 void Node::on_applied(Index index) {
-    Core& core = *core_;
+    ConsensusState& core = *core_;
     if (core.quarantined) {
         return;
     }
@@ -139,7 +139,7 @@ void Node::on_applied(Index index) {
 }
 
 NodeStatus Node::status() const {
-    const Core& core = *core_;
+    const ConsensusState& core = *core_;
     NodeStatus status;
     status.id = core.id();
     status.hard = core.hard_state();
@@ -165,7 +165,7 @@ NodeStatus Node::status() const {
 }
 
 std::uint64_t Node::state_hash() const {
-    const Core& core = *core_;
+    const ConsensusState& core = *core_;
     Fingerprint print;
     print.add(core.id().value()).add(core.term.value()).add(core.vote.value());
     print.add(static_cast<std::uint64_t>(core.role)).add(core.leader.value());
@@ -191,7 +191,7 @@ std::uint64_t Node::state_hash() const {
         print.add(progress.inflight().fingerprint()).add(progress.recently_active ? 1 : 0);
         print.add(progress.confirmed_round).add(progress.sent_commit().value());
     }
-    for (const Core::Write& write : core.writes) {
+    for (const ConsensusState::Write& write : core.writes) {
         print.add(write.self_answers.size());
     }
     return print.value();

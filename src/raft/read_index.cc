@@ -13,7 +13,7 @@ namespace {
 
 constexpr unsigned kIncarnationShift = 40;
 
-ReadToken mint(Core& core) {
+ReadToken mint(ConsensusState& core) {
     if (KVSTORE_RAFT_MUTANT(kReadTokensRepeat)) {
         return {core.term, 1};
     }
@@ -21,7 +21,7 @@ ReadToken mint(Core& core) {
     return {core.term, (core.config.incarnation << kIncarnationShift) + core.reads.minted};
 }
 
-void answer(Core& core, const PendingRead& read) {
+void answer(ConsensusState& core, const PendingRead& read) {
     if (read.from == core.id()) {
         core.ready_reads.push_back({read.token, read.at});
         return;
@@ -34,7 +34,7 @@ void answer(Core& core, const PendingRead& read) {
     send(core, std::move(reply));
 }
 
-std::uint64_t confirmed_by_majority(const Core& core) {
+std::uint64_t confirmed_by_majority(const ConsensusState& core) {
     const Index round = core.voters().committed([&core](NodeId id) {
         if (id == core.id()) {
             return Index(core.reads.last_round);
@@ -45,7 +45,7 @@ std::uint64_t confirmed_by_majority(const Core& core) {
     return round.value();
 }
 
-void release(Core& core) {
+void release(ConsensusState& core) {
     const std::uint64_t confirmed = confirmed_by_majority(core);
     while (!core.reads.pending.empty() && core.reads.pending.front().round <= confirmed) {
         answer(core, core.reads.pending.front());
@@ -65,7 +65,7 @@ void release(Core& core) {
     }
 }
 
-void begin_read(Core& core, NodeId from, ReadToken token) {
+void begin_read(ConsensusState& core, NodeId from, ReadToken token) {
     const Index at = core.log.committed();
     if (holds_lease(core) || KVSTORE_RAFT_MUTANT(kReadWithoutConfirmation)) {
         answer(core, {from, token, at, 0});
@@ -80,7 +80,7 @@ void begin_read(Core& core, NodeId from, ReadToken token) {
 
 }  // namespace
 
-Result<ReadToken> read_index(Core& core) {
+Result<ReadToken> read_index(ConsensusState& core) {
     wake_all(core);
     if (core.is_leader()) {
         if (!has_committed_in_term(core) && !KVSTORE_RAFT_MUTANT(kReadBeforeOwnCommit)) {
@@ -104,7 +104,7 @@ Result<ReadToken> read_index(Core& core) {
     return token;
 }
 
-void on_read_index(Core& core, const Message& message) {
+void on_read_index(ConsensusState& core, const Message& message) {
     if (!core.is_leader() ||
         (!has_committed_in_term(core) && !KVSTORE_RAFT_MUTANT(kReadBeforeOwnCommit))) {
         // The follower's read times out and is asked again.
@@ -114,11 +114,11 @@ void on_read_index(Core& core, const Message& message) {
     begin_read(core, message.from, message.read);
 }
 
-void on_read_index_reply(Core& core, const Message& message) {
+void on_read_index_reply(ConsensusState& core, const Message& message) {
     core.ready_reads.push_back({message.read, message.index});
 }
 
-void on_round_confirmed(Core& core, NodeId from, std::uint64_t round) {
+void on_round_confirmed(ConsensusState& core, NodeId from, std::uint64_t round) {
     Progress* progress = core.peers().find(from);
     if (progress == nullptr || round == 0 || round > core.reads.last_round) {
         return;
@@ -127,12 +127,12 @@ void on_round_confirmed(Core& core, NodeId from, std::uint64_t round) {
     release(core);
 }
 
-std::uint64_t heartbeat_round(const Core& core) {
+std::uint64_t heartbeat_round(const ConsensusState& core) {
     const bool asks = !core.reads.pending.empty() || core.config.reads == ReadMode::kLease;
     return asks ? core.reads.last_round : 0;
 }
 
-void begin_lease_round(Core& core) {
+void begin_lease_round(ConsensusState& core) {
     if (core.config.reads != ReadMode::kLease) {
         return;
     }
@@ -144,7 +144,7 @@ void begin_lease_round(Core& core) {
     release(core);
 }
 
-bool holds_lease(const Core& core) {
+bool holds_lease(const ConsensusState& core) {
     if (core.config.reads != ReadMode::kLease || !core.config.check_quorum) {
         return false;
     }

@@ -201,7 +201,7 @@ protected:
 
     // Whether this leader sends one to member 2.
     bool sends(Node& leader) {
-        Core& core = const_cast<Core&>(leader.core());
+        ConsensusState& core = const_cast<ConsensusState&>(leader.core());
         return send_snapshot(core, kTwo, *core.peers().find(kTwo));
     }
 };
@@ -211,14 +211,14 @@ TEST_F(RaftSnapshotSource, SendsOneOnlyToWhomItHearsFrom) {
     offer(Index(3), voters(3));
     EXPECT_FALSE(sends(leader));
 
-    const_cast<Core&>(leader.core()).peers().find(kTwo)->recently_active = true;
+    const_cast<ConsensusState&>(leader.core()).peers().find(kTwo)->recently_active = true;
     EXPECT_TRUE(sends(leader));
     EXPECT_TRUE(leader.core().peers().find(kTwo)->is_paused());
 }
 
 TEST_F(RaftSnapshotSource, SendsNoneThatWouldNotHelp) {
     Node leader = lead();
-    const_cast<Core&>(leader.core()).peers().find(kTwo)->recently_active = true;
+    const_cast<ConsensusState&>(leader.core()).peers().find(kTwo)->recently_active = true;
     EXPECT_FALSE(sends(leader)) << "there is none";
 
     offer(Index(3), voters(1));

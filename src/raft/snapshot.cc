@@ -18,7 +18,7 @@ bool names(const ConfState& state, NodeId id) {
 }
 
 // Whether the snapshot replaced this member's log.
-bool install(Core& core, const SnapshotRef& snapshot) {
+bool install(ConsensusState& core, const SnapshotRef& snapshot) {
     if (snapshot->index <= core.log.committed() && !KVSTORE_RAFT_MUTANT(kInstallsOlderSnapshot)) {
         return false;
     }
@@ -48,7 +48,7 @@ bool install(Core& core, const SnapshotRef& snapshot) {
 
 }  // namespace
 
-bool send_snapshot(Core& core, NodeId to, Progress& progress) {
+bool send_snapshot(ConsensusState& core, NodeId to, Progress& progress) {
     if (!progress.recently_active) {
         return false;
     }
@@ -75,7 +75,7 @@ bool send_snapshot(Core& core, NodeId to, Progress& progress) {
     return true;
 }
 
-void on_snapshot(Core& core, const Message& message) {
+void on_snapshot(ConsensusState& core, const Message& message) {
     if (message.snapshot == nullptr || message.snapshot->term > message.term) {
         ++core.counters.messages_dropped;
         return;
@@ -91,7 +91,7 @@ void on_snapshot(Core& core, const Message& message) {
     send(core, std::move(reply));
 }
 
-void report_snapshot(Core& core, NodeId peer, SnapshotOutcome outcome) {
+void report_snapshot(ConsensusState& core, NodeId peer, SnapshotOutcome outcome) {
     Progress* progress = core.peers().find(peer);
     if (!core.is_leader() || progress == nullptr || progress->state() != ProgressState::kSnapshot) {
         return;

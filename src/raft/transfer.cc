@@ -12,7 +12,7 @@ namespace kvstore::raft {
 
 namespace {
 
-void send_timeout_now(Core& core, NodeId heir) {
+void send_timeout_now(ConsensusState& core, NodeId heir) {
     core.reads.lease_forfeited = true;
     Message message;
     message.kind = MessageKind::kTimeoutNow;
@@ -22,7 +22,7 @@ void send_timeout_now(Core& core, NodeId heir) {
 
 }  // namespace
 
-Status transfer_leader(Core& core, NodeId heir) {
+Status transfer_leader(ConsensusState& core, NodeId heir) {
     if (!core.is_leader()) {
         return {Code::kNotLeader, "another member leads"};
     }
@@ -49,24 +49,24 @@ Status transfer_leader(Core& core, NodeId heir) {
     return {};
 }
 
-void abort_transfer(Core& core) {
+void abort_transfer(ConsensusState& core) {
     core.heir = kNoNode;
 }
 
-void on_heir_progress(Core& core, NodeId from) {
+void on_heir_progress(ConsensusState& core, NodeId from) {
     if (from == core.heir && core.is_leader() &&
         core.peers().find(from)->match() == core.log.last_index()) {
         send_timeout_now(core, from);
     }
 }
 
-void on_timeout_now(Core& core) {
+void on_timeout_now(ConsensusState& core) {
     if (core.role == Role::kFollower) {
         start_campaign(core, Campaign::kTransfer);
     }
 }
 
-Status forget_leader(Core& core) {
+Status forget_leader(ConsensusState& core) {
     if (core.config.reads == ReadMode::kLease) {
         return {Code::kConflict, "leases rest on the promise to the leader"};
     }

@@ -83,13 +83,13 @@ async::Task<Status> set_log_aside(env::Disk* disk, std::string folder) {
     std::ranges::sort(numbers);
     const std::uint64_t next = numbers.empty() ? 1 : numbers.back() + 1;
     const std::string aside = prefix + std::to_string(next);
-    KVSTORE_CO_CHECK_OK(co_await disk->rename(folder, aside));
-    KVSTORE_CO_CHECK_OK(co_await disk->sync_directory(""));
+    KVSTORE_CO_TRY_OK(co_await disk->rename(folder, aside));
+    KVSTORE_CO_TRY_OK(co_await disk->sync_directory(""));
     log_error("the write-ahead log cannot be read and was moved aside",
               {{"to", aside}, {"help", "it is kept for people; remove it when nobody needs it"}});
     const std::size_t kept = std::min(numbers.size(), kDamagedLogsMax - 1);
     for (std::size_t i = 0; i + kept < numbers.size(); ++i) {
-        KVSTORE_CO_CHECK_OK(co_await disk->remove(prefix + std::to_string(numbers[i])));
+        KVSTORE_CO_TRY_OK(co_await disk->remove(prefix + std::to_string(numbers[i])));
     }
     co_return Status();
 }

@@ -125,8 +125,8 @@ async::Task<Result<Group*>> NodeHost::create_shard(ShardDescription description)
 }
 
 async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription description) {
-    KVSTORE_CO_CHECK_OK(retired_);
-    KVSTORE_CO_CHECK_OK(shared_.log_health());
+    KVSTORE_CO_TRY_OK(retired_);
+    KVSTORE_CO_TRY_OK(shared_.log_health());
     if (replicas_.contains(description.id) || fenced_.contains(description.id)) {
         co_return Status(Code::kAlreadyExists,
                          "shard " + std::to_string(description.id.value()) + " exists already");
@@ -134,7 +134,7 @@ async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription descr
     const ShardId id = description.id;
     if (half_made_.contains(id)) {
         // It never took part, so no promise is forgotten with it.
-        KVSTORE_CO_CHECK_OK(co_await remove_shard_folder(&env_.disk, id));
+        KVSTORE_CO_TRY_OK(co_await remove_shard_folder(&env_.disk, id));
         half_made_.erase(id);
     }
     const Status made = co_await create_shard_folder(&env_.disk, description);
@@ -227,9 +227,9 @@ async::Task<Status> NodeHost::abandon(Replica* replica) {
 // In an order in which a crash leaves the folder with all that the log has for it, or a folder that
 // counts for nothing. Entries without a folder would be those of a replica that was lost.
 async::Task<Status> NodeHost::remove_dropped(ShardId shard) {
-    KVSTORE_CO_CHECK_OK(co_await mark_shard_folder_dropped(&env_.disk, shard));
+    KVSTORE_CO_TRY_OK(co_await mark_shard_folder_dropped(&env_.disk, shard));
     if (shared_.wal != nullptr) {
-        KVSTORE_CO_CHECK_OK(shared_.wal->drop(GroupId(shard.value())));
+        KVSTORE_CO_TRY_OK(shared_.wal->drop(GroupId(shard.value())));
         co_await settle_log();
     }
     const Status removed = co_await remove_shard_folder(&env_.disk, shard);
@@ -535,7 +535,7 @@ async::Task<Status> NodeHost::compact_all() {
 }
 
 async::Task<Status> NodeHost::compact_every() {
-    KVSTORE_CO_CHECK_OK(co_await persist_every());
+    KVSTORE_CO_TRY_OK(co_await persist_every());
     Status first;
     for (const ShardId id : shard_ids()) {
         const auto found = replicas_.find(id);

@@ -52,7 +52,7 @@ protected:
         ShardDescription newcomer = cluster_.description();
         newcomer.founders.clear();
         newcomer.is_newcomer = true;
-        KVSTORE_CHECK_OK(cluster_.run(node, cluster_.host(node).create_shard(newcomer)).status());
+        KVSTORE_TRY_OK(cluster_.run(node, cluster_.host(node).create_shard(newcomer)).status());
         return cluster_.change(leader, raft::ConfOperation::kAddLearner, node);
     }
 

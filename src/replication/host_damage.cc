@@ -101,7 +101,7 @@ async::Task<Status> NodeHost::drop_fenced(ShardId shard) {
     if (closing_.contains(shard)) {
         co_return Status(Code::kUnavailable, "the damaged replica is being closed");
     }
-    KVSTORE_CO_CHECK_OK(co_await remove_dropped(shard));
+    KVSTORE_CO_TRY_OK(co_await remove_dropped(shard));
     fenced_groups_.erase(shard);
     fenced_.remove(shard);
     routes_.set_damage(shard, Status());
@@ -118,7 +118,7 @@ async::Task<Status> NodeHost::lose_log(Status why) {
     const std::string reason = "the log with its votes and entries is lost: ";
     for (const ShardId id : shard_ids()) {
         const Status lost(Code::kCorruption, reason + std::string(why.message()));
-        KVSTORE_CO_CHECK_OK(co_await fence(id, lost));
+        KVSTORE_CO_TRY_OK(co_await fence(id, lost));
     }
     co_return co_await set_log_aside(&env_.disk, std::string(kWalFolder));
 }

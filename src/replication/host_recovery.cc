@@ -143,7 +143,7 @@ async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
 
 async::Task<Result<std::unique_ptr<RaftGroup>>> NodeHost::open_group(ShardDescription description) {
     const std::string folder = shard_engine_folder(description.id);
-    KVSTORE_CO_CHECK_OK(co_await settle_received_state(&env_.disk, description.id));
+    KVSTORE_CO_TRY_OK(co_await settle_received_state(&env_.disk, description.id));
     auto opened = co_await open_engine(description, folder);
     if (!opened.ok()) {
         co_return opened.status().with_context(folder);
@@ -193,10 +193,10 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
 }
 
 async::Task<Status> NodeHost::recover() {
-    KVSTORE_CO_CHECK_OK(co_await open_shards());
-    KVSTORE_CO_CHECK_OK(co_await open_log());
-    KVSTORE_CO_CHECK_OK(co_await remove_unfinished_shard_folders(&env_.disk));
-    KVSTORE_CO_CHECK_OK(co_await begin_groups());
+    KVSTORE_CO_TRY_OK(co_await open_shards());
+    KVSTORE_CO_TRY_OK(co_await open_log());
+    KVSTORE_CO_TRY_OK(co_await remove_unfinished_shard_folders(&env_.disk));
+    KVSTORE_CO_TRY_OK(co_await begin_groups());
     is_recovered_ = true;
     count_damaged();
     tick_gate_.spawn(tick_loop());
@@ -224,7 +224,7 @@ async::Task<Status> NodeHost::open_shards() {
     auto looked = co_await look_at_shard_folders(&env_.disk);
     KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
     for (DamagedReplica& damaged : folders.damaged) {
-        KVSTORE_CO_CHECK_OK(co_await fence_or_fail(damaged.shard, std::move(damaged.why)));
+        KVSTORE_CO_TRY_OK(co_await fence_or_fail(damaged.shard, std::move(damaged.why)));
     }
     dropped_ = std::move(folders.dropped);
     for (const ShardDescription& description : folders.whole) {
@@ -244,7 +244,7 @@ async::Task<Status> NodeHost::open_shards() {
                     "a backup";
                 why = Status(why.code(), std::string(why.message()) + help);
             }
-            KVSTORE_CO_CHECK_OK(std::move(why));
+            KVSTORE_CO_TRY_OK(std::move(why));
         }
     }
     co_return Status();
@@ -269,7 +269,7 @@ async::Task<Status> NodeHost::open_log() {
         if (!options_.has_others || !is_damage(found)) {
             co_return found;
         }
-        KVSTORE_CO_CHECK_OK(co_await lose_log(found));
+        KVSTORE_CO_TRY_OK(co_await lose_log(found));
         RecoveryVisitor nothing(*this);
         auto opened = co_await storage::Wal::open(&env_, folder, options_.wal, &nothing);
         KVSTORE_CO_TRY(wal_, std::move(opened));
@@ -277,7 +277,7 @@ async::Task<Status> NodeHost::open_log() {
     for (const auto& [group, why] : visitor.failed()) {
         const ShardId shard(group.value());
         if (!fenced_.contains(shard)) {
-            KVSTORE_CO_CHECK_OK(co_await fence_or_fail(shard, why));
+            KVSTORE_CO_TRY_OK(co_await fence_or_fail(shard, why));
         }
     }
     // Every start writes at least one record. A new log counts anew, and must not meet answers to
@@ -294,9 +294,9 @@ async::Task<Status> NodeHost::open_log() {
     for (const GroupId group : visitor.ownerless()) {
         const ShardId shard(group.value());
         if (std::ranges::find(dropped_, shard) == dropped_.end()) {
-            KVSTORE_CO_CHECK_OK(co_await keep_ownerless(shard));
+            KVSTORE_CO_TRY_OK(co_await keep_ownerless(shard));
         } else if (shared_.wal != nullptr) {
-            KVSTORE_CO_CHECK_OK(shared_.wal->drop(group));
+            KVSTORE_CO_TRY_OK(shared_.wal->drop(group));
             has_told_log = true;
         }
     }
@@ -327,7 +327,7 @@ async::Task<Status> NodeHost::begin_groups() {
         if (begun.ok()) {
             routes_.attach(id, group);
         } else {
-            KVSTORE_CO_CHECK_OK(co_await fence_or_fail(id, begun));
+            KVSTORE_CO_TRY_OK(co_await fence_or_fail(id, begun));
         }
     }
     co_return Status();

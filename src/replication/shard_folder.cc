@@ -100,7 +100,7 @@ async::Task<Status> read_damage(env::Disk* disk, ShardId shard) {
 
 // It never changes, so no copy is newer than the other.
 Result<std::uint64_t> judge_shard_file(ByteView content) {
-    KVSTORE_CHECK_OK(decode_shard_file(content).status());
+    KVSTORE_TRY_OK(decode_shard_file(content).status());
     return std::uint64_t{0};
 }
 
@@ -237,9 +237,9 @@ async::Task<Status> create_shard_folder(env::Disk* disk, ShardDescription descri
     if (found) {
         co_return Status(Code::kAlreadyExists, path + " exists already");
     }
-    KVSTORE_CO_CHECK_OK(co_await disk->create_directories(shard_engine_folder(description.id)));
-    KVSTORE_CO_CHECK_OK(co_await write_shard_file(disk, description));
-    KVSTORE_CO_CHECK_OK(co_await disk->sync_directory(std::string(kShardsFolder)));
+    KVSTORE_CO_TRY_OK(co_await disk->create_directories(shard_engine_folder(description.id)));
+    KVSTORE_CO_TRY_OK(co_await write_shard_file(disk, description));
+    KVSTORE_CO_TRY_OK(co_await disk->sync_directory(std::string(kShardsFolder)));
     co_return co_await disk->sync_directory("");
 }
 
@@ -299,16 +299,16 @@ async::Task<Status> mark_engine_made(env::Disk* disk, ShardId shard) {
     {
         const env::OpenOptions options{.create = true};
         auto made = co_await disk->open(path_in(shard, kMadeName), options);
-        KVSTORE_CO_CHECK_OK(made.status());
+        KVSTORE_CO_TRY_OK(made.status());
     }
     co_return co_await disk->sync_directory(shard_folder(shard));
 }
 
 async::Task<Status> mark_shard_folder_damaged(env::Disk* disk, ShardId shard, std::string why) {
-    KVSTORE_CO_CHECK_OK(co_await disk->create_directories(shard_folder(shard)));
-    KVSTORE_CO_CHECK_OK(
+    KVSTORE_CO_TRY_OK(co_await disk->create_directories(shard_folder(shard)));
+    KVSTORE_CO_TRY_OK(
         co_await env::write_file_atomically(disk, path_in(shard, kDamagedName), std::move(why)));
-    KVSTORE_CO_CHECK_OK(co_await disk->sync_directory(std::string(kShardsFolder)));
+    KVSTORE_CO_TRY_OK(co_await disk->sync_directory(std::string(kShardsFolder)));
     co_return co_await disk->sync_directory("");
 }
 
@@ -322,7 +322,7 @@ async::Task<Status> remove_unfinished_shard_folders(env::Disk* disk) {
     }
     for (const Folder& folder : folders) {
         if (folder.state == FolderState::kUnfinished || folder.state == FolderState::kDropped) {
-            KVSTORE_CO_CHECK_OK(co_await remove_shard_folder(disk, folder.id));
+            KVSTORE_CO_TRY_OK(co_await remove_shard_folder(disk, folder.id));
         }
     }
     co_return Status();
@@ -347,14 +347,14 @@ async::Task<Status> mark_shard_folder_dropped(env::Disk* disk, ShardId shard) {
 }
 
 async::Task<Status> remove_shard_folder(env::Disk* disk, ShardId shard) {
-    KVSTORE_CO_CHECK_OK(co_await mark_shard_folder_dropped(disk, shard));
-    KVSTORE_CO_CHECK_OK(co_await disk->remove(shard_engine_folder(shard)));
+    KVSTORE_CO_TRY_OK(co_await mark_shard_folder_dropped(disk, shard));
+    KVSTORE_CO_TRY_OK(co_await disk->remove(shard_engine_folder(shard)));
     // The mark stays until all data is gone for certain.
     KVSTORE_CO_TRY(const bool exists, co_await disk->exists(shard_folder(shard)));
     if (exists) {
-        KVSTORE_CO_CHECK_OK(co_await disk->sync_directory(shard_folder(shard)));
+        KVSTORE_CO_TRY_OK(co_await disk->sync_directory(shard_folder(shard)));
     }
-    KVSTORE_CO_CHECK_OK(co_await disk->remove(shard_folder(shard)));
+    KVSTORE_CO_TRY_OK(co_await disk->remove(shard_folder(shard)));
     KVSTORE_CO_TRY(const bool has_shards, co_await disk->exists(std::string(kShardsFolder)));
     if (!has_shards) {
         co_return Status();

@@ -8,7 +8,7 @@
 #include "async/sync.h"
 #include "base/assert.h"
 #include "rpc/internal/call_table.h"
-#include "rpc/internal/core.h"
+#include "rpc/internal/hub.h"
 #include "rpc/internal/link.h"
 #include "rpc/internal/one_call.h"
 #include "rpc/internal/peer.h"
@@ -48,7 +48,7 @@ void Responder::fail(const Status& why) {
 
 namespace {
 
-using internal::Core;
+using internal::Hub;
 using internal::Link;
 using internal::Peer;
 
@@ -71,10 +71,10 @@ private:
 class NodeTransport final : public Transport {
 public:
     NodeTransport(env::Env& env, Options options, AdmitPeer admit)
-        : core_(env, std::move(options), std::move(admit)), sessions_(core_) {
-        KVSTORE_ASSERT(core_.options.frame_bytes_max <= wire::kFramePayloadMax);
-        KVSTORE_ASSERT(core_.options.calls_max <= internal::CallTable::kCallsMax);
-        core_.on_refused_by = [this](NodeId peer, const Status& why) {
+        : hub_(env, std::move(options), std::move(admit)), sessions_(hub_) {
+        KVSTORE_ASSERT(hub_.options.frame_bytes_max <= wire::kFramePayloadMax);
+        KVSTORE_ASSERT(hub_.options.calls_max <= internal::CallTable::kCallsMax);
+        hub_.on_refused_by = [this](NodeId peer, const Status& why) {
             if (Peer* known = find_peer(peer); known != nullptr) {
                 known->note_refusal(why);
             }
@@ -82,29 +82,29 @@ public:
     }
     NodeTransport(const NodeTransport&) = delete;
     NodeTransport& operator=(const NodeTransport&) = delete;
-    ~NodeTransport() override { KVSTORE_ASSERT(core_.is_stopping && core_.gate.count() == 0); }
+    ~NodeTransport() override { KVSTORE_ASSERT(hub_.is_stopping && hub_.gate.count() == 0); }
 
     void add_service(Topic topic, Service* service) override {
-        KVSTORE_ASSERT(core_.find_service(topic) == nullptr);
-        core_.services.emplace_back(topic, service);
+        KVSTORE_ASSERT(hub_.find_service(topic) == nullptr);
+        hub_.services.emplace_back(topic, service);
     }
 
     Result<env::Address> listen(const env::Address& address) override {
-        KVSTORE_ASSERT(listener_ == nullptr && !core_.is_stopping);
+        KVSTORE_ASSERT(listener_ == nullptr && !hub_.is_stopping);
         KVSTORE_TRY(listener_,
-                    core_.env.network.listen(address, [this](env::Connection& connection) {
+                    hub_.env.network.listen(address, [this](env::Connection& connection) {
                         return sessions_.accept(connection);
                     }));
         return listener_->local();
     }
 
     void set_peer(NodeId peer, const env::Address& address) override {
-        if (core_.is_stopping) {
+        if (hub_.is_stopping) {
             return;
         }
         std::shared_ptr<Peer>& known = peers_[peer];
         if (known == nullptr) {
-            known = std::make_shared<Peer>(core_, peer, address);
+            known = std::make_shared<Peer>(hub_, peer, address);
         } else {
             known->set_address(address);
         }
@@ -136,7 +136,7 @@ public:
     Bytes* message_buffer(NodeId peer, Topic topic) override {
         Peer* known = find_peer(peer);
         if (known == nullptr) {
-            core_.instruments.messages_dropped.add();
+            hub_.instruments.messages_dropped.add();
             return nullptr;
         }
         return known->message_buffer(topic);
@@ -156,8 +156,8 @@ public:
                                        Topic topic,
                                        Bytes request,
                                        async::Deadline deadline) override {
-        AnswerShot sink(core_.env.scheduler);
-        KVSTORE_CO_CHECK_OK(start_call(peer, topic, request, deadline, &sink));
+        AnswerShot sink(hub_.env.scheduler);
+        KVSTORE_CO_TRY_OK(start_call(peer, topic, request, deadline, &sink));
         Result<Received> answer = co_await sink.shot();
         co_return answer;
     }
@@ -166,12 +166,12 @@ public:
                                                Topic topic,
                                                Bytes request,
                                                async::Deadline deadline) override {
-        if (!core_.gate.try_enter()) {
+        if (!hub_.gate.try_enter()) {
             co_return Status(Code::kUnavailable, "the transport has stopped");
         }
         auto answer = co_await internal::call_address(
-            &core_, std::move(address), topic, std::move(request), deadline);
-        core_.gate.leave();
+            &hub_, std::move(address), topic, std::move(request), deadline);
+        hub_.gate.leave();
         co_return answer;
     }
 
@@ -181,18 +181,18 @@ public:
         if (known == nullptr) {
             co_return no_such_peer(peer);
         }
-        if (!core_.gate.try_enter()) {
+        if (!hub_.gate.try_enter()) {
             co_return Status(Code::kUnavailable, "the transport has stopped");
         }
         env::Address address = known->address();
         auto stream = co_await internal::open_stream(
-            &core_, peer, std::move(address), topic, std::move(header), deadline);
-        core_.gate.leave();
+            &hub_, peer, std::move(address), topic, std::move(header), deadline);
+        hub_.gate.leave();
         co_return stream;
     }
 
     TransportStatistics statistics() const override {
-        const Instruments& counted = core_.instruments;
+        const Instruments& counted = hub_.instruments;
         return {.messages_dropped = counted.messages_dropped.value(),
                 .frames_sent = counted.frames_sent.value(),
                 .frames_received = counted.frames_received.value(),
@@ -204,13 +204,13 @@ public:
 
     async::Task<void> stop() override {
         const Status why(Code::kUnavailable, "the transport stops");
-        core_.is_stopping = true;
+        hub_.is_stopping = true;
         listener_.reset();
         for (const auto& [id, peer] : peers_) {
             peer->shut_down(why);
         }
         close_links(why, NodeId());
-        co_await core_.gate.close();
+        co_await hub_.gate.close();
     }
 
 private:
@@ -222,19 +222,19 @@ private:
     // Those of `peer`; 0: all. Whoever is told may close others.
     void close_links(const Status& why, NodeId peer) {
         std::vector<std::uint64_t> numbers;
-        for (const auto& [number, link] : core_.links) {
+        for (const auto& [number, link] : hub_.links) {
             if (peer == NodeId() || link->peer() == peer) {
                 numbers.push_back(number);
             }
         }
         for (const std::uint64_t number : numbers) {
-            if (const auto at = core_.links.find(number); at != core_.links.end()) {
+            if (const auto at = hub_.links.find(number); at != hub_.links.end()) {
                 at->second->abort(why);
             }
         }
     }
 
-    Core core_;
+    Hub hub_;
     internal::Sessions sessions_;
     std::unique_ptr<env::Listener> listener_;
     std::map<NodeId, std::shared_ptr<Peer>> peers_;

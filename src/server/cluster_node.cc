@@ -62,12 +62,12 @@ async::Task<Result<std::unique_ptr<ClusterNode>>> ClusterNode::open(env::Env* en
                                                                     metrics::Registry* registry) {
     auto node = std::make_unique<ClusterNode>(*env, *config, *data);
     if (data->number == NodeId()) {
-        KVSTORE_CO_CHECK_OK(co_await node->settle_identity());
+        KVSTORE_CO_TRY_OK(co_await node->settle_identity());
     }
     if (!data->founding.empty()) {
         KVSTORE_CO_TRY(node->founders_, cluster::decode_founding(data->founding));
     }
-    KVSTORE_CO_CHECK_OK(co_await node->load_members());
+    KVSTORE_CO_TRY_OK(co_await node->load_members());
     const Status listening = node->listen(registry);
     if (!listening.ok()) {
         co_await node->stop_transport();
@@ -208,17 +208,17 @@ async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
     }
     data_.number = joined->id;
     data_.cluster_id = cluster_id_text(joined->cluster_id);
-    KVSTORE_CO_CHECK_OK(directory_.update(std::move(joined->rows)));
+    KVSTORE_CO_TRY_OK(directory_.update(std::move(joined->rows)));
     data_.level = directory_.view()->level();
     // Before the number: a member that knows nobody would never find the others again.
     Bytes members = encode_members(*directory_.view());
-    KVSTORE_CO_CHECK_OK(
+    KVSTORE_CO_TRY_OK(
         co_await write_members(&env_.disk, std::move(members), ++members_generation_));
     co_return co_await save_identity(&env_.disk, &data_);
 }
 
 Status ClusterNode::judge(const wire::Hello& hello) {
-    KVSTORE_CHECK_OK(cluster::check_program(Level(hello.version), directory_.view()->level()));
+    KVSTORE_TRY_OK(cluster::check_program(Level(hello.version), directory_.view()->level()));
     if (hello.node == NodeId()) {
         return {};  // is about to join
     }
@@ -241,7 +241,7 @@ Status ClusterNode::judge(const wire::Hello& hello) {
                     " is known with another data directory; if that was lost, start it with an "
                     "empty one and --join"};
     }
-    KVSTORE_CHECK_OK(check_single(hello));
+    KVSTORE_TRY_OK(check_single(hello));
     addresses_.hear(hello);
     return {};
 }
@@ -409,7 +409,7 @@ Status ClusterNode::check_system_shard(replication::Host& host) const {
 }
 
 async::Task<Status> ClusterNode::begin(replication::Host* host) {
-    KVSTORE_CO_CHECK_OK(check_system_shard(*host));
+    KVSTORE_CO_TRY_OK(check_system_shard(*host));
     const std::vector<NodeId> voters = system_voters();
     const bool is_voter = std::ranges::find(voters, data_.number) != voters.end();
     if (data_.founding.empty() || data_.has_begun || !is_voter) {

@@ -37,7 +37,7 @@ Status set_text(std::string& to, std::string_view text) {
 
 Status set_address(env::Address& to, std::string_view text) {
     std::string address;
-    KVSTORE_CHECK_OK(set_text(address, text));
+    KVSTORE_TRY_OK(set_text(address, text));
     KVSTORE_TRY(to, env::Address::parse(address));
     return {};
 }
@@ -49,7 +49,7 @@ Status set_advertised(env::Address& to, std::string_view text) {
         return {};
     }
     env::Address address;
-    KVSTORE_CHECK_OK(set_address(address, text));
+    KVSTORE_TRY_OK(set_address(address, text));
     if (is_any_interface(address)) {
         return invalid(quoted(text) +
                        " is no address that others can call: write the host by which they find "
@@ -74,7 +74,7 @@ Status set_duration(Duration& to, std::string_view text) {
 
 Status set_replace_after(Duration& to, std::string_view text) {
     Duration after{};
-    KVSTORE_CHECK_OK(set_duration(after, text));
+    KVSTORE_TRY_OK(set_duration(after, text));
     if (after < std::chrono::seconds(1) || after > cluster::kReplaceAfterMax) {
         return invalid(quoted(text) + " is no time between 1s and ten years (87600h)");
     }
@@ -84,7 +84,7 @@ Status set_replace_after(Duration& to, std::string_view text) {
 
 Status set_request_timeout(Duration& to, std::string_view text) {
     Duration timeout{};
-    KVSTORE_CHECK_OK(set_duration(timeout, text));
+    KVSTORE_TRY_OK(set_duration(timeout, text));
     if (timeout < std::chrono::seconds(1) || timeout > std::chrono::hours(24)) {
         return invalid(quoted(text) + " is no time between 1s and 24h");
     }
@@ -267,7 +267,7 @@ const std::array kSettings{
     Setting{"http.allowed_hosts",
             "more names for this node, and hosts whose web pages may use it; *: any",
             [](C& c, T t) -> Status {
-                KVSTORE_CHECK_OK(rest::parse_host_names(t).status());
+                KVSTORE_TRY_OK(rest::parse_host_names(t).status());
                 c.http_allowed_hosts = t;
                 return {};
             },
@@ -553,7 +553,7 @@ Status apply_environment(Config& config, const char* (*lookup)(const char* name)
     for (const Setting& setting : kSettings) {
         const std::string variable = setting.environment_variable();
         if (const char* value = lookup(variable.c_str()); value != nullptr) {
-            KVSTORE_CHECK_OK(setting.set(config, value).with_context(variable));
+            KVSTORE_TRY_OK(setting.set(config, value).with_context(variable));
         }
     }
     return {};
@@ -624,10 +624,10 @@ Status check_config(const Config& config) {
         }
     }
     if (!config.join.empty()) {
-        KVSTORE_CHECK_OK(parse_join(config.join).status());
+        KVSTORE_TRY_OK(parse_join(config.join).status());
     }
     if (!config.peers.empty()) {
-        KVSTORE_CHECK_OK(parse_peers(config.peers).status());
+        KVSTORE_TRY_OK(parse_peers(config.peers).status());
     }
     return {};
 }

@@ -72,9 +72,9 @@ public:
             }
             const std::string name = prefix + item.first.Scalar();
             if (item.second.IsMap()) {
-                KVSTORE_CHECK_OK(read(item.second, name + ".", depth + 1));
+                KVSTORE_TRY_OK(read(item.second, name + ".", depth + 1));
             } else if (!item.second.IsNull() || !is_section(name)) {
-                KVSTORE_CHECK_OK(set(name, item.first.Mark(), item.second));
+                KVSTORE_TRY_OK(set(name, item.first.Mark(), item.second));
             }
         }
         return {};

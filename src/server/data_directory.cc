@@ -124,7 +124,7 @@ async::Task<Status> check_is_fresh(env::Disk* disk, std::string node_id) {
 async::Task<Result<DataDirectory>> make_marker(env::Disk* disk,
                                                std::string node_id,
                                                FreshIdentity fresh) {
-    KVSTORE_CO_CHECK_OK(co_await check_is_fresh(disk, node_id));
+    KVSTORE_CO_TRY_OK(co_await check_is_fresh(disk, node_id));
     DataDirectory directory;
     directory.node_id = std::move(node_id);
     directory.cluster_id = cluster_id_text(fresh.cluster_id);
@@ -132,7 +132,7 @@ async::Task<Result<DataDirectory>> make_marker(env::Disk* disk,
     directory.store = fresh.store;
     directory.founding = std::move(fresh.founding);
     directory.level = fresh.level;
-    KVSTORE_CO_CHECK_OK(co_await save_identity(disk, &directory));
+    KVSTORE_CO_TRY_OK(co_await save_identity(disk, &directory));
     co_return std::move(directory);
 }
 
@@ -162,7 +162,7 @@ async::Task<Status> save_identity(env::Disk* disk, DataDirectory* directory) {
     }
     content += directory->has_begun ? "begun yes\n" : "";
     content += "generation " + std::to_string(directory->generation) + "\n";
-    KVSTORE_CO_CHECK_OK(co_await env::write_twin_file(
+    KVSTORE_CO_TRY_OK(co_await env::write_twin_file(
         disk, std::string(kMarkerFile), with_checksum(std::move(content))));
     directory->repair = Status();
     co_return Status();
@@ -190,11 +190,11 @@ async::Task<Result<std::optional<DataDirectory>>> find_identity(env::Disk* disk)
 async::Task<Result<DataDirectory>> open_data_directory(env::Disk* disk,
                                                        std::string node_id,
                                                        FreshIdentity fresh) {
-    KVSTORE_CO_CHECK_OK(co_await disk->create_directories(""));
+    KVSTORE_CO_TRY_OK(co_await disk->create_directories(""));
     // A directory of somebody else is left as it is, without a lock file.
     KVSTORE_CO_TRY(const bool was_there, co_await has_marker(disk));
     if (!was_there) {
-        KVSTORE_CO_CHECK_OK(co_await check_is_fresh(disk, node_id));
+        KVSTORE_CO_TRY_OK(co_await check_is_fresh(disk, node_id));
     }
     auto locked = co_await disk->lock(std::string(kLockFile));
     KVSTORE_CO_TRY(std::unique_ptr<env::FileLock> lock, std::move(locked));

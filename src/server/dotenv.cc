@@ -70,7 +70,7 @@ Status apply_dotenv(Config& config, std::string_view content, std::string_view f
         rest.remove_prefix(std::min(end + 1, rest.size()));
         if (value) {
             const std::string place = std::string(file) + ":" + std::to_string(line_number);
-            KVSTORE_CHECK_OK(find_setting("grpc.addr")->set(config, *value).with_context(place));
+            KVSTORE_TRY_OK(find_setting("grpc.addr")->set(config, *value).with_context(place));
         }
     }
     return {};

@@ -67,8 +67,8 @@ async::Task<Result<std::unique_ptr<Node>>> Node::start(env::Env* env,
 }
 
 async::Task<Status> Node::open(Callback<void()> on_shutdown) {
-    KVSTORE_CO_CHECK_OK(check_config(config_));
-    KVSTORE_CO_CHECK_OK(co_await open_storage());
+    KVSTORE_CO_TRY_OK(check_config(config_));
+    KVSTORE_CO_TRY_OK(co_await open_storage());
     if (cluster_ != nullptr) {
         cluster::NodeFacts facts;
         const NodeAddresses told = advertised();
@@ -126,12 +126,12 @@ async::Task<Status> Node::open_storage() {
         co_await note_directory();
     }
     if (config_.durability == storage::Durability::kMemory) {
-        KVSTORE_CO_CHECK_OK(co_await check_may_forget());
+        KVSTORE_CO_TRY_OK(co_await check_may_forget());
     }
     replication::HostOptions options = host_options(config_, registry_);
     options.self = directory_.number;
     // Health is answered from here on, however long others are waited for.
-    KVSTORE_CO_CHECK_OK(listen());
+    KVSTORE_CO_TRY_OK(listen());
     if (!is_alone()) {
         door_.set_doing("it waits for the other nodes of its cluster");
         auto joined = co_await ClusterNode::open(&env_, &config_, &directory_, &registry_);
@@ -152,7 +152,7 @@ async::Task<Status> Node::open_storage() {
     store_options.is_new = !directory_.has_begun;
     store_options.level = directory_.level;
     if (cluster_ != nullptr) {
-        KVSTORE_CO_CHECK_OK(co_await cluster_->begin(host_.get()));
+        KVSTORE_CO_TRY_OK(co_await cluster_->begin(host_.get()));
         store_options.cluster.directory = &cluster_->directory();
         store_options.cluster.judge = cluster_.get();
     }

@@ -254,8 +254,8 @@ TEST_F(SimDiskFaults, CrashAtTheNthChange) {
         const OpenOptions options{.create = true};
         auto opened = co_await disk->open("a", options);
         KVSTORE_CO_TRY(const std::unique_ptr<env::File> file, std::move(opened));
-        KVSTORE_CO_CHECK_OK(co_await file->write(0, "1"));
-        KVSTORE_CO_CHECK_OK(co_await file->write(0, "2"));
+        KVSTORE_CO_TRY_OK(co_await file->write(0, "1"));
+        KVSTORE_CO_TRY_OK(co_await file->write(0, "2"));
         co_return co_await file->sync();
     };
     const std::uint64_t before = host.disk_changes();

@@ -127,7 +127,7 @@ Result<std::string> Host::flip_random_bit(std::string_view prefix) {
     for (const auto& [path, node] : names_.files()) {
         const std::uint64_t size = path.starts_with(prefix) ? node->content.size() : 0U;
         if (at < size) {
-            KVSTORE_CHECK_OK(flip_bit(path, at, bit));
+            KVSTORE_TRY_OK(flip_bit(path, at, bit));
             return path + ":" + std::to_string(at) + ":" + std::to_string(bit);
         }
         at -= size;

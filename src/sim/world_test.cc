@@ -19,8 +19,8 @@ async::Task<Status> write_and_sync(env::Disk* disk, std::string path, Bytes cont
     const env::OpenOptions options{.create = true};
     auto opened = co_await disk->open(path, options);
     KVSTORE_CO_TRY(const std::unique_ptr<env::File> file, std::move(opened));
-    KVSTORE_CO_CHECK_OK(co_await file->write(0, content));
-    KVSTORE_CO_CHECK_OK(co_await file->sync());
+    KVSTORE_CO_TRY_OK(co_await file->write(0, content));
+    KVSTORE_CO_TRY_OK(co_await file->sync());
     co_return co_await disk->sync_directory("");
 }
 

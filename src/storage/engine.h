@@ -37,7 +37,7 @@ inline constexpr std::size_t kTableCount = 5;
 enum class Lookup : std::uint8_t {
     kFound,
     kAbsent,
-    kMustLoad,  // only the disk knows: use load() or a view
+    kMustWait,  // not known without a wait: ask an engine with load() or a view
 };
 
 // A place in one table of a view. Blocks where the view does.
@@ -135,7 +135,7 @@ public:
     // Errors: kCorruption, kIoError.
     virtual async::Task<Result<std::optional<Bytes>>> load(Table table, Bytes key) = 0;
 
-    // True when find() would not answer kMustLoad for any key of kCurrent now: prefetch() has
+    // True when find() would not answer kMustWait for any key of kCurrent now: prefetch() has
     // nothing to do.
     [[nodiscard]] virtual bool is_resident() const = 0;
 

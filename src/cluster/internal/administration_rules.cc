@@ -131,7 +131,7 @@ Status check_remove(const ClusterState& state, const NodeRecord& node) {
     if (node.state == NodeState::kExpected) {
         return {};
     }
-    KVSTORE_CHECK_OK(check_removal(state.input, node.id));
+    KVSTORE_TRY_OK(check_removal(state.input, node.id));
     const bool has_begun = node.state != NodeState::kJoining;
     if (has_begun && seen(state, node.id).liveness != Liveness::kDead) {
         return conflict(called(node) +
@@ -226,7 +226,7 @@ Result<NodeRecord> changed_member(const ClusterState& state, NodeId id, MemberCh
         return wrong_state(node, change);
     }
     if (*next != node.state) {
-        KVSTORE_CHECK_OK(check_change(state, node, change));
+        KVSTORE_TRY_OK(check_change(state, node, change));
     }
     node.state = *next;
     node.is_learner = node.is_learner && change != MemberChange::kPromote;

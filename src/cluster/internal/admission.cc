@@ -120,7 +120,7 @@ Result<Admission> take_back(const ClusterView& view,
                           called(*holder) + " has taken the place of " + called(known) +
                               " and is not known to be dead; stop it first");
         }
-        KVSTORE_CHECK_OK(check_replaceable(view, *holder, liveness));
+        KVSTORE_TRY_OK(check_replaceable(view, *holder, liveness));
         admission.changes.push_back(replacement(view, *holder));
         admission.gives_place_away = true;
     }
@@ -150,10 +150,10 @@ Result<Admission> judge_newcomer(const ClusterView& view,
     if (!view.metadata.cluster.has_value()) {
         return Status(Code::kUnavailable, "the cluster is being formed; try again");
     }
-    KVSTORE_CHECK_OK(check_level(view, facts));
+    KVSTORE_TRY_OK(check_level(view, facts));
     ClusterRecord cluster = *view.metadata.cluster;
     const NodeRecord newcomer = record_of(cluster.next_node_id, facts);
-    KVSTORE_CHECK_OK(check_facts(newcomer));
+    KVSTORE_TRY_OK(check_facts(newcomer));
     KVSTORE_TRY(const NodeRecord* known, find_by_store(view.metadata, facts));
     if (known != nullptr && has_left(known->state)) {
         return take_back(view, *known, facts, liveness);
@@ -182,7 +182,7 @@ Result<Admission> judge_newcomer(const ClusterView& view,
                               "choose another name, wait until it is found dead, or remove it");
         }
         if (!planted_bug(PlantedBug::kNewcomerTakesNeededName)) {
-            KVSTORE_CHECK_OK(check_replaceable(view, *holder, liveness));
+            KVSTORE_TRY_OK(check_replaceable(view, *holder, liveness));
         }
         admission.changes.push_back(replacement(view, *holder));
         admission.gives_place_away = true;
@@ -214,12 +214,12 @@ Result<Admission> judge_announcement(const ClusterView& view, NodeId id, const N
                           " has another data directory than this one; a node that has lost its "
                           "disk joins as a new one");
     }
-    KVSTORE_CHECK_OK(check_level(view, facts));
+    KVSTORE_TRY_OK(check_level(view, facts));
     NodeRecord next = updated(*record, facts);
     if (next.state == NodeState::kJoining) {
         next.state = NodeState::kActive;
     }
-    KVSTORE_CHECK_OK(check_facts(next));
+    KVSTORE_TRY_OK(check_facts(next));
     Admission admission;
     admission.id = id;
     if (next != *record) {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
 
@@ -57,7 +57,7 @@ Session* AwaitedCall::session() const {
 }
 
 kv::Kv& Call::kv() {
-    return core_.kv();
+    return hub_.kv();
 }
 
 const kv::KeyspaceHandle& Call::keyspace() const {
@@ -65,7 +65,7 @@ const kv::KeyspaceHandle& Call::keyspace() const {
 }
 
 std::uint64_t Call::now_ms() {
-    return core_.now_ms();
+    return hub_.now_ms();
 }
 
 Outcome Call::ok() {
@@ -86,16 +86,17 @@ Outcome Call::integer(std::int64_t number) {
 storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     storage::Lookup found = storage::Lookup::kAbsent;
     if (loaded_.empty()) {
-        found = session_.is_readonly() ? core_.kv().find(session_.reads(), *keyspace(), key, record)
-                                       : core_.kv().find(*keyspace(), key, record);
+        found = session_.allows_stale_reads()
+                    ? hub_.kv().find(session_.reads(), *keyspace(), key, record)
+                    : hub_.kv().find(*keyspace(), key, record);
     } else if (loaded_[at].present) {
         *record = loaded_[at].record;
         found = storage::Lookup::kFound;
     }
     if (found == storage::Lookup::kFound && (spec_.flags & kFlagNoTouch) == 0) {
-        core_.accesses().note(key, core_.turn_ms());
+        hub_.accesses().note(key, hub_.turn_ms());
     }
-    Statistics& statistics = core_.statistics();
+    Statistics& statistics = hub_.statistics();
     statistics.hits += found == storage::Lookup::kFound ? 1U : 0U;
     statistics.misses += found == storage::Lookup::kAbsent ? 1U : 0U;
     return found;
@@ -132,7 +133,7 @@ ByteView Call::keep(Bytes bytes) {
 }
 
 mvcc::Command& Call::scratch_command() {
-    return core_.scratch_command();
+    return hub_.scratch_command();
 }
 
 Outcome Call::await(AwaitedHandler handler) {

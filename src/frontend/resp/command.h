@@ -16,7 +16,7 @@
 
 namespace kvstore::resp {
 
-class Core;
+class Hub;
 class Session;
 class Call;
 class Slot;
@@ -26,7 +26,7 @@ class TransactionStep;
 enum class Outcome : std::uint8_t {
     kReplied,    // the answer is written
     kSubmitted,  // a write or a coroutine will answer (it may have done so already)
-    kMustLoad,   // a read has to wait for the disk: call again with the records of its keys
+    kMustWait,   // a read has to wait for the disk: call again with the records of its keys
     kNotNow,     // call again when all commands before it have been answered
 };
 
@@ -123,7 +123,7 @@ struct LoadedRecord {
 //
 // Lifetime  Until the coroutine ends. The session may end before: ask.
 struct AwaitedCall {
-    Core& core;
+    Hub& hub;
     kv::KeyspaceHandle keyspace;
     kv::CallContext context;  // of the connection's reads
     OwnedArguments owned;
@@ -138,16 +138,13 @@ using AwaitedHandler = async::Task<void> (*)(AwaitedCall* call);
 // One command at its handler.
 class Call {
 public:
-    Call(Core& core,
-         Session& session,
-         const CommandSpec& spec,
-         Arguments arguments,
-         ReplyWriter reply)
-        : core_(core), session_(session), spec_(spec), arguments_(arguments), reply_(reply) {}
+    Call(
+        Hub& hub, Session& session, const CommandSpec& spec, Arguments arguments, ReplyWriter reply)
+        : hub_(hub), session_(session), spec_(spec), arguments_(arguments), reply_(reply) {}
     Call(const Call&) = delete;
     Call& operator=(const Call&) = delete;
 
-    [[nodiscard]] Core& core() { return core_; }
+    [[nodiscard]] Hub& hub() { return hub_; }
     [[nodiscard]] Session& session() { return session_; }
     [[nodiscard]] kv::Kv& kv();
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const;
@@ -204,7 +201,7 @@ public:
     void use_step(TransactionStep* step) { step_ = step; }
 
 private:
-    Core& core_;
+    Hub& hub_;
     Session& session_;
     const CommandSpec& spec_;
     Arguments arguments_;

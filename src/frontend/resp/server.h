@@ -41,7 +41,7 @@ struct Options {
     Callback<void()> on_shutdown;
 };
 
-class Core;
+class Hub;
 
 // Lifetime  Owned by the node, over a kv that outlives it. stop() before destruction.
 // Runs on   One core.
@@ -61,7 +61,7 @@ public:
     async::Task<void> stop();
 
 private:
-    std::unique_ptr<Core> core_;
+    std::unique_ptr<Hub> hub_;
 };
 
 }  // namespace kvstore::resp

@@ -32,7 +32,7 @@ Result<BatchItem> read_item(const json::value& value) {
         return invalid("must be an object with 'key' and 'value'");
     }
     const json::object& object = value.as_object();
-    KVSTORE_CHECK_OK(check_members(object, kMembersOfPut));
+    KVSTORE_TRY_OK(check_members(object, kMembersOfPut));
     BatchItem item;
     KVSTORE_TRY(auto key, bytes_member(object, "key"));
     KVSTORE_TRY(auto content, bytes_member(object, "value"));
@@ -47,11 +47,10 @@ Result<BatchItem> read_item(const json::value& value) {
 }
 
 Result<std::vector<BatchItem>> read_items(const http::Request& request, std::size_t count_max) {
-    KVSTORE_CHECK_OK(check_write_parameters(request, {"keyspace"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace"}));
     KVSTORE_TRY(const json::object body, parse_object(request));
     constexpr std::string_view kInItems = "it belongs to each item";
-    KVSTORE_CHECK_OK(
-        check_misplaced(body, {"ttl_seconds", "expected", "expected_base64"}, kInItems));
+    KVSTORE_TRY_OK(check_misplaced(body, {"ttl_seconds", "expected", "expected_base64"}, kInItems));
     if (request.parameter("ttl_seconds")) {
         return invalid("'?ttl_seconds=' has no effect here: " + std::string(kInItems));
     }
@@ -69,7 +68,7 @@ Result<std::vector<BatchItem>> read_items(const http::Request& request, std::siz
 }
 
 Result<std::vector<Bytes>> read_keys(const http::Request& request, std::size_t count_max) {
-    KVSTORE_CHECK_OK(check_write_parameters(request, {"keyspace", "consistency", "max_staleness"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "consistency", "max_staleness"}));
     KVSTORE_TRY(const json::object body, parse_object(request));
     return keys_member(body, "keys", count_max);
 }

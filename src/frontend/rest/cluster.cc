@@ -224,7 +224,7 @@ struct NewMemberRequest {
 
 Result<NewMemberRequest> new_member_of(const http::Request& request) {
     KVSTORE_TRY(const json::object body, parse_object(request));
-    KVSTORE_CHECK_OK(check_members(body, {"name", "learner"}));
+    KVSTORE_TRY_OK(check_members(body, {"name", "learner"}));
     const json::value* const name = body.if_contains("name");
     const json::value* const learner = body.if_contains("learner");
     if (name == nullptr || !name->is_string()) {

@@ -64,7 +64,7 @@ public:
     }
     async::Task<Result<kv::NewMember>> add_member(std::string name, kv::MemberRole role) override {
         asked.push_back("add " + name + (role == kv::MemberRole::kLearner ? " learner" : ""));
-        KVSTORE_CO_CHECK_OK(refusal);
+        KVSTORE_CO_TRY_OK(refusal);
         kv::NewMember member;
         member.record.id = NodeId(9);
         member.record.name = std::move(name);
@@ -94,7 +94,7 @@ public:
     async::Task<Result<kv::Upgrade>> upgrade() override { co_return mixed; }
     async::Task<Result<kv::Upgrade>> end_upgrade(Duration wait) override {
         asked.push_back("end upgrade wait " + std::to_string(wait / std::chrono::milliseconds(1)));
-        KVSTORE_CO_CHECK_OK(refusal);
+        KVSTORE_CO_TRY_OK(refusal);
         co_return mixed;
     }
 
@@ -110,7 +110,7 @@ private:
             what += " wait " + std::to_string(wait / std::chrono::milliseconds(1));
         }
         asked.push_back(std::move(what));
-        KVSTORE_CO_CHECK_OK(refusal);
+        KVSTORE_CO_TRY_OK(refusal);
         co_return progress;
     }
 };

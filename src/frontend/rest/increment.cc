@@ -36,12 +36,12 @@ Result<std::int64_t> step_of(const http::Request& request, const json::object& b
 Result<Increment> read_increment(const http::Request& request) {
     Increment increment;
     KVSTORE_TRY(increment.key, rest_of_path(request, kKeysPrefix, kIncrementSuffix));
-    KVSTORE_CHECK_OK(check_write_parameters(request, {"keyspace", "ttl_seconds", "by"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "ttl_seconds", "by"}));
     KVSTORE_TRY(increment.condition, header_condition(request));
     json::object body;
     if (!request.body.empty()) {
         KVSTORE_TRY(body, parse_object(request));
-        KVSTORE_CHECK_OK(check_members(body, {"by", "ttl_seconds", "expected", "expected_base64"}));
+        KVSTORE_TRY_OK(check_members(body, {"by", "ttl_seconds", "expected", "expected_base64"}));
     }
     KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));
     KVSTORE_TRY(increment.condition, one_condition(increment.condition, expected));

@@ -63,7 +63,7 @@ struct KeyWrite {
 Result<KeyWrite> read_put(const http::Request& request) {
     KeyWrite write;
     KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
-    KVSTORE_CHECK_OK(check_write_parameters(request, {"keyspace", "prev", "ttl_seconds"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "prev", "ttl_seconds"}));
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(const OwnedCondition header, header_condition(request));
     if (is_raw(request)) {
@@ -73,7 +73,7 @@ Result<KeyWrite> read_put(const http::Request& request) {
         return write;
     }
     KVSTORE_TRY(const json::object body, parse_object(request));
-    KVSTORE_CHECK_OK(check_members(body, kMembersOfPut));
+    KVSTORE_TRY_OK(check_members(body, kMembersOfPut));
     KVSTORE_TRY(auto value, bytes_member(body, "value"));
     if (!value) {
         return Status(Code::kInvalidArgument, "the body needs 'value' or 'value_base64'");
@@ -88,12 +88,12 @@ Result<KeyWrite> read_put(const http::Request& request) {
 Result<KeyWrite> read_delete(const http::Request& request) {
     KeyWrite write;
     KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
-    KVSTORE_CHECK_OK(check_write_parameters(request, {"keyspace", "prev"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "prev"}));
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(write.condition, header_condition(request));
     if (!request.body.empty()) {
         KVSTORE_TRY(const json::object body, parse_object(request));
-        KVSTORE_CHECK_OK(check_members(body, {"expected", "expected_base64"}));
+        KVSTORE_TRY_OK(check_members(body, {"expected", "expected_base64"}));
         KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));
         KVSTORE_TRY(write.condition, one_condition(write.condition, expected));
     }
@@ -131,19 +131,19 @@ std::optional<Bytes> place_of(std::string_view cursor) {
 }
 
 Result<mvcc::ScanRequest> read_scan(const http::Request& request, const kv::Limits& limits) {
-    KVSTORE_CHECK_OK(check_parameters(request,
-                                      {"keyspace",
-                                       "consistency",
-                                       "max_staleness",
-                                       "revision",
-                                       "prefix",
-                                       "from",
-                                       "to",
-                                       "limit",
-                                       "reverse",
-                                       "keys_only",
-                                       "count_only",
-                                       "cursor"}));
+    KVSTORE_TRY_OK(check_parameters(request,
+                                    {"keyspace",
+                                     "consistency",
+                                     "max_staleness",
+                                     "revision",
+                                     "prefix",
+                                     "from",
+                                     "to",
+                                     "limit",
+                                     "reverse",
+                                     "keys_only",
+                                     "count_only",
+                                     "cursor"}));
     mvcc::ScanRequest scan;
     if (const auto prefix = request.parameter("prefix")) {
         scan.from = *prefix;
@@ -207,7 +207,7 @@ bool RestService::try_get_key(const http::Request& request, http::Response& resp
                                        kv_.now_ms());
             break;
         case storage::Lookup::kAbsent: response = key_not_found(*key); break;
-        case storage::Lookup::kMustLoad: return false;
+        case storage::Lookup::kMustWait: return false;
     }
     put_session(response, *context->session);
     return true;

@@ -59,7 +59,7 @@ Result<std::optional<Duration>> history_member(const json::object& body) {
 }
 
 Status read_options(const json::object& body, kv::KeyspaceOptions& options) {
-    KVSTORE_CHECK_OK(check_members(
+    KVSTORE_TRY_OK(check_members(
         body, {"name", "replication", "replication_factor", "engine", "history", "split_at"}));
     KVSTORE_TRY(const auto replication, text_member(body, "replication"));
     if (replication == "quorum") {

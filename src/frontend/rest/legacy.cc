@@ -37,11 +37,11 @@ enum class Needs : std::uint8_t { kKey, kValue };
 
 // They take the names of the newer paths too.
 Result<LegacyWrite> read_write(const http::Request& request, Needs needs) {
-    KVSTORE_CHECK_OK(check_write_parameters(request, {"key", "keyspace", "ttl_seconds"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"key", "keyspace", "ttl_seconds"}));
     json::object body;
     if (needs == Needs::kValue || !request.body.empty()) {
         KVSTORE_TRY(body, parse_object(request));
-        KVSTORE_CHECK_OK(check_members(body, kMembersOfPut));
+        KVSTORE_TRY_OK(check_members(body, kMembersOfPut));
     }
     LegacyWrite write;
     KVSTORE_TRY(write.key, read_key(request, body));

@@ -49,7 +49,7 @@ Status KvFixture::open() {
     if (!host.has_value()) {
         return {Code::kUnavailable, "the machine went down"};
     }
-    KVSTORE_CHECK_OK(host->status());
+    KVSTORE_TRY_OK(host->status());
     host_ = *std::move(*host);
     auto kv = world_.try_block_on(machine_, Kv::open(&machine_.env(), host_.get(), options_));
     if (!kv.has_value()) {

@@ -57,7 +57,7 @@ Result<PastRecord> read_past(
     index.seek(scratch);
     const ByteView prefix = ByteView(scratch).substr(0, scratch.size() - sizeof(std::uint64_t));
     if (!index.valid() || !is_index_key_of(index.key(), prefix)) {
-        KVSTORE_CHECK_OK(index.status());
+        KVSTORE_TRY_OK(index.status());
         return PastRecord();
     }
     const Revision revision = index_key_revision(index.key());

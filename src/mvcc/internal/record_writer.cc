@@ -37,7 +37,7 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
     switch (engine_.find(Table::kCurrent, key, &found.stored)) {
         case storage::Lookup::kFound: found.exists = true; break;
         case storage::Lookup::kAbsent: break;
-        case storage::Lookup::kMustLoad: {
+        case storage::Lookup::kMustWait: {
             KVSTORE_TRY(found.exists, engine_.find_blocking(Table::kCurrent, key, &found.stored));
         }
     }

@@ -142,7 +142,7 @@ std::unique_ptr<MapEngine> MapEngine::reopen() const {
 Lookup MapEngine::find(Table table, ByteView key, ByteView* value) {
     KVSTORE_ASSERT(!closed_);
     if (!resident_ && table == Table::kCurrent && !prefetched_.contains(key)) {
-        return Lookup::kMustLoad;
+        return Lookup::kMustWait;
     }
     const Rows& rows = tables_[number(table)];
     const auto at = rows.find(key);

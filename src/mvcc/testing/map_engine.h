@@ -32,7 +32,7 @@ public:
 
     // ---- what a test may turn ----
 
-    // find() answers kMustLoad for keys of kCurrent that were not prefetched since the last commit.
+    // find() answers kMustWait for keys of kCurrent that were not prefetched since the last commit.
     void set_resident(bool resident) { resident_ = resident; }
     // The next commit() answers kUnavailable, once.
     void refuse_next_commit() { refuses_commit_ = true; }

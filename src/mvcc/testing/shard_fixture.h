@@ -140,7 +140,7 @@ public:
         switch (shard_->find(key, now_ms_, &record)) {
             case storage::Lookup::kFound: return record;
             case storage::Lookup::kAbsent: return std::nullopt;
-            case storage::Lookup::kMustLoad: break;
+            case storage::Lookup::kMustWait: break;
         }
         auto loaded = run_now(Shard::load(engine_.get(), Bytes(key), now_ms_, &loaded_));
         KVSTORE_ASSERT(loaded.ok());

@@ -97,7 +97,7 @@ Listener::~Listener() {
 Status Listener::start(env::AcceptHandler accept) {
     accept_ = std::make_shared<env::AcceptHandler>(std::move(accept));
     // Level-triggered: whoever was not accepted in this turn is reported again in the next one.
-    KVSTORE_CHECK_OK(world_.reactor.add(descriptor_, EPOLLIN, *this));
+    KVSTORE_TRY_OK(world_.reactor.add(descriptor_, EPOLLIN, *this));
     is_watched_ = true;
     return {};
 }

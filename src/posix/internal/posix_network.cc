@@ -66,13 +66,13 @@ PosixNetwork::~PosixNetwork() {
 Result<std::unique_ptr<env::Listener>> PosixNetwork::listen(const env::Address& address,
                                                             env::AcceptHandler accept) {
     KVSTORE_TRY(auto listener, Listener::open({*this, world_.reactor, world_.clock}, address));
-    KVSTORE_CHECK_OK(listener->start(std::move(accept)));
+    KVSTORE_TRY_OK(listener->start(std::move(accept)));
     return std::unique_ptr<env::Listener>(std::move(listener));
 }
 
 Result<PosixConnection*> PosixNetwork::adopt(int descriptor, env::Address peer) {
     auto connection = std::make_unique<PosixConnection>(*this, descriptor, std::move(peer));
-    KVSTORE_CHECK_OK(world_.reactor.add(descriptor, kConnectionEvents, *connection));
+    KVSTORE_TRY_OK(world_.reactor.add(descriptor, kConnectionEvents, *connection));
     connection->position = connections_.size();
     connections_.push_back(std::move(connection));
     if (sweep_timer_ == env::TimerId()) {

@@ -25,7 +25,7 @@ bool waits_for_disk(MessageKind kind) {
 
 }  // namespace
 
-void send(Core& core, Message&& message) {
+void send(ConsensusState& core, Message&& message) {
     message.from = core.id();
     message.group = core.config.group;
     if (message.term == Term()) {
@@ -42,7 +42,7 @@ void send(Core& core, Message&& message) {
     core.send_now.push_back(std::move(message));
 }
 
-void quarantine(Core& core, std::string reason) {
+void quarantine(ConsensusState& core, std::string reason) {
     if (core.quarantined || KVSTORE_RAFT_MUTANT(kSurvivesItsFailedWrite)) {
         return;
     }

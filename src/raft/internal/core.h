@@ -50,8 +50,8 @@ struct Reads {
     bool lease_forfeited = false;
 };
 
-struct Core {
-    Core(const Config& configuration, const LogView& view)
+struct ConsensusState {
+    ConsensusState(const Config& configuration, const LogView& view)
         : config(configuration), log(view, configuration), random(configuration.seed) {}
 
     Config config;
@@ -123,10 +123,10 @@ struct Core {
 
 // Fills in sender, group and, where it is not set, the term; puts the message where its
 // kind belongs: promises and acknowledgements wait for the disk, the rest does not.
-void send(Core& core, Message&& message);
+void send(ConsensusState& core, Message&& message);
 
 // The log or a message shows that a promise was broken, here or elsewhere: this member
 // takes no further part. The process lives.
-void quarantine(Core& core, std::string reason);
+void quarantine(ConsensusState& core, std::string reason);
 
 }  // namespace kvstore::raft

@@ -92,7 +92,7 @@ void Cluster::check(NodeId id, const Observation& before) {
     if (const char* broken = find_violation(before, after)) {
         fail("member " + std::to_string(id.value()) + ": " + broken);
     }
-    const Core& core = after.core();
+    const ConsensusState& core = after.core();
     if (core.quarantined) {
         if (!before.quarantined && !quarantine_allowed_) {
             fail("member " + std::to_string(id.value()) +
@@ -109,7 +109,7 @@ void Cluster::check(NodeId id, const Observation& before) {
 }
 
 void Cluster::check_commit(NodeId id, const Observation& before, const Node& node) {
-    const Core& core = node.core();
+    const ConsensusState& core = node.core();
     for (Index index = std::max(before.commit.next(), core.log.first_index());
          index <= core.log.committed();
          index = index.next()) {
@@ -127,7 +127,7 @@ void Cluster::check_commit(NodeId id, const Observation& before, const Node& nod
 }
 
 void Cluster::check_leader(NodeId id, const Node& node) {
-    const Core& core = node.core();
+    const ConsensusState& core = node.core();
     const auto [place, fresh] = leaders_.try_emplace(core.term, id);
     if (place->second != id) {
         fail("two leaders in term " + std::to_string(core.term.value()) + " (election safety)");

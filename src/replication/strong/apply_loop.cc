@@ -154,7 +154,7 @@ Status ApplyLoop::apply(const raft::Entry& entry) {
 }
 
 Status ApplyLoop::replay(const raft::Entry& entry) {
-    KVSTORE_CHECK_OK(apply(entry).with_context("index " + std::to_string(entry.index.value())));
+    KVSTORE_TRY_OK(apply(entry).with_context("index " + std::to_string(entry.index.value())));
     note_digest();
     if (++replayed_ % kBatchCommandsMax == 0) {
         Status committed = shard_->finish_batch();

@@ -234,7 +234,7 @@ async::Task<Status> KeptEntries::write(std::uint64_t number, Bytes content) {
         co_return Status(Code::kDiskFull, "the disk has little room left");
     }
     // Each time: a state that was received takes the folder away (settle_received_state()).
-    KVSTORE_CO_CHECK_OK(co_await env_.disk.create_directories(folder_));
+    KVSTORE_CO_TRY_OK(co_await env_.disk.create_directories(folder_));
     const env::OpenOptions options{.create = true};
     auto opened = co_await env_.disk.open(path_of(number), options);
     KVSTORE_CO_TRY(const std::unique_ptr<env::File> file, std::move(opened));

@@ -80,7 +80,7 @@ async::Task<bool> Maintenance::pause(Nap* nap, Duration span) {
 
 async::Task<Status> Maintenance::propose_and_wait(const mvcc::Command* command) {
     AwaitedProposal awaited(env_.scheduler);
-    KVSTORE_CO_CHECK_OK(group_.propose(*command, &awaited));
+    KVSTORE_CO_TRY_OK(group_.propose(*command, &awaited));
     co_return co_await awaited.done();
 }
 
@@ -141,7 +141,7 @@ async::Task<Status> Maintenance::propose_expiry(std::vector<mvcc::ExpiredKey> ex
                                    .value = {}};
             bytes += operation.key.size();
         }
-        KVSTORE_CO_CHECK_OK(co_await propose_and_wait(&command));
+        KVSTORE_CO_TRY_OK(co_await propose_and_wait(&command));
     }
     co_return Status();
 }
@@ -206,7 +206,7 @@ async::Task<Status> Maintenance::move_dated(std::int64_t ahead_ms) {
                 }
             }
             if (!command.operations.empty()) {
-                KVSTORE_CO_CHECK_OK(co_await propose_and_wait(&command));
+                KVSTORE_CO_TRY_OK(co_await propose_and_wait(&command));
             }
         }
         if (dated.next.empty()) {

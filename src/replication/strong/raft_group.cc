@@ -112,12 +112,12 @@ Status RaftGroup::not_leader() const {
 }
 
 Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) {
-    KVSTORE_CHECK_OK(rise_to(mvcc::level_of(operation)));
+    KVSTORE_TRY_OK(rise_to(mvcc::level_of(operation)));
     const Version stamp = clock_.stamp();
     const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
     const mvcc::Operation& proposed = settled ? *settled : operation;
     if (!node_ && apply_.can_apply_at_once()) {
-        KVSTORE_CHECK_OK(admit(0));
+        KVSTORE_TRY_OK(admit(0));
         apply_.apply_at_once(stamp, proposed, proposal);
         return {};
     }
@@ -130,7 +130,7 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
 }
 
 Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
-    KVSTORE_CHECK_OK(rise_to(mvcc::level_of(command)));
+    KVSTORE_TRY_OK(rise_to(mvcc::level_of(command)));
     Bytes encoded = std::move(scratch_);
     encoded.clear();
     mvcc::Command stamped = command;
@@ -151,7 +151,7 @@ Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
 }
 
 Status RaftGroup::gather(ByteView command, Proposal* proposal) {
-    KVSTORE_CHECK_OK(admit(command.size()));
+    KVSTORE_TRY_OK(admit(command.size()));
     if (node_ && pending_.empty()) {
         batch_began_ = shared_.env.clock.now();
     }

@@ -12,7 +12,7 @@ namespace {
 Result<raft::ConfState> configuration_after(const raft::ConfState& conf,
                                             const raft::ConfChange& change) {
     KVSTORE_TRY(raft::Membership membership, raft::restore_membership(conf, {}));
-    KVSTORE_CHECK_OK(raft::apply_change(membership, change, {}));
+    KVSTORE_TRY_OK(raft::apply_change(membership, change, {}));
     return membership.configuration.state();
 }
 
@@ -49,7 +49,7 @@ async::Task<Status> RaftGroup::settle_membership() {
         co_return Status();
     }
     AwaitedProposal nothing(shared_.env.scheduler);
-    KVSTORE_CO_CHECK_OK(propose(mvcc::Command(), &nothing));
+    KVSTORE_CO_TRY_OK(propose(mvcc::Command(), &nothing));
     co_return co_await nothing.done();
 }
 

@@ -145,7 +145,7 @@ Status RaftGroup::replay_committed(Index commit) {
     }
     while (apply_.applied() < log_.last_index() && (is_alone_ || apply_.applied() < commit)) {
         const raft::Entry* const entry = log_.find(apply_.applied().next());
-        KVSTORE_CHECK_OK(apply_.replay(*entry).with_context(shard_name(id_)));
+        KVSTORE_TRY_OK(apply_.replay(*entry).with_context(shard_name(id_)));
     }
     trim_log();
     return {};
@@ -157,9 +157,9 @@ async::Task<Status> RaftGroup::begin() {
         log_.restart(apply_.applied(), apply_.meta().term);
     }
     const bool is_hasty = planted_bug(PlantedBug::kGroupRecoversUncommitted);
-    KVSTORE_CO_CHECK_OK(replay_committed(is_hasty ? log_.last_index() : sure_commit()));
-    KVSTORE_CO_CHECK_OK(check_whole());
-    KVSTORE_CO_CHECK_OK(co_await shard_->finish_batch_when_ready());
+    KVSTORE_CO_TRY_OK(replay_committed(is_hasty ? log_.last_index() : sure_commit()));
+    KVSTORE_CO_TRY_OK(check_whole());
+    KVSTORE_CO_TRY_OK(co_await shard_->finish_batch_when_ready());
     clock_.take_in(shard_->state());
     go_on_to(Life::kRunning);
     if (shared_.wal == nullptr && is_alone_) {
@@ -169,7 +169,7 @@ async::Task<Status> RaftGroup::begin() {
     }
     // Commands that were applied without a log, and an installed snapshot, leave a hole in it.
     if (shared_.wal != nullptr && recovered_last_ != log_.last_index()) {
-        KVSTORE_CO_CHECK_OK(
+        KVSTORE_CO_TRY_OK(
             shared_.wal->append_start(*this, id_, log_.start_term(), log_.start_index()));
     }
     release_log();
@@ -177,7 +177,7 @@ async::Task<Status> RaftGroup::begin() {
     make_node();
     if (has_lost_entries) {
         // Before any entry: one that takes the place of a lost one need not be committed.
-        KVSTORE_CO_CHECK_OK(writer_.write_state(shared_.wal, *this));
+        KVSTORE_CO_TRY_OK(writer_.write_state(shared_.wal, *this));
     }
     if (is_alone_) {
         node_->campaign();

@@ -63,7 +63,7 @@ Status ReadyWriter::write(storage::Wal* wal, storage::WalClient& client) {
         if (appended.code() == Code::kDiskFull) {
             return send_votes_ahead(wal, client);
         }
-        KVSTORE_CHECK_OK(appended);
+        KVSTORE_TRY_OK(appended);
         writing_.push_back({.write = last_write_,
                             .seq = ready.seq,
                             .then_send = std::move(ready.send_after_persist)});
@@ -77,16 +77,16 @@ Status ReadyWriter::append(storage::Wal* wal, storage::WalClient& client, raft::
     if (ready.install != nullptr) {
         log_.restart(ready.install->index, ready.install->term);
         if (wal != nullptr) {
-            KVSTORE_CHECK_OK(
+            KVSTORE_TRY_OK(
                 wal->append_start(client, id_, ready.install->term, ready.install->index));
             last_write_ = wal->gathering_write();
         }
     }
     if (planted_bug(PlantedBug::kGroupCommitsBeforeEntries) && ready.hard && is_write) {
         note_commit(ready.hard->commit);
-        KVSTORE_CHECK_OK(write_state(wal, client));
+        KVSTORE_TRY_OK(write_state(wal, client));
     }
-    KVSTORE_CHECK_OK(append_entries(wal, client, ready));
+    KVSTORE_TRY_OK(append_entries(wal, client, ready));
     if (ready.hard) {
         KVSTORE_ASSERT(ready.hard->commit <= log_.last_index());
         note_commit(ready.hard->commit);
@@ -134,7 +134,7 @@ Status ReadyWriter::write_state(storage::Wal* wal, storage::WalClient& client) {
     if (is_state_written_ || wal == nullptr || planted_bug(PlantedBug::kGroupTermNotPersisted)) {
         return {};
     }
-    KVSTORE_CHECK_OK(wal->append_state(
+    KVSTORE_TRY_OK(wal->append_state(
         client, {.group = id_, .term = state_.term, .vote = state_.vote, .commit = state_.commit}));
     last_write_ = wal->gathering_write();
     is_state_written_ = true;
@@ -153,7 +153,7 @@ Status ReadyWriter::send_votes_ahead(storage::Wal* wal, storage::WalClient& clie
     if (votes.empty()) {
         return {};
     }
-    KVSTORE_CHECK_OK(write_state(wal, client));
+    KVSTORE_TRY_OK(write_state(wal, client));
     writing_.push_back({.write = last_write_, .seq = 0, .then_send = std::move(votes)});
     return {};
 }

@@ -202,7 +202,7 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
     if (replica_ != nullptr && replica_->shard().state().is_closed()) {
         return closed_status();
     }
-    KVSTORE_CHECK_OK(check_somewhere());
+    KVSTORE_TRY_OK(check_somewhere());
     if (shared_.transport == nullptr) {
         return {Code::kUnavailable, "this node has no replica of the shard, and knows no other"};
     }
@@ -462,7 +462,7 @@ async::Task<Result<Bytes>> RoutedGroup::ask_node(KnownLeader to,
                                                  async::Deadline deadline) {
     auto asked = std::make_shared<Asked>(shared_.env.scheduler, to, shared_.env.clock.now());
     auto question = std::make_unique<Question>(asked);
-    KVSTORE_CO_CHECK_OK(shared_.transport->start_call(
+    KVSTORE_CO_TRY_OK(shared_.transport->start_call(
         to.node, wire::kForwardTopic, *request, deadline, question.get()));
     question.release();
     asked_.push_back(asked);
@@ -486,7 +486,7 @@ void RoutedGroup::give_up_questions() {
 
 async::Task<Result<Bytes>> RoutedGroup::ask(Bytes request, AskWhom whom, async::Deadline deadline) {
     const std::size_t size = request.size() + kForwardOverhead;
-    KVSTORE_CO_CHECK_OK(check_somewhere());
+    KVSTORE_CO_TRY_OK(check_somewhere());
     if (shared_.transport == nullptr) {
         co_return Status(Code::kUnavailable, "there is no other node to ask");
     }

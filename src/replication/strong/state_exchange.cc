@@ -37,9 +37,9 @@ public:
 
     async::Task<Result<std::unique_ptr<storage::Engine>>> adopt() override {
         const ShardId shard = description_.id;
-        KVSTORE_CO_CHECK_OK(
+        KVSTORE_CO_TRY_OK(
             co_await env_.disk.rename(shard_engine_folder(shard), replaced_folder(shard)));
-        KVSTORE_CO_CHECK_OK(co_await settle_received_state(&env_.disk, shard));
+        KVSTORE_CO_TRY_OK(co_await settle_received_state(&env_.disk, shard));
         co_return co_await owner_.open_engine(description_, shard_engine_folder(shard));
     }
 
@@ -55,9 +55,9 @@ async::Task<Status> settle_received_state(env::Disk* disk, ShardId shard) {
     KVSTORE_CO_TRY(const bool has_engine, co_await disk->exists(shard_engine_folder(shard)));
     KVSTORE_CO_TRY(const bool has_received, co_await disk->exists(received_folder(shard)));
     if (!has_engine && has_received) {
-        KVSTORE_CO_CHECK_OK(
+        KVSTORE_CO_TRY_OK(
             co_await disk->rename(received_folder(shard), shard_engine_folder(shard)));
-        KVSTORE_CO_CHECK_OK(co_await disk->sync_directory(shard_folder(shard)));
+        KVSTORE_CO_TRY_OK(co_await disk->sync_directory(shard_folder(shard)));
     }
     for (const std::string& rubbish : {replaced_folder(shard),
                                        received_folder(shard),
@@ -65,7 +65,7 @@ async::Task<Status> settle_received_state(env::Disk* disk, ShardId shard) {
                                        kept_folder(shard)}) {
         KVSTORE_CO_TRY(const bool exists, co_await disk->exists(rubbish));
         if (exists) {
-            KVSTORE_CO_CHECK_OK(co_await disk->remove(rubbish));
+            KVSTORE_CO_TRY_OK(co_await disk->remove(rubbish));
         }
     }
     co_return Status();
@@ -285,21 +285,21 @@ async::Task<Result<GroupMeta>> StateExchange::store(TransferHeader header,
     if (group == nullptr) {
         co_return Status(Code::kNotFound, "no replica of shard " + std::to_string(shard.value()));
     }
-    KVSTORE_CO_CHECK_OK(co_await disk.remove(incoming_folder(shard)));
+    KVSTORE_CO_TRY_OK(co_await disk.remove(incoming_folder(shard)));
     auto opened = co_await owner_.open_engine(header.shard, incoming_folder(shard));
     KVSTORE_CO_TRY(const std::unique_ptr<storage::Engine> engine, std::move(opened));
     const Status stored = co_await receive_state(stream, engine.get(), header.applied);
     auto meta = co_await load_group_meta(engine.get());
     const Status closed = co_await engine->close();
-    KVSTORE_CO_CHECK_OK(stored);
-    KVSTORE_CO_CHECK_OK(closed);
-    KVSTORE_CO_CHECK_OK(meta.status());
+    KVSTORE_CO_TRY_OK(stored);
+    KVSTORE_CO_TRY_OK(closed);
+    KVSTORE_CO_TRY_OK(meta.status());
     if (!meta->has_value()) {
         co_return Status(Code::kCorruption, "the received state lacks its group");
     }
-    KVSTORE_CO_CHECK_OK(co_await disk.remove(received_folder(shard)));
-    KVSTORE_CO_CHECK_OK(co_await disk.rename(incoming_folder(shard), received_folder(shard)));
-    KVSTORE_CO_CHECK_OK(co_await disk.sync_directory(shard_folder(shard)));
+    KVSTORE_CO_TRY_OK(co_await disk.remove(received_folder(shard)));
+    KVSTORE_CO_TRY_OK(co_await disk.rename(incoming_folder(shard), received_folder(shard)));
+    KVSTORE_CO_TRY_OK(co_await disk.sync_directory(shard_folder(shard)));
     co_return **std::move(meta);
 }
 

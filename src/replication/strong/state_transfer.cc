@@ -118,7 +118,7 @@ async::Task<Status> send_state(storage::SnapshotSource* source, rpc::OutgoingStr
         Bytes chunk = encode_rows(rows);
         digest = hash64(chunk, digest);
         row_count += rows.size();
-        KVSTORE_CO_CHECK_OK(co_await stream->write(std::move(chunk)));
+        KVSTORE_CO_TRY_OK(co_await stream->write(std::move(chunk)));
     }
     co_return co_await stream->write(encode_end(row_count, digest));
 }
@@ -133,9 +133,9 @@ async::Task<Status> receive_state(rpc::IncomingStream* stream,
         if (chunk.empty()) {
             break;
         }
-        KVSTORE_CO_CHECK_OK(receiver.take(chunk));
+        KVSTORE_CO_TRY_OK(receiver.take(chunk));
         // Nobody uses what is not complete, so each part may be committed as if it were all.
-        KVSTORE_CO_CHECK_OK(co_await engine->commit_when_ready(applied));
+        KVSTORE_CO_TRY_OK(co_await engine->commit_when_ready(applied));
     }
     if (!receiver.is_complete()) {
         co_return Status(Code::kCorruption, "a shard's state ended before it was complete");

@@ -98,7 +98,7 @@ async::Task<Status> GroupCluster::open(Member* member) {
     KVSTORE_CO_TRY(member->wal, std::move(wal));
     member->shared->wal = member->wal.get();
     member->shared->incarnation = member->wal->statistics().last_sequence.value();
-    KVSTORE_CO_CHECK_OK(co_await member->group->begin());
+    KVSTORE_CO_TRY_OK(co_await member->group->begin());
     co_return co_await member->group->wait_caught_up();
 }
 
@@ -248,7 +248,7 @@ Status GroupCluster::read_barrier(std::uint64_t member, Duration patience) {
 }
 
 Result<std::optional<Bytes>> GroupCluster::read(std::uint64_t member, ByteView key) {
-    KVSTORE_CHECK_OK(read_barrier(member));
+    KVSTORE_TRY_OK(read_barrier(member));
     return local_value(member, key);
 }
 

@@ -48,7 +48,7 @@ public:
     [[nodiscard]] bool is_resident() const override { return rows_->is_resident(); }
     async::Task<Status> prefetch(std::vector<Bytes> keys) override {
         co_await wait();
-        KVSTORE_CO_CHECK_OK(faults_.prefetch);
+        KVSTORE_CO_TRY_OK(faults_.prefetch);
         co_return co_await rows_->prefetch(std::move(keys));
     }
     Result<bool> find_blocking(storage::Table table, ByteView key, ByteView* value) override {
@@ -72,7 +72,7 @@ public:
     }
     Status commit(Index applied) override {
         KVSTORE_ASSERT(!is_committing_);
-        KVSTORE_CHECK_OK(faults_.commit);
+        KVSTORE_TRY_OK(faults_.commit);
         if (faults_.refuses_commit) {
             return {Code::kUnavailable, "the engine is behind"};
         }
@@ -84,7 +84,7 @@ public:
         is_committing_ = true;
         co_await wait();
         is_committing_ = false;
-        KVSTORE_CO_CHECK_OK(faults_.commit);
+        KVSTORE_CO_TRY_OK(faults_.commit);
         co_return rows_->commit(applied);
     }
 
@@ -93,7 +93,7 @@ public:
     async::Task<Status> persist() override {
         co_await wait();
         ++faults_.persist_count;
-        KVSTORE_CO_CHECK_OK(faults_.persist);
+        KVSTORE_CO_TRY_OK(faults_.persist);
         co_return co_await rows_->persist();
     }
     [[nodiscard]] std::unique_ptr<storage::SnapshotSource> snapshot_source() override {

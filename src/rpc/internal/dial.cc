@@ -81,8 +81,8 @@ private:
     bool is_refused_ = false;
 };
 
-void say_hello(Core& core, Link& link, const Destination& to) {
-    wire::Hello mine = core.options.self;
+void say_hello(Hub& hub, Link& link, const Destination& to) {
+    wire::Hello mine = hub.options.self;
     mine.target = to.node;
     Bytes payload;
     wire::encode_hello(mine, payload);
@@ -91,31 +91,31 @@ void say_hello(Core& core, Link& link, const Destination& to) {
 
 }  // namespace
 
-Status judge_hello(Core& core, const wire::Hello& hello, NodeId expected) {
-    KVSTORE_CHECK_OK(wire::agree_on_version(core.options.self, hello).status());
-    KVSTORE_CHECK_OK(judge_identity(core.options.self, hello, expected));
-    return core.admit ? core.admit(hello) : Status();
+Status judge_hello(Hub& hub, const wire::Hello& hello, NodeId expected) {
+    KVSTORE_TRY_OK(wire::agree_on_version(hub.options.self, hello).status());
+    KVSTORE_TRY_OK(judge_identity(hub.options.self, hello, expected));
+    return hub.admit ? hub.admit(hello) : Status();
 }
 
-void refuse(Core& core, Link& link, const Status& why) {
-    core.instruments.handshakes_refused.add();
+void refuse(Hub& hub, Link& link, const Status& why) {
+    hub.instruments.handshakes_refused.add();
     Bytes payload;
     wire::encode_status(why, payload);
     link.send(wire::FrameKind::kHelloRefusal, 0, 0, payload);
     link.close_after_flush();
 }
 
-async::Task<Result<std::shared_ptr<Link>>> dial(Core* core,
+async::Task<Result<std::shared_ptr<Link>>> dial(Hub* hub,
                                                 Destination to,
                                                 async::Deadline deadline) {
     const std::string where = to.address.to_string();
-    deadline.at = std::min(deadline.at, core->now() + core->options.connect_timeout);
-    if (core->gate.is_closing()) {
+    deadline.at = std::min(deadline.at, hub->now() + hub->options.connect_timeout);
+    if (hub->gate.is_closing()) {
         co_return Status(Code::kUnavailable, "the transport has stopped");
     }
-    auto link = std::make_shared<Link>(*core, Link::Role::kConnected);
+    auto link = std::make_shared<Link>(*hub, Link::Role::kConnected);
     std::unique_ptr<env::ConnectionHandler> handler = link->make_handler();
-    auto connected = co_await core->env.network.connect(to.address, std::move(handler), deadline);
+    auto connected = co_await hub->env.network.connect(to.address, std::move(handler), deadline);
     if (!connected.ok()) {
         const Status why = connected.status();
         co_return Status(why.code(), std::string(why.message()));
@@ -123,30 +123,30 @@ async::Task<Result<std::shared_ptr<Link>>> dial(Core* core,
     if (!link->attach(**connected)) {
         co_return Status(Code::kUnavailable, where + ": closed the connection at once");
     }
-    if (core->is_stopping) {
+    if (hub->is_stopping) {
         link->close(Status());
         co_return Status(Code::kUnavailable, "the transport has stopped");
     }
 
-    Greeter greeter(core->env.scheduler, *link);
+    Greeter greeter(hub->env.scheduler, *link);
     link->set_deadline(deadline.at, "no answer to the handshake in time");
-    say_hello(*core, *link, to);
+    say_hello(*hub, *link, to);
     Result<wire::Hello> theirs = co_await greeter.answer();
     if (!theirs.ok()) {
         link->close(Status());
         const Status why = theirs.status().with_context(where);
         Code code = why.code();
         if (greeter.is_refused()) {
-            core->instruments.handshakes_refused.add();
-            core->on_refused_by(to.node, why);
+            hub->instruments.handshakes_refused.add();
+            hub->on_refused_by(to.node, why);
         } else if (code != Code::kDeadlineExceeded) {
             code = Code::kUnavailable;
         }
         co_return Status(code, std::string(why.message()));
     }
-    const Status verdict = judge_hello(*core, *theirs, to.node);
+    const Status verdict = judge_hello(*hub, *theirs, to.node);
     if (!verdict.ok()) {
-        refuse(*core, *link, verdict);
+        refuse(*hub, *link, verdict);
         co_return Status(verdict.code(), std::string(verdict.with_context(where).message()));
     }
     // It may have gone down behind its hello.

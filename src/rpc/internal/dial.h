@@ -8,7 +8,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "env/network.h"
-#include "rpc/internal/core.h"
+#include "rpc/internal/hub.h"
 #include "rpc/internal/link.h"
 #include "wire/frame.h"
 #include "wire/handshake.h"
@@ -17,10 +17,10 @@ namespace kvstore::rpc::internal {
 
 // Whether this node talks to who says `hello`. `expected` is who should: 0 anybody.
 // Errors: with words for the operator of either node; AdmitPeer's.
-Status judge_hello(Core& core, const wire::Hello& hello, NodeId expected);
+Status judge_hello(Hub& hub, const wire::Hello& hello, NodeId expected);
 
 // Tells the other end why not, counts it, and ends the connection.
-void refuse(Core& core, Link& link, const Status& why);
+void refuse(Hub& hub, Link& link, const Status& why);
 
 struct Destination {
     env::Address address;
@@ -32,8 +32,6 @@ struct Destination {
 //
 // Returns: an open link without a user. Whoever gets it closes it.
 // Errors:  kUnavailable, kDeadlineExceeded, or why one of the two refused; all with effect none.
-async::Task<Result<std::shared_ptr<Link>>> dial(Core* core,
-                                                Destination to,
-                                                async::Deadline deadline);
+async::Task<Result<std::shared_ptr<Link>>> dial(Hub* hub, Destination to, async::Deadline deadline);
 
 }  // namespace kvstore::rpc::internal

@@ -26,22 +26,22 @@ constexpr std::size_t kOutputKeepMax = 1U << 20U;
 
 class LinkHandler final : public env::ConnectionHandler {
 public:
-    LinkHandler(Core& core, std::shared_ptr<Link> link) : core_(core), link_(std::move(link)) {
-        const bool has_entered = core_.gate.try_enter();
+    LinkHandler(Hub& hub, std::shared_ptr<Link> link) : hub_(hub), link_(std::move(link)) {
+        const bool has_entered = hub_.gate.try_enter();
         KVSTORE_ASSERT(has_entered);
         if (link_->role_ == Link::Role::kAccepted) {
-            ++core_.incoming_connections;
+            ++hub_.incoming_connections;
         }
     }
     LinkHandler(const LinkHandler&) = delete;
     LinkHandler& operator=(const LinkHandler&) = delete;
     ~LinkHandler() override {
         if (link_->role_ == Link::Role::kAccepted) {
-            --core_.incoming_connections;
+            --hub_.incoming_connections;
         }
         // The link may hold the last reference to what lives in the gate.
         link_.reset();
-        core_.gate.leave();
+        hub_.gate.leave();
     }
 
     void on_input(Connection& /*connection*/) override { link_->on_input(); }
@@ -52,7 +52,7 @@ public:
     }
 
 private:
-    Core& core_;
+    Hub& hub_;
     std::shared_ptr<Link> link_;
 };
 
@@ -61,7 +61,7 @@ Link::~Link() {
 }
 
 std::unique_ptr<env::ConnectionHandler> Link::make_handler() {
-    return std::make_unique<LinkHandler>(core_, shared_from_this());
+    return std::make_unique<LinkHandler>(hub_, shared_from_this());
 }
 
 bool Link::attach(Connection& connection) {
@@ -71,9 +71,9 @@ bool Link::attach(Connection& connection) {
     connection_ = &connection;
     address_ = connection.peer();
     is_open_ = true;
-    number_ = ++core_.last_link;
-    core_.links.emplace(number_, this);
-    core_.instruments.connections.add(1);
+    number_ = ++hub_.last_link;
+    hub_.links.emplace(number_, this);
+    hub_.instruments.connections.add(1);
     return true;
 }
 
@@ -88,11 +88,11 @@ void Link::set_deadline(MonotonicTime when, std::string_view why) {
 void Link::begin(NodeId peer) {
     KVSTORE_ASSERT(is_open_);
     peer_ = peer;
-    payload_max_ = core_.options.frame_bytes_max;
+    payload_max_ = hub_.options.frame_bytes_max;
     has_begun_ = true;
     deadline_ = MonotonicTime::max();
-    heard_at_ = core_.now();
-    ping_at_ = heard_at_ + core_.options.ping_interval;
+    heard_at_ = hub_.now();
+    ping_at_ = heard_at_ + hub_.options.ping_interval;
     watch();
 }
 
@@ -101,7 +101,7 @@ void Link::begin(NodeId peer) {
 void Link::send(wire::FrameKind kind, std::uint16_t topic, std::uint64_t call, ByteView payload) {
     if (is_open_) {
         wire::append_frame(out_, kind, topic, call, payload);
-        core_.instruments.frames_sent.add();
+        hub_.instruments.frames_sent.add();
         flush_later();
     }
 }
@@ -109,7 +109,7 @@ void Link::send(wire::FrameKind kind, std::uint16_t topic, std::uint64_t call, B
 void Link::send_frames(ByteView frames, std::uint64_t count) {
     if (is_open_ && count > 0) {
         out_ += frames;
-        core_.instruments.frames_sent.add(count);
+        hub_.instruments.frames_sent.add(count);
         flush_later();
     }
 }
@@ -118,7 +118,7 @@ void Link::send_frames(ByteView frames, std::uint64_t count) {
 // for: the frames are down when the connection flushes.
 void Link::flush_later() {
     if (is_open_) {
-        core_.env.scheduler.at_turn_end(*this, Phase::kFlush);
+        hub_.env.scheduler.at_turn_end(*this, Phase::kFlush);
         connection_->flush_later();
     }
 }
@@ -168,14 +168,14 @@ void Link::hand_over() {
     }
     if (size > 0) {
         handed_over_ += size;
-        core_.instruments.bytes_sent.add(size);
+        hub_.instruments.bytes_sent.add(size);
         connection_->flush_later();
         if (user_ != nullptr) {
             user_->on_handed_over();
         }
     }
     if (is_open_ && !out_.empty() && refill_timer_ == env::TimerId()) {
-        refill_timer_ = core_.env.clock.start_timer(core_.now() + kRefillInterval, [this] {
+        refill_timer_ = hub_.env.clock.start_timer(hub_.now() + kRefillInterval, [this] {
             refill_timer_ = env::TimerId();
             hand_over();
         });
@@ -197,7 +197,7 @@ void Link::on_input() {
     }
     const std::size_t size = connection_->input().size();
     received_ += size - std::min(size, unread_);
-    core_.instruments.bytes_received.add(size - std::min(size, unread_));
+    hub_.instruments.bytes_received.add(size - std::min(size, unread_));
     unread_ = size;
     read_frames();
     if (refill_timer_ != env::TimerId()) {
@@ -240,8 +240,8 @@ bool Link::read_frame() {
         end_damaged("a wrong checksum");
         return false;
     }
-    core_.instruments.frames_received.add();
-    heard_at_ = core_.now();
+    hub_.instruments.frames_received.add();
+    heard_at_ = hub_.now();
     take_frame(**header, input.substr(wire::kFrameHeaderSize, size - wire::kFrameHeaderSize));
     if (!is_open_) {
         return false;
@@ -268,8 +268,8 @@ void Link::on_pong(const wire::FrameHeader& header) {
         return;
     }
     last_pong_ = last_ping_;
-    round_trip_ = core_.now() - ping_sent_at_;
-    core_.instruments.round_trip.record(static_cast<std::uint64_t>(round_trip_.count()));
+    round_trip_ = hub_.now() - ping_sent_at_;
+    hub_.instruments.round_trip.record(static_cast<std::uint64_t>(round_trip_.count()));
 }
 
 Received Link::kept_alone(ByteView payload) {
@@ -309,7 +309,7 @@ void Link::resume() {
     }
     const std::shared_ptr<Link> keep = shared_from_this();
     // What waited was no silence of the peer's.
-    heard_at_ = core_.now();
+    heard_at_ = hub_.now();
     read_frames();
     if (is_open_ && !is_paused_) {
         connection_->resume_input();
@@ -320,9 +320,9 @@ void Link::resume() {
 
 void Link::start_timer(MonotonicTime when) {
     if (timer_ != env::TimerId()) {
-        core_.env.clock.cancel_timer(timer_);
+        hub_.env.clock.cancel_timer(timer_);
     }
-    timer_ = core_.env.clock.start_timer(when, [this] {
+    timer_ = hub_.env.clock.start_timer(when, [this] {
         timer_ = env::TimerId();
         const std::shared_ptr<Link> keep = shared_from_this();
         on_timer();
@@ -332,7 +332,7 @@ void Link::start_timer(MonotonicTime when) {
 void Link::watch() {
     MonotonicTime when = deadline_;
     if (has_begun_) {
-        when = std::min(when, heard_at_ + core_.options.silence_max);
+        when = std::min(when, heard_at_ + hub_.options.silence_max);
         when = std::min(when, ping_at_);
     }
     if (when != MonotonicTime::max()) {
@@ -353,7 +353,7 @@ void Link::note_progress(MonotonicTime now) {
 }
 
 void Link::on_timer() {
-    const MonotonicTime now = core_.now();
+    const MonotonicTime now = hub_.now();
     if (now >= deadline_) {
         close(Status(Code::kDeadlineExceeded, deadline_words_));
         return;
@@ -363,14 +363,14 @@ void Link::on_timer() {
         return;
     }
     note_progress(now);
-    if (now >= heard_at_ + core_.options.silence_max) {
+    if (now >= heard_at_ + hub_.options.silence_max) {
         const auto silence = std::chrono::duration_cast<std::chrono::milliseconds>(now - heard_at_);
         close(Status(Code::kDeadlineExceeded,
                      "silent for " + std::to_string(silence.count()) + " ms"));
         return;
     }
     if (now >= ping_at_) {
-        ping_at_ = now + core_.options.ping_interval;
+        ping_at_ = now + hub_.options.ping_interval;
         if (role_ == Role::kConnected && last_pong_ == last_ping_) {
             ping_sent_at_ = now;
             send(wire::FrameKind::kPing, 0, ++last_ping_, {});
@@ -390,7 +390,7 @@ void Link::on_closed(const Status& reason) {
     if (is_open_) {
         close(reason.ok() ? Status(Code::kUnavailable, "the connection was closed") : reason);
     }
-    core_.links.erase(number_);
+    hub_.links.erase(number_);
     connection_ = nullptr;
 }
 
@@ -398,11 +398,11 @@ void Link::become_closed() {
     is_open_ = false;
     for (env::TimerId* timer : {&timer_, &refill_timer_}) {
         if (*timer != env::TimerId()) {
-            core_.env.clock.cancel_timer(*timer);
+            hub_.env.clock.cancel_timer(*timer);
             *timer = env::TimerId();
         }
     }
-    core_.instruments.connections.add(-1);
+    hub_.instruments.connections.add(-1);
     Bytes().swap(out_);
     out_sent_ = 0;
 }
@@ -430,7 +430,7 @@ void Link::abort(const Status& why) {
 
 void Link::end_damaged(std::string_view what) {
     if (is_open_) {
-        core_.instruments.frames_damaged.add();
+        hub_.instruments.frames_damaged.add();
         close(Status(Code::kCorruption,
                      "damaged input from " + address_.to_string() + ": " + std::string(what)));
     }

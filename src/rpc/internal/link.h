@@ -13,7 +13,7 @@
 #include "base/status.h"
 #include "env/clock.h"
 #include "env/network.h"
-#include "rpc/internal/core.h"
+#include "rpc/internal/hub.h"
 #include "wire/frame.h"
 
 namespace kvstore::rpc::internal {
@@ -60,7 +60,7 @@ public:
     // A hello or a refusal. Nobody who has not been admitted makes this node hold more.
     static constexpr std::size_t kHandshakeBytesMax = 8U << 10U;
 
-    Link(Core& core, Role role) : core_(core), role_(role) {}
+    Link(Hub& hub, Role role) : hub_(hub), role_(role) {}
     Link(const Link&) = delete;
     Link& operator=(const Link&) = delete;
     ~Link() override;
@@ -133,7 +133,7 @@ private:
     void note_progress(MonotonicTime now);
     void become_closed();
 
-    Core& core_;
+    Hub& hub_;
     Role role_;
     std::uint64_t number_ = 0;               // among the core's links, while open
     env::Connection* connection_ = nullptr;  // null before attach() and after the end

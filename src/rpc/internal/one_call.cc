@@ -60,16 +60,16 @@ private:
 }  // namespace
 
 async::Task<Result<Received>> call_address(
-    Core* core, env::Address address, Topic topic, Bytes request, async::Deadline deadline) {
-    if (request.size() > core->options.frame_bytes_max) {
+    Hub* hub, env::Address address, Topic topic, Bytes request, async::Deadline deadline) {
+    if (request.size() > hub->options.frame_bytes_max) {
         co_return Status(Code::kTooLarge,
                          "a request of " + std::to_string(request.size()) + " bytes");
     }
     Destination to;
     to.address = std::move(address);
     to.use = wire::ConnectionUse::kOneCall;
-    KVSTORE_CO_TRY(auto link, co_await dial(core, std::move(to), deadline));
-    OneCall call(core->env.scheduler, link);
+    KVSTORE_CO_TRY(auto link, co_await dial(hub, std::move(to), deadline));
+    OneCall call(hub->env.scheduler, link);
     link->set_deadline(deadline.at, "no answer in time");
     link->send(FrameKind::kCall, topic, 1, request);
     Result<Received> answer = co_await call.answer();

@@ -5,13 +5,13 @@
 #include "async/task.h"
 #include "base/bytes.h"
 #include "env/network.h"
-#include "rpc/internal/core.h"
+#include "rpc/internal/hub.h"
 #include "rpc/transport.h"
 
 namespace kvstore::rpc::internal {
 
 // As Transport::call_address().
 async::Task<Result<Received>> call_address(
-    Core* core, env::Address address, Topic topic, Bytes request, async::Deadline deadline);
+    Hub* hub, env::Address address, Topic topic, Bytes request, async::Deadline deadline);
 
 }  // namespace kvstore::rpc::internal

@@ -25,8 +25,8 @@ Status unavailable(Effect effect, std::string_view words) {
 
 }  // namespace
 
-Peer::Peer(Core& core, NodeId id, env::Address address)
-    : core_(core), id_(id), address_(std::move(address)), backoff_(core.options.backoff_min) {}
+Peer::Peer(Hub& hub, NodeId id, env::Address address)
+    : hub_(hub), id_(id), address_(std::move(address)), backoff_(hub.options.backoff_min) {}
 
 Peer::~Peer() {
     KVSTORE_ASSERT(state_ == State::kShutDown && calls_.size() == 0);
@@ -43,7 +43,7 @@ PeerStatus Peer::status() const {
 
 void Peer::cancel(env::TimerId& timer) {
     if (timer != env::TimerId()) {
-        core_.env.clock.cancel_timer(timer);
+        hub_.env.clock.cancel_timer(timer);
         timer = env::TimerId();
     }
 }
@@ -53,7 +53,7 @@ void Peer::cancel(env::TimerId& timer) {
 void Peer::connect() {
     cancel(retry_timer_);
     state_ = State::kConnecting;
-    core_.gate.spawn(attempt(shared_from_this(), ++attempt_));
+    hub_.gate.spawn(attempt(shared_from_this(), ++attempt_));
 }
 
 async::Task<void> Peer::attempt(std::shared_ptr<Peer> self, std::uint64_t number) {
@@ -61,7 +61,7 @@ async::Task<void> Peer::attempt(std::shared_ptr<Peer> self, std::uint64_t number
     to.address = self->address_;
     to.node = self->id_;
     to.use = wire::ConnectionUse::kPeer;
-    auto outcome = co_await dial(&self->core_, std::move(to), async::Deadline::never());
+    auto outcome = co_await dial(&self->hub_, std::move(to), async::Deadline::never());
     self->on_attempt_done(number, std::move(outcome));
 }
 
@@ -76,7 +76,7 @@ void Peer::on_attempt_done(std::uint64_t number, Result<std::shared_ptr<Link>> o
         on_connected(*std::move(outcome));
         return;
     }
-    core_.instruments.connects_failed.add();
+    hub_.instruments.connects_failed.add();
     waiting_.clear();
     retry_later(outcome.status());
 }
@@ -85,10 +85,10 @@ void Peer::on_connected(std::shared_ptr<Link> link) {
     link_ = std::move(link);
     link_->set_user(this);
     state_ = State::kConnected;
-    connected_at_ = core_.now();
+    connected_at_ = hub_.now();
     last_failure_ = Status();
     refusal_ = Status();
-    core_.tell_peer_state(id_, /*is_connected=*/true);
+    hub_.tell_peer_state(id_, /*is_connected=*/true);
     send_waiting_calls();
 }
 
@@ -113,9 +113,9 @@ void Peer::retry_later(const Status& why) {
     fail_calls(why);
     state_ = State::kWaiting;
     const auto half = static_cast<std::uint64_t>(backoff_.count()) / 2;
-    const Duration wait(static_cast<Duration::rep>(half + core_.env.entropy.next() % (half + 1)));
-    backoff_ = std::min(2 * backoff_, core_.options.backoff_max);
-    retry_timer_ = core_.env.clock.start_timer(core_.now() + wait, [this] {
+    const Duration wait(static_cast<Duration::rep>(half + hub_.env.entropy.next() % (half + 1)));
+    backoff_ = std::min(2 * backoff_, hub_.options.backoff_max);
+    retry_timer_ = hub_.env.clock.start_timer(hub_.now() + wait, [this] {
         retry_timer_ = env::TimerId();
         connect();
     });
@@ -125,10 +125,10 @@ void Peer::on_link_down(const Status& why) {
     round_trip_ = link_->round_trip();
     link_.reset();
     drop_open_frames();
-    core_.tell_peer_state(id_, /*is_connected=*/false);
+    hub_.tell_peer_state(id_, /*is_connected=*/false);
     // A peer that accepts and ends connections at once is left alone as one that refuses them.
-    if (core_.now() - connected_at_ >= core_.options.backoff_max) {
-        backoff_ = core_.options.backoff_min;
+    if (hub_.now() - connected_at_ >= hub_.options.backoff_max) {
+        backoff_ = hub_.options.backoff_min;
     }
     if (state_ == State::kConnected) {
         retry_later(why);
@@ -158,7 +158,7 @@ void Peer::set_address(const env::Address& address) {
     }
     // Calls that wait for an attempt wait for the next one.
     last_failure_ = Status();
-    backoff_ = core_.options.backoff_min;
+    backoff_ = hub_.options.backoff_min;
     connect();
 }
 
@@ -189,8 +189,8 @@ Bytes* Peer::message_buffer(Topic topic) {
     if (state_ == State::kIdle) {
         connect();
     }
-    if (link_ == nullptr || link_->waiting() + open_bytes() > core_.options.peer_output_max) {
-        core_.instruments.messages_dropped.add();
+    if (link_ == nullptr || link_->waiting() + open_bytes() > hub_.options.peer_output_max) {
+        hub_.instruments.messages_dropped.add();
         return nullptr;
     }
     auto frame = std::find_if(open_frames_.begin(), open_frames_.end(), [topic](const auto& open) {
@@ -211,8 +211,8 @@ Bytes* Peer::message_buffer(Topic topic) {
 
 void Peer::seal(OpenFrame& frame) {
     const std::size_t size = frame.bytes.size();
-    if (size > wire::kFrameHeaderSize + core_.options.frame_bytes_max) {
-        core_.instruments.messages_dropped.add();
+    if (size > wire::kFrameHeaderSize + hub_.options.frame_bytes_max) {
+        hub_.instruments.messages_dropped.add();
     } else if (size > wire::kFrameHeaderSize) {
         wire::seal_frame(frame.bytes, 0, FrameKind::kMessages, frame.topic, 0);
         link_->send_frames(frame.bytes, 1);
@@ -235,7 +235,7 @@ void Peer::before_flush() {
 void Peer::drop_open_frames() {
     for (const OpenFrame& frame : open_frames_) {
         if (frame.bytes.size() > wire::kFrameHeaderSize) {
-            core_.instruments.messages_dropped.add();
+            hub_.instruments.messages_dropped.add();
         }
     }
     open_frames_.clear();
@@ -244,10 +244,10 @@ void Peer::drop_open_frames() {
 // ---- calls ----
 
 Status Peer::admit_call(std::size_t size) const {
-    if (size > core_.options.frame_bytes_max) {
+    if (size > hub_.options.frame_bytes_max) {
         return {Code::kTooLarge,
                 "a request of " + std::to_string(size) + " bytes, where " +
-                    std::to_string(core_.options.frame_bytes_max) + " are allowed"};
+                    std::to_string(hub_.options.frame_bytes_max) + " are allowed"};
     }
     const bool may_wait = state_ == State::kConnecting && last_failure_.ok();
     if (link_ == nullptr && !may_wait) {
@@ -257,8 +257,7 @@ Status Peer::admit_call(std::size_t size) const {
     }
     const std::size_t waiting =
         link_ != nullptr ? link_->waiting() + open_bytes() : waiting_.size();
-    if (calls_.size() >= core_.options.calls_max ||
-        waiting + size > core_.options.peer_output_max) {
+    if (calls_.size() >= hub_.options.calls_max || waiting + size > hub_.options.peer_output_max) {
         return {Code::kOverloaded,
                 "too much waits for node " + std::to_string(id_.value()) + " already"};
     }
@@ -269,13 +268,13 @@ Status Peer::start_call(Topic topic, ByteView request, async::Deadline deadline,
     if (state_ == State::kIdle) {
         connect();
     }
-    KVSTORE_CHECK_OK(admit_call(request.size()));
-    const MonotonicTime now = core_.now();
+    KVSTORE_TRY_OK(admit_call(request.size()));
+    const MonotonicTime now = hub_.now();
     if (deadline.has_passed(now)) {
         return {Code::kDeadlineExceeded, "the call's time was up before it began"};
     }
     const std::uint64_t call = calls_.add(sink, deadline, now);
-    core_.instruments.calls_sent.add();
+    hub_.instruments.calls_sent.add();
     if (link_ != nullptr) {
         link_->send(FrameKind::kCall, topic, call, request);
     } else {
@@ -293,7 +292,7 @@ void Peer::set_deadline_timer(MonotonicTime deadline) {
     }
     cancel(deadline_timer_);
     deadline_at_ = calls_.next_check();
-    deadline_timer_ = core_.env.clock.start_timer(deadline_at_, [this] {
+    deadline_timer_ = hub_.env.clock.start_timer(deadline_at_, [this] {
         deadline_timer_ = env::TimerId();
         deadline_at_ = MonotonicTime::max();
         const std::shared_ptr<Peer> keep = shared_from_this();
@@ -302,11 +301,11 @@ void Peer::set_deadline_timer(MonotonicTime deadline) {
 }
 
 void Peer::fail_expired() {
-    std::vector<CallTable::Call> calls = calls_.take_expired(core_.now());
+    std::vector<CallTable::Call> calls = calls_.take_expired(hub_.now());
     set_deadline_timer(calls_.next_check());
     // What waits for a connection is not sent once it has expired; what was given to one may be.
     const Effect effect = link_ == nullptr ? Effect::kNone : Effect::kUnknown;
-    core_.instruments.calls_failed.add(calls.size());
+    hub_.instruments.calls_failed.add(calls.size());
     for (const CallTable::Call& call : calls) {
         call.sink->on_failed(Status(Code::kDeadlineExceeded, effect, "no answer in time"));
     }
@@ -319,10 +318,10 @@ void Peer::fail_calls(const Status& why) {
     if (calls_.size() == 0) {
         return;
     }
-    core_.instruments.calls_failed.add(calls_.size());
+    hub_.instruments.calls_failed.add(calls_.size());
     const std::string words =
         "node " + std::to_string(id_.value()) + ": " + std::string(why.message());
-    core_.post([calls = calls_.take_all(), below = handed_over_below_, words] {
+    hub_.post([calls = calls_.take_all(), below = handed_over_below_, words] {
         for (const CallTable::Call& call : calls) {
             const Effect effect = call.id < below ? Effect::kUnknown : Effect::kNone;
             call.sink->on_failed(unavailable(effect, words));

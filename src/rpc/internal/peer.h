@@ -13,7 +13,7 @@
 #include "base/status.h"
 #include "env/network.h"
 #include "rpc/internal/call_table.h"
-#include "rpc/internal/core.h"
+#include "rpc/internal/hub.h"
 #include "rpc/internal/link.h"
 #include "rpc/transport.h"
 
@@ -25,7 +25,7 @@ namespace kvstore::rpc::internal {
 //   a call of which nothing was handed to a socket fails with effect none, any other with unknown
 class Peer final : public LinkUser, public std::enable_shared_from_this<Peer> {
 public:
-    Peer(Core& core, NodeId id, env::Address address);
+    Peer(Hub& hub, NodeId id, env::Address address);
     Peer(const Peer&) = delete;
     Peer& operator=(const Peer&) = delete;
     ~Peer();
@@ -77,7 +77,7 @@ private:
     [[nodiscard]] std::size_t open_bytes() const;
     void cancel(env::TimerId& timer);
 
-    Core& core_;
+    Hub& hub_;
     NodeId id_;
     env::Address address_;
     State state_ = State::kIdle;

@@ -43,12 +43,12 @@ void Session::on_hello(const wire::FrameHeader& header, ByteView payload) {
         link_->end_damaged("no hello");
         return;
     }
-    Status verdict = judge_hello(core_, *hello, NodeId());
+    Status verdict = judge_hello(hub_, *hello, NodeId());
     if (verdict.ok() && use == ConnectionUse::kPeer && hello->node != NodeId()) {
         verdict = sessions_.admit(hello->node, hello->incarnation);
     }
     if (!verdict.ok()) {
-        refuse(core_, *link_, verdict);
+        refuse(hub_, *link_, verdict);
         sessions_.forget(*this);
         return;
     }
@@ -56,7 +56,7 @@ void Session::on_hello(const wire::FrameHeader& header, ByteView payload) {
     node_ = hello->node;
     incarnation_ = hello->incarnation;
     use_ = use;
-    wire::Hello mine = core_.options.self;
+    wire::Hello mine = hub_.options.self;
     mine.target = node_;
     Bytes answer;
     wire::encode_hello(mine, answer);
@@ -70,27 +70,27 @@ void Session::on_refusal(ByteView payload) {
         link_->end_damaged("an unreadable refusal");
         return;
     }
-    core_.instruments.handshakes_refused.add();
-    core_.on_refused_by(node_, why);
+    hub_.instruments.handshakes_refused.add();
+    hub_.on_refused_by(node_, why);
     link_->close(why);
 }
 
 void Session::on_messages(const wire::FrameHeader& header, ByteView payload) {
     // A topic that nobody serves is one of a later version.
-    if (Service* service = core_.find_service(header.topic); service != nullptr) {
+    if (Service* service = hub_.find_service(header.topic); service != nullptr) {
         service->on_messages(node_, Link::kept_alone(payload));
     }
 }
 
 void Session::on_call(const wire::FrameHeader& header, ByteView payload) {
-    core_.instruments.calls_received.add();
+    hub_.instruments.calls_received.add();
     ++calls_open_;
-    Service* service = core_.find_service(header.topic);
+    Service* service = hub_.find_service(header.topic);
     if (service == nullptr) {
         send_error(header.call,
                    Status(Code::kUnimplemented,
                           "this node serves no calls on topic " + std::to_string(header.topic)));
-    } else if (calls_open_ > core_.options.calls_max) {
+    } else if (calls_open_ > hub_.options.calls_max) {
         send_error(header.call, Status(Code::kOverloaded, "too many calls are open"));
     } else {
         Received request = link_->kept(payload);
@@ -102,7 +102,7 @@ void Session::send_answer(std::uint64_t call, ByteView answer) {
     if (!link_->is_open()) {
         return;
     }
-    if (answer.size() > core_.options.frame_bytes_max) {
+    if (answer.size() > hub_.options.frame_bytes_max) {
         send_error(call,
                    Status(Code::kTooLarge,
                           Effect::kUnknown,
@@ -127,13 +127,13 @@ void Session::send_error(std::uint64_t call, const Status& why) {
 
 // An answer cannot be dropped: who waits for it would not know. A broken connection tells him.
 void Session::end_if_not_read() {
-    if (link_->waiting() > core_.options.peer_output_max) {
+    if (link_->waiting() > hub_.options.peer_output_max) {
         link_->close(Status(Code::kOverloaded, "the peer does not take its answers"));
     }
 }
 
 void Session::on_stream_begin(const wire::FrameHeader& header, ByteView payload) {
-    Service* service = core_.find_service(header.topic);
+    Service* service = hub_.find_service(header.topic);
     if (service == nullptr) {
         Bytes error;
         wire::encode_status(
@@ -143,7 +143,7 @@ void Session::on_stream_begin(const wire::FrameHeader& header, ByteView payload)
         link_->send(FrameKind::kStreamError, 0, 0, error);
         link_->close_after_flush();
     } else {
-        serve_stream(core_, link_, service, node_, Bytes(payload));
+        serve_stream(hub_, link_, service, node_, Bytes(payload));
     }
     sessions_.forget(*this);
 }
@@ -153,15 +153,15 @@ void Session::on_link_down(const Status& /*why*/) {
 }
 
 std::unique_ptr<env::ConnectionHandler> Sessions::accept(env::Connection& connection) {
-    if (core_.is_stopping || core_.incoming_connections >= core_.options.incoming_connections_max) {
+    if (hub_.is_stopping || hub_.incoming_connections >= hub_.options.incoming_connections_max) {
         return nullptr;
     }
-    auto link = std::make_shared<Link>(core_, Link::Role::kAccepted);
+    auto link = std::make_shared<Link>(hub_, Link::Role::kAccepted);
     std::unique_ptr<env::ConnectionHandler> handler = link->make_handler();
     const bool is_open = link->attach(connection);
     KVSTORE_ASSERT(is_open);
-    link->set_deadline(core_.now() + core_.options.connect_timeout, "no hello in time");
-    sessions_.push_back(std::make_shared<Session>(core_, *this, link));
+    link->set_deadline(hub_.now() + hub_.options.connect_timeout, "no hello in time");
+    sessions_.push_back(std::make_shared<Session>(hub_, *this, link));
     link->set_user(sessions_.back().get());
     return handler;
 }

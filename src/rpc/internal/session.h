@@ -11,7 +11,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "env/network.h"
-#include "rpc/internal/core.h"
+#include "rpc/internal/hub.h"
 #include "rpc/internal/link.h"
 #include "rpc/transport.h"
 #include "wire/frame.h"
@@ -27,8 +27,8 @@ class Session final : public LinkUser,
                       public AnswerRoute,
                       public std::enable_shared_from_this<Session> {
 public:
-    Session(Core& core, Sessions& sessions, std::shared_ptr<Link> link)
-        : core_(core), sessions_(sessions), link_(std::move(link)) {}
+    Session(Hub& hub, Sessions& sessions, std::shared_ptr<Link> link)
+        : hub_(hub), sessions_(sessions), link_(std::move(link)) {}
     Session(const Session&) = delete;
     Session& operator=(const Session&) = delete;
     ~Session() override = default;
@@ -51,7 +51,7 @@ private:
     void on_stream_begin(const wire::FrameHeader& header, ByteView payload);
     void end_if_not_read();
 
-    Core& core_;
+    Hub& hub_;
     Sessions& sessions_;
     std::shared_ptr<Link> link_;
     bool has_begun_ = false;
@@ -66,7 +66,7 @@ private:
 // Lifetime  Owned by the transport.
 class Sessions {
 public:
-    explicit Sessions(Core& core) : core_(core) {}
+    explicit Sessions(Hub& hub) : hub_(hub) {}
 
     // For the listener. Null: there are too many.
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
@@ -76,7 +76,7 @@ public:
     void forget(const Session& session);
 
 private:
-    Core& core_;
+    Hub& hub_;
     std::vector<std::shared_ptr<Session>> sessions_;
 };
 

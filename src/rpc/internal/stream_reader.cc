@@ -18,8 +18,8 @@ using wire::FrameKind;
 // Lifetime  Shared by the coroutine that serves the stream and by the service's end of it.
 class Reader final : public LinkUser {
 public:
-    Reader(Core& core, std::shared_ptr<Link> link)
-        : link_(std::move(link)), changed_(core.env.scheduler), ended_(core.env.scheduler) {
+    Reader(Hub& hub, std::shared_ptr<Link> link)
+        : link_(std::move(link)), changed_(hub.env.scheduler), ended_(hub.env.scheduler) {
         link_->set_pace(OutputPace::kAtOnce);
         link_->set_user(this);
     }
@@ -149,9 +149,9 @@ async::Task<void> serve(std::shared_ptr<Reader> reader,
 }  // namespace
 
 void serve_stream(
-    Core& core, std::shared_ptr<Link> link, Service* service, NodeId from, Bytes header) {
-    auto reader = std::make_shared<Reader>(core, std::move(link));
-    core.gate.spawn(serve(std::move(reader), service, from, std::move(header)));
+    Hub& hub, std::shared_ptr<Link> link, Service* service, NodeId from, Bytes header) {
+    auto reader = std::make_shared<Reader>(hub, std::move(link));
+    hub.gate.spawn(serve(std::move(reader), service, from, std::move(header)));
 }
 
 }  // namespace kvstore::rpc::internal

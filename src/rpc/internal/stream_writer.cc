@@ -19,8 +19,8 @@ using wire::FrameKind;
 // Lifetime  Owned by who writes. May outlive the transport, whose stop() ends the stream.
 class Writer final : public OutgoingStream, public LinkUser {
 public:
-    Writer(Core& core, std::shared_ptr<Link> link)
-        : core_(core), link_(std::move(link)), changed_(core.env.scheduler) {
+    Writer(Hub& hub, std::shared_ptr<Link> link)
+        : hub_(hub), link_(std::move(link)), changed_(hub.env.scheduler) {
         link_->set_pace(OutputPace::kAtOnce);
         link_->set_user(this);
     }
@@ -40,12 +40,12 @@ public:
                              "a chunk of " + std::to_string(chunk.size()) + " bytes");
         }
         if (link_->is_open()) {
-            const MonotonicTime may_send = core_.stream_rate.reserve(chunk.size(), core_.now());
-            while (is_under_way() && core_.now() < may_send) {
+            const MonotonicTime may_send = hub_.stream_rate.reserve(chunk.size(), hub_.now());
+            while (is_under_way() && hub_.now() < may_send) {
                 co_await wait_until(may_send);
             }
-            if (!is_under_way() && core_.now() < may_send) {
-                core_.stream_rate.give_back(chunk.size());
+            if (!is_under_way() && hub_.now() < may_send) {
+                hub_.stream_rate.give_back(chunk.size());
                 co_return failure_;
             }
         }
@@ -59,7 +59,7 @@ public:
     async::Task<Result<Bytes>> finish(async::Deadline deadline) override {
         link_->send(FrameKind::kStreamEnd, 0, 0, {});
         while (is_under_way()) {
-            if (deadline.has_passed(core_.now())) {
+            if (deadline.has_passed(hub_.now())) {
                 fail(Status(Code::kDeadlineExceeded, "no answer to the stream in time"));
                 link_->close(failure_);
                 break;
@@ -87,11 +87,11 @@ private:
         changed_.reset();
         env::TimerId timer;
         if (when != MonotonicTime::max()) {
-            timer = core_.env.clock.start_timer(when, [this] { changed_.set(); });
+            timer = hub_.env.clock.start_timer(when, [this] { changed_.set(); });
         }
         co_await changed_;
         if (timer != env::TimerId()) {
-            core_.env.clock.cancel_timer(timer);
+            hub_.env.clock.cancel_timer(timer);
         }
     }
 
@@ -123,9 +123,9 @@ private:
         }
     }
 
-    Core& core_;
+    Hub& hub_;
     std::shared_ptr<Link> link_;
-    std::size_t frame_bytes_max_ = core_.options.frame_bytes_max;
+    std::size_t frame_bytes_max_ = hub_.options.frame_bytes_max;
     Status failure_;
     std::optional<Bytes> answer_;
     async::Event changed_;
@@ -133,13 +133,13 @@ private:
 
 }  // namespace
 
-async::Task<Result<std::unique_ptr<OutgoingStream>>> open_stream(Core* core,
+async::Task<Result<std::unique_ptr<OutgoingStream>>> open_stream(Hub* hub,
                                                                  NodeId peer,
                                                                  env::Address address,
                                                                  Topic topic,
                                                                  Bytes header,
                                                                  async::Deadline deadline) {
-    if (header.size() > core->options.frame_bytes_max) {
+    if (header.size() > hub->options.frame_bytes_max) {
         co_return Status(Code::kTooLarge,
                          "a stream header of " + std::to_string(header.size()) + " bytes");
     }
@@ -147,8 +147,8 @@ async::Task<Result<std::unique_ptr<OutgoingStream>>> open_stream(Core* core,
     to.address = std::move(address);
     to.node = peer;
     to.use = wire::ConnectionUse::kStream;
-    KVSTORE_CO_TRY(auto link, co_await dial(core, std::move(to), deadline));
-    auto writer = std::make_unique<Writer>(*core, link);
+    KVSTORE_CO_TRY(auto link, co_await dial(hub, std::move(to), deadline));
+    auto writer = std::make_unique<Writer>(*hub, link);
     link->send(FrameKind::kStreamBegin, topic, 0, header);
     co_return std::unique_ptr<OutgoingStream>(std::move(writer));
 }

@@ -193,7 +193,7 @@ async::Task<Result<Bytes>> write_stream(Transport* transport,
     KVSTORE_CO_TRY(auto stream,
                    co_await transport->open_stream(to, kTopic, std::move(header), deadline));
     for (Bytes& chunk : chunks) {
-        KVSTORE_CO_CHECK_OK(co_await stream->write(std::move(chunk)));
+        KVSTORE_CO_TRY_OK(co_await stream->write(std::move(chunk)));
     }
     auto answer = co_await stream->finish(deadline);
     co_return answer;

@@ -178,7 +178,7 @@ TEST_F(LsmCorruptionTest, AfterACorruptReadEveryCallSaysSo) {
     ASSERT_EQ(scan_all(), Told::kYes);
 
     ByteView value;
-    EXPECT_EQ(engine().find(Table::kCurrent, "any", &value), Lookup::kMustLoad);
+    EXPECT_EQ(engine().find(Table::kCurrent, "any", &value), Lookup::kMustWait);
     EXPECT_EQ(run(engine().load(Table::kCurrent, "any")).status().code(), Code::kCorruption);
     EXPECT_EQ(engine().find_blocking(Table::kCurrent, "any", &value).status().code(),
               Code::kCorruption);

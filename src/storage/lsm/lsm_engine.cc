@@ -52,8 +52,8 @@ async::Task<Result<std::unique_ptr<Engine>>> open_lsm_engine(env::Env* env,
         co_return Status(Code::kUnimplemented,
                          "the lsm engine needs a real disk: " + directory + " has no native path");
     }
-    KVSTORE_CO_CHECK_OK(co_await env->disk.create_directories(directory));
-    KVSTORE_CO_CHECK_OK(co_await env->disk.sync_directory(parent_of(directory)));
+    KVSTORE_CO_TRY_OK(co_await env->disk.create_directories(directory));
+    KVSTORE_CO_TRY_OK(co_await env->disk.sync_directory(parent_of(directory)));
     KVSTORE_CO_TRY(options.must_hold_data,
                    co_await has_database(&env->disk, directory, options.must_hold_data));
     if (options.shared == nullptr) {

@@ -135,7 +135,7 @@ public:
     bool get(ByteView key) override {
         ByteView value;
         const Lookup lookup = engine_->find(Table::kCurrent, key, &value);
-        if (lookup != Lookup::kMustLoad) {
+        if (lookup != Lookup::kMustWait) {
             return lookup == Lookup::kFound;
         }
         auto loaded = runtime_->block_on(engine_->load(Table::kCurrent, Bytes(key)));

@@ -73,7 +73,7 @@ TEST_F(LsmFailureTest, AFailedFlushClosesTheEngineToReadsAndWrites) {
 
     EXPECT_EQ(engine().durable_index(), Index(0));
     ByteView value;
-    EXPECT_EQ(engine().find(Table::kCurrent, "a", &value), Lookup::kMustLoad);
+    EXPECT_EQ(engine().find(Table::kCurrent, "a", &value), Lookup::kMustWait);
     const auto found = engine().find_blocking(Table::kCurrent, "a", &value);
     EXPECT_EQ(found.status().code(), Code::kIoError);
     EXPECT_NE(found.status().message().find(directory().string()), std::string::npos);

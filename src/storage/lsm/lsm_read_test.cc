@@ -60,7 +60,7 @@ TEST_F(LsmReadTest, FindDoesNotGoToTheDisk) {
     open_cold(2000);
 
     EXPECT_FALSE(engine().is_resident());
-    EXPECT_EQ(look(key_of(1500)), Lookup::kMustLoad);
+    EXPECT_EQ(look(key_of(1500)), Lookup::kMustWait);
     EXPECT_EQ(engine().statistics().blocking_read_count, 0U);
 }
 
@@ -130,7 +130,7 @@ TEST_F(LsmReadTest, PrefetchBringsRecordsAndAbsenceUntilTheCommit) {
     commit(2);
     std::uint64_t dropped = 0;
     for (const Bytes& key : keys) {
-        dropped += look(key) == Lookup::kMustLoad ? 1 : 0;
+        dropped += look(key) == Lookup::kMustWait ? 1 : 0;
     }
     EXPECT_GT(dropped, 0U);
 }
@@ -163,7 +163,7 @@ async::Task<void> load_into(Engine* engine, Bytes key, Result<std::optional<Byte
 // Until the pool has read the block that `neighbour` stands in.
 void spin_until_read(Engine* engine, ByteView neighbour) {
     ByteView ignored;
-    while (engine->find(Table::kCurrent, neighbour, &ignored) == Lookup::kMustLoad) {
+    while (engine->find(Table::kCurrent, neighbour, &ignored) == Lookup::kMustWait) {
     }
 }
 
@@ -186,8 +186,8 @@ async::Task<void> commit_while_reading(Engine* engine,
 
 TEST_F(LsmReadTest, AReadOnItsWayDuringACommitDoesNotBringTheOldRecord) {
     open_cold(2000);
-    ASSERT_EQ(look(key_of(1001)), Lookup::kMustLoad);
-    ASSERT_EQ(look(key_of(1801)), Lookup::kMustLoad);
+    ASSERT_EQ(look(key_of(1001)), Lookup::kMustWait);
+    ASSERT_EQ(look(key_of(1801)), Lookup::kMustWait);
     Status prefetched(Code::kInternal, "under way");
     Result<std::optional<Bytes>> loaded = Status(Code::kInternal, "under way");
 

@@ -53,7 +53,7 @@ MemoryEngine::MemoryEngine(env::Env* env, std::string directory, MemoryEngineOpt
 MemoryEngine::~MemoryEngine() = default;
 
 async::Task<Status> MemoryEngine::recover() {
-    KVSTORE_CO_CHECK_OK(co_await create_directory());
+    KVSTORE_CO_TRY_OK(co_await create_directory());
     KVSTORE_CO_TRY(const std::optional<std::string> path, co_await find_snapshot(env_, directory_));
     if (!path.has_value()) {
         if (options_.must_hold_data) {
@@ -75,12 +75,12 @@ async::Task<Status> MemoryEngine::recover() {
 // A snapshot is worth nothing when the folder that it lies in is gone after a power cut.
 async::Task<Status> MemoryEngine::create_directory() {
     // Also when it exists: an earlier start may have been killed before its name was durable.
-    KVSTORE_CO_CHECK_OK(co_await env_->disk.create_directories(directory_));
+    KVSTORE_CO_TRY_OK(co_await env_->disk.create_directories(directory_));
     std::string parent = directory_;
     while (!parent.empty()) {
         const std::size_t slash = parent.rfind('/');
         parent.resize(slash == std::string::npos ? 0 : slash);
-        KVSTORE_CO_CHECK_OK(co_await env_->disk.sync_directory(parent));
+        KVSTORE_CO_TRY_OK(co_await env_->disk.sync_directory(parent));
     }
     co_return Status();
 }

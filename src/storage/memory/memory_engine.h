@@ -22,7 +22,7 @@ namespace kvstore::storage {
 
 // Lifetime  As Engine. Snapshot sources and readers end before it does.
 // Runs on   One core, but for what a RowReader does.
-// Never     Blocks, or answers kMustLoad.
+// Never     Blocks, or answers kMustWait.
 class MemoryEngine final : public Engine {
 public:
     MemoryEngine(env::Env* env, std::string directory, MemoryEngineOptions options);

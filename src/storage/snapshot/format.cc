@@ -117,7 +117,7 @@ Status visit_rows(ByteView payload, std::uint32_t row_count, SnapshotVisitor& vi
         if (!from.ok() || table >= kTableCount) {
             return {Code::kCorruption, "a row that cannot be read, with a checksum that fits"};
         }
-        KVSTORE_CHECK_OK(visitor.on_row(static_cast<Table>(table), key, value));
+        KVSTORE_TRY_OK(visitor.on_row(static_cast<Table>(table), key, value));
     }
     if (!from.at_end()) {
         return {Code::kCorruption, "bytes after the last row, with a checksum that fits"};

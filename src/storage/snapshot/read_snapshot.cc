@@ -23,15 +23,15 @@ public:
         const env::OpenOptions options{.writable = false};
         auto opened = co_await env_->disk.open(path_, options);
         KVSTORE_CO_TRY(file_, std::move(opened));
-        KVSTORE_CO_CHECK_OK(co_await read_header(shard));
+        KVSTORE_CO_TRY_OK(co_await read_header(shard));
         for (;;) {
             auto found = co_await read_block();
             KVSTORE_CO_TRY(const BlockHeader block, std::move(found));
             const ByteView bytes = ByteView(buffer_).substr(used_, block.size());
             const ByteView payload = bytes.substr(kBlockHeaderSize);
             if (block.kind == BlockKind::kEnd) {
-                KVSTORE_CO_CHECK_OK(check_end(payload));
-                KVSTORE_CO_CHECK_OK(co_await check_nothing_follows(block));
+                KVSTORE_CO_TRY_OK(check_end(payload));
+                KVSTORE_CO_TRY_OK(co_await check_nothing_follows(block));
                 break;
             }
             const Status visited = visit_rows(payload, block.row_count, *visitor);
@@ -81,7 +81,7 @@ private:
             const auto header = find_block_header(bytes, offset_);
             const std::size_t needed = header ? header->size() : kBlockHeaderSize;
             if (bytes.size() < needed && !at_end_) {
-                KVSTORE_CO_CHECK_OK(co_await fill(needed));
+                KVSTORE_CO_TRY_OK(co_await fill(needed));
                 continue;
             }
             if (header && bytes.size() >= needed && is_block_whole(bytes, *header, chain_)) {

@@ -95,7 +95,7 @@ async::Task<Status> remove_unfinished(env::Env* env, std::string directory) {
     for (std::size_t i = 0; i < entries.size(); ++i) {
         const std::string name = entries[i].name;
         if (name.starts_with(kPrefix) && name.ends_with(kUnfinished)) {
-            KVSTORE_CO_CHECK_OK(co_await env->disk.remove(directory + "/" + name));
+            KVSTORE_CO_TRY_OK(co_await env->disk.remove(directory + "/" + name));
         }
     }
     co_return Status();
@@ -109,14 +109,14 @@ async::Task<Status> remove_old_snapshots(env::Env* env, std::string directory) {
     }
     for (std::size_t i = 0; i + kSnapshotKeepCount < found.size(); ++i) {
         const std::string path = directory + "/" + snapshot_name(found[i]);
-        KVSTORE_CO_CHECK_OK(co_await env->disk.remove(path));
+        KVSTORE_CO_TRY_OK(co_await env->disk.remove(path));
     }
     co_return co_await env->disk.sync_directory(directory);
 }
 
 async::Task<Result<std::optional<std::string>>> find_snapshot(env::Env* env,
                                                               std::string directory) {
-    KVSTORE_CO_CHECK_OK(co_await remove_unfinished(env, directory));
+    KVSTORE_CO_TRY_OK(co_await remove_unfinished(env, directory));
     auto listed = co_await list_snapshots(env, directory);
     KVSTORE_CO_TRY(const std::vector<Index> found, std::move(listed));
     KVSTORE_CO_TRY(const Index noted, co_await find_noted(env, directory));
@@ -131,7 +131,7 @@ async::Task<Result<std::optional<std::string>>> find_snapshot(env::Env* env,
     }
     // Its writer may have been killed between giving the name and making it durable. Whoever opens
     // it lets the log go, so a power cut must not be able to take the name back.
-    KVSTORE_CO_CHECK_OK(co_await env->disk.sync_directory(directory));
+    KVSTORE_CO_TRY_OK(co_await env->disk.sync_directory(directory));
     co_return std::optional<std::string>(directory + "/" + snapshot_name(found.back()));
 }
 

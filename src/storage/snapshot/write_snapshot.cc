@@ -23,10 +23,10 @@ public:
         : env_(env), bytes_per_second_(bytes_per_second), begun_(env->clock.now()) {}
 
     async::Task<Status> write(std::string path, ShardId shard, SnapshotSource* source) {
-        KVSTORE_CO_CHECK_OK(co_await env_->disk.remove(path));
+        KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path));
         auto opened = co_await env_->disk.open(path, kCreate);
         KVSTORE_CO_TRY(file_, std::move(opened));
-        KVSTORE_CO_CHECK_OK(co_await write_header(shard, source->applied_index()));
+        KVSTORE_CO_TRY_OK(co_await write_header(shard, source->applied_index()));
         for (;;) {
             auto next = co_await source->next(kBlockPayloadAim);
             KVSTORE_CO_TRY(const std::vector<SnapshotSource::Row> rows, std::move(next));
@@ -37,17 +37,17 @@ public:
                 put_row(block_, rows[i].table, rows[i].key, rows[i].value);
                 ++rows_in_block_;
                 if (block_.size() >= kBlockHeaderSize + kBlockPayloadAim) {
-                    KVSTORE_CO_CHECK_OK(co_await write_rows());
+                    KVSTORE_CO_TRY_OK(co_await write_rows());
                 }
             }
         }
         if (rows_in_block_ > 0) {
-            KVSTORE_CO_CHECK_OK(co_await write_rows());
+            KVSTORE_CO_TRY_OK(co_await write_rows());
         }
         put_totals(block_, totals_);
-        KVSTORE_CO_CHECK_OK(co_await write_block(BlockKind::kEnd));
+        KVSTORE_CO_TRY_OK(co_await write_block(BlockKind::kEnd));
         if (!planted_bug(PlantedBug::kSnapshotRenameBeforeSync)) {
-            KVSTORE_CO_CHECK_OK(co_await file_->sync());
+            KVSTORE_CO_TRY_OK(co_await file_->sync());
         }
         file_.reset();
         co_return Status();
@@ -62,14 +62,14 @@ private:
     async::Task<Status> write_header(ShardId shard, Index applied) {
         const auto header = encode_snapshot_header({.shard = shard, .applied = applied});
         const ByteView bytes(header.data(), header.size());
-        KVSTORE_CO_CHECK_OK(co_await file_->write(0, bytes));
+        KVSTORE_CO_TRY_OK(co_await file_->write(0, bytes));
         chain_ = snapshot_chain_begin(bytes);
         offset_ = bytes.size();
         co_return Status();
     }
 
     async::Task<Status> write_rows() {
-        KVSTORE_CO_CHECK_OK(co_await write_block(BlockKind::kRows));
+        KVSTORE_CO_TRY_OK(co_await write_block(BlockKind::kRows));
         co_return co_await keep_pace();
     }
 
@@ -81,7 +81,7 @@ private:
         if (kind == BlockKind::kRows) {
             add_block(totals_, block_, rows_in_block_);
         }
-        KVSTORE_CO_CHECK_OK(co_await file_->write(offset_, block_));
+        KVSTORE_CO_TRY_OK(co_await file_->write(offset_, block_));
         offset_ += block_.size();
         block_.assign(kBlockHeaderSize, '\0');
         rows_in_block_ = 0;
@@ -92,7 +92,7 @@ private:
     async::Task<Status> keep_pace() {
         co_await async::yield(env_->scheduler);
         if (offset_ - synced_ >= kSyncPiece) {
-            KVSTORE_CO_CHECK_OK(co_await file_->sync());
+            KVSTORE_CO_TRY_OK(co_await file_->sync());
             synced_ = offset_;
         }
         if (bytes_per_second_ > 0) {
@@ -127,7 +127,7 @@ async::Task<Result<SnapshotInfo>> write_snapshot(env::Env* env,
                                                  ShardId shard,
                                                  SnapshotSource* source,
                                                  std::uint64_t bytes_per_second) {
-    KVSTORE_CO_CHECK_OK(co_await env->disk.create_directories(directory));
+    KVSTORE_CO_TRY_OK(co_await env->disk.create_directories(directory));
     const Index applied = source->applied_index();
     const std::string path = directory + "/" + snapshot_name(applied);
     const std::string aside = path + ".new";
@@ -145,9 +145,9 @@ async::Task<Result<SnapshotInfo>> write_snapshot(env::Env* env,
         }
         co_return written;
     }
-    KVSTORE_CO_CHECK_OK(co_await env->disk.sync_directory(directory));
-    KVSTORE_CO_CHECK_OK(co_await note_newest(env, directory, applied));
-    KVSTORE_CO_CHECK_OK(co_await remove_old_snapshots(env, directory));
+    KVSTORE_CO_TRY_OK(co_await env->disk.sync_directory(directory));
+    KVSTORE_CO_TRY_OK(co_await note_newest(env, directory, applied));
+    KVSTORE_CO_TRY_OK(co_await remove_old_snapshots(env, directory));
     co_return SnapshotInfo{.path = path,
                            .shard = shard,
                            .applied = applied,

@@ -238,7 +238,7 @@ bool begins_with_checkpoint(ByteView payload) noexcept {
 Status visit_items(ByteView payload, RecordVisitor& visitor) {
     Decoder from(payload);
     while (!from.at_end()) {
-        KVSTORE_CHECK_OK(visit_item(from, visitor));
+        KVSTORE_TRY_OK(visit_item(from, visitor));
     }
     return {};
 }

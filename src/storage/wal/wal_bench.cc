@@ -87,7 +87,7 @@ public:
         const auto begin = SteadyClock::now();
         for (int i = 0; i < batch_count; ++i) {
             for (int k = 0; k < batch_size; ++k) {
-                KVSTORE_CO_CHECK_OK(append());
+                KVSTORE_CO_TRY_OK(append());
             }
             co_await client_.wait_for(last_);
         }
@@ -104,7 +104,7 @@ public:
         for (std::uint64_t i = 0; i < count; i += 1000) {
             const auto from = SteadyClock::now();
             for (int k = 0; k < 1000; ++k) {
-                KVSTORE_CO_CHECK_OK(append());
+                KVSTORE_CO_TRY_OK(append());
             }
             appending += seconds_since(from);
             co_await client_.wait_for(last_);
@@ -135,17 +135,17 @@ private:
 async::Task<Status> run(env::Env* env, std::uint64_t entry_count) {
     Bench bench(env);
     WalOptions options;
-    KVSTORE_CO_CHECK_OK(co_await bench.open(options));
+    KVSTORE_CO_TRY_OK(co_await bench.open(options));
     // Until segments are recycled rather than made.
-    KVSTORE_CO_CHECK_OK(co_await bench.fill(100'000));
+    KVSTORE_CO_TRY_OK(co_await bench.fill(100'000));
     bench.release();
     for (const int batch_size : {1, 8, 64}) {
-        KVSTORE_CO_CHECK_OK(co_await bench.commit_batches(batch_size, 3000));
+        KVSTORE_CO_TRY_OK(co_await bench.commit_batches(batch_size, 3000));
         bench.release();
     }
-    KVSTORE_CO_CHECK_OK(co_await bench.fill(entry_count));
-    KVSTORE_CO_CHECK_OK(co_await bench.close());
-    KVSTORE_CO_CHECK_OK(co_await bench.open(options));
+    KVSTORE_CO_TRY_OK(co_await bench.fill(entry_count));
+    KVSTORE_CO_TRY_OK(co_await bench.close());
+    KVSTORE_CO_TRY_OK(co_await bench.open(options));
     co_return co_await bench.close();
 }
 

@@ -21,7 +21,7 @@ bool is_response(const std::string& type) {
 }
 
 // etcd's requests bear no term, and its candidates let answers fall.
-bool is_disputed(const Core& core, const Message& message) {
+bool is_disputed(const ConsensusState& core, const Message& message) {
     switch (message.kind) {
         case MessageKind::kReadIndex:
             return message.term != core.term || !Environment::serves_read_alike(core);
@@ -54,7 +54,7 @@ void Environment::indented(Action&& action) {
     output_ = std::move(outer);
 }
 
-bool Environment::serves_read_alike(const Core& core) {
+bool Environment::serves_read_alike(const ConsensusState& core) {
     constexpr std::size_t kFew = 3;
     const std::size_t voters = core.voters().ids().size();
     const bool odd = voters == 1 && (core.voters().joint() || !core.voters().contains(core.id()));

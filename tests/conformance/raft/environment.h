@@ -52,7 +52,7 @@ public:
     // leaders let it wait for a first commit of the term, count confirmations for each read
     // alone (among three voters the same as ours), ask others even where they are the only
     // voter of both configurations, and ask nobody where another is the only voter.
-    [[nodiscard]] static bool serves_read_alike(const Core& core);
+    [[nodiscard]] static bool serves_read_alike(const ConsensusState& core);
 
 private:
     // A message on the network, or one of etcd's local ones, of which there is only the

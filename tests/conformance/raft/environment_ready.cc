@@ -125,7 +125,7 @@ std::vector<Environment::Parcel> Environment::persist_responses(const Member& on
         parcel.local = true;
         parcels.push_back(std::move(parcel));
     }
-    const Core& core = one.node->core();
+    const ConsensusState& core = one.node->core();
     if (one.async && (core.log.has_tail() || ready.install != nullptr)) {
         Parcel parcel;
         parcel.to = one.config.id;

@@ -82,7 +82,7 @@ void Member::act(Deed& deed, Action&& action) {
     const Observation before = observe(*node_);
     action(*node_);
     const char* broken = find_violation(before, *node_);
-    const Core& core = node_->core();
+    const ConsensusState& core = node_->core();
     if (broken == nullptr && core.quarantined) {
         broken = core.quarantine_reason.c_str();
     }
@@ -198,7 +198,7 @@ void Member::apply(Deed& deed, const std::vector<Entry>& entries) {
 }
 
 std::uint64_t Member::fingerprint(const Relabelling& names) const {
-    const Core& core = node_->core();
+    const ConsensusState& core = node_->core();
     RelabelledPrint print(names);
     print.add(core.id()).add(core.term).add(core.vote).add(core.leader);
     print.add(static_cast<std::uint64_t>(core.role));

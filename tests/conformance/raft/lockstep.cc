@@ -247,7 +247,7 @@ private:
     std::vector<Line> read(const Environment& environment, const std::string& id) {
         const Node& reader = environment.node(std::stoull(id));
         if (reader.leader() != kNoNode) {
-            const Core& core = environment.node(reader.leader().value()).core();
+            const ConsensusState& core = environment.node(reader.leader().value()).core();
             if (core.term != reader.term() || !Environment::serves_read_alike(core)) {
                 return {{"process-ready " + id, ""}};
             }
@@ -260,7 +260,7 @@ private:
                                   std::uint64_t choice,
                                   const std::string& other) {
         const std::string id = std::to_string(leader);
-        const Core& core = environment.node(leader).core();
+        const ConsensusState& core = environment.node(leader).core();
         const Index cut = environment.applied(leader);
         if (choice < 10 && cut > environment.first_index(leader).next() &&
             someone_lacks(core, previous(cut))) {
@@ -296,7 +296,7 @@ private:
     }
 
     // Whether cutting the log there leaves a peer that needs a snapshot.
-    static bool someone_lacks(const Core& core, Index index) {
+    static bool someone_lacks(const ConsensusState& core, Index index) {
         return std::any_of(core.peers().begin(), core.peers().end(), [index](const auto& peer) {
             return peer.progress.next() <= index;
         });
@@ -311,7 +311,7 @@ private:
     }
 
     // Some voter is left, without which etcd panics.
-    std::string steps(const Core& core, std::uint64_t leader) {
+    std::string steps(const ConsensusState& core, std::uint64_t leader) {
         if (core.voters().joint() && random_.chance(2, 3)) {
             return "";
         }

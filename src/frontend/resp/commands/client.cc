@@ -8,7 +8,7 @@
 #include "base/parse.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -17,7 +17,7 @@ namespace {
 std::string flags_of(Session& session) {
     std::string flags;
     flags += session.transaction().is_open() ? "x" : "";
-    flags += session.is_readonly() ? "r" : "";
+    flags += session.allows_stale_reads() ? "r" : "";
     return flags.empty() ? "N" : flags;
 }
 
@@ -47,7 +47,7 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
 }
 
 std::string describe(Call& call, Session& session) {
-    return describe(session, call.core().turn_ms());
+    return describe(session, call.hub().turn_ms());
 }
 
 Outcome client_id(Call& call) {
@@ -115,7 +115,7 @@ Outcome client_list(Call& call) {
         }
     }
     std::vector<std::string> lines;
-    for (Session* session = call.core().first_session(); session != nullptr;
+    for (Session* session = call.hub().first_session(); session != nullptr;
          session = session->next) {
         if (!wants_none && (ids.empty() || std::ranges::count(ids, session->id()) > 0)) {
             lines.push_back(describe(call, *session) + "\n");
@@ -200,7 +200,7 @@ Outcome client_kill(Call& call) {
         return Outcome::kReplied;
     }
     std::int64_t count = 0;
-    for (Session* session = call.core().first_session(); session != nullptr;) {
+    for (Session* session = call.hub().first_session(); session != nullptr;) {
         Session* const next = session->next;
         if (filter.matches(*session, call.session())) {
             kill(call, *session);
@@ -245,13 +245,13 @@ Outcome client_pause(Call& call) {
     if (call.size() > 3 && !is_of_writes && !equals_ignoring_case(call[3], "all")) {
         return call.fail("ERR CLIENT PAUSE mode must be WRITE or ALL");
     }
-    call.core().pause_for(std::chrono::milliseconds(std::min(*span, kSpanMax)),
-                          is_of_writes ? Pause::kWrites : Pause::kAll);
+    call.hub().pause_for(std::chrono::milliseconds(std::min(*span, kSpanMax)),
+                         is_of_writes ? Pause::kWrites : Pause::kAll);
     return call.ok();
 }
 
 Outcome client_unpause(Call& call) {
-    call.core().pause_for(Duration::zero(), Pause::kNone);
+    call.hub().pause_for(Duration::zero(), Pause::kNone);
     return call.ok();
 }
 

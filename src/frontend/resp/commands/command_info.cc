@@ -6,7 +6,7 @@
 
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
 namespace {

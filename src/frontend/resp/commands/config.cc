@@ -6,7 +6,7 @@
 
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
 namespace {
@@ -17,7 +17,7 @@ Outcome config_get(Call& call) {
         patterns.push_back(lower_case(call[at]));
     }
     std::vector<std::pair<std::string_view, std::string_view>> found;
-    for (const auto& [name, value] : call.core().configuration().all()) {
+    for (const auto& [name, value] : call.hub().configuration().all()) {
         for (const std::string& pattern : patterns) {
             if (glob_matches(pattern, name)) {
                 found.emplace_back(name, value);
@@ -53,19 +53,19 @@ Outcome config_set(Call& call) {
         if (!names.insert(name).second) {
             return fail_to_set(call, name, "duplicate parameter");
         }
-        const std::string why = call.core().configuration().refusal(name, call[at + 1]);
+        const std::string why = call.hub().configuration().refusal(name, call[at + 1]);
         if (!why.empty()) {
             return fail_to_set(call, name, why);
         }
     }
     for (std::size_t at = 2; at < call.size(); at += 2) {
-        call.core().configure(lower_case(call[at]), call[at + 1]);
+        call.hub().configure(lower_case(call[at]), call[at + 1]);
     }
     return call.ok();
 }
 
 Outcome config_resetstat(Call& call) {
-    call.core().reset_statistics();
+    call.hub().reset_statistics();
     return call.ok();
 }
 

@@ -6,7 +6,7 @@
 #include "base/parse.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -65,7 +65,7 @@ async::Task<void> make_database(AwaitedCall* call) {
     const auto number = parse_int64(call->arguments()[1]);
     const auto database = static_cast<unsigned>(number.value_or(0));
     const kv::CallContext context;
-    auto keyspace = co_await call->core.kv().ensure_keyspace(context, database_name(database));
+    auto keyspace = co_await call->hub.kv().ensure_keyspace(context, database_name(database));
     if (!keyspace.ok()) {
         call->reply.status(keyspace.status());
         co_return;
@@ -184,7 +184,7 @@ Outcome select_command(Call& call) {
     if (!number) {
         return call.fail("ERR value is not an integer or out of range");
     }
-    if (*number < 0 || *number >= static_cast<std::int64_t>(call.core().options().databases)) {
+    if (*number < 0 || *number >= static_cast<std::int64_t>(call.hub().options().databases)) {
         return call.fail("ERR DB index is out of range");
     }
     const auto database = static_cast<unsigned>(*number);

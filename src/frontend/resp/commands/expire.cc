@@ -107,7 +107,7 @@ std::optional<std::int64_t> expiry_shown(Call& call, Show show) {
     switch (call.find(0, call[1], &record)) {
         case storage::Lookup::kFound: break;
         case storage::Lookup::kAbsent: return kNoKey;
-        case storage::Lookup::kMustLoad: return std::nullopt;
+        case storage::Lookup::kMustWait: return std::nullopt;
     }
     if (record.expires_at_ms == 0) {
         return kNoExpiry;
@@ -120,7 +120,7 @@ std::optional<std::int64_t> expiry_shown(Call& call, Show show) {
 
 Outcome show_milliseconds(Call& call, Show show) {
     const auto ms = expiry_shown(call, show);
-    return ms ? call.integer(*ms) : Outcome::kMustLoad;
+    return ms ? call.integer(*ms) : Outcome::kMustWait;
 }
 
 Outcome show_seconds(Call& call, Show show) {
@@ -128,7 +128,7 @@ Outcome show_seconds(Call& call, Show show) {
     constexpr std::int64_t kSecond = 1000;
     const auto ms = expiry_shown(call, show);
     if (!ms) {
-        return Outcome::kMustLoad;
+        return Outcome::kMustWait;
     }
     return call.integer(*ms < 0 ? *ms : (*ms + kHalfSecond) / kSecond);
 }

@@ -7,7 +7,7 @@
 #include "base/parse.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/rdb_string.h"
 
@@ -90,7 +90,7 @@ async::Task<void> delete_in_parts(AwaitedCall* call) {
             command.operations.push_back(operation_on(OperationKind::kDelete, key));
         }
         const auto outcome =
-            co_await call->core.kv().execute(call->context, call->keyspace, &command);
+            co_await call->hub.kv().execute(call->context, call->keyspace, &command);
         if (!outcome.ok()) {
             call->reply.status(from == 0 ? outcome.status()
                                          : outcome.status().with_unknown_effect());
@@ -140,10 +140,10 @@ bool take_copy_options(Arguments arguments,
 async::Task<void> copy_to_database(AwaitedCall* call) {
     const Arguments arguments = call->arguments();
     CopyOptions options;
-    if (!take_copy_options(arguments, call->core.options().databases, call->reply, options)) {
+    if (!take_copy_options(arguments, call->hub.options().databases, call->reply, options)) {
         co_return;
     }
-    kv::Kv& kv = call->core.kv();
+    kv::Kv& kv = call->hub.kv();
     kv::CallContext context = call->context;
     context.consistency = kv::Consistency::kLinearizable;  // what is written is not of old
     auto target = co_await kv.ensure_keyspace(context, database_name(options.database));
@@ -307,7 +307,7 @@ Outcome exists_command(Call& call) {
         switch (call.find(i - 1, call[i], &record)) {
             case storage::Lookup::kFound: ++count; break;
             case storage::Lookup::kAbsent: break;
-            case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+            case storage::Lookup::kMustWait: return Outcome::kMustWait;
         }
     }
     return call.integer(count);
@@ -318,7 +318,7 @@ Outcome type_command(Call& call) {
     switch (call.find(0, call[1], &record)) {
         case storage::Lookup::kFound: call.reply().simple("string"); break;
         case storage::Lookup::kAbsent: call.reply().simple("none"); break;
-        case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+        case storage::Lookup::kMustWait: return Outcome::kMustWait;
     }
     return Outcome::kReplied;
 }
@@ -336,7 +336,7 @@ Outcome renamenx_command(Call& call) {
 Outcome copy_command(Call& call) {
     CopyOptions options{.replaces = false, .database = call.session().database()};
     if (!take_copy_options(
-            call.arguments(), call.core().options().databases, call.reply(), options)) {
+            call.arguments(), call.hub().options().databases, call.reply(), options)) {
         return Outcome::kReplied;
     }
     if (options.database != call.session().database()) {
@@ -359,7 +359,7 @@ Outcome dump_command(Call& call) {
     switch (call.find(0, call[1], &record)) {
         case storage::Lookup::kFound: call.reply().bulk(dump_string(record.value)); break;
         case storage::Lookup::kAbsent: call.reply().null(); break;
-        case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+        case storage::Lookup::kMustWait: return Outcome::kMustWait;
     }
     return Outcome::kReplied;
 }
@@ -413,7 +413,7 @@ Outcome object_command(Call& call) {
     switch (call.find(0, call[2], &record)) {
         case storage::Lookup::kFound: break;
         case storage::Lookup::kAbsent: call.reply().null(); return Outcome::kReplied;
-        case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+        case storage::Lookup::kMustWait: return Outcome::kMustWait;
     }
     if (what == "refcount") {
         return call.integer(1);
@@ -430,7 +430,7 @@ Outcome object_command(Call& call) {
     }
     constexpr std::uint64_t kMillisecondsPerSecond = 1000;
     const std::uint64_t written = call.kv().age_ms(*call.keyspace(), call[2], record.version);
-    const std::uint64_t read = call.core().accesses().idle_ms(call[2], call.core().turn_ms());
+    const std::uint64_t read = call.hub().accesses().idle_ms(call[2], call.hub().turn_ms());
     return call.integer(
         static_cast<std::int64_t>(std::min(written, read) / kMillisecondsPerSecond));
 }

@@ -11,7 +11,7 @@
 #include "base/parse.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -38,10 +38,10 @@ private:
     std::string& to_;
 };
 
-void add_server(Core& core, Lines& lines) {
-    const std::uint64_t uptime = (core.turn_ms() - core.started_ms()) / kMillisecondsPerSecond;
+void add_server(Hub& hub, Lines& lines) {
+    const std::uint64_t uptime = (hub.turn_ms() - hub.started_ms()) / kMillisecondsPerSecond;
     const auto wall = std::chrono::duration_cast<std::chrono::microseconds>(
-                          core.env().clock.wall_now().time_since_epoch())
+                          hub.env().clock.wall_now().time_since_epoch())
                           .count();
     lines.add("redis_version", kRedisVersion);
     lines.add("kvstore_version", build_info().version);
@@ -49,8 +49,8 @@ void add_server(Core& core, Lines& lines) {
     lines.add("os", "Linux");
     lines.add("arch_bits", std::to_string(sizeof(void*) * 8));
     lines.add("multiplexing_api", "epoll");
-    lines.add("run_id", core.run_id());
-    lines.add("tcp_port", std::to_string(core.options().port));
+    lines.add("run_id", hub.run_id());
+    lines.add("tcp_port", std::to_string(hub.options().port));
     lines.add("server_time_usec", std::to_string(wall));
     lines.add("uptime_in_seconds", uptime);
     lines.add("uptime_in_days", uptime / kSecondsPerDay);
@@ -58,43 +58,43 @@ void add_server(Core& core, Lines& lines) {
     lines.add("config_file", "");
 }
 
-void add_clients(Core& core, Lines& lines) {
-    lines.add("connected_clients", core.session_count());
+void add_clients(Hub& hub, Lines& lines) {
+    lines.add("connected_clients", hub.session_count());
     lines.add("cluster_connections", "0");
-    lines.add("maxclients", core.options().connections_max);
+    lines.add("maxclients", hub.options().connections_max);
     lines.add("blocked_clients", "0");
     lines.add("tracking_clients", "0");
 }
 
-env::ProcessUsage usage_of(Core& core) {
-    return core.options().process_usage != nullptr ? core.options().process_usage()
-                                                   : env::ProcessUsage();
+env::ProcessUsage usage_of(Hub& hub) {
+    return hub.options().process_usage != nullptr ? hub.options().process_usage()
+                                                  : env::ProcessUsage();
 }
 
-void add_memory(Core& core, Lines& lines) {
+void add_memory(Hub& hub, Lines& lines) {
     std::uint64_t used = 0;
-    for (const replication::ShardStatistics& shard : core.kv().host().statistics()) {
+    for (const replication::ShardStatistics& shard : hub.kv().host().statistics()) {
         used += shard.engine.memory_bytes;
     }
     lines.add("used_memory", used);
     lines.add("used_memory_human", format_size(used));
-    lines.add("used_memory_rss", usage_of(core).resident_bytes);
-    lines.add("used_memory_rss_human", format_size(usage_of(core).resident_bytes));
+    lines.add("used_memory_rss", usage_of(hub).resident_bytes);
+    lines.add("used_memory_rss_human", format_size(usage_of(hub).resident_bytes));
     lines.add("used_memory_dataset", used);
-    lines.add("maxmemory", core.configuration().value("maxmemory"));
-    lines.add("maxmemory_policy", core.configuration().value("maxmemory-policy"));
+    lines.add("maxmemory", hub.configuration().value("maxmemory"));
+    lines.add("maxmemory_policy", hub.configuration().value("maxmemory-policy"));
 }
 
-void add_persistence(Core& core, Lines& lines) {
-    const storage::WalStatistics wal = core.kv().host().wal_statistics();
+void add_persistence(Hub& hub, Lines& lines) {
+    const storage::WalStatistics wal = hub.kv().host().wal_statistics();
     lines.add("loading", "0");
     lines.add("async_loading", "0");
-    lines.add("durability", core.options().durability);
+    lines.add("durability", hub.options().durability);
     lines.add("rdb_changes_since_last_save", "0");
     lines.add("rdb_bgsave_in_progress", "0");
-    lines.add("rdb_last_save_time", core.last_save_ms() / kMillisecondsPerSecond);
+    lines.add("rdb_last_save_time", hub.last_save_ms() / kMillisecondsPerSecond);
     lines.add("rdb_last_bgsave_status", "ok");
-    lines.add("aof_enabled", core.options().durability == "memory" ? "0" : "1");
+    lines.add("aof_enabled", hub.options().durability == "memory" ? "0" : "1");
     lines.add("aof_rewrite_in_progress", "0");
     lines.add("aof_rewrite_scheduled", "0");
     lines.add("aof_last_bgrewrite_status", "ok");
@@ -106,10 +106,10 @@ void add_persistence(Core& core, Lines& lines) {
 }
 
 // By the replicas here.
-std::uint64_t count_expired(Core& core) {
+std::uint64_t count_expired(Hub& hub) {
     std::uint64_t count = 0;
-    for (const kv::KeyspaceInfo& info : core.kv().keyspaces()) {
-        const kv::KeyspaceHandle keyspace = core.kv().find_keyspace(info.name);
+    for (const kv::KeyspaceInfo& info : hub.kv().keyspaces()) {
+        const kv::KeyspaceHandle keyspace = hub.kv().find_keyspace(info.name);
         if (keyspace == nullptr) {
             continue;
         }
@@ -120,13 +120,13 @@ std::uint64_t count_expired(Core& core) {
     return count;
 }
 
-void add_stats(Core& core, Lines& lines) {
-    const Statistics& statistics = core.statistics();
+void add_stats(Hub& hub, Lines& lines) {
+    const Statistics& statistics = hub.statistics();
     lines.add("total_connections_received", statistics.connections);
     lines.add("total_commands_processed", statistics.commands);
-    lines.add("instantaneous_ops_per_sec", core.commands_per_second());
+    lines.add("instantaneous_ops_per_sec", hub.commands_per_second());
     lines.add("rejected_connections", statistics.rejected_connections);
-    lines.add("expired_keys", count_expired(core));
+    lines.add("expired_keys", count_expired(hub));
     lines.add("evicted_keys", "0");
     lines.add("keyspace_hits", statistics.hits);
     lines.add("keyspace_misses", statistics.misses);
@@ -141,13 +141,13 @@ std::uint64_t replicated(const kv::Keyspace& keyspace) {
     return group.has_replica() ? group.shard().applied_index().value() : 0;
 }
 
-void add_replication(Core& core, Lines& lines) {
+void add_replication(Hub& hub, Lines& lines) {
     // Every node takes writes, and clients send none to one that says "slave". The others that have
     // replicas of `default` are listed.
     lines.add("role", "master");
-    const kv::KeyspaceHandle keyspace = core.kv().default_keyspace();
+    const kv::KeyspaceHandle keyspace = hub.kv().default_keyspace();
     const std::uint64_t offset = replicated(*keyspace);
-    const std::vector<std::string> others = core.kv().other_replicas(keyspace->info().shard);
+    const std::vector<std::string> others = hub.kv().other_replicas(keyspace->info().shard);
     lines.add("connected_slaves", others.size());
     for (std::size_t i = 0; i < others.size(); ++i) {
         const std::size_t colon = std::min(others[i].rfind(':'), others[i].size());
@@ -157,29 +157,29 @@ void add_replication(Core& core, Lines& lines) {
                       ",state=online,offset=" + std::to_string(offset) + ",lag=0");
     }
     lines.add("master_failover_state", "no-failover");
-    lines.add("master_replid", core.run_id());
+    lines.add("master_replid", hub.run_id());
     lines.add("master_repl_offset", offset);
 }
 
-void add_cpu(Core& core, Lines& lines) {
+void add_cpu(Hub& hub, Lines& lines) {
     const auto seconds = [](Duration time) {
         const auto us = std::chrono::duration_cast<std::chrono::microseconds>(time).count();
         std::string fraction = std::to_string(us % kMicrosecondsPerSecond);
         fraction.insert(0, kFractionDigits - fraction.size(), '0');
         return std::to_string(us / kMicrosecondsPerSecond) + "." + fraction;
     };
-    const env::ProcessUsage usage = usage_of(core);
+    const env::ProcessUsage usage = usage_of(hub);
     lines.add("used_cpu_sys", seconds(usage.system_time));
     lines.add("used_cpu_user", seconds(usage.user_time));
     lines.add("used_cpu_sys_children", seconds({}));
     lines.add("used_cpu_user_children", seconds({}));
 }
 
-void add_modules(Core& /*core*/, Lines& /*lines*/) {}
+void add_modules(Hub& /*hub*/, Lines& /*lines*/) {}
 
-void add_commandstats(Core& core, Lines& lines) {
+void add_commandstats(Hub& hub, Lines& lines) {
     for (const CommandSpec& spec : CommandTable::all()) {
-        const CommandStatistics& statistics = core.statistics_of(spec);
+        const CommandStatistics& statistics = hub.statistics_of(spec);
         if (statistics.calls + statistics.rejected_calls == 0) {
             continue;
         }
@@ -191,19 +191,19 @@ void add_commandstats(Core& core, Lines& lines) {
     }
 }
 
-void add_errorstats(Core& core, Lines& lines) {
-    for (const auto& [code, count] : core.errors()) {
+void add_errorstats(Hub& hub, Lines& lines) {
+    for (const auto& [code, count] : hub.errors()) {
         lines.add("errorstat_" + code, "count=" + std::to_string(count));
     }
 }
 
-void add_cluster(Core& /*core*/, Lines& lines) {
+void add_cluster(Hub& /*hub*/, Lines& lines) {
     lines.add("cluster_enabled", "0");
 }
 
-void add_keyspace(Core& core, Lines& lines) {
-    for (unsigned database = 0; database < core.options().databases; ++database) {
-        const kv::KeyspaceHandle keyspace = core.kv().find_keyspace(database_name(database));
+void add_keyspace(Hub& hub, Lines& lines) {
+    for (unsigned database = 0; database < hub.options().databases; ++database) {
+        const kv::KeyspaceHandle keyspace = hub.kv().find_keyspace(database_name(database));
         if (keyspace == nullptr) {
             continue;
         }
@@ -227,7 +227,7 @@ struct Section {
     std::string_view title;
     std::string_view name;
     bool is_default;
-    void (*add)(Core&, Lines&);
+    void (*add)(Hub&, Lines&);
 };
 
 constexpr auto kSections = std::to_array<Section>({
@@ -269,7 +269,7 @@ Outcome info_command(Call& call) {
             text += text.empty() ? "# " : "\r\n# ";
             text += section.title;
             text += "\r\n";
-            section.add(call.core(), lines);
+            section.add(call.hub(), lines);
         }
     }
     call.reply().verbatim(text);

@@ -159,8 +159,8 @@ Outcome lcs_command(Call& call) {
     // The first view ends with the second look-up.
     const Bytes a(found == storage::Lookup::kFound ? first.value : ByteView());
     const storage::Lookup also_found = call.find(1, call[2], &second);
-    if (found == storage::Lookup::kMustLoad || also_found == storage::Lookup::kMustLoad) {
-        return Outcome::kMustLoad;
+    if (found == storage::Lookup::kMustWait || also_found == storage::Lookup::kMustWait) {
+        return Outcome::kMustWait;
     }
     const ByteView b = also_found == storage::Lookup::kFound ? second.value : ByteView();
     LcsOptions options;

@@ -12,7 +12,7 @@
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
 namespace {
@@ -84,7 +84,7 @@ async::Task<void> scan(AwaitedCall* call) {
     request.limit = static_cast<std::size_t>(
         std::min<std::int64_t>(options.count, static_cast<std::int64_t>(kPageKeysMax)));
     if (*cursor != 0) {
-        const auto place = call->core.cursors().find(*cursor);
+        const auto place = call->hub.cursors().find(*cursor);
         if (!place) {
             call->reply.error(
                 "ERR invalid cursor: it is of another node, of before a restart, or too old; begin "
@@ -93,7 +93,7 @@ async::Task<void> scan(AwaitedCall* call) {
         }
         request.from = std::max(request.from, *place);
     }
-    auto page = co_await call->core.kv().scan(call->context, call->keyspace, std::move(request));
+    auto page = co_await call->hub.kv().scan(call->context, call->keyspace, std::move(request));
     if (!page.ok()) {
         call->reply.status(page.status());
         co_return;
@@ -103,7 +103,7 @@ async::Task<void> scan(AwaitedCall* call) {
                (!options.pattern || glob_matches(*options.pattern, row.key));
     };
     const std::uint64_t next =
-        page->has_more ? call->core.cursors().add(std::move(page->next), call->core.random()) : 0;
+        page->has_more ? call->hub.cursors().add(std::move(page->next), call->hub.random()) : 0;
     call->reply.array(2);
     call->reply.bulk(std::to_string(next));
     call->reply.array(static_cast<std::size_t>(std::ranges::count_if(page->rows, is_shown)));
@@ -124,8 +124,7 @@ async::Task<void> keys(AwaitedCall* call) {
     while (true) {
         mvcc::ScanRequest request = all;
         request.from = from;
-        auto page =
-            co_await call->core.kv().scan(call->context, call->keyspace, std::move(request));
+        auto page = co_await call->hub.kv().scan(call->context, call->keyspace, std::move(request));
         if (!page.ok()) {
             call->reply.status(page.status());
             co_return;
@@ -140,14 +139,14 @@ async::Task<void> keys(AwaitedCall* call) {
             break;
         }
         from = std::move(page->next);
-        co_await async::yield(call->core.env().scheduler);
+        co_await async::yield(call->hub.env().scheduler);
     }
     call->reply.array(count);
     call->reply.raw(found);
 }
 
 // A key somewhere between the first and the last, near which to look.
-Bytes probe_between(ByteView first, ByteView last, Core& core) {
+Bytes probe_between(ByteView first, ByteView last, Hub& hub) {
     std::size_t common = 0;
     while (common < first.size() && common < last.size() && first[common] == last[common]) {
         ++common;
@@ -160,8 +159,8 @@ Bytes probe_between(ByteView first, ByteView last, Core& core) {
     if (high < low) {
         return probe;
     }
-    probe.push_back(static_cast<char>(low + (core.random() % (high - low + 1))));
-    for (std::uint64_t bytes = core.random(), i = 0; i < sizeof(bytes); ++i, bytes >>= 8U) {
+    probe.push_back(static_cast<char>(low + (hub.random() % (high - low + 1))));
+    for (std::uint64_t bytes = hub.random(), i = 0; i < sizeof(bytes); ++i, bytes >>= 8U) {
         probe.push_back(static_cast<char>(bytes & 0xffU));
     }
     return probe;
@@ -170,7 +169,7 @@ Bytes probe_between(ByteView first, ByteView last, Core& core) {
 // Every key of a small keyspace is as likely as any other; of a large one, keys beside wide gaps
 // are chosen more often.
 async::Task<void> random_key(AwaitedCall* call) {
-    kv::Kv& kv = call->core.kv();
+    kv::Kv& kv = call->hub.kv();
     mvcc::ScanRequest request = walk(std::nullopt);
     request.limit = kRandomKeys;
     auto page = co_await kv.scan(call->context, call->keyspace, request);
@@ -180,8 +179,7 @@ async::Task<void> random_key(AwaitedCall* call) {
         backward.reverse = true;
         const auto last = co_await kv.scan(call->context, call->keyspace, std::move(backward));
         if (last.ok() && !last->rows.empty()) {
-            request.from =
-                probe_between(page->rows.front().key, last->rows.front().key, call->core);
+            request.from = probe_between(page->rows.front().key, last->rows.front().key, call->hub);
             auto near = co_await kv.scan(call->context, call->keyspace, std::move(request));
             if (near.ok() && !near->rows.empty()) {
                 page = std::move(near);
@@ -196,7 +194,7 @@ async::Task<void> random_key(AwaitedCall* call) {
         call->reply.null();
         co_return;
     }
-    call->reply.bulk(page->rows[call->core.random() % page->rows.size()].key);
+    call->reply.bulk(page->rows[call->hub.random() % page->rows.size()].key);
 }
 
 }  // namespace

@@ -6,7 +6,7 @@
 #include "base/parse.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -38,7 +38,7 @@ bool flush_arguments_suit(Call& call) {
 
 async::Task<void> flush_database(AwaitedCall* call) {
     const auto deleted =
-        co_await call->core.kv().delete_range(call->context, call->keyspace, Bytes(), Bytes());
+        co_await call->hub.kv().delete_range(call->context, call->keyspace, Bytes(), Bytes());
     if (deleted.ok()) {
         call->reply.ok();
     } else {
@@ -47,7 +47,7 @@ async::Task<void> flush_database(AwaitedCall* call) {
 }
 
 async::Task<void> count_keys(AwaitedCall* call) {
-    const auto count = co_await call->core.kv().count_keys(call->context, call->keyspace);
+    const auto count = co_await call->hub.kv().count_keys(call->context, call->keyspace);
     if (count.ok()) {
         call->reply.integer(static_cast<std::int64_t>(*count));
     } else {
@@ -56,7 +56,7 @@ async::Task<void> count_keys(AwaitedCall* call) {
 }
 
 async::Task<void> flush_all(AwaitedCall* call) {
-    kv::Kv& kv = call->core.kv();
+    kv::Kv& kv = call->hub.kv();
     // Also those that another node made a moment ago.
     const Status known = co_await kv.refresh_keyspaces(call->context.deadline);
     if (!known.ok()) {
@@ -79,16 +79,16 @@ async::Task<void> flush_all(AwaitedCall* call) {
     call->reply.ok();
 }
 
-async::Task<Status> persist(Core* core) {
-    const Status persisted = co_await core->kv().host().persist_all();
+async::Task<Status> persist(Hub* hub) {
+    const Status persisted = co_await hub->kv().host().persist_all();
     if (persisted.ok()) {
-        core->last_save_ms() = core->now_ms();
+        hub->last_save_ms() = hub->now_ms();
     }
     co_return persisted;
 }
 
 async::Task<void> save(AwaitedCall* call) {
-    const Status persisted = co_await persist(&call->core);
+    const Status persisted = co_await persist(&call->hub);
     if (persisted.ok()) {
         call->reply.ok();
     } else {
@@ -97,7 +97,7 @@ async::Task<void> save(AwaitedCall* call) {
 }
 
 async::Task<void> save_in_background(AwaitedCall* call) {
-    const Status persisted = co_await persist(&call->core);
+    const Status persisted = co_await persist(&call->hub);
     if (persisted.ok()) {
         call->reply.simple("Background saving started");
     } else {
@@ -106,7 +106,7 @@ async::Task<void> save_in_background(AwaitedCall* call) {
 }
 
 async::Task<void> rewrite_in_background(AwaitedCall* call) {
-    const Status persisted = co_await persist(&call->core);
+    const Status persisted = co_await persist(&call->hub);
     if (persisted.ok()) {
         call->reply.simple("Background append only file rewriting started");
     } else {
@@ -177,7 +177,7 @@ Outcome memory_usage(Call& call) {
     switch (call.find(0, call[2], &record)) {
         case storage::Lookup::kFound: break;
         case storage::Lookup::kAbsent: call.reply().null(); return Outcome::kReplied;
-        case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+        case storage::Lookup::kMustWait: return Outcome::kMustWait;
     }
     return call.integer(
         static_cast<std::int64_t>(call[2].size() + record.value.size() + kKeyOverheadBytes));
@@ -233,7 +233,7 @@ Outcome flushall_command(Call& call) {
 Outcome time_command(Call& call) {
     constexpr std::int64_t kMicrosecondsPerSecond = 1'000'000;
     const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
-                         call.core().env().clock.wall_now().time_since_epoch())
+                         call.hub().env().clock.wall_now().time_since_epoch())
                          .count();
     call.reply().array(2);
     call.reply().bulk(std::to_string(now / kMicrosecondsPerSecond));
@@ -257,7 +257,7 @@ Outcome bgrewriteaof_command(Call& call) {
 
 Outcome lastsave_command(Call& call) {
     return call.integer(
-        static_cast<std::int64_t>(call.core().last_save_ms() / kMillisecondsPerSecond));
+        static_cast<std::int64_t>(call.hub().last_save_ms() / kMillisecondsPerSecond));
 }
 
 Outcome shutdown_command(Call& call) {
@@ -270,10 +270,10 @@ Outcome shutdown_command(Call& call) {
             return call.syntax_error();
         }
     }
-    if (!call.core().options().on_shutdown) {
+    if (!call.hub().options().on_shutdown) {
         return call.fail("ERR Errors trying to SHUTDOWN. Check logs.");
     }
-    call.core().options().on_shutdown();
+    call.hub().options().on_shutdown();
     call.session().close_after_replies();
     return Outcome::kReplied;
 }

@@ -222,7 +222,7 @@ Outcome get_command(Call& call) {
     switch (call.find(0, call[1], &record)) {
         case storage::Lookup::kFound: call.reply().bulk(record.value); break;
         case storage::Lookup::kAbsent: call.reply().null(); break;
-        case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+        case storage::Lookup::kMustWait: return Outcome::kMustWait;
     }
     return Outcome::kReplied;
 }
@@ -234,7 +234,7 @@ Outcome mget_command(Call& call) {
         switch (call.find(i - 1, call[i], &record)) {
             case storage::Lookup::kFound: call.reply().bulk(record.value); break;
             case storage::Lookup::kAbsent: call.reply().null(); break;
-            case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+            case storage::Lookup::kMustWait: return Outcome::kMustWait;
         }
     }
     return Outcome::kReplied;
@@ -243,8 +243,8 @@ Outcome mget_command(Call& call) {
 Outcome strlen_command(Call& call) {
     mvcc::Record record;
     const storage::Lookup found = call.find(0, call[1], &record);
-    if (found == storage::Lookup::kMustLoad) {
-        return Outcome::kMustLoad;
+    if (found == storage::Lookup::kMustWait) {
+        return Outcome::kMustWait;
     }
     const bool present = found == storage::Lookup::kFound;
     return call.integer(present ? static_cast<std::int64_t>(record.value.size()) : 0);
@@ -260,7 +260,7 @@ Outcome getrange_command(Call& call) {
     switch (call.find(0, call[1], &record)) {
         case storage::Lookup::kFound: break;
         case storage::Lookup::kAbsent: call.reply().bulk({}); return Outcome::kReplied;
-        case storage::Lookup::kMustLoad: return Outcome::kMustLoad;
+        case storage::Lookup::kMustWait: return Outcome::kMustWait;
     }
     const auto size = static_cast<std::int64_t>(record.value.size());
     const bool is_empty = size == 0 || (*from < 0 && *to < 0 && *from > *to);

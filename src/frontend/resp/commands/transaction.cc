@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -16,7 +16,7 @@ async::Task<void> watch(AwaitedCall* call) {
     for (std::size_t i = 1; i < call->arguments().size(); ++i) {
         Bytes key(call->arguments()[i]);
         const auto found =
-            co_await call->core.kv().get(call->context, call->keyspace, std::move(key), Revision());
+            co_await call->hub.kv().get(call->context, call->keyspace, std::move(key), Revision());
         if (!found.ok()) {
             call->reply.status(found.status());
             co_return;
@@ -62,13 +62,13 @@ Outcome exec_command(Call& call) {
     if ((!queue.has_keys() || queue.is_unordered()) && session.has_slots()) {
         return Outcome::kNotNow;
     }
-    auto transaction = std::make_unique<Transaction>(call.core(), session, queue);
+    auto transaction = std::make_unique<Transaction>(call.hub(), session, queue);
     queue.close();
     switch (transaction->compare_elsewhere()) {
         case Transaction::Comparison::kChanged: break;
         case Transaction::Comparison::kSame:
             return session.propose(call.spec(), std::move(transaction));
-        case Transaction::Comparison::kMustLoad:
+        case Transaction::Comparison::kMustWait:
             return session.compare_and_propose(call.spec(), std::move(transaction));
     }
     call.reply().null_array();
@@ -87,7 +87,7 @@ Outcome watch_command(Call& call) {
     for (std::size_t i = 1; i < call.size(); ++i) {
         mvcc::Record record;
         const storage::Lookup found = call.find(0, call[i], &record);
-        if (found == storage::Lookup::kMustLoad) {
+        if (found == storage::Lookup::kMustWait) {
             return call.await(watch);
         }
         session.transaction().watch(

@@ -13,7 +13,7 @@
 #include "env/clock.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -52,7 +52,7 @@ async::Task<std::uint64_t> wait_for(AwaitedCall* call,
                                     kv::ShardHandle shard,
                                     std::uint64_t wanted,
                                     MonotonicTime end) {
-    kv::Kv& kv = call->core.kv();
+    kv::Kv& kv = call->hub.kv();
     const std::uint64_t certain = kv.certain_holders(shard->id());
     std::uint64_t count = certain;
     kv::HoldersQuestion question;
@@ -78,14 +78,14 @@ async::Task<std::uint64_t> wait_for(AwaitedCall* call,
 async::Task<void> wait_for_replicas(AwaitedCall* call) {
     const std::int64_t replicas = parse_int64(call->arguments()[1]).value_or(0);
     const auto timeout = std::chrono::milliseconds(parse_int64(call->arguments()[2]).value_or(0));
-    const MonotonicTime now = call->core.kv().env().clock.now();
+    const MonotonicTime now = call->hub.kv().env().clock.now();
     const bool is_forever =
         timeout.count() == 0 || timeout >= std::chrono::duration_cast<std::chrono::milliseconds>(
                                                MonotonicTime::max() - now);
     const MonotonicTime end = is_forever ? MonotonicTime::max() : now + timeout;
     const auto wanted = static_cast<std::uint64_t>(std::max<std::int64_t>(replicas, 0));
     const std::vector<kv::ShardHandle> shards =
-        shards_of(call->core.kv(), call->context, call->keyspace);
+        shards_of(call->hub.kv(), call->context, call->keyspace);
     std::optional<std::uint64_t> least;
     for (std::size_t i = 0; i < shards.size(); ++i) {
         const std::uint64_t count = co_await wait_for(call, shards[i], wanted, end);

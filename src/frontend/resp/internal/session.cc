@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/planted_bug.h"
 #include "frontend/resp/internal/commands.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
 namespace {
@@ -55,15 +55,15 @@ bool reads_in_order(const kv::Keyspace& keyspace) {
 
 }  // namespace
 
-Session::Session(Core& core, env::Connection& connection, std::uint64_t id)
-    : core_(core),
+Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
+    : hub_(hub),
       connection_(connection),
       id_(id),
-      keyspace_(core.kv().default_keyspace()),
-      pause_(core.pause()) {
+      keyspace_(hub.kv().default_keyspace()),
+      pause_(hub.pause()) {
     reads_.session = std::make_shared<kv::SessionToken>();
-    facts_.connected_ms = core.turn_ms();
-    facts_.last_used_ms = core.turn_ms();
+    facts_.connected_ms = hub.turn_ms();
+    facts_.last_used_ms = hub.turn_ms();
 }
 
 Session::~Session() {
@@ -112,12 +112,12 @@ void Session::on_closed(env::Connection& /*connection*/, const Status& /*reason*
         const bool is_under_way =
             slot.state == Slot::State::kPending || slot.state == Slot::State::kRunning;
         if (!is_under_way) {
-            core_.release(slot);
+            hub_.release(slot);
         }
     }
     last_ = nullptr;
     slot_count_ = 0;
-    core_.remove(*this);
+    hub_.remove(*this);
 }
 
 void Session::close_after_replies() {
@@ -140,7 +140,7 @@ void Session::select(unsigned database, kv::KeyspaceHandle keyspace) {
 
 // The database's keyspace was dropped. The one that was made in its place is used from now on.
 void Session::look_up_keyspace() {
-    kv::KeyspaceHandle newest = core_.kv().find_keyspace(database_name(database_));
+    kv::KeyspaceHandle newest = hub_.kv().find_keyspace(database_name(database_));
     if (newest != nullptr) {
         keyspace_ = std::move(newest);
     }
@@ -150,7 +150,7 @@ void Session::look_up_keyspace() {
 void Session::use_consistency(kv::Consistency level, Duration max_staleness) {
     reads_.consistency = level;
     reads_.max_staleness = max_staleness;
-    if (!is_readonly()) {
+    if (!allows_stale_reads()) {
         return;
     }
     for (const kv::ShardHandle& shard : keyspace_->shards()) {
@@ -162,7 +162,7 @@ void Session::use_consistency(kv::Consistency level, Duration max_staleness) {
 
 void Session::reset() {
     transaction_.close();
-    select(0, core_.kv().default_keyspace());
+    select(0, hub_.kv().default_keyspace());
     protocol_ = Protocol::kResp2;
     reply_mode_ = ReplyMode::kOn;
     reads_ = {};
@@ -173,7 +173,7 @@ void Session::reset() {
 }
 
 ReplyWriter Session::writer(Bytes& to) {
-    return {to, protocol_, &core_};
+    return {to, protocol_, &hub_};
 }
 
 // ---- parse ----
@@ -181,8 +181,8 @@ ReplyWriter Session::writer(Bytes& to) {
 bool Session::can_parse() const {
     return !is_closing_ && !is_awaiting_ && !is_held_by_pause() &&
            (!needs_no_slots_ || !has_slots()) &&
-           slot_count_ < core_.options().commands_waiting_max &&
-           waiting_bytes_ < core_.options().waiting_bytes_max &&
+           slot_count_ < hub_.options().commands_waiting_max &&
+           waiting_bytes_ < hub_.options().waiting_bytes_max &&
            connection_.output_size() <= env::Connection::kOutputHighWater;
 }
 
@@ -273,7 +273,7 @@ void Session::hint_at_key(const Gathered& request) {
     const bool has_key = request.spec != nullptr && request.spec->first_key > 0 &&
                          static_cast<std::size_t>(request.spec->first_key) < request.count;
     if (!has_key || keyspace_->is_dropped() ||
-        (request.spec->kind != CommandKind::kRead && !core_.applies_at_once())) {
+        (request.spec->kind != CommandKind::kRead && !hub_.applies_at_once())) {
         return;
     }
     const auto at = static_cast<std::size_t>(request.spec->first_key);
@@ -312,7 +312,7 @@ void Session::end_processing(std::size_t taken) {
         connection_.resume_input();
     }
     if (!is_stalled_ && !is_closing_) {
-        if (connection_.input().size() > core_.options().request_bytes_max) {
+        if (connection_.input().size() > hub_.options().request_bytes_max) {
             close_now();
             return;
         }
@@ -343,8 +343,8 @@ void Session::note_rest_of_input(std::size_t taken) {
     if (is_stalled_ || is_closing_ || connection_.input().empty()) {
         unfinished_since_.reset();
     } else if (taken > 0 || !unfinished_since_) {
-        unfinished_since_ = core_.env().clock.now();
-        core_.watch_unfinished_requests();
+        unfinished_since_ = hub_.env().clock.now();
+        hub_.watch_unfinished_requests();
     }
 }
 
@@ -353,7 +353,7 @@ MonotonicTime Session::request_due() const {
         return MonotonicTime::max();
     }
     const auto seconds = connection_.input().size() / Options::kRequestBytesPerSecond;
-    return *unfinished_since_ + core_.options().request_timeout + std::chrono::seconds(seconds);
+    return *unfinished_since_ + hub_.options().request_timeout + std::chrono::seconds(seconds);
 }
 
 void Session::give_up_request() {
@@ -370,7 +370,7 @@ void Session::resume() {
 // Input that was left is gone on with from the run queue, never from within a completion.
 void Session::wake_when_possible() {
     if (is_stalled_ && !is_processing_ && can_parse()) {
-        core_.resume_later(*this);
+        hub_.resume_later(*this);
     }
 }
 
@@ -381,7 +381,7 @@ void Session::wake_when_possible() {
 bool Session::dispatch(const CommandSpec* spec, Arguments arguments) {
     if (spec == nullptr) {
         if (is_of_http(arguments.front())) {
-            core_.note_http_request(connection_.peer());
+            hub_.note_http_request(connection_.peer());
             close_now();
         } else {
             reject(nullptr, unknown_command_text(arguments));
@@ -408,8 +408,8 @@ bool Session::enqueue(const CommandSpec& spec, Arguments arguments) {
         return true;
     }
     if ((spec.flags & kFlagContainer) != 0) {
-        Bytes& scratch = core_.scratch_reply();
-        Call trial(core_, *this, spec, arguments, ReplyWriter(scratch, protocol_, nullptr));
+        Bytes& scratch = hub_.scratch_reply();
+        Call trial(hub_, *this, spec, arguments, ReplyWriter(scratch, protocol_, nullptr));
         trial.make_trial();
         if (spec.handler(trial) == Outcome::kReplied && scratch.starts_with('-')) {
             reject(&spec, Bytes(ByteView(scratch).substr(1, scratch.size() - 3)));
@@ -417,7 +417,7 @@ bool Session::enqueue(const CommandSpec& spec, Arguments arguments) {
         }
     }
     transaction_.add(spec, arguments);
-    if (transaction_.byte_count() > core_.options().request_bytes_max) {
+    if (transaction_.byte_count() > hub_.options().request_bytes_max) {
         close_now();
         return true;
     }
@@ -433,7 +433,7 @@ bool Session::enqueue(const CommandSpec& spec, Arguments arguments) {
 
 void Session::reject(const CommandSpec* spec, std::string_view error) {
     if (spec != nullptr) {
-        ++core_.statistics_of(*spec).rejected_calls;
+        ++hub_.statistics_of(*spec).rejected_calls;
     }
     transaction_.spoil();
     reply_in_turn(error);
@@ -453,9 +453,9 @@ bool Session::run(const CommandSpec& spec, Arguments arguments) {
     const bool is_plain = !has_slots() && reply_mode_ == ReplyMode::kOn;
     const bool done = is_plain ? run_first(spec, arguments) : run_behind_others(spec, arguments);
     if (done) {
-        core_.count_call(spec);
+        hub_.count_call(spec);
         facts_.last_command = spec.name;
-        facts_.last_used_ms = core_.turn_ms();
+        facts_.last_used_ms = hub_.turn_ms();
         if (reply_mode_ == ReplyMode::kSkipNext) {
             reply_mode_ = ReplyMode::kSkip;
         } else if (reply_mode_ == ReplyMode::kSkip) {
@@ -469,15 +469,15 @@ bool Session::run(const CommandSpec& spec, Arguments arguments) {
 bool Session::run_first(const CommandSpec& spec, Arguments arguments) {
     Bytes& output = connection_.output();
     const std::size_t mark = output.size();
-    Call call(core_, *this, spec, arguments, writer(output));
+    Call call(hub_, *this, spec, arguments, writer(output));
     switch (spec.handler(call)) {
         case Outcome::kReplied:
             if (output.size() > mark && output[mark] == '-') {
-                ++core_.statistics_of(spec).failed_calls;
+                ++hub_.statistics_of(spec).failed_calls;
             }
             return true;
         case Outcome::kSubmitted: return true;
-        case Outcome::kMustLoad:
+        case Outcome::kMustWait:
             output.resize(mark);
             load(spec, arguments);
             return true;
@@ -495,20 +495,20 @@ bool Session::run_behind_others(const CommandSpec& spec, Arguments arguments) {
     if (spec.kind == CommandKind::kWrite && uncertain_reads_ > 0) {
         return false;
     }
-    Bytes& scratch = core_.scratch_reply();
-    Call call(core_, *this, spec, arguments, writer(scratch));
+    Bytes& scratch = hub_.scratch_reply();
+    Call call(hub_, *this, spec, arguments, writer(scratch));
     switch (spec.handler(call)) {
         case Outcome::kReplied: {
             Slot& slot = push_slot(spec, Slot::State::kDone);
             slot.reply.swap(scratch);
             if (!slot.reply.empty() && slot.reply.front() == '-') {
-                ++core_.statistics_of(spec).failed_calls;
+                ++hub_.statistics_of(spec).failed_calls;
             }
             drain();
             return true;
         }
         case Outcome::kSubmitted: return true;
-        case Outcome::kMustLoad: load(spec, arguments); return true;
+        case Outcome::kMustWait: load(spec, arguments); return true;
         case Outcome::kNotNow: break;
     }
     return false;
@@ -517,7 +517,7 @@ bool Session::run_behind_others(const CommandSpec& spec, Arguments arguments) {
 // ---- slots ----
 
 Slot& Session::push_slot(const CommandSpec& spec, Slot::State state) {
-    Slot& slot = core_.take_slot();
+    Slot& slot = hub_.take_slot();
     slot.session = this;
     slot.spec = &spec;
     slot.state = state;
@@ -545,7 +545,7 @@ void Session::pop_first() {
     if (slot.is_uncertain_read) {
         --uncertain_reads_;
     }
-    core_.release(slot);
+    hub_.release(slot);
 }
 
 void Session::on_slot_done(Slot& slot) {
@@ -619,16 +619,16 @@ void Session::hold_writes_behind(Slot& slot) {
 void Session::run_deferred(Slot& slot) {
     --deferred_reads_;
     slot.state = Slot::State::kDone;
-    Call call(core_, *this, *slot.spec, slot.arguments.views(), slot.answer.reply);
+    Call call(hub_, *this, *slot.spec, slot.arguments.views(), slot.answer.reply);
     const Outcome outcome = slot.spec->handler(call);
-    if (outcome == Outcome::kMustLoad) {
+    if (outcome == Outcome::kMustWait) {
         slot.reply.clear();
         load(slot);
         return;
     }
     KVSTORE_ASSERT(outcome == Outcome::kReplied);  // reads do nothing else
     if (!slot.reply.empty() && slot.reply.front() == '-') {
-        ++core_.statistics_of(*slot.spec).failed_calls;
+        ++hub_.statistics_of(*slot.spec).failed_calls;
     }
 }
 
@@ -644,7 +644,7 @@ void Session::load(const CommandSpec& spec, Arguments arguments) {
 void Session::load(Slot& slot) {
     slot.state = Slot::State::kRunning;
     hold_writes_behind(slot);
-    core_.load(slot);
+    hub_.load(slot);
 }
 
 // ---- writes ----
@@ -670,7 +670,7 @@ Outcome Session::propose(const CommandSpec& spec,
     Slot& slot = push_write(spec);
     slot.finisher = &finisher;
     slot.answer.number = number;
-    return submitted(slot, core_.kv().submit(*keyspace_, operation, &slot, &slot.shard));
+    return submitted(slot, hub_.kv().submit(*keyspace_, operation, &slot, &slot.shard));
 }
 
 Outcome Session::propose(const CommandSpec& spec,
@@ -680,7 +680,7 @@ Outcome Session::propose(const CommandSpec& spec,
     Slot& slot = push_write(spec);
     slot.finisher = &finisher;
     slot.answer.number = number;
-    return submitted(slot, core_.kv().submit(*keyspace_, command, &slot, &slot.shard));
+    return submitted(slot, hub_.kv().submit(*keyspace_, command, &slot, &slot.shard));
 }
 
 Outcome Session::propose(const CommandSpec& spec, std::unique_ptr<Transaction> transaction) {
@@ -700,7 +700,7 @@ Outcome Session::propose_transaction(Slot& slot) {
     }
     const kv::Keyspace& keyspace = *slot.transaction->keyspace();
     return submitted(slot,
-                     core_.kv().submit(keyspace, slot.transaction->command(), &slot, &slot.shard));
+                     hub_.kv().submit(keyspace, slot.transaction->command(), &slot, &slot.shard));
 }
 
 Outcome Session::compare_and_propose(const CommandSpec& spec,
@@ -708,7 +708,7 @@ Outcome Session::compare_and_propose(const CommandSpec& spec,
     Slot& slot = push_write(spec);
     slot.transaction = std::move(transaction);
     hold_writes_behind(slot);
-    core_.compare_watched(slot);
+    hub_.compare_watched(slot);
     return Outcome::kSubmitted;
 }
 
@@ -720,14 +720,14 @@ Outcome Session::await(const CommandSpec& spec, Arguments arguments, AwaitedHand
     }
     Slot& slot = push_slot(spec, Slot::State::kRunning);
     is_awaiting_ = true;
-    core_.start(slot, arguments, keyspace_, handler);
+    hub_.start(slot, arguments, keyspace_, handler);
     return Outcome::kSubmitted;
 }
 
 void Session::finish_transaction(Slot& slot) {
     --pending_writes_;
     slot.state = Slot::State::kRunning;
-    core_.finish_transaction(slot);
+    hub_.finish_transaction(slot);
     drain();
 }
 

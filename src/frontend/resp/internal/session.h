@@ -23,7 +23,7 @@
 
 namespace kvstore::resp {
 
-class Core;
+class Hub;
 
 // What CLIENT PAUSE holds back.
 enum class Pause : std::uint8_t { kNone, kWrites, kAll };
@@ -39,7 +39,7 @@ enum class ReplyMode : std::uint8_t { kOn, kOff, kSkipNext, kSkip };
 //   slot_count_ is the length of the list from first_ to last_
 class Session final : public env::ConnectionHandler {
 public:
-    Session(Core& core, env::Connection& connection, std::uint64_t id);
+    Session(Hub& hub, env::Connection& connection, std::uint64_t id);
     ~Session() override;
     Session(const Session&) = delete;
     Session& operator=(const Session&) = delete;
@@ -67,7 +67,7 @@ public:
     [[nodiscard]] const kv::CallContext& reads() const { return reads_; }
     void use_consistency(kv::Consistency level, Duration max_staleness);
     // Whether its reads may be of a replica that is behind.
-    [[nodiscard]] bool is_readonly() const {
+    [[nodiscard]] bool allows_stale_reads() const {
         return reads_.consistency != kv::Consistency::kLinearizable;
     }
     // Closes after what was asked so far has been answered; nothing more is parsed.
@@ -93,7 +93,7 @@ public:
     [[nodiscard]] std::size_t output_size() const { return connection_.output_size(); }
     [[nodiscard]] std::size_t slot_count() const { return slot_count_; }
 
-    // ---- for Call, Slot and Core ----
+    // ---- for Call, Slot and Hub ----
 
     Outcome propose(const CommandSpec& spec,
                     const mvcc::Operation& operation,
@@ -168,7 +168,7 @@ private:
     void load(Slot& slot);
     void load(const CommandSpec& spec, Arguments arguments);
 
-    Core& core_;
+    Hub& hub_;
     env::Connection& connection_;
     const std::uint64_t id_;
     RequestParser parser_;

@@ -1,13 +1,12 @@
 #include "frontend/resp/internal/slot.h"
 
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
 
 namespace kvstore::resp {
 
-Slot::Slot(Core& core)
-    : answer{.reply = ReplyWriter(reply, Protocol::kResp2, &core)}, core_(core) {}
+Slot::Slot(Hub& hub) : answer{.reply = ReplyWriter(reply, Protocol::kResp2, &hub)}, hub_(hub) {}
 
 Slot::~Slot() = default;
 
@@ -39,7 +38,7 @@ void Slot::on_command(const mvcc::CommandResult& result) {
 void Slot::on_failed(const Status& why) {
     reply.clear();
     if (why.code() == Code::kNotFound && session != nullptr) {
-        core_.look_for_keyspace(*this);
+        hub_.look_for_keyspace(*this);
         return;
     }
     answer.reply.status(why);
@@ -48,12 +47,12 @@ void Slot::on_failed(const Status& why) {
 
 void Slot::finish() {
     if (!reply.empty() && reply.front() == '-') {
-        ++core_.statistics_of(*spec).failed_calls;
+        ++hub_.statistics_of(*spec).failed_calls;
     }
     if (session != nullptr) {
         session->on_slot_done(*this);
     } else {
-        core_.release(*this);
+        hub_.release(*this);
     }
 }
 

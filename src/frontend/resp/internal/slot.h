@@ -11,7 +11,7 @@
 
 namespace kvstore::resp {
 
-class Core;
+class Hub;
 class Session;
 class Transaction;
 
@@ -28,7 +28,7 @@ public:
         kRunning,   // a coroutine will finish it
     };
 
-    explicit Slot(Core& core);
+    explicit Slot(Hub& hub);
     ~Slot();
 
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
@@ -54,7 +54,7 @@ public:
     std::unique_ptr<Transaction> transaction;
 
 private:
-    Core& core_;
+    Hub& hub_;
 };
 
 }  // namespace kvstore::resp

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
 
@@ -59,8 +59,8 @@ void TransactionStep::plan(const mvcc::Operation& operation,
     number = with_number;
 }
 
-Transaction::Transaction(Core& core, Session& session, TransactionQueue& queue)
-    : core_(core),
+Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue)
+    : hub_(hub),
       keyspace_(session.keyspace()),
       protocol_(session.protocol()),
       steps_(queue.take_steps()),
@@ -75,8 +75,8 @@ Transaction::Comparison Transaction::compare_elsewhere() const {
             continue;
         }
         mvcc::Record record;
-        const storage::Lookup found = core_.kv().find(*watched.keyspace, watched.key, &record);
-        if (found == storage::Lookup::kMustLoad) {
+        const storage::Lookup found = hub_.kv().find(*watched.keyspace, watched.key, &record);
+        if (found == storage::Lookup::kMustWait) {
             must_load = true;
             continue;
         }
@@ -85,7 +85,7 @@ Transaction::Comparison Transaction::compare_elsewhere() const {
             return Comparison::kChanged;
         }
     }
-    return must_load ? Comparison::kMustLoad : Comparison::kSame;
+    return must_load ? Comparison::kMustWait : Comparison::kSame;
 }
 
 void Transaction::plan(Session& session) {
@@ -109,17 +109,17 @@ void Transaction::plan_step(Session& session, TransactionStep& step) {
         plan_reads(step);
         return;
     }
-    Call call(core_,
+    Call call(hub_,
               session,
               *step.spec,
               step.arguments.views(),
-              ReplyWriter(step.reply, protocol_, &core_));
+              ReplyWriter(step.reply, protocol_, &hub_));
     call.use_step(&step);
     const Outcome outcome = step.spec->handler(call);
     KVSTORE_ASSERT(outcome == Outcome::kReplied || outcome == Outcome::kSubmitted);
     step.is_done = outcome == Outcome::kReplied;
     has_awaited_ = has_awaited_ || step.awaited != nullptr;
-    core_.count_call(*step.spec);
+    hub_.count_call(*step.spec);
 }
 
 void Transaction::plan_reads(TransactionStep& step) {
@@ -170,7 +170,7 @@ void Transaction::on_operation(Session* session,
     TransactionStep& step = steps_[next_step_];
     const bool is_last = at + 1 == step.first_operation + step.operation_count;
     if (step.finisher != nullptr) {
-        Answer answer{.reply = ReplyWriter(step.reply, protocol_, &core_), .number = step.number};
+        Answer answer{.reply = ReplyWriter(step.reply, protocol_, &hub_), .number = step.number};
         step.finisher->on_operation(answer, at - step.first_operation, result);
         if (is_last && step.finisher->on_end != nullptr) {
             step.finisher->on_end(answer, true);
@@ -213,16 +213,16 @@ void Transaction::run_steps_without_operations(Session& session) {
 }
 
 void Transaction::run_step(Session& session, TransactionStep& step) {
-    Call call(core_,
+    Call call(hub_,
               session,
               *step.spec,
               step.arguments.views(),
-              ReplyWriter(step.reply, protocol_, &core_));
+              ReplyWriter(step.reply, protocol_, &hub_));
     call.use_step(&step);
     call.use_loaded(step.records);
     if (step.awaited == nullptr) {
         step.spec->handler(call);
-        core_.count_call(*step.spec);
+        hub_.count_call(*step.spec);
     }
     has_awaited_ = has_awaited_ || step.awaited != nullptr;
 }
@@ -230,7 +230,7 @@ void Transaction::run_step(Session& session, TransactionStep& step) {
 void Transaction::note_done(TransactionStep& step) {
     step.is_done = true;
     if (!step.reply.empty() && step.reply.front() == '-') {
-        ++core_.statistics_of(*step.spec).failed_calls;
+        ++hub_.statistics_of(*step.spec).failed_calls;
     }
 }
 

@@ -88,11 +88,11 @@ private:
 // Lifetime  Owned by its slot.
 class Transaction {
 public:
-    Transaction(Core& core, Session& session, TransactionQueue& queue);
+    Transaction(Hub& hub, Session& session, TransactionQueue& queue);
 
     // Compares the watched keys of other keyspaces with what stands there now. Those of its own
     // keyspace become conditions of its command.
-    enum class Comparison : std::uint8_t { kSame, kChanged, kMustLoad };
+    enum class Comparison : std::uint8_t { kSame, kChanged, kMustWait };
     [[nodiscard]] Comparison compare_elsewhere() const;
     [[nodiscard]] const std::vector<WatchedKey>& watched() const { return watched_; }
     [[nodiscard]] bool is_unordered() const { return is_unordered_; }
@@ -126,7 +126,7 @@ private:
     void run_step(Session& session, TransactionStep& step);
     void note_done(TransactionStep& step);
 
-    Core& core_;
+    Hub& hub_;
     kv::KeyspaceHandle keyspace_;
     Protocol protocol_;
     std::deque<TransactionStep> steps_;

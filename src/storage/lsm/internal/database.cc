@@ -133,7 +133,7 @@ Result<std::unique_ptr<Database>> Database::open(std::string path,
     database->family_ = opened->DefaultColumnFamily();
     events->has_files.store(database->property("rocksdb.live-sst-files-size") > 0);
     events->raise_flushed_sequence(database->sequence());
-    KVSTORE_CHECK_OK(database->read_state());
+    KVSTORE_TRY_OK(database->read_state());
     return database;
 }
 
@@ -184,7 +184,7 @@ Result<Database::Found> Database::get(Tier tier,
                                       const rocksdb::Snapshot* snapshot,
                                       ByteView key,
                                       rocksdb::PinnableSlice* value) const {
-    KVSTORE_CHECK_OK(check());
+    KVSTORE_TRY_OK(check());
     value->Reset();
     const rocksdb::ReadOptions& usual = tier == Tier::kCache ? cache_options_ : disk_options_;
     rocksdb::Status status;
@@ -200,13 +200,13 @@ Result<Database::Found> Database::get(Tier tier,
         // are kept open, but nothing may rest on that.
         const bool is_doubtful = tier == Tier::kCache && value->empty() &&
                                  events_->has_files.load(std::memory_order_acquire);
-        return is_doubtful ? Found::kMustLoad : Found::kYes;
+        return is_doubtful ? Found::kMustWait : Found::kYes;
     }
     if (status.IsNotFound()) {
         return Found::kNo;
     }
     if (tier == Tier::kCache && status.IsIncomplete()) {
-        return Found::kMustLoad;
+        return Found::kMustWait;
     }
     return report(status);
 }
@@ -216,7 +216,7 @@ Status Database::get_all(std::uint8_t prefix,
                          std::vector<std::optional<Bytes>>* values) const {
     KVSTORE_ASSERT(values->size() == keys.size());
     KVSTORE_DEBUG_ASSERT(std::ranges::adjacent_find(keys, std::greater_equal<>()) == keys.end());
-    KVSTORE_CHECK_OK(check());
+    KVSTORE_TRY_OK(check());
     std::vector<Bytes> prefixed(keys.size());
     std::vector<rocksdb::Slice> slices(keys.size());
     for (std::size_t i = 0; i < keys.size(); ++i) {
@@ -243,18 +243,18 @@ Status Database::get_all(std::uint8_t prefix,
 }
 
 Status Database::write(rocksdb::WriteBatch* batch, Stall stall) {
-    KVSTORE_CHECK_OK(check());
+    KVSTORE_TRY_OK(check());
     if (events_->is_disk_full.load(std::memory_order_acquire)) {
         if (stall == Stall::kRefuse) {
             return disk_full();
         }
-        KVSTORE_CHECK_OK(flush());
+        KVSTORE_TRY_OK(flush());
     }
     if (is_behind()) {
         if (stall == Stall::kRefuse) {
             return {Code::kUnavailable, path_ + ": flushes are behind"};
         }
-        KVSTORE_CHECK_OK(wait_for_flushes());
+        KVSTORE_TRY_OK(wait_for_flushes());
     }
     rocksdb::WriteOptions options;
     options.disableWAL = true;
@@ -282,7 +282,7 @@ bool Database::is_behind() const {
 // Each full memtable has a flush that is on its way, but for those that found no room.
 Status Database::wait_for_flushes() const {
     for (std::uint64_t events = events_->count(); is_behind(); events = events_->count()) {
-        KVSTORE_CHECK_OK(check());
+        KVSTORE_TRY_OK(check());
         if (events_->is_disk_full.load(std::memory_order_acquire)) {
             return disk_full();
         }
@@ -292,7 +292,7 @@ Status Database::wait_for_flushes() const {
 }
 
 Status Database::flush() {
-    KVSTORE_CHECK_OK(check());
+    KVSTORE_TRY_OK(check());
     // After a failed write of its manifest RocksDB removes no file, since the manifest may name it.
     // The next flush writes a new one.
     const int kept_files = events_->kept_files_count.exchange(0, std::memory_order_acq_rel);
@@ -300,7 +300,7 @@ Status Database::flush() {
     const Status flushed = try_flush();
     for (int i = 0; i < kept_files; ++i) {
         if (flushed.ok() && has_news) {
-            KVSTORE_CHECK_OK(report(db_->EnableFileDeletions(false)));
+            KVSTORE_TRY_OK(report(db_->EnableFileDeletions(false)));
         } else {
             events_->kept_files_count.fetch_add(1, std::memory_order_acq_rel);
         }
@@ -317,9 +317,9 @@ Status Database::try_flush() {
         options.wait = false;
         options.allow_write_stall = true;
         std::uint64_t events = events_->count();
-        KVSTORE_CHECK_OK(report(db_->Flush(options)));
+        KVSTORE_TRY_OK(report(db_->Flush(options)));
         while (flushed_sequence() < sequence && is_flushing()) {
-            KVSTORE_CHECK_OK(check());
+            KVSTORE_TRY_OK(check());
             if (events_->is_disk_full.load(std::memory_order_acquire)) {
                 return disk_full();
             }
@@ -340,16 +340,16 @@ bool Database::is_flushing() const {
 }
 
 Status Database::verify() {
-    KVSTORE_CHECK_OK(check());
+    KVSTORE_TRY_OK(check());
     rocksdb::ReadOptions options = read_options();
     options.fill_cache = false;
     // Block checksums name file and offset; the whole file's checksum covers what is in no block.
-    KVSTORE_CHECK_OK(report(db_->VerifyChecksum(options)));
+    KVSTORE_TRY_OK(report(db_->VerifyChecksum(options)));
     return report(db_->VerifyFileChecksums(options));
 }
 
 Status Database::compact(std::atomic<bool>* is_cancelled) {
-    KVSTORE_CHECK_OK(check());
+    KVSTORE_TRY_OK(check());
     rocksdb::CompactRangeOptions options;
     options.exclusive_manual_compaction = false;
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
@@ -359,7 +359,7 @@ Status Database::compact(std::atomic<bool>* is_cancelled) {
 
 Result<bool> Database::purge(std::uint8_t prefix) {
     KVSTORE_ASSERT(prefix != kStatePrefix);
-    KVSTORE_CHECK_OK(check());
+    KVSTORE_TRY_OK(check());
     const std::string from(1, static_cast<char>(prefix));
     const std::string to = prefix_end(from);
     const rocksdb::Slice upper = to_slice(to);
@@ -373,11 +373,11 @@ Result<bool> Database::purge(std::uint8_t prefix) {
         const rocksdb::Status deleted = batch.Delete(rows->key());
         KVSTORE_ASSERT(deleted.ok());
     }
-    KVSTORE_CHECK_OK(report(rows->status()));
+    KVSTORE_TRY_OK(report(rows->status()));
     const bool is_all_gone = !rows->Valid();
     rows.reset();
     if (count > 0) {
-        KVSTORE_CHECK_OK(write(&batch, Stall::kWait));
+        KVSTORE_TRY_OK(write(&batch, Stall::kWait));
     }
     return is_all_gone;
 }

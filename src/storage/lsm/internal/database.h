@@ -89,7 +89,7 @@ public:
         kCache,  // memtables and block cache only
         kDisk,
     };
-    enum class Found : std::uint8_t { kYes, kNo, kMustLoad };
+    enum class Found : std::uint8_t { kYes, kNo, kMustWait };
 
     // Opens or creates it. Blocks.
     // Errors: kCorruption, kIoError, kDiskFull, with RocksDB's words and the directory.

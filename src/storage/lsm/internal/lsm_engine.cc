@@ -98,8 +98,8 @@ Lookup LsmEngine::find_stored(Table table, ByteView key, ByteView* value) {
     assign_key(key_, state_.prefix(table), key);
     const Result<Database::Found> found =
         database_->get(Database::Tier::kCache, nullptr, key_, &pinned_);
-    if (!found.ok() || *found == Database::Found::kMustLoad) {
-        return Lookup::kMustLoad;
+    if (!found.ok() || *found == Database::Found::kMustWait) {
+        return Lookup::kMustWait;
     }
     *value = to_view(pinned_);
     return *found == Database::Found::kYes ? Lookup::kFound : Lookup::kAbsent;
@@ -107,7 +107,7 @@ Lookup LsmEngine::find_stored(Table table, ByteView key, ByteView* value) {
 
 Lookup LsmEngine::find(Table table, ByteView key, ByteView* value) {
     if (database_->has_failed()) {
-        return Lookup::kMustLoad;  // load() says why
+        return Lookup::kMustWait;  // load() says why
     }
     const std::optional<Lookup> uncommitted = find_uncommitted(table, key, value);
     if (uncommitted.has_value()) {
@@ -153,9 +153,9 @@ void LsmEngine::cache_record(std::uint64_t hash, ByteView key, ByteView value) {
 }
 
 Result<bool> LsmEngine::find_blocking(Table table, ByteView key, ByteView* value) {
-    KVSTORE_CHECK_OK(database_->check());
+    KVSTORE_TRY_OK(database_->check());
     const Lookup lookup = find(table, key, value);
-    if (lookup != Lookup::kMustLoad) {
+    if (lookup != Lookup::kMustWait) {
         return lookup == Lookup::kFound;
     }
     ++blocking_read_count_;
@@ -206,10 +206,10 @@ async::Task<Status> LsmEngine::prefetch(std::vector<Bytes> keys) {
     if (!inside.is_inside()) {
         co_return closing_status();
     }
-    KVSTORE_CO_CHECK_OK(database_->check());
+    KVSTORE_CO_TRY_OK(database_->check());
     ByteView ignored;
     std::erase_if(keys, [&](const Bytes& key) {
-        return find(Table::kCurrent, key, &ignored) != Lookup::kMustLoad;
+        return find(Table::kCurrent, key, &ignored) != Lookup::kMustWait;
     });
     // In order, and no key twice: RocksDB 7.8 answers a MultiGet with duplicates wrongly.
     std::ranges::sort(keys);

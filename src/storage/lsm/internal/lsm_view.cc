@@ -35,7 +35,7 @@ LsmView::LsmView(std::unique_ptr<GatePass> pass,
 
 Result<bool> LsmView::find(Table table, ByteView key, ByteView* value) {
     const std::uint8_t prefix = prefixes_[static_cast<std::size_t>(table)];
-    KVSTORE_CHECK_OK(database_->check());
+    KVSTORE_TRY_OK(database_->check());
     if (batch_.get() != nullptr) {
         const OpenBatch::Entry* entry = batch_.get()->find(prefix, key);
         if (entry != nullptr) {

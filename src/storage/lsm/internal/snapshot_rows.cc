@@ -37,7 +37,7 @@ Result<std::vector<SnapshotSource::Row>> SnapshotRows::read(std::size_t bytes_ma
             cursor_->seek({});
         }
         if (!cursor_->valid()) {
-            KVSTORE_CHECK_OK(cursor_->status());
+            KVSTORE_TRY_OK(cursor_->status());
             cursor_.reset();
             ++table_;
             continue;

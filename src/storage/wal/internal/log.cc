@@ -153,8 +153,8 @@ char* Log::room(std::size_t bytes_max) {
 }
 
 Status Log::check_append(std::size_t bytes, std::size_t ahead) const {
-    KVSTORE_CHECK_OK(check_open());
-    KVSTORE_CHECK_OK(check_size(bytes));
+    KVSTORE_TRY_OK(check_open());
+    KVSTORE_TRY_OK(check_size(bytes));
     return check_room(bytes + ahead + kEntryHeadBytesMax);
 }
 
@@ -170,10 +170,10 @@ Status Log::check_size(std::size_t bytes) {
 
 Status Log::append(WalClient& client, const LogEntry& entry) {
     KVSTORE_ASSERT(entry.index > Index());
-    KVSTORE_CHECK_OK(check_open());
-    KVSTORE_CHECK_OK(check_size(entry.data.size()));
+    KVSTORE_TRY_OK(check_open());
+    KVSTORE_TRY_OK(check_size(entry.data.size()));
     const std::size_t size = kEntryHeadBytesMax + entry.data.size();
-    KVSTORE_CHECK_OK(check_room(size));
+    KVSTORE_TRY_OK(check_room(size));
     KVSTORE_TRY(Member * member, enter(client, entry.group));
     KVSTORE_ASSERT(member->last == Index() || entry.index <= member->last.next());
 
@@ -188,7 +188,7 @@ Status Log::append(WalClient& client, const LogEntry& entry) {
 }
 
 Status Log::append_state(WalClient& client, const LogState& state) {
-    KVSTORE_CHECK_OK(check_open());
+    KVSTORE_TRY_OK(check_open());
     KVSTORE_TRY(Member * member, enter(client, state.group));
     filling_.buffer.grown(store_state(room(kStateBytesMax), state));
     member->state = state;
@@ -197,7 +197,7 @@ Status Log::append_state(WalClient& client, const LogState& state) {
 }
 
 Status Log::append_start(WalClient& client, GroupId group, Term term, Index index) {
-    KVSTORE_CHECK_OK(check_open());
+    KVSTORE_TRY_OK(check_open());
     KVSTORE_TRY(Member * member, enter(client, group));
     // In one record, with its state: a crash leaves all of it or nothing.
     char* to = room(kDropBytesMax + kStateBytesMax + kStartBytesMax);
@@ -219,7 +219,7 @@ Status Log::append_start(WalClient& client, GroupId group, Term term, Index inde
 }
 
 Status Log::drop(GroupId group) {
-    KVSTORE_CHECK_OK(check_open());
+    KVSTORE_TRY_OK(check_open());
     // Until the record is written the ledger still knows the old life, which a new one of the same
     // group must not take for its own.
     members_[group] = Member();
@@ -282,11 +282,11 @@ async::Task<Status> Log::write_gathered() {
         full_.pop_front();
         full_bytes_ -= writing_.buffer.size();
     }
-    KVSTORE_CO_CHECK_OK(co_await wait_for_room(writing_.buffer.size()));
+    KVSTORE_CO_TRY_OK(co_await wait_for_room(writing_.buffer.size()));
     if (planted_bug(PlantedBug::kWalAcknowledgeEarly)) {
         acknowledge();
     }
-    KVSTORE_CO_CHECK_OK(co_await write_record(&writing_.buffer));
+    KVSTORE_CO_TRY_OK(co_await write_record(&writing_.buffer));
     ends_with_mark_ = false;
     last_write_ = env_->clock.now();
     take_effects();
@@ -335,7 +335,7 @@ async::Task<Result<Log::Room>> Log::move_on() {
     if (end_.durable < end_.last) {
         // A segment begins only when all before it is on the device; so what is missing there
         // was lost, never late.
-        KVSTORE_CO_CHECK_OK(co_await sync_current());
+        KVSTORE_CO_TRY_OK(co_await sync_current());
     }
     // The checkpoint is the first record of its segment: without room for it there is no segment.
     auto grown = co_await grow(&*next_, checkpoint().size());
@@ -345,7 +345,7 @@ async::Task<Result<Log::Room>> Log::move_on() {
     current_ = *std::move(next_);
     next_.reset();
     ledger_.begin_segment(current_.header.number, GroupLedger::Opening::kCheckpoint);
-    KVSTORE_CO_CHECK_OK(co_await write_checkpoint());
+    KVSTORE_CO_TRY_OK(co_await write_checkpoint());
     co_return Room::kThere;
 }
 
@@ -364,7 +364,7 @@ async::Task<Result<Log::Room>> Log::grow(OpenSegment* segment, std::size_t recor
     if (grown.code() == Code::kDiskFull) {
         co_return Room::kDiskFull;
     }
-    KVSTORE_CO_CHECK_OK(grown);
+    KVSTORE_CO_TRY_OK(grown);
     co_return Room::kThere;
 }
 
@@ -400,10 +400,10 @@ async::Task<Status> Log::write_record(RecordBuffer* buffer) {
     const bool is_durable = options_.durability == Durability::kAlways;
     const std::shared_ptr<env::File> file = current_.file;
     if (is_durable && !planted_bug(PlantedBug::kWalSkipSync)) {
-        KVSTORE_CO_CHECK_OK(co_await file->write_durable(current_.offset, bytes));
+        KVSTORE_CO_TRY_OK(co_await file->write_durable(current_.offset, bytes));
         statistics_.sync_count += 1;
     } else {
-        KVSTORE_CO_CHECK_OK(co_await file->write(current_.offset, bytes));
+        KVSTORE_CO_TRY_OK(co_await file->write(current_.offset, bytes));
     }
     KVSTORE_ASSERT(end_.last.next() == header.sequence);
     current_.offset += bytes.size();

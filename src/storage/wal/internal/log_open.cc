@@ -22,11 +22,11 @@ constexpr std::uint64_t kSegmentBytesMin = 64U << 10U;
 // Creates the directory durably, with its parents. Also one that is there may not be on the device,
 // when an earlier start was killed here.
 async::Task<Status> create_directory(env::Disk* disk, std::string path) {
-    KVSTORE_CO_CHECK_OK(co_await disk->create_directories(path));
+    KVSTORE_CO_TRY_OK(co_await disk->create_directories(path));
     while (!path.empty()) {
         const std::size_t slash = path.rfind('/');
         path = slash == std::string::npos ? "" : path.substr(0, slash);
-        KVSTORE_CO_CHECK_OK(co_await disk->sync_directory(path));
+        KVSTORE_CO_TRY_OK(co_await disk->sync_directory(path));
     }
     co_return Status();
 }
@@ -46,14 +46,14 @@ public:
         for (std::size_t i = 0; i < tail.size(); ++i) {
             const TailRecord record = tail[i];
             if (record.length > 0) {
-                KVSTORE_CO_CHECK_OK(co_await copy_record(record));
+                KVSTORE_CO_TRY_OK(co_await copy_record(record));
             }
         }
         // The first of them is what makes the segment part of the log: it goes last, so that a
         // crash leaves all of the copies or the originals.
-        KVSTORE_CO_CHECK_OK(co_await to_->file->sync());
+        KVSTORE_CO_TRY_OK(co_await to_->file->sync());
         const ByteView first = first_.padded(to_->header.alignment);
-        KVSTORE_CO_CHECK_OK(co_await to_->file->write_durable(kSegmentHeaderSize, first));
+        KVSTORE_CO_TRY_OK(co_await to_->file->write_durable(kSegmentHeaderSize, first));
         end_->durable = end_->last;
         // A long tail has made the segment grow.
         to_->capacity = std::max(to_->capacity, round_up(to_->offset, env::kSectorSize));
@@ -65,9 +65,9 @@ private:
 
     async::Task<Status> copy_record(TailRecord record) {
         RecordBuffer buffer;
-        KVSTORE_CO_CHECK_OK(co_await read_payload(record, &buffer));
+        KVSTORE_CO_TRY_OK(co_await read_payload(record, &buffer));
         const ByteView payload(buffer.data() + kRecordHeaderSize, buffer.payload_size());
-        KVSTORE_CO_CHECK_OK(visit_items(payload, needs_));
+        KVSTORE_CO_TRY_OK(visit_items(payload, needs_));
         const bool is_first = to_->offset == kSegmentHeaderSize;
         RecordHeader header;
         header.sequence = end_->last.next();
@@ -80,7 +80,7 @@ private:
             header,
             {.salt = to_->header.salt, .segment = to_->header.number, .offset = to_->offset});
         if (!is_first) {
-            KVSTORE_CO_CHECK_OK(co_await to_->file->write(to_->offset, bytes));
+            KVSTORE_CO_TRY_OK(co_await to_->file->write(to_->offset, bytes));
         }
         to_->offset += bytes.size();
         end_->last = header.sequence;
@@ -94,7 +94,7 @@ private:
     async::Task<Status> read_payload(TailRecord record, RecordBuffer* buffer) {
         const std::size_t size = kRecordHeaderSize + record.length;
         if (!is_in_window(record, size)) {
-            KVSTORE_CO_CHECK_OK(co_await read_window(record, size));
+            KVSTORE_CO_TRY_OK(co_await read_window(record, size));
         }
         const auto at = static_cast<std::size_t>(record.offset - window_offset_);
         const ByteView whole = ByteView(window_).substr(std::min(at, window_.size()), size);
@@ -189,7 +189,7 @@ async::Task<Result<std::unique_ptr<Wal>>> Wal::open(env::Env* env,
                                                     WalVisitor* visitor) {
     options.segment_bytes =
         round_up(std::max(options.segment_bytes, kSegmentBytesMin), env::kSectorSize);
-    KVSTORE_CO_CHECK_OK(co_await create_directory(&env->disk, directory));
+    KVSTORE_CO_TRY_OK(co_await create_directory(&env->disk, directory));
     GroupLedger ledger;
     LogReplay replay(&ledger, visitor);
     LogReader reader(env, directory, &replay, options.first_sequence);
@@ -201,7 +201,7 @@ async::Task<Result<std::unique_ptr<Wal>>> Wal::open(env::Env* env,
     }
 
     auto pool = std::make_unique<SegmentPool>(env, directory, pool_options(options));
-    KVSTORE_CO_CHECK_OK(co_await pool->adopt(content.unused, content.first_segment));
+    KVSTORE_CO_TRY_OK(co_await pool->adopt(content.unused, content.first_segment));
     const bool keeps_tail = planted_bug(PlantedBug::kWalTrustPageCache);
     LogEnd end = end_of(content, options.first_sequence, keeps_tail);
     SegmentPool::Wanted wanted;
@@ -218,7 +218,7 @@ async::Task<Result<std::unique_ptr<Wal>>> Wal::open(env::Env* env,
         has_copies ? GroupLedger::Opening::kCopies : GroupLedger::Opening::kCheckpoint);
     if (has_copies) {
         TailCopier copier(env, directory, &segment, &end, &ledger);
-        KVSTORE_CO_CHECK_OK(co_await copier.copy(std::move(content.tail)));
+        KVSTORE_CO_TRY_OK(co_await copier.copy(std::move(content.tail)));
     }
     Log::Parts parts{.env = env,
                      .options = options,
@@ -229,7 +229,7 @@ async::Task<Result<std::unique_ptr<Wal>>> Wal::open(env::Env* env,
     auto log = std::make_unique<Log>(std::move(parts));
     const Status started = co_await log->start();
     if (!started.ok()) {
-        KVSTORE_CO_CHECK_OK(co_await log->stop());
+        KVSTORE_CO_TRY_OK(co_await log->stop());
         co_return started;
     }
     co_return std::unique_ptr<Wal>(std::move(log));

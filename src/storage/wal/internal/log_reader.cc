@@ -32,13 +32,13 @@ Status LogReader::damaged(std::uint64_t number, std::uint64_t offset, std::strin
 }
 
 async::Task<Result<LogContent>> LogReader::read() {
-    KVSTORE_CO_CHECK_OK(co_await find_segments());
-    KVSTORE_CO_CHECK_OK(co_await drop_front());
+    KVSTORE_CO_TRY_OK(co_await find_segments());
+    KVSTORE_CO_TRY_OK(co_await drop_front());
     for (std::size_t slot = 0; slot < segments_.size(); ++slot) {
         auto end = co_await read_segment(slot);
         KVSTORE_CO_TRY(const End ended, std::move(end));
         if (ended == End::kBad) {
-            KVSTORE_CO_CHECK_OK(co_await judge_end(slot));
+            KVSTORE_CO_TRY_OK(co_await judge_end(slot));
             break;
         }
     }
@@ -111,7 +111,7 @@ async::Task<Status> LogReader::find_segments() {
         }
     }
     std::sort(numbers_.begin(), numbers_.end());
-    KVSTORE_CO_CHECK_OK(check_numbers());
+    KVSTORE_CO_TRY_OK(check_numbers());
     for (std::size_t i = 0; i < numbers_.size(); ++i) {
         auto looked = co_await look_at_segment(numbers_[i]);
         KVSTORE_CO_TRY(Segment segment, std::move(looked));
@@ -171,14 +171,14 @@ async::Task<Result<RecordScanner::Found>> LogReader::look_twice(RecordScanner* s
             co_return found;
         }
         if (found == RecordScanner::Found::kNeedMore) {
-            KVSTORE_CO_CHECK_OK(co_await scanner->fill());
+            KVSTORE_CO_TRY_OK(co_await scanner->fill());
             co_await async::yield(env_->scheduler);
             continue;
         }
         if (again_count++ == kReadAgainCount) {
             co_return found;
         }
-        KVSTORE_CO_CHECK_OK(co_await scanner->reload());
+        KVSTORE_CO_TRY_OK(co_await scanner->reload());
     }
 }
 
@@ -226,7 +226,7 @@ async::Task<Result<LogReader::End>> LogReader::read_segment(std::size_t slot) {
             bad_offset_ = scanner.offset();
             co_return End::kBad;
         }
-        KVSTORE_CO_CHECK_OK(take_record(scanner, header.number));
+        KVSTORE_CO_TRY_OK(take_record(scanner, header.number));
         scanner.advance();
     }
 }
@@ -300,9 +300,9 @@ async::Task<Status> LogReader::judge_end(std::size_t slot) {
     if (!has_records_ && segments_[slot].header.first_sequence > first_sequence_) {
         co_return damaged(number, bad_offset, "the log's first record is damaged");
     }
-    KVSTORE_CO_CHECK_OK(co_await measure_torn(slot, bad_offset));
+    KVSTORE_CO_TRY_OK(co_await measure_torn(slot, bad_offset));
     if (slot + 1 < segments_.size()) {
-        KVSTORE_CO_CHECK_OK(co_await measure_torn(slot + 1, kSegmentHeaderSize));
+        KVSTORE_CO_TRY_OK(co_await measure_torn(slot + 1, kSegmentHeaderSize));
     }
     co_return Status();
 }

@@ -44,10 +44,10 @@ public:
             return {};
         }
         if (news.group) {
-            KVSTORE_CHECK_OK(visitor_->on_released(checkpoint.group, checkpoint.last));
+            KVSTORE_TRY_OK(visitor_->on_released(checkpoint.group, checkpoint.last));
         }
         if (news.start) {
-            KVSTORE_CHECK_OK(visitor_->on_start(
+            KVSTORE_TRY_OK(visitor_->on_start(
                 checkpoint.group, checkpoint.start->term, checkpoint.start->index));
         }
         return news.state ? visitor_->on_state(*checkpoint.state) : Status();

@@ -55,7 +55,7 @@ async::Task<Status> Log::sync_current() {
     const std::shared_ptr<env::File> file = current_.file;
     const Sequence reached = end_.last;
     if (!planted_bug(PlantedBug::kWalSkipSync)) {
-        KVSTORE_CO_CHECK_OK(co_await file->sync());
+        KVSTORE_CO_TRY_OK(co_await file->sync());
     }
     statistics_.sync_count += 1;
     end_.durable = std::max(end_.durable, reached);
@@ -101,7 +101,7 @@ async::Task<Status> Log::write_mark() {
         retry_later();
         co_return Status();
     }
-    KVSTORE_CO_CHECK_OK(co_await write_record(&buffer));
+    KVSTORE_CO_TRY_OK(co_await write_record(&buffer));
     ends_with_mark_ = true;
     co_return Status();
 }
@@ -250,7 +250,7 @@ async::Task<Status> Log::finish() {
         co_return Status();
     }
     if (end_.durable < end_.last) {
-        KVSTORE_CO_CHECK_OK(co_await sync_current());
+        KVSTORE_CO_TRY_OK(co_await sync_current());
     }
     is_writing_ = true;
     const Status marked = co_await write_mark();

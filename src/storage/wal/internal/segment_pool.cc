@@ -64,15 +64,15 @@ async::Task<Status> SegmentPool::adopt(std::vector<SegmentName> unused, std::uin
     });
     // And the names as they stand first: a start that follows a kill may see a renaming that a
     // power cut would still take back, over a header that was written anew meanwhile.
-    KVSTORE_CO_CHECK_OK(co_await sync_names());
+    KVSTORE_CO_TRY_OK(co_await sync_names());
     for (std::size_t i = 0; i < unused.size(); ++i) {
         const SegmentName name = unused[i];
         if (name.kind == SegmentName::Kind::kUsed) {
-            KVSTORE_CO_CHECK_OK(co_await recycle(name.number));
+            KVSTORE_CO_TRY_OK(co_await recycle(name.number));
         } else if (name.kind == SegmentName::Kind::kFree && free_.size() < options_.free_max) {
             free_.push_back(name.number);
         } else {
-            KVSTORE_CO_CHECK_OK(co_await env_->disk.remove(path_of(name)));
+            KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(name)));
         }
     }
     co_return Status();
@@ -84,20 +84,20 @@ async::Task<Status> SegmentPool::recycle(std::uint64_t number) {
     const bool is_known =
         number == in_preparation_ || std::find(free_.begin(), free_.end(), number) != free_.end();
     if (free_.size() >= options_.free_max || is_known) {
-        KVSTORE_CO_CHECK_OK(co_await env_->disk.remove(path_of(used(number))));
+        KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(used(number))));
         co_return co_await sync_names();
     }
     const Status renamed =
         co_await env_->disk.rename(path_of(used(number)), path_of(freed(number)));
     if (renamed.code() == Code::kDiskFull) {
         // Not even for a name; removing needs none.
-        KVSTORE_CO_CHECK_OK(co_await env_->disk.remove(path_of(used(number))));
+        KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(used(number))));
         co_return co_await sync_names();
     }
-    KVSTORE_CO_CHECK_OK(renamed);
+    KVSTORE_CO_TRY_OK(renamed);
     // Before the header is written anew: a crash must not bring the old name back over it. And
     // before the next segment goes: names must leave in order.
-    KVSTORE_CO_CHECK_OK(co_await sync_names());
+    KVSTORE_CO_TRY_OK(co_await sync_names());
     free_.push_back(number);
     co_return Status();
 }
@@ -117,10 +117,10 @@ async::Task<Result<OpenSegment>> SegmentPool::prepare(Wanted wanted) {
         }
         co_return made;
     }
-    KVSTORE_CO_CHECK_OK(co_await check_space(wanted));
+    KVSTORE_CO_TRY_OK(co_await check_space(wanted));
     auto made = co_await make_new(wanted);
     if (!made.ok() && made.status().code() != Code::kIoError) {
-        KVSTORE_CO_CHECK_OK(co_await env_->disk.remove(path_of(fresh(wanted.number))));
+        KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(fresh(wanted.number))));
     }
     co_return made;
 }
@@ -153,14 +153,14 @@ SegmentHeader SegmentPool::header_for(const Wanted& wanted) {
 async::Task<Result<OpenSegment>> SegmentPool::make_new(Wanted wanted) {
     const SegmentHeader header = header_for(wanted);
     const std::string path = path_of(fresh(wanted.number));
-    KVSTORE_CO_CHECK_OK(co_await env_->disk.remove(path));
+    KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path));
     const env::OpenOptions options{.create = true,
                                    .direct = options_.alignment == kDirectAlignment};
     auto opened = co_await env_->disk.open(path, options);
     KVSTORE_CO_TRY(std::shared_ptr<env::File> file, std::move(opened));
-    KVSTORE_CO_CHECK_OK(co_await write_zeros(file, header));
-    KVSTORE_CO_CHECK_OK(co_await file->sync());
-    KVSTORE_CO_CHECK_OK(co_await give_name(fresh(wanted.number), wanted.number));
+    KVSTORE_CO_TRY_OK(co_await write_zeros(file, header));
+    KVSTORE_CO_TRY_OK(co_await file->sync());
+    KVSTORE_CO_TRY_OK(co_await give_name(fresh(wanted.number), wanted.number));
     created_count_ += 1;
     co_return OpenSegment{.header = header, .file = std::move(file), .capacity = header.size};
 }
@@ -174,7 +174,7 @@ async::Task<Status> SegmentPool::write_zeros(std::shared_ptr<env::File> file,
         }
         const std::uint64_t size = std::min<std::uint64_t>(kZeroPieceSize, header.size - offset);
         const ByteView bytes(piece.data(), size);
-        KVSTORE_CO_CHECK_OK(co_await file->write(offset, bytes));
+        KVSTORE_CO_TRY_OK(co_await file->write(offset, bytes));
         if (offset == 0) {
             std::memset(piece.data(), 0, kSegmentHeaderUsed);
         }
@@ -192,7 +192,7 @@ async::Task<Status> SegmentPool::extend(OpenSegment* segment, std::uint64_t capa
     for (std::uint64_t offset = segment->capacity; offset < capacity; offset += kZeroPieceSize) {
         const std::uint64_t size = std::min<std::uint64_t>(kZeroPieceSize, capacity - offset);
         const ByteView bytes(piece.data(), size);
-        KVSTORE_CO_CHECK_OK(co_await segment->file->write(offset, bytes));
+        KVSTORE_CO_TRY_OK(co_await segment->file->write(offset, bytes));
     }
     segment->capacity = capacity;
     co_return Status();
@@ -211,8 +211,8 @@ async::Task<Result<OpenSegment>> SegmentPool::make_of_free(Wanted wanted,
     const SegmentHeader header = header_for(wanted);
     RecordBuffer piece = header_piece(header, kSegmentHeaderSize);
     const ByteView bytes(piece.data(), kSegmentHeaderSize);
-    KVSTORE_CO_CHECK_OK(co_await file->write_durable(0, bytes));
-    KVSTORE_CO_CHECK_OK(co_await give_name(freed(free_number), wanted.number));
+    KVSTORE_CO_TRY_OK(co_await file->write_durable(0, bytes));
+    KVSTORE_CO_TRY_OK(co_await give_name(freed(free_number), wanted.number));
     reused_count_ += 1;
     // The header has made a file longer that was cut short.
     const std::uint64_t capacity = std::max<std::uint64_t>(size, kSegmentHeaderSize);
@@ -220,7 +220,7 @@ async::Task<Result<OpenSegment>> SegmentPool::make_of_free(Wanted wanted,
 }
 
 async::Task<Status> SegmentPool::give_name(SegmentName from, std::uint64_t number) {
-    KVSTORE_CO_CHECK_OK(co_await env_->disk.rename(path_of(from), path_of(used(number))));
+    KVSTORE_CO_TRY_OK(co_await env_->disk.rename(path_of(from), path_of(used(number))));
     co_return co_await sync_names();
 }
 

@@ -1,4 +1,4 @@
-#include "frontend/resp/internal/core.h"
+#include "frontend/resp/internal/hub.h"
 
 #include <algorithm>
 #include <array>
@@ -40,7 +40,7 @@ std::string hexadecimal(std::uint64_t number) {
 
 }  // namespace
 
-Core::Core(kv::Kv& kv, Options options, metrics::Registry& registry)
+Hub::Hub(kv::Kv& kv, Options options, metrics::Registry& registry)
     : kv_(kv),
       options_(std::move(options)),
       applies_at_once_(options_.durability == "memory"),
@@ -65,7 +65,7 @@ Core::Core(kv::Kv& kv, Options options, metrics::Registry& registry)
     run_id_ += hexadecimal(random()).substr(0, 8);
 }
 
-Core::~Core() {
+Hub::~Hub() {
     KVSTORE_ASSERT(first_session_ == nullptr);
     KVSTORE_ASSERT(taken_slot_count_ == 0);
     while (free_slots_ != nullptr) {
@@ -73,7 +73,7 @@ Core::~Core() {
     }
 }
 
-std::unique_ptr<env::ConnectionHandler> Core::accept(env::Connection& connection) {
+std::unique_ptr<env::ConnectionHandler> Hub::accept(env::Connection& connection) {
     if (is_stopping_) {
         return nullptr;
     }
@@ -97,7 +97,7 @@ std::unique_ptr<env::ConnectionHandler> Core::accept(env::Connection& connection
     return session;
 }
 
-void Core::remove(Session& session) {
+void Hub::remove(Session& session) {
     if (session.previous != nullptr) {
         session.previous->next = session.next;
     } else {
@@ -115,7 +115,7 @@ void Core::remove(Session& session) {
 }
 
 template <typename Action>
-void Core::for_each_session(Action action) {
+void Hub::for_each_session(Action action) {
     for (Session* session = first_session_; session != nullptr;) {
         Session* const next = session->next;  // closing may remove it
         action(*session);
@@ -123,7 +123,7 @@ void Core::for_each_session(Action action) {
     }
 }
 
-async::Task<void> Core::stop() {
+async::Task<void> Hub::stop() {
     is_stopping_ = true;
     for_each_session([](Session& session) { session.close_when_idle(); });
     constexpr Duration kNap = std::chrono::milliseconds(1);
@@ -144,26 +144,26 @@ async::Task<void> Core::stop() {
     }
 }
 
-void Core::note_idle() {
+void Hub::note_idle() {
     if (is_stopping_ && session_count_ == 0 && taken_slot_count_ == 0) {
         idle_.set();
     }
 }
 
-std::uint64_t Core::turn_ms() {
+std::uint64_t Hub::turn_ms() {
     return static_cast<std::uint64_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(env().clock.now().time_since_epoch())
             .count());
 }
 
-std::uint64_t Core::random() {
+std::uint64_t Hub::random() {
     random_state_ += 0x9e3779b97f4a7c15ULL;
     return mix64(random_state_);
 }
 
 // ---- slots ----
 
-Slot& Core::take_slot() {
+Slot& Hub::take_slot() {
     ++taken_slot_count_;
     if (free_slots_ == nullptr) {
         return *std::make_unique<Slot>(*this).release();
@@ -174,7 +174,7 @@ Slot& Core::take_slot() {
     return slot;
 }
 
-void Core::release(Slot& slot) {
+void Hub::release(Slot& slot) {
     --taken_slot_count_;
     if (free_slot_count_ >= kFreeSlotsMax || slot.reply.capacity() > kKeptReplyBytesMax ||
         slot.byte_count > kKeptReplyBytesMax) {
@@ -195,25 +195,25 @@ void Core::release(Slot& slot) {
     }
 }
 
-mvcc::Command& Core::scratch_command() {
+mvcc::Command& Hub::scratch_command() {
     scratch_command_.conditions.clear();
     scratch_command_.operations.clear();
     scratch_command_.else_operations.clear();
     return scratch_command_;
 }
 
-Bytes& Core::scratch_reply() {
+Bytes& Hub::scratch_reply() {
     scratch_reply_.clear();
     return scratch_reply_;
 }
 
 // ---- coroutines ----
 
-void Core::load(Slot& slot) {
+void Hub::load(Slot& slot) {
     async::spawn(run_load(&slot));
 }
 
-async::Task<void> Core::run_load(Slot* slot) {
+async::Task<void> Hub::run_load(Slot* slot) {
     const Arguments arguments = slot->arguments.views();
     const KeyPositions positions(*slot->spec, arguments.size());
     std::vector<Bytes> keys;
@@ -245,11 +245,11 @@ async::Task<void> Core::run_load(Slot* slot) {
     slot->finish();
 }
 
-void Core::start(Slot& slot,
-                 Arguments arguments,
-                 kv::KeyspaceHandle keyspace,
-                 AwaitedHandler handler) {
-    auto call = std::make_unique<AwaitedCall>(AwaitedCall{.core = *this,
+void Hub::start(Slot& slot,
+                Arguments arguments,
+                kv::KeyspaceHandle keyspace,
+                AwaitedHandler handler) {
+    auto call = std::make_unique<AwaitedCall>(AwaitedCall{.hub = *this,
                                                           .keyspace = std::move(keyspace),
                                                           .context = slot.session->reads(),
                                                           .owned = {},
@@ -259,18 +259,18 @@ void Core::start(Slot& slot,
     async::spawn(run_awaited(&slot, std::move(call), handler));
 }
 
-async::Task<void> Core::run_awaited(Slot* slot,
-                                    std::unique_ptr<AwaitedCall> call,
-                                    AwaitedHandler handler) {
+async::Task<void> Hub::run_awaited(Slot* slot,
+                                   std::unique_ptr<AwaitedCall> call,
+                                   AwaitedHandler handler) {
     co_await handler(call.get());
     slot->finish();
 }
 
-void Core::compare_watched(Slot& slot) {
+void Hub::compare_watched(Slot& slot) {
     async::spawn(run_comparison(&slot));
 }
 
-async::Task<Result<bool>> Core::has_watched_changed(const Transaction* transaction) {
+async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transaction) {
     for (const WatchedKey& watched : transaction->watched()) {
         if (watched.keyspace == transaction->keyspace()) {
             continue;
@@ -281,7 +281,7 @@ async::Task<Result<bool>> Core::has_watched_changed(const Transaction* transacti
         if (watched.keyspace->is_dropped()) {
             co_return true;  // one that was made in its place has other revisions
         }
-        KVSTORE_CO_CHECK_OK(found.status());
+        KVSTORE_CO_TRY_OK(found.status());
         const Revision now = found->has_value() ? (*found)->record.mod_revision : Revision();
         if (now != watched.mod_revision) {
             co_return true;
@@ -290,7 +290,7 @@ async::Task<Result<bool>> Core::has_watched_changed(const Transaction* transacti
     co_return false;
 }
 
-async::Task<void> Core::run_comparison(Slot* slot) {
+async::Task<void> Hub::run_comparison(Slot* slot) {
     const Result<bool> changed = co_await has_watched_changed(slot->transaction.get());
     if (slot->session == nullptr) {
         slot->finish();  // nobody waits for the outcome any more
@@ -304,11 +304,11 @@ async::Task<void> Core::run_comparison(Slot* slot) {
     }
 }
 
-void Core::look_for_keyspace(Slot& slot) {
+void Hub::look_for_keyspace(Slot& slot) {
     async::spawn(run_look_for_keyspace(&slot));
 }
 
-async::Task<void> Core::run_look_for_keyspace(Slot* slot) {
+async::Task<void> Hub::run_look_for_keyspace(Slot* slot) {
     const kv::KeyspaceInfo gone = slot->session->keyspace()->info();
     const auto newest = co_await kv_.find_newest_keyspace(kv::CallContext(), gone.name);
     if (newest.ok() && (*newest)->info().shard != gone.shard) {
@@ -322,11 +322,11 @@ async::Task<void> Core::run_look_for_keyspace(Slot* slot) {
     slot->finish();
 }
 
-void Core::finish_transaction(Slot& slot) {
+void Hub::finish_transaction(Slot& slot) {
     async::spawn(run_transaction_rest(&slot));
 }
 
-async::Task<void> Core::run_transaction_rest(Slot* slot) {
+async::Task<void> Hub::run_transaction_rest(Slot* slot) {
     const kv::CallContext context =
         slot->session != nullptr ? slot->session->reads() : kv::CallContext();
     for (TransactionStep& step : slot->transaction->steps()) {
@@ -334,7 +334,7 @@ async::Task<void> Core::run_transaction_rest(Slot* slot) {
             continue;
         }
         auto call = std::make_unique<AwaitedCall>(
-            AwaitedCall{.core = *this,
+            AwaitedCall{.hub = *this,
                         .keyspace = slot->transaction->keyspace(),
                         .context = context,
                         .owned = {},
@@ -349,7 +349,7 @@ async::Task<void> Core::run_transaction_rest(Slot* slot) {
 
 // ---- clients ----
 
-void Core::resume_later(Session& session) {
+void Hub::resume_later(Session& session) {
     if (session.is_resume_due) {
         return;
     }
@@ -362,7 +362,7 @@ void Core::resume_later(Session& session) {
     }
 }
 
-void Core::resume_sessions() {
+void Hub::resume_sessions() {
     is_resume_posted_ = false;
     --taken_slot_count_;
     // One that closes meanwhile takes itself out of the list.
@@ -378,14 +378,14 @@ void Core::resume_sessions() {
     note_idle();
 }
 
-void Core::watch_unfinished_requests() {
+void Hub::watch_unfinished_requests() {
     if (request_timer_ == env::TimerId()) {
         request_timer_ = env().clock.start_timer(env().clock.now() + options_.request_timeout,
                                                  [this] { end_overdue_requests(); });
     }
 }
 
-void Core::end_overdue_requests() {
+void Hub::end_overdue_requests() {
     request_timer_ = env::TimerId();
     const MonotonicTime now = env().clock.now();
     MonotonicTime next_due = MonotonicTime::max();
@@ -404,7 +404,7 @@ void Core::end_overdue_requests() {
     }
 }
 
-void Core::pause_for(Duration span, Pause what) {
+void Hub::pause_for(Duration span, Pause what) {
     if (pause_timer_ != env::TimerId()) {
         env().clock.cancel_timer(std::exchange(pause_timer_, env::TimerId()));
     }
@@ -423,7 +423,7 @@ void Core::pause_for(Duration span, Pause what) {
     }
 }
 
-void Core::note_http_request(const env::Address& peer) {
+void Hub::note_http_request(const env::Address& peer) {
     constexpr Duration kSilence = std::chrono::minutes(1);
     const MonotonicTime now = env().clock.now();
     if (http_request_told_ && now - *http_request_told_ < kSilence) {
@@ -436,7 +436,7 @@ void Core::note_http_request(const env::Address& peer) {
 
 // ---- settings ----
 
-void Core::configure(std::string_view name, std::string_view value) {
+void Hub::configure(std::string_view name, std::string_view value) {
     configuration_.set(name, value);
     if (name == "maxclients") {
         options_.connections_max = configuration_.number(name);
@@ -449,7 +449,7 @@ void Core::configure(std::string_view name, std::string_view value) {
 }
 
 // CONFIG SET timeout: looks once a second, as long as there is one.
-void Core::end_idle_sessions() {
+void Hub::end_idle_sessions() {
     constexpr std::uint64_t kMillisecondsPerSecond = 1000;
     const std::uint64_t patience = configuration_.number("timeout") * kMillisecondsPerSecond;
     if (patience == 0) {
@@ -467,7 +467,7 @@ void Core::end_idle_sessions() {
 
 // ---- statistics ----
 
-void Core::count_error(std::string_view error) {
+void Hub::count_error(std::string_view error) {
     ++statistics_.errors;
     errors_total_.add();
     const std::string_view code = error.substr(0, error.find(' '));
@@ -479,7 +479,7 @@ void Core::count_error(std::string_view error) {
     }
 }
 
-void Core::reset_statistics() {
+void Hub::reset_statistics() {
     statistics_ = {};
     errors_.clear();
     command_statistics_.assign(command_statistics_.size(), {});
@@ -488,16 +488,16 @@ void Core::reset_statistics() {
 // ---- the server ----
 
 RespServer::RespServer(kv::Kv& kv, Options options, metrics::Registry& registry)
-    : core_(std::make_unique<Core>(kv, std::move(options), registry)) {}
+    : hub_(std::make_unique<Hub>(kv, std::move(options), registry)) {}
 
 RespServer::~RespServer() = default;
 
 std::unique_ptr<env::ConnectionHandler> RespServer::accept(env::Connection& connection) {
-    return core_->accept(connection);
+    return hub_->accept(connection);
 }
 
 async::Task<void> RespServer::stop() {
-    return core_->stop();
+    return hub_->stop();
 }
 
 }  // namespace kvstore::resp

@@ -75,12 +75,12 @@ struct Statistics {
 
 // Lifetime  Owned by the server. stop() before destruction.
 // Runs on   One core.
-class Core final : public ErrorCounter {
+class Hub final : public ErrorCounter {
 public:
-    Core(kv::Kv& kv, Options options, metrics::Registry& registry);
-    virtual ~Core();
-    Core(const Core&) = delete;
-    Core& operator=(const Core&) = delete;
+    Hub(kv::Kv& kv, Options options, metrics::Registry& registry);
+    virtual ~Hub();
+    Hub(const Hub&) = delete;
+    Hub& operator=(const Hub&) = delete;
 
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
     async::Task<void> stop();

@@ -21,8 +21,8 @@ class Link;
 //             to connect, streams of services, posted work. What may outlive it (responders,
 //             outgoing streams) does not touch it once its connection has gone.
 // Runs on     One core.
-struct Core {
-    Core(env::Env& world, Options given, AdmitPeer judge)
+struct Hub {
+    Hub(env::Env& world, Options given, AdmitPeer judge)
         : env(world),
           options(std::move(given)),
           admit(std::move(judge)),
