@@ -185,6 +185,26 @@ private:
     bool is_closing_ = false;
 };
 
+// Stays inside a gate until the end of its scope, unless the gate was closed already.
+class GateGuard {
+public:
+    explicit GateGuard(Gate& gate) : gate_(gate), is_inside_(gate.try_enter()) {}
+    GateGuard(const GateGuard&) = delete;
+    GateGuard& operator=(const GateGuard&) = delete;
+    ~GateGuard() {
+        if (is_inside_) {
+            gate_.leave();
+        }
+    }
+
+    // False when the gate was closed: the caller must not begin.
+    [[nodiscard]] bool is_inside() const { return is_inside_; }
+
+private:
+    Gate& gate_;
+    bool is_inside_;
+};
+
 // Bounds how many do something at a time.
 class Semaphore {
 public:

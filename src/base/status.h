@@ -90,12 +90,10 @@ private:
 template <typename T>
 class [[nodiscard]] Result {
 public:
-    Result(T value)
-        : state_(std::in_place_index<1>, std::move(value)) {
-    }  // NOLINT(google-explicit-constructor): return value;
-    Result(Status status)
-        : state_(std::in_place_index<0>,
-                 std::move(status)) {  // NOLINT(google-explicit-constructor): return status;
+    // NOLINTNEXTLINE(google-explicit-constructor): allows `return value;`
+    Result(T value) : state_(std::in_place_index<1>, std::move(value)) {}
+    // NOLINTNEXTLINE(google-explicit-constructor): allows `return status;`
+    Result(Status status) : state_(std::in_place_index<0>, std::move(status)) {
         KVSTORE_ASSERT(!std::get<0>(state_).ok());
     }
 

@@ -9,6 +9,7 @@
 
 #include "async/sync.h"
 #include "base/assert.h"
+#include "env/timer.h"
 
 namespace kvstore::http {
 namespace {
@@ -81,7 +82,7 @@ private:
     env::Connection* connection_ = nullptr;  // null before connecting and once closed
     std::optional<Parser> parser_;
     Answer* answer_ = nullptr;  // null while nothing is awaited
-    env::TimerId timer_;
+    env::Timer timer_{clock_};
     bool is_closing_ = false;
     bool has_ended_ = false;
 };
@@ -114,18 +115,14 @@ void Client::Link::begin(const ClientRequest& request,
     if (deadline.at == MonotonicTime::max()) {
         return;
     }
-    timer_ = clock_.start_timer(deadline.at, [this] {
-        timer_ = env::TimerId();
+    timer_.start(deadline.at, [this] {
         finish(Status(Code::kDeadlineExceeded, Effect::kUnknown, "no answer in time"));
         close();
     });
 }
 
 void Client::Link::finish(Result<Response> result) {
-    if (timer_ != env::TimerId()) {
-        clock_.cancel_timer(timer_);
-        timer_ = env::TimerId();
-    }
+    timer_.cancel();
     parser_.reset();
     if (answer_ != nullptr) {
         std::exchange(answer_, nullptr)->set(std::move(result));

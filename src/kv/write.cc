@@ -5,6 +5,7 @@
 
 #include "async/sync.h"
 #include "base/planted_bug.h"
+#include "env/timer.h"
 #include "kv/inside.h"
 #include "kv/kv.h"
 
@@ -47,8 +48,7 @@ public:
         }
         self_ = std::move(self);
         if (deadline.at != MonotonicTime::max()) {
-            timer_ = env_.clock.start_timer(deadline.at, [this] {
-                timer_ = env::TimerId();
+            timer_.start(deadline.at, [this] {
                 done_.set(Status(Code::kDeadlineExceeded,
                                  Effect::kUnknown,
                                  "the deadline passed before the outcome was known"));
@@ -60,7 +60,7 @@ public:
 
 private:
     void tell(Result<CommandOutcome> outcome) {
-        env_.clock.cancel_timer(std::exchange(timer_, env::TimerId()));
+        timer_.cancel();
         if (!done_.is_set()) {
             done_.set(std::move(outcome));
         }
@@ -70,7 +70,7 @@ private:
     env::Env& env_;
     CommandOutcome outcome_;
     async::OneShot<Result<CommandOutcome>> done_;
-    env::TimerId timer_;
+    env::Timer timer_{env_.clock};
     std::shared_ptr<Collector> self_;
 };
 

@@ -116,12 +116,11 @@ std::vector<ShardDescription> NodeHost::shards() const {
 // ---- shards come and go ----
 
 async::Task<Result<Group*>> NodeHost::create_shard(ShardDescription description) {
-    if (!gate_.try_enter()) {
+    const async::GateGuard guard(gate_);
+    if (!guard.is_inside()) {
         co_return stopping_status();
     }
-    auto created = co_await create_shard_inside(std::move(description));
-    gate_.leave();
-    co_return created;
+    co_return co_await create_shard_inside(std::move(description));
 }
 
 async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription description) {
@@ -180,12 +179,11 @@ void NodeHost::retire(const Status& why) {
 }
 
 async::Task<Status> NodeHost::drop_shard(ShardId shard) {
-    if (!gate_.try_enter()) {
+    const async::GateGuard guard(gate_);
+    if (!guard.is_inside()) {
         co_return stopping_status();
     }
-    Status dropped = co_await drop_shard_inside(shard);
-    gate_.leave();
-    co_return dropped;
+    co_return co_await drop_shard_inside(shard);
 }
 
 async::Task<Status> NodeHost::drop_shard_inside(ShardId shard) {
@@ -503,12 +501,11 @@ async::Task<Status> NodeHost::persist_shard(ShardId shard) {
 }
 
 async::Task<Status> NodeHost::persist_all() {
-    if (!gate_.try_enter()) {
+    const async::GateGuard guard(gate_);
+    if (!guard.is_inside()) {
         co_return stopping_status();
     }
-    Status persisted = co_await persist_every();
-    gate_.leave();
-    co_return persisted;
+    co_return co_await persist_every();
 }
 
 async::Task<Status> NodeHost::persist_every() {
@@ -526,12 +523,11 @@ async::Task<Status> NodeHost::persist_every() {
 }
 
 async::Task<Status> NodeHost::compact_all() {
-    if (!gate_.try_enter()) {
+    const async::GateGuard guard(gate_);
+    if (!guard.is_inside()) {
         co_return stopping_status();
     }
-    Status compacted = co_await compact_every();
-    gate_.leave();
-    co_return compacted;
+    co_return co_await compact_every();
 }
 
 async::Task<Status> NodeHost::compact_every() {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "env/testing/env_suite.h"
+#include "env/timer.h"
 
 namespace kvstore::env {
 
@@ -113,7 +114,20 @@ TYPED_TEST_P(EnvClockSuite, GivesChanceThatDiffers) {
     EXPECT_NE(this->env().entropy.next(), this->env().entropy.next());
 }
 
+TYPED_TEST_P(EnvClockSuite, RunsOnlyTheLastActionOfATimerThatStillExists) {
+    const MonotonicTime now = this->clock().now();
+    Timer(this->clock()).start(now, [this] { this->fired_ += "destroyed"; });
+    Timer timer(this->clock());
+    timer.start(now, [this] { this->fired_ += "replaced"; });
+    timer.start(now + std::chrono::milliseconds(2), [this] { this->fired_ += "last"; });
+
+    EXPECT_TRUE(this->run_until([&timer] { return !timer.is_running(); }));
+
+    EXPECT_EQ(this->fired_, "last");
+}
+
 REGISTER_TYPED_TEST_SUITE_P(EnvClockSuite,
+                            RunsOnlyTheLastActionOfATimerThatStillExists,
                             SleepsAtLeastAsLongAsAsked,
                             FiresTimersInTheOrderOfTheirTimes,
                             FiresNoTimerBeforeItsTime,

@@ -43,13 +43,12 @@ void CommitNotices::hold(const raft::Message& message) {
     if (is_new) {
         place->second.since = now;
     }
-    if (timer_ == env::TimerId()) {
-        timer_ = clock_.start_timer(now + kHold, [this] { let_go(); });
+    if (!timer_.is_running()) {
+        timer_.start(now + kHold, [this] { let_go(); });
     }
 }
 
 void CommitNotices::let_go() {
-    timer_ = env::TimerId();
     const MonotonicTime now = clock_.now();
     MonotonicTime oldest = MonotonicTime::max();
     std::erase_if(held_, [&](const auto& entry) {
@@ -62,15 +61,14 @@ void CommitNotices::let_go() {
         return true;
     });
     if (!held_.empty()) {
-        timer_ = clock_.start_timer(oldest + kHold, [this] { let_go(); });
+        timer_.start(oldest + kHold, [this] { let_go(); });
     }
 }
 
 void CommitNotices::stop() {
     is_stopped_ = true;
     held_.clear();
-    clock_.cancel_timer(timer_);
-    timer_ = env::TimerId();
+    timer_.cancel();
 }
 
 }  // namespace kvstore::replication

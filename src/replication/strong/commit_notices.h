@@ -14,6 +14,7 @@
 #include "base/id.h"
 #include "base/time.h"
 #include "env/clock.h"
+#include "env/timer.h"
 #include "raft/messages.h"
 
 namespace kvstore::replication {
@@ -59,7 +60,7 @@ private:
     env::Clock& clock_;
     MessageSink& sink_;
     std::map<Way, Held> held_;
-    env::TimerId timer_;  // 0: nothing is held
+    env::Timer timer_{clock_};  // runs while a notice is held
     bool is_stopped_ = false;
 };
 

@@ -5,6 +5,7 @@
 
 #include "async/sync.h"
 #include "base/parse.h"
+#include "env/timer.h"
 
 namespace kvstore::simulation::internal {
 namespace {
@@ -107,8 +108,7 @@ public:
         replies_.clear();
         connection_->output() += request;
         connection_->flush_later();
-        timer_ = clock_.start_timer(deadline.at, [this] {
-            timer_ = env::TimerId();
+        timer_.start(deadline.at, [this] {
             break_off(Status(Code::kDeadlineExceeded, Effect::kUnknown, "no reply in time"));
         });
     }
@@ -160,9 +160,7 @@ private:
     }
 
     void finish(Result<Replies> result) {
-        if (timer_ != env::TimerId()) {
-            clock_.cancel_timer(std::exchange(timer_, env::TimerId()));
-        }
+        timer_.cancel();
         if (waiting_ != nullptr) {
             std::exchange(waiting_, nullptr)->set(std::move(result));
         }
@@ -174,7 +172,7 @@ private:
     std::size_t skipped_ = 0;
     std::size_t count_ = 0;
     Replies replies_;
-    env::TimerId timer_;
+    env::Timer timer_{clock_};
     bool has_ended_ = false;
 };
 

@@ -16,24 +16,6 @@ namespace {
 // How many rows erase_range() deletes between two looks at the table.
 constexpr std::size_t kEraseRowsMax = 1024;
 
-// Leaves the gate when a coroutine of the engine ends.
-class InsideGate {
-public:
-    explicit InsideGate(async::Gate& gate) : gate_(gate), is_inside_(gate.try_enter()) {}
-    InsideGate(const InsideGate&) = delete;
-    InsideGate& operator=(const InsideGate&) = delete;
-    ~InsideGate() {
-        if (is_inside_) {
-            gate_.leave();
-        }
-    }
-    [[nodiscard]] bool is_inside() const { return is_inside_; }
-
-private:
-    async::Gate& gate_;
-    bool is_inside_;
-};
-
 Status closing_status() {
     return Status(Code::kUnavailable, "the engine is closing");
 }
@@ -167,7 +149,7 @@ Result<bool> LsmEngine::find_blocking(Table table, ByteView key, ByteView* value
 }
 
 async::Task<Result<std::optional<Bytes>>> LsmEngine::load(Table table, Bytes key) {
-    const InsideGate inside(gate_);
+    const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return closing_status();
     }
@@ -202,7 +184,7 @@ bool LsmEngine::is_resident() const {
 }
 
 async::Task<Status> LsmEngine::prefetch(std::vector<Bytes> keys) {
-    const InsideGate inside(gate_);
+    const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return closing_status();
     }
@@ -357,7 +339,7 @@ Status LsmEngine::commit(Index applied) {
 }
 
 async::Task<Status> LsmEngine::commit_when_ready(Index applied) {
-    const InsideGate inside(gate_);
+    const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return closing_status();
     }
@@ -425,7 +407,7 @@ Index LsmEngine::durable_index() const {
 }
 
 async::Task<Status> LsmEngine::persist() {
-    const InsideGate inside(gate_);
+    const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return closing_status();
     }
@@ -445,7 +427,7 @@ std::unique_ptr<SnapshotSource> LsmEngine::snapshot_source() {
 // ---- care ----
 
 async::Task<Status> LsmEngine::verify() {
-    const InsideGate inside(gate_);
+    const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return closing_status();
     }
@@ -455,7 +437,7 @@ async::Task<Status> LsmEngine::verify() {
 }
 
 async::Task<Status> LsmEngine::compact() {
-    const InsideGate inside(gate_);
+    const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return closing_status();
     }
