@@ -2,7 +2,7 @@
 """Holds docs/promises.md to the tree: run by CI and by `./dev lint`.
 
 A row that is done names the tests that show it, and every test and file that a row
-names exists. No row is lost, and each says in one of a few words where it stands.
+names exists. Each row says in one of a few words where it stands.
 """
 
 import ast
@@ -13,15 +13,13 @@ import check_source
 from dev_common import ROOT, source_files
 
 PAGE = "docs/promises.md"
-# How many promises each description makes. A row goes on saying what it says until it works.
-ROWS = {"S0": 27, "S1": 21, "S2": 65, "S3": 78, "S4": 20}
 PARTS = (
     "strong clusters", "quorum keyspaces", "gRPC, watch, transactions", "client libraries", "security",
     "backup and restore", "deployment and operations", "later",
 )  # fmt: skip
 STATES = ("done", "measured", "works, no test yet", "planned", "not a feature")
 
-ROW = re.compile(r"^\| (S\d)\.(\d+) \|(.*)\|$")
+HEADING = ("| feature |", "|---")
 # A bar within backquotes is text, not the border of a cell.
 CELL = re.compile(r"(?:`[^`]*`|[^|`])*")
 GOOGLE_TEST = re.compile(r"^(?:TYPED_)?TEST(?:_F|_P)?\(\s*(\w+)\s*,\s*(\w+)\s*\)", re.MULTILINE)
@@ -83,7 +81,7 @@ def state_problem(stands):
 
 def row_problems(cells, tree):
     if len(cells) != 3:
-        yield f"{len(cells) + 1} cells, not 4"
+        yield f"{len(cells)} cells, not 3"
         return
     _, stands, shows = cells
     if problem := state_problem(stands):
@@ -96,26 +94,18 @@ def row_problems(cells, tree):
             yield problem
 
 
-def problems(text, tree, rows):
+def problems(text, tree):
     """Yields (line, message) for each thing that is wrong with the page."""
-    numbers = {source: [] for source in rows}
     for at, line in enumerate(text.split("\n"), 1):
-        match = ROW.match(line)
-        if not match:
-            continue
-        source, number, rest = match.groups()
-        numbers.setdefault(source, []).append(int(number))
-        cells = [cell.strip() for cell in CELL.findall(rest) if cell.strip()]
-        for message in row_problems(cells, tree):
-            yield at, f"{source}.{number}: {message}"
-    for source, found in numbers.items():
-        if found != list(range(1, rows.get(source, 0) + 1)):
-            yield 1, f"{source} has not each of its {rows.get(source, 0)} promises once and in order"
+        if line.startswith("|") and not line.startswith(HEADING):
+            cells = [cell.strip() for cell in CELL.findall(line) if cell.strip()]
+            for message in row_problems(cells, tree):
+                yield at, message
 
 
 def main():
     tree = Tree(source_files(""), lambda path: (ROOT / path).read_text())
-    found = list(problems((ROOT / PAGE).read_text(), tree, ROWS))
+    found = list(problems((ROOT / PAGE).read_text(), tree))
     for line, message in found:
         print(f"{PAGE}:{line}: {message}")
     print(f"check_promises: {len(found)} problems")

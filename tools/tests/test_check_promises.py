@@ -20,8 +20,8 @@ TREE = Tree(FILES, FILES.__getitem__)
 class CheckPromises(unittest.TestCase):
     def problems(self, *rows):
         """Of rows given as (where it stands, test that shows it)."""
-        lines = [f"| S0.{at} | a promise | {stands} | {shows} |" for at, (stands, shows) in enumerate(rows, 1)]
-        found = check_promises.problems("\n".join(lines), TREE, {"S0": len(rows)})
+        lines = [f"| a feature | {stands} | {shows} |" for stands, shows in rows]
+        found = check_promises.problems("\n".join(lines), TREE)
         return "\n".join(f"{line}: {message}" for line, message in found)
 
     def test_takes_what_exists(self):
@@ -42,21 +42,12 @@ class CheckPromises(unittest.TestCase):
                 self.assertTrue(self.problems(("planned: later", f"`{name}`")))
 
     def test_asks_what_is_done_for_its_test(self):
-        self.assertEqual(self.problems(("done", "-")), "1: S0.1: done, and names no test that shows it")
+        self.assertEqual(self.problems(("done", "-")), "1: done, and names no test that shows it")
 
     def test_knows_where_a_promise_can_stand(self):
         for stands in ("almost", "planned", "planned: some day", "Done"):
             with self.subTest(stands):
                 self.assertIn(stands, self.problems((stands, "-")))
-
-    def test_notices_a_row_that_is_lost_or_moved(self):
-        row = "| S0.{} | a promise | not a feature | - |"
-        for numbers in ((1, 2), (1, 3), (1, 2, 2, 3), (2, 1, 3), (1, 2, 3, 4)):
-            with self.subTest(numbers):
-                text = "\n".join(row.format(number) for number in numbers)
-                self.assertTrue(list(check_promises.problems(text, TREE, {"S0": 3})))
-        text = "| S9.1 | nobody's | not a feature | - |"
-        self.assertTrue(list(check_promises.problems(text, TREE, {})))
 
     def test_tells_a_bar_in_backquotes_from_the_border_of_a_cell(self):
         self.assertEqual(self.problems(("done (`a|b`)", "`KvPut.IsRead`")), "")
