@@ -357,7 +357,7 @@ Status Database::compact(std::atomic<bool>* is_cancelled) {
     return report(db_->CompactRange(options, nullptr, nullptr));
 }
 
-Result<bool> Database::purge(std::uint8_t prefix) {
+Result<bool> Database::purge(std::uint8_t prefix, std::string* next) {
     KVSTORE_ASSERT(prefix != kStatePrefix);
     KVSTORE_TRY_OK(check());
     const std::string from(1, static_cast<char>(prefix));
@@ -369,12 +369,14 @@ Result<bool> Database::purge(std::uint8_t prefix) {
     std::unique_ptr<rocksdb::Iterator> rows(db_->NewIterator(options));
     rocksdb::WriteBatch batch;
     std::size_t count = 0;
-    for (rows->Seek(from); rows->Valid() && count < kPurgeKeysMax; rows->Next(), ++count) {
+    for (rows->Seek(std::max(from, *next)); rows->Valid() && count < kPurgeKeysMax;
+         rows->Next(), ++count) {
         const rocksdb::Status deleted = batch.Delete(rows->key());
         KVSTORE_ASSERT(deleted.ok());
     }
     KVSTORE_TRY_OK(report(rows->status()));
     const bool is_all_gone = !rows->Valid();
+    *next = is_all_gone ? std::string() : rows->key().ToString();
     rows.reset();
     if (count > 0) {
         KVSTORE_TRY_OK(write(&batch, Stall::kWait));

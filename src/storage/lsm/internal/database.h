@@ -140,7 +140,8 @@ public:
     Status verify();
     Status compact(std::atomic<bool>* is_cancelled);
     // Deletes what stands under a prefix, a part at a time. Returns: whether it is all gone.
-    Result<bool> purge(std::uint8_t prefix);
+    // `next` is where to go on, empty at first: a seek from the front passes every tombstone again.
+    Result<bool> purge(std::uint8_t prefix, std::string* next);
     Status close();
 
     // How reads are done everywhere. See stored_state.h for ignoring range deletions.

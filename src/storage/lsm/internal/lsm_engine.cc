@@ -484,12 +484,14 @@ void LsmEngine::start_purge(std::uint8_t prefix) {
 // A purge that is cut short is begun again when the engine is opened.
 async::Task<void> LsmEngine::run_purge(std::uint8_t prefix) {
     bool is_all_gone = false;
+    std::string next;
     Status status;
     while (status.ok() && !is_all_gone && !is_closing_.load()) {
-        Callback<Status()> work([database = database_.get(), prefix, &is_all_gone]() -> Status {
-            KVSTORE_TRY(is_all_gone, database->purge(prefix));
-            return {};
-        });
+        Callback<Status()> work(
+            [database = database_.get(), prefix, &next, &is_all_gone]() -> Status {
+                KVSTORE_TRY(is_all_gone, database->purge(prefix, &next));
+                return {};
+            });
         status = co_await run_on_pool(std::move(work));
     }
     if (is_all_gone) {
