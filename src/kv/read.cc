@@ -282,7 +282,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
                                                     : MaybeRecord();
     }
     Bytes stored;
-    auto loaded = co_await mvcc::Shard::load(&state.engine(), std::move(*key), now, &stored);
+    auto loaded = co_await state.load(std::move(*key), now, &stored);
     // The record may be newer than the state was before.
     const Revision revision = state.state().revision;
     gate.leave();
@@ -311,7 +311,8 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
             context, std::move(shard), keys, Revision(), values_bytes_max);
     }
     const std::uint64_t now = hiding_time(env_, shard->group(), began);
-    auto find = [keys, now, values_bytes_max](storage::View* view) -> Result<Records> {
+    const Revision cleared = shard->group().shard().cleared_below();
+    auto find = [keys, now, cleared, values_bytes_max](storage::View* view) -> Result<Records> {
         Records records;
         records.reserve(keys->size());
         std::size_t bytes = 0;
@@ -325,6 +326,10 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
             const auto record = mvcc::decode_record(stored);
             if (!record) {
                 return Status(Code::kCorruption, "unreadable record");
+            }
+            if (record->mod_revision < cleared) {
+                records.emplace_back();
+                continue;
             }
             bytes += record->value.size();
             if (bytes > values_bytes_max) {

@@ -129,6 +129,16 @@ ByteView end_in(const KeyspaceShard& shard, const Bytes& to) {
     return std::min<ByteView>(shard.range_end(), to);
 }
 
+bool deletes_whole(const KeyspaceShard& shard, const mvcc::Command& command) {
+    if (command.operations.size() != 1 || !command.conditions.empty()) {
+        return false;
+    }
+    const mvcc::Operation& only = command.operations.front();
+    return only.kind == mvcc::OperationKind::kDeleteRange &&
+           only.condition.kind == mvcc::ConditionKind::kNone && only.key == first_in(shard, {}) &&
+           only.argument == shard.range_end();
+}
+
 }  // namespace
 
 // ---- limits ----
@@ -275,6 +285,11 @@ Status Kv::submit_in(const Keyspace& keyspace,
                      const mvcc::Command& command,
                      replication::Proposal* proposal) {
     KVSTORE_TRY_OK(check_limits(command));
+    if (deletes_whole(shard, command)) {
+        // A shard does not know its bounds. Without any, it deletes all its keys in one step.
+        return shard.group().propose(mvcc::Operation{.kind = mvcc::OperationKind::kDeleteRange},
+                                     proposal);
+    }
     if (is_memory_full_ && (std::ranges::any_of(command.operations, adds_data) ||
                             std::ranges::any_of(command.else_operations, adds_data))) {
         KVSTORE_TRY_OK(check_room(keyspace));

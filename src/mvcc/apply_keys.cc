@@ -126,20 +126,70 @@ Status Applier::erase_range(const Operation& operation) {
         }
     }
     const bool is_everything = operation.key.empty() && operation.argument.empty();
-    if (is_everything && !writer_.keeps_history()) {
-        KVSTORE_TRY(const std::uint64_t expired, count_expired());
-        if (state_.key_count > 0) {
-            result_.number = static_cast<std::int64_t>(state_.key_count - expired);
-            result_.changed = true;
-            writer_.erase_all();
-        }
-        return {};
+    if (is_everything && can_erase_all()) {
+        return erase_all();
     }
     Bytes from(operation.key);
     for (bool done = false; !done;) {
         KVSTORE_TRY_OK(erase_slice(from, operation.argument, &done));
     }
     return {};
+}
+
+// Only the cost depends on this: readers see the same either way.
+bool Applier::can_erase_all() const {
+    const bool logs_own_writes =
+        !writer_.has_changed() || state_.compacted_revision < state_.revision;
+    const bool has_numbers = state_.key_count <= std::numeric_limits<std::uint32_t>::max() / 2;
+    return !writer_.keeps_history() ||
+           (state_.level >= kClearingLevel && logs_own_writes && has_numbers);
+}
+
+Status Applier::erase_all() {
+    if (writer_.keeps_history() && writer_.has_changed()) {
+        KVSTORE_TRY_OK(erase_own_writes());
+    }
+    KVSTORE_TRY(const std::uint64_t expired, count_expired());
+    if (state_.key_count > 0) {
+        result_.number += static_cast<std::int64_t>(state_.key_count - expired);
+        result_.changed = true;
+        writer_.erase_all();
+    }
+    return {};
+}
+
+// A clearing spares the records of its own revision, which the command may write behind it.
+Status Applier::erase_own_writes() {
+    std::vector<Bytes> keys;
+    {
+        const auto view = engine_.view();
+        const auto log = view->cursor(Table::kLog);
+        Bytes first;
+        make_log_key(std::max(LogPosition{.revision = state_.revision}, erased_until_), first);
+        for (log->seek(first); log->valid(); log->next()) {
+            const auto position = parse_log_key(log->key());
+            const auto entry = decode_log_entry(log->value());
+            if (!position || !entry) {
+                return corruption("unreadable log entry", log->key());
+            }
+            erased_until_ = *position;
+            keys.emplace_back(entry->key);
+        }
+        KVSTORE_TRY_OK(log->status());
+    }
+    for (const Bytes& key : keys) {
+        KVSTORE_TRY_OK(writer_.look_up(key, found_));
+        erase_found(key);
+    }
+    return {};
+}
+
+void Applier::erase_found(ByteView key) {
+    if (found_.exists) {
+        result_.number += found_.present ? 1 : 0;
+        result_.changed = true;
+        writer_.erase(key, found_, found_.present ? Change::Kind::kDelete : Change::Kind::kExpire);
+    }
 }
 
 Status Applier::erase_slice(Bytes& from, ByteView to, bool* done) {
@@ -160,13 +210,10 @@ Status Applier::erase_slice(Bytes& from, ByteView to, bool* done) {
     }
     for (const Bytes& key : slice_) {
         KVSTORE_TRY_OK(writer_.look_up(key, found_));
-        if (!found_.exists) {
+        if (!found_.exists && !found_.was_cleared) {
             return corruption("a view shows a key that the engine does not find:", key);
         }
-        const bool present = found_.present;
-        writer_.erase(key, found_, present ? Change::Kind::kDelete : Change::Kind::kExpire);
-        result_.number += present ? 1 : 0;
-        result_.changed = true;
+        erase_found(key);
     }
     if (!slice_.empty()) {
         from = slice_.back();  // itself gone by now

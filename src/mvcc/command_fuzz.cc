@@ -37,7 +37,7 @@ void apply_twice(ByteView input, std::uint64_t history_ms) {
         kvstore::mvcc::testing::run_now(kvstore::mvcc::Shard::open(&engine, history_ms)).value();
     KVSTORE_ASSERT(shard->apply(Index(1), input, nullptr).ok());
     KVSTORE_ASSERT(shard->apply(Index(2), input, nullptr).ok());
-    while (shard->has_compaction_due()) {
+    while (shard->has_sweep_due()) {
         KVSTORE_ASSERT(shard->sweep_compacted(3).ok());
     }
     const auto view = shard->view();

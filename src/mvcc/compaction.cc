@@ -6,11 +6,10 @@
 // has changed after it; kCurrent has it otherwise. A base just below a change that is swept is what
 // that change replaced, and goes with it. So nothing is walked over twice, also for a key with a
 // million changes.
-#include <algorithm>
-
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/internal/sweep_slice.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::mvcc {
@@ -22,34 +21,18 @@ using internal::LogPosition;
 using storage::Cursor;
 using storage::Table;
 
-// Bases carry values; a slice holds no more of them than this.
-constexpr std::size_t kSliceBytesMax = 1U << 20U;
-
-// Writes that wait until the view is gone.
-struct Slice {
-    struct Base {
-        Bytes index_key;
-        Bytes stored;
-    };
-    std::vector<Bytes> index_keys;  // to erase
-    std::vector<Base> bases;
-    Bytes log_begin;
-    LogPosition log_end;  // the first position that stays
-    std::size_t log_count = 0;
-    std::size_t bytes = 0;
-};
-
 class Sweep {
 public:
-    Sweep(storage::View& view, Revision compacted)
-        : compacted_(compacted),
+    Sweep(storage::View& view, SweepSlice& slice)
+        : compacted_(slice.bound),
           log_(view.cursor(Table::kLog)),
-          index_(view.cursor(Table::kIndex)) {}
+          index_(view.cursor(Table::kIndex)),
+          slice_(slice) {}
 
     // Errors: kCorruption, kIoError.
-    Result<Slice> plan(ByteView from, std::size_t count_max) {
+    Status plan() {
         slice_.log_end = {.revision = compacted_.next()};
-        log_->seek(from);
+        log_->seek(slice_.from);
         for (; log_->valid(); log_->next()) {
             const auto position = internal::parse_log_key(log_->key());
             const auto entry = internal::decode_log_entry(log_->value());
@@ -59,19 +42,15 @@ public:
             if (position->revision > compacted_) {
                 break;
             }
-            if (slice_.index_keys.size() + slice_.log_count >= count_max ||
-                slice_.bytes >= kSliceBytesMax) {
+            if (slice_.index_keys.size() + slice_.log_keys.size() >= slice_.count_max ||
+                slice_.bytes >= SweepSlice::kBytesMax) {
                 slice_.log_end = *position;
                 break;
             }
-            if (slice_.log_count == 0) {
-                slice_.log_begin = log_->key();
-            }
-            ++slice_.log_count;
+            slice_.log_keys.emplace_back(log_->key());
             KVSTORE_TRY_OK(sweep_change(*position, *entry));
         }
-        KVSTORE_TRY_OK(log_->status());
-        return std::move(slice_);
+        return log_->status();
     }
 
 private:
@@ -90,7 +69,7 @@ private:
                 slice_.index_keys.push_back(index_key);
             } else if (own->kind != IndexEntry::Kind::kBase) {
                 slice_.bytes += entry.stored.size();
-                slice_.bases.push_back({.index_key = index_key, .stored = Bytes(entry.stored)});
+                slice_.bases.push_back({.key = index_key, .stored = Bytes(entry.stored)});
             }
         }
         return {};
@@ -141,42 +120,15 @@ private:
     Revision compacted_;
     std::unique_ptr<Cursor> log_;
     std::unique_ptr<Cursor> index_;
-    Slice slice_;
+    SweepSlice& slice_;
     Bytes prefix_;
     Bytes scratch_;
 };
 
-void write_slice(const Slice& slice, ByteView log_end, storage::Engine& engine) {
-    for (const Bytes& index_key : slice.index_keys) {
-        engine.erase(Table::kIndex, index_key);
-    }
-    for (const Slice::Base& base : slice.bases) {
-        engine.put(Table::kIndex, base.index_key, internal::kBaseHead, base.stored);
-    }
-    if (slice.log_count > 0) {
-        engine.erase_range(Table::kLog, slice.log_begin, log_end);
-    }
-}
-
 }  // namespace
 
-Status Shard::sweep_compacted(std::size_t count_max) {
-    if (!failure_.ok() || !has_compaction_due()) {
-        return failure_;
-    }
-    Result<Slice> planned = [&] {
-        const auto view = engine_.view();
-        return Sweep(*view, state_.compacted_revision)
-            .plan(sweep_from_, std::max<std::size_t>(count_max, 1));
-    }();
-    if (!planned.ok()) {
-        return fail(planned.status().with_context("compaction"));
-    }
-    internal::make_log_key(planned->log_end, sweep_from_);
-    write_slice(*planned, sweep_from_, engine_);
-    engine_.put(Table::kMeta, internal::kSweepKey, sweep_from_);
-    swept_ = Revision(planned->log_end.revision.value() - 1);
-    return {};
+Status internal::plan_compaction(storage::View& view, SweepSlice& slice) {
+    return Sweep(view, slice).plan();
 }
 
 }  // namespace kvstore::mvcc

@@ -1,4 +1,7 @@
 // Reads of the past: one key as of a revision, changes in order, revisions by time.
+#include <algorithm>
+
+#include "mvcc/internal/clearing.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
@@ -36,7 +39,7 @@ Result<Change> decode_change(ByteView log_key, ByteView log_value) {
 }
 
 // When the change at `revision` was made. Requires: it is retained.
-Result<std::uint64_t> change_time_ms(storage::Cursor& log, Revision revision) {
+Result<std::uint64_t> change_time_ms(storage::View& view, storage::Cursor& log, Revision revision) {
     Bytes log_key;
     internal::make_log_key({.revision = revision}, log_key);
     log.seek(log_key);
@@ -46,6 +49,10 @@ Result<std::uint64_t> change_time_ms(storage::Cursor& log, Revision revision) {
     const auto entry =
         log.valid() ? internal::decode_log_entry(log.value()) : std::optional<internal::LogEntry>();
     if (!position || !entry || position->revision != revision) {
+        KVSTORE_TRY(const auto clearing, internal::read_clearing(view, revision));
+        if (clearing) {
+            return clearing->stamp.milliseconds();
+        }
         return internal::corruption("no readable log entry where one must be", log_key);
     }
     return entry->record.version.milliseconds();
@@ -59,6 +66,7 @@ Result<std::optional<Record>> Shard::find_as_of(storage::View* view,
                                                 Bytes* value) {
     KVSTORE_TRY(const ShardState state, internal::read_state(*view));
     KVSTORE_TRY_OK(internal::check_retained(state, revision));
+    KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(*view, revision));
     const auto index = view->cursor(Table::kIndex);
     Bytes scratch;
     KVSTORE_TRY(PastRecord past, internal::read_past(*view, *index, key, revision, scratch));
@@ -76,7 +84,7 @@ Result<std::optional<Record>> Shard::find_as_of(storage::View* view,
     if (!record) {
         return internal::corruption("unreadable record of key", key);
     }
-    if (is_current && record->mod_revision > revision) {
+    if ((is_current && record->mod_revision > revision) || record->mod_revision < cleared) {
         return std::optional<Record>();
     }
     return record;
@@ -92,6 +100,14 @@ Result<std::vector<Change>> Shard::changes(storage::View* view,
                           " on are no longer retained; the oldest is " +
                           std::to_string(state.compacted_revision.value() + 1));
     }
+    KVSTORE_TRY(const auto clearings, internal::Clearings::read(*view));
+    const auto unlogged =
+        std::ranges::lower_bound(clearings.list(), from, {}, &internal::Clearing::revision);
+    const Revision end =
+        unlogged != clearings.list().end() ? unlogged->revision : state.revision.next();
+    if (from == end && from <= state.revision) {
+        return Status(Code::kUnavailable, "the deletes of this revision are still being logged");
+    }
     std::vector<Change> changes;
     std::size_t bytes = 0;
     Bytes log_key;
@@ -99,7 +115,8 @@ Result<std::vector<Change>> Shard::changes(storage::View* view,
     const auto log = view->cursor(Table::kLog);
     for (log->seek(log_key); log->valid(); log->next()) {
         KVSTORE_TRY(Change change, decode_change(log->key(), log->value()));
-        if (bytes >= bytes_max && !changes.empty() && changes.back().revision != change.revision) {
+        const bool is_next = !changes.empty() && changes.back().revision != change.revision;
+        if (change.revision >= end || (bytes >= bytes_max && is_next)) {
             break;
         }
         bytes += kChangeOverhead + change.key.size() + change.stored_record.size();
@@ -118,7 +135,7 @@ Result<std::optional<Revision>> Shard::revision_before(storage::View* view,
     Revision not_older = state.revision.next();
     while (older.next() < not_older) {
         const Revision middle(older.value() + ((not_older.value() - older.value()) / 2));
-        KVSTORE_TRY(const std::uint64_t time_ms, change_time_ms(*log, middle));
+        KVSTORE_TRY(const std::uint64_t time_ms, change_time_ms(*view, *log, middle));
         if (time_ms < before_ms) {
             older = middle;
         } else {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -96,7 +97,7 @@ private:
         if (random_.chance(1, 150)) {
             return OperationKind::kConfigure;
         }
-        if (random_.chance(1, 30)) {
+        if (random_.chance(1, 15)) {
             return OperationKind::kDeleteRange;
         }
         static constexpr OperationKind kKinds[] = {OperationKind::kGet,
@@ -131,6 +132,9 @@ private:
         switch (operation.kind) {
             case OperationKind::kDeleteRange:
                 operation.argument = random_.chance(1, 2) ? key() : ByteView();
+                if (random_.chance(1, 2)) {
+                    operation.key = operation.argument = {};
+                }
                 break;
             case OperationKind::kCompact:
                 operation.delta = static_cast<std::int64_t>(random_.below(model.revision() + 2));
@@ -205,6 +209,9 @@ void expect_past_equal(ShardFixture& fixture, const Model& model) {
     for (std::uint64_t revision = model.compacted(); revision <= model.revision(); ++revision) {
         const Model::Map& then = model.at(revision);
         const auto view = fixture.shard().view();
+        Bytes unused;
+        EXPECT_EQ(Shard::find_as_of(view.get(), "a", Revision(revision), &unused)->has_value(),
+                  then.contains("a"));
         for (const auto& [key, record] : then) {
             Bytes value;
             const auto found = Shard::find_as_of(view.get(), key, Revision(revision), &value);
@@ -242,6 +249,12 @@ void expect_changes_lead_on(ShardFixture& fixture, const Model& model) {
     Model::Map map = model.at(model.compacted());
     for (Revision from(model.compacted() + 1); from <= Revision(model.revision());) {
         const auto changes = Shard::changes(view.get(), from, 200);
+        if (changes.status().code() == Code::kUnavailable &&
+            from <= fixture.shard().cleared_below()) {
+            map = model.at(from.value());
+            from = from.next();
+            continue;
+        }
         ASSERT_TRUE(changes.ok());
         ASSERT_FALSE(changes->empty());
         EXPECT_EQ(changes->front().revision, from);
@@ -270,12 +283,31 @@ void expect_equal(ShardFixture& fixture, const Model& model, Random& random) {
     expect_changes_lead_on(fixture, model);
 }
 
+// Takes one step of a sweep, so that commands come between a slice's plan and its writes.
+void step_sweep(Shard& shard, std::shared_ptr<SweepSlice>& slice, Random& random) {
+    if (slice != nullptr) {
+        shard.end_sweep(std::exchange(slice, nullptr));
+    } else if (shard.has_sweep_unwritten() || !shard.has_sweep_due()) {
+        return;
+    } else if (random.chance(1, 2)) {
+        ASSERT_TRUE(shard.sweep_compacted(1 + random.below(4)).ok());
+    } else {
+        slice = shard.begin_sweep(1 + random.below(60));
+        ASSERT_TRUE(Shard::plan_sweep(shard.view().get(), slice.get()).ok());
+    }
+}
+
 void run_against_model(std::uint64_t seed, std::uint64_t history_ms, int command_count) {
     SCOPED_TRACE(seed);
     Random random(seed);
     Commands commands(seed + 1);
     Model model(history_ms);
     ShardFixture fixture(history_ms);
+    std::shared_ptr<SweepSlice> slice;
+    if (seed % 4 != 0) {
+        const Operation rise{.kind = OperationKind::kRaiseLevel, .delta = kNewestLevel.value()};
+        fixture.run_plain_in_batch(Version(1, 0), rise);
+    }
     for (int i = 0; i < command_count && !::testing::Test::HasFailure(); ++i) {
         const Command command = commands.next(model);
         bool held = false;
@@ -289,13 +321,14 @@ void run_against_model(std::uint64_t seed, std::uint64_t history_ms, int command
         EXPECT_EQ(outcome.command.conditions_held, held);
         expect_told(outcome, told);
         if (random.chance(1, 3)) {
-            ASSERT_TRUE(fixture.shard().sweep_compacted(1 + random.below(4)).ok());
+            step_sweep(fixture.shard(), slice, random);
         }
         if (random.chance(1, 3)) {
             ASSERT_TRUE(fixture.shard().finish_batch().ok());
             fixture.engine().set_resident(random.chance(1, 2));
             if (random.chance(1, 20)) {
                 fixture.reopen();
+                slice.reset();
             }
         }
         if (random.chance(1, 12)) {
@@ -304,10 +337,13 @@ void run_against_model(std::uint64_t seed, std::uint64_t history_ms, int command
     }
     ASSERT_TRUE(fixture.shard().finish_batch().ok());
     expect_equal(fixture, model, random);
+    fixture.reopen();
+    fixture.sweep();
+    expect_equal(fixture, model, random);
 }
 
 TEST(ShardProperty, AgreesWithThePlainModelAtEveryRevision) {
-    for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 120; ++seed) {
         run_against_model(seed, 1000, 250);
     }
 }

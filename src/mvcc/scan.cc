@@ -1,5 +1,6 @@
 #include <limits>
 
+#include "mvcc/internal/clearing.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
@@ -93,8 +94,12 @@ Result<ScanPage> Shard::scan(storage::View* view, const ScanRequest& request) {
         KVSTORE_TRY(page.count, count_all(*view, state, request.now_ms));
         return page;
     }
-    const auto walk =
-        is_past ? internal::walk_past(*view, request) : internal::walk_current(*view, request);
+    KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(*view, page.revision));
+    if (!is_past && cleared != Revision() && state.key_count == 0) {
+        return page;
+    }
+    const auto walk = is_past ? internal::walk_past(*view, request, cleared)
+                              : internal::walk_current(*view, request, cleared);
     if (request.count_only) {
         KVSTORE_TRY(page.count, count_records(*walk));
         return page;

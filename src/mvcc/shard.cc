@@ -61,6 +61,8 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
         shard->swept_ = Revision(position->revision.value() - 1);
         shard->sweep_from_ = *stored_sweep;
     }
+    KVSTORE_CO_TRY(shard->applier_->writer().clearings(),
+                   co_await internal::Clearings::load(engine));
     co_return shard;
 }
 
@@ -110,9 +112,7 @@ void Shard::apply_nothing(Index index) {
 }
 
 Status Shard::finish_batch() {
-    if (!failure_.ok()) {
-        return failure_;
-    }
+    KVSTORE_TRY_OK(write_sweep());
     store_state();
     if (planted_bug(PlantedBug::kMvccForgetAppliedIndex) &&
         applied_ > engine_.applied_index().next()) {
@@ -122,9 +122,7 @@ Status Shard::finish_batch() {
 }
 
 async::Task<Status> Shard::finish_batch_when_ready() {
-    if (!failure_.ok()) {
-        co_return failure_;
-    }
+    KVSTORE_CO_TRY_OK(write_sweep());
     store_state();
     Status committed = co_await engine_.commit_when_ready(applied_);
     co_return committed;
@@ -154,18 +152,19 @@ Lookup Shard::find(ByteView key, std::uint64_t now_ms, Record* record) {
     if (!decoded) {
         return Lookup::kMustWait;
     }
-    if (decoded->has_expired(now_ms)) {
+    if (decoded->has_expired(now_ms) || decoded->mod_revision < cleared_below()) {
         return Lookup::kAbsent;
     }
     *record = *decoded;
     return Lookup::kFound;
 }
 
-async::Task<Result<std::optional<Record>>> Shard::load(storage::Engine* engine,
-                                                       Bytes key,
+async::Task<Result<std::optional<Record>>> Shard::load(Bytes key,
                                                        std::uint64_t now_ms,
                                                        Bytes* stored) {
-    KVSTORE_CO_TRY(auto loaded, co_await engine->load(Table::kCurrent, key));
+    // Before the read: the sweep may finish meanwhile, and the read still bring a cleared record.
+    const Revision cleared = cleared_below();
+    KVSTORE_CO_TRY(auto loaded, co_await engine_.load(Table::kCurrent, key));
     if (!loaded) {
         co_return std::optional<Record>();
     }
@@ -174,7 +173,7 @@ async::Task<Result<std::optional<Record>>> Shard::load(storage::Engine* engine,
     if (!decoded) {
         co_return internal::corruption("unreadable record of key", key);
     }
-    if (decoded->has_expired(now_ms)) {
+    if (decoded->has_expired(now_ms) || decoded->mod_revision < cleared) {
         co_return std::optional<Record>();
     }
     co_return decoded;

@@ -6,6 +6,7 @@
 //     kExpiry   expires_at_ms (BE64) + key        -> empty
 //     kMeta     "shard"                           -> ShardState
 //               "clock"                           -> its clock_ahead_ms, where that was ever said
+//               "cleared"...                      -> deletes of all records that are being swept
 //
 // kLog and kIndex are written only while history is kept, and reach back to compacted_revision:
 // what a record was before that is kept in kIndex only where it has changed since (a base, see
@@ -33,6 +34,8 @@ namespace kvstore::mvcc {
 namespace internal {
 class Applier;
 }  // namespace internal
+
+struct SweepSlice;
 
 // kConfigure with this history closes the shard for good: its keyspace was dropped. It is longer
 // than any history that a keyspace may have. Versions that do not know its meaning apply it as a
@@ -171,10 +174,10 @@ public:
     // shard or the end of the turn. kMustWait also where the record is unreadable: load() names it.
     storage::Lookup find(ByteView key, std::uint64_t now_ms, Record* record);
     // The same when find() answers kMustWait. `*stored` holds the bytes that the record views.
-    static async::Task<Result<std::optional<Record>>> load(storage::Engine* engine,
-                                                           Bytes key,
-                                                           std::uint64_t now_ms,
-                                                           Bytes* stored);
+    async::Task<Result<std::optional<Record>>> load(Bytes key, std::uint64_t now_ms, Bytes* stored);
+    // Rows of kCurrent with a lower mod_revision are deleted and wait for the sweep. Code that
+    // reads the table itself must skip them.
+    [[nodiscard]] Revision cleared_below() const;
 
     [[nodiscard]] const ShardState& state() const { return state_; }
     // Whether the shard takes a command that needs `level` (level_of()). A leader proposes no
@@ -204,7 +207,8 @@ public:
                                                     Bytes* value);
     // Changes from revision `from` on, about `bytes_max` of them (at least one revision), in order,
     // whole revisions only. Empty when `from` is still to come.
-    // Errors: kCompacted (`from` is at or below the compacted revision), kCorruption, kIoError.
+    // Errors: kCompacted (`from` is at or below the compacted revision), kCorruption, kIoError;
+    //         kUnavailable: `from` deleted all records, and the sweep has not logged them all yet.
     static Result<std::vector<Change>> changes(storage::View* view,
                                                Revision from,
                                                std::size_t bytes_max);
@@ -228,13 +232,27 @@ public:
     // compacted. Nullopt: nothing is that old.
     static Result<std::optional<Revision>> revision_before(storage::View* view,
                                                            std::uint64_t before_ms);
-    // Compaction deletes in slices: true while deletions of an applied kCompact are still due.
+
+    // ---- the sweep: removes compacted history and cleared records, a slice at a time ----
+    // It is not part of the logged state: reads find the same before, between and after.
+
     [[nodiscard]] bool has_compaction_due() const {
         return state_.history_ms != 0 && state_.compacted_revision > swept_;
     }
-    // Does about `count_max` of them, as part of the open batch. Not part of the logged state:
-    // reads find the same before, between and after. Blocks where the engine's views do. Errors:
-    // kCorruption, kIoError.
+    [[nodiscard]] bool has_sweep_due() const {
+        return has_compaction_due() || cleared_below() != Revision();
+    }
+    // Begins a slice of about `count_max` rows. Commands may be applied until it is written.
+    // Requires: has_sweep_due(), and the slice before it is written.
+    [[nodiscard]] std::shared_ptr<SweepSlice> begin_sweep(std::size_t count_max);
+    // Reads what the slice needs, from a view that was taken right after begin_sweep().
+    // Errors: kCorruption, kIoError.
+    static Status plan_sweep(storage::View* view, SweepSlice* slice);
+    // Hands the slice back. The next finish_batch() writes it, unless its plan failed.
+    void end_sweep(std::shared_ptr<SweepSlice> slice);
+    [[nodiscard]] bool has_sweep_unwritten() const { return unwritten_ != nullptr; }
+    // Plans one slice and writes it into the open batch. Blocks where the engine's views do.
+    // Errors: kCorruption, kIoError.
     Status sweep_compacted(std::size_t count_max);
 
 private:
@@ -248,6 +266,7 @@ public:
 private:
     // Puts the state beside the records of the open batch.
     void store_state();
+    Status write_sweep();
     Status fail(Status failure);
     Status note_applied(Index index, const Status& applied);
 
@@ -259,6 +278,9 @@ private:
     bool stored_ = true;  // kMeta has state_
     Status failure_;      // of apply() or the sweep; final
     std::unique_ptr<internal::Applier> applier_;
+    std::shared_ptr<SweepSlice> unwritten_;
+    Bytes clear_from_;  // the key at which the next slice of cleared records begins
+    bool is_sweeping_clearing_ = false;  // the kind of the last slice
 };
 
 }  // namespace kvstore::mvcc

@@ -237,7 +237,7 @@ TEST(Shard, NamesTheKeyOfARecordThatItCannotRead) {
     Record record;
     EXPECT_EQ(fixture.shard().find("the key", 0, &record), storage::Lookup::kMustWait);
     Bytes stored;
-    const auto loaded = run_now(Shard::load(&fixture.engine(), "the key", 0, &stored));
+    const auto loaded = run_now(fixture.shard().load("the key", 0, &stored));
     EXPECT_EQ(loaded.status().code(), Code::kCorruption);
     EXPECT_NE(loaded.status().message().find("the key"), std::string_view::npos);
     EXPECT_EQ(fixture.shard().apply(Index(2), encoded_put("the key", "v"), nullptr).code(),

@@ -1,7 +1,9 @@
 // A check of every table against the others, for `verify-data`, tests and the simulator.
+#include <map>
 #include <optional>
 
 #include "base/hash.h"
+#include "mvcc/internal/clearing.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
@@ -21,6 +23,7 @@ public:
     Verification(storage::View& view, const ShardState& state) : view_(view), state_(state) {}
 
     Status run() {
+        KVSTORE_TRY(clearings_, internal::Clearings::read(view_));
         KVSTORE_TRY_OK(check_records());
         KVSTORE_TRY_OK(check_expiries());
         KVSTORE_TRY_OK(check_log());
@@ -33,11 +36,16 @@ private:
     Status check_records() {
         std::uint64_t count = 0;
         std::uint64_t digest = 0;
+        std::map<Revision, std::uint64_t> cleared;
         const auto cursor = view_.cursor(Table::kCurrent);
         for (cursor->seek({}); cursor->valid(); cursor->next()) {
             const auto record = decode_record(cursor->value());
             if (!record) {
                 return corruption("unreadable record of key", cursor->key());
+            }
+            if (record->mod_revision < clearings_.cleared_below()) {
+                ++cleared[clearings_.deleter_of(record->mod_revision).revision];
+                continue;
             }
             const ByteView stored = cursor->value();
             const ByteView head = stored.substr(0, stored.size() - record->value.size());
@@ -46,6 +54,12 @@ private:
             KVSTORE_TRY_OK(check_record(cursor->key(), *record));
         }
         KVSTORE_TRY_OK(cursor->status());
+        for (const internal::Clearing& clearing : clearings_.list()) {
+            if (cleared[clearing.revision] != clearing.remaining()) {
+                return mismatch(
+                    "cleared records", cleared[clearing.revision], clearing.remaining());
+            }
+        }
         if (count != state_.key_count) {
             return mismatch("records", count, state_.key_count);
         }
@@ -115,21 +129,46 @@ private:
             if (position->revision <= state_.compacted_revision) {
                 continue;  // waits for the sweep
             }
-            if (position->revision == next.revision.next() && next.number > 0) {
-                next = {.revision = position->revision};
-            }
-            if (*position != next) {
+            if (!pass_reserved(next, *position) || !pass(next, *position, 1)) {
                 return corruption("the log leaves out a change before", cursor->key());
             }
-            ++next.number;
             KVSTORE_TRY_OK(check_logged(*position, *entry));
         }
         KVSTORE_TRY_OK(cursor->status());
+        if (!pass_reserved(next, {.revision = state_.revision.next()})) {
+            return {Code::kCorruption, "the log leaves out a change before a delete of all keys"};
+        }
         const Revision last = next.number > 0 ? next.revision : state_.compacted_revision;
         if (last != state_.revision) {
             return mismatch("the log's last revision", last.value(), state_.revision.value());
         }
         return {};
+    }
+
+    // Moves `next` over `count` changes from `first` on. Returns: false when they do not follow it.
+    static bool pass(LogPosition& next, LogPosition first, std::uint32_t count) {
+        if (first.revision == next.revision.next() && next.number > 0) {
+            next = {.revision = first.revision};
+        }
+        const bool follows = first == next;
+        next.number += count;
+        return follows;
+    }
+
+    // The same for the numbers before `end` that clearings have reserved.
+    bool pass_reserved(LogPosition& next, LogPosition end) {
+        for (; passed_clearings_ < clearings_.list().size(); ++passed_clearings_) {
+            const internal::Clearing& clearing = clearings_.list()[passed_clearings_];
+            const LogPosition first{.revision = clearing.revision, .number = clearing.next_number};
+            if (first > end) {
+                break;
+            }
+            if (first.revision > state_.compacted_revision &&
+                !pass(next, first, clearing.remaining())) {
+                return false;
+            }
+        }
+        return true;
     }
 
     Status check_logged(LogPosition position, const LogEntry& entry) {
@@ -211,6 +250,8 @@ private:
 
     storage::View& view_;
     const ShardState& state_;
+    internal::Clearings clearings_;
+    std::size_t passed_clearings_ = 0;
     std::uint64_t expiring_count_ = 0;
     bool any_indexed_ = false;
     Bytes scratch_;

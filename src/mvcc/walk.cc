@@ -29,8 +29,8 @@ bool is_within(ByteView key, const ScanRequest& request) {
 
 class CurrentWalk final : public Walk {
 public:
-    CurrentWalk(storage::View& view, const ScanRequest& request)
-        : request_(request), cursor_(view.cursor(Table::kCurrent)) {}
+    CurrentWalk(storage::View& view, const ScanRequest& request, Revision cleared_below)
+        : request_(request), cleared_below_(cleared_below), cursor_(view.cursor(Table::kCurrent)) {}
 
     Result<bool> advance() override {
         for (;;) {
@@ -43,7 +43,7 @@ public:
             if (!record) {
                 return corruption("unreadable record of key", cursor_->key());
             }
-            if (!record->has_expired(request_.now_ms)) {
+            if (!record->has_expired(request_.now_ms) && record->mod_revision >= cleared_below_) {
                 record_ = *record;
                 return true;
             }
@@ -66,6 +66,7 @@ private:
     }
 
     const ScanRequest& request_;
+    Revision cleared_below_;
     std::unique_ptr<Cursor> cursor_;
     Record record_;
     bool begun_ = false;
@@ -75,9 +76,10 @@ private:
 // index, one that has not changed since the log begins is only in kCurrent.
 class PastWalk final : public Walk {
 public:
-    PastWalk(storage::View& view, const ScanRequest& request)
+    PastWalk(storage::View& view, const ScanRequest& request, Revision cleared_below)
         : view_(view),
           request_(request),
+          cleared_below_(cleared_below),
           current_(view.cursor(Table::kCurrent)),
           index_(view.cursor(Table::kIndex)),
           probe_(view.cursor(Table::kIndex)) {
@@ -164,11 +166,13 @@ private:
             return corruption("unreadable record of key", key_);
         }
         record_ = *record;
-        return !is_current || record->mod_revision <= request_.as_of;
+        return record->mod_revision >= cleared_below_ &&
+               (!is_current || record->mod_revision <= request_.as_of);
     }
 
     storage::View& view_;
     const ScanRequest& request_;
+    Revision cleared_below_;
     std::unique_ptr<Cursor> current_;
     std::unique_ptr<Cursor> index_;
     std::unique_ptr<Cursor> probe_;
@@ -182,12 +186,16 @@ private:
 
 }  // namespace
 
-std::unique_ptr<Walk> walk_current(storage::View& view, const ScanRequest& request) {
-    return std::make_unique<CurrentWalk>(view, request);
+std::unique_ptr<Walk> walk_current(storage::View& view,
+                                   const ScanRequest& request,
+                                   Revision cleared_below) {
+    return std::make_unique<CurrentWalk>(view, request, cleared_below);
 }
 
-std::unique_ptr<Walk> walk_past(storage::View& view, const ScanRequest& request) {
-    return std::make_unique<PastWalk>(view, request);
+std::unique_ptr<Walk> walk_past(storage::View& view,
+                                const ScanRequest& request,
+                                Revision cleared_below) {
+    return std::make_unique<PastWalk>(view, request, cleared_below);
 }
 
 }  // namespace kvstore::mvcc::internal

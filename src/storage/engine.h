@@ -114,6 +114,12 @@ struct EngineStatistics {
     std::uint64_t compaction_nanoseconds = 0;
 };
 
+// The share, from 0 to 1, that the fullest table uses of the size that the engine can address.
+struct TableFill {
+    double records = 0;  // kCurrent, kExpiry
+    double history = 0;  // kLog, kIndex
+};
+
 // Lifetime  Owned by its shard replica. close() before destruction.
 // Runs on   One core, but for what says otherwise.
 // Never     Serves bytes that failed their checksum.
@@ -190,6 +196,8 @@ public:
     virtual async::Task<Status> compact() = 0;
 
     [[nodiscard]] virtual EngineStatistics statistics() const = 0;
+    // Cheap, and allowed after close(). Zero for an engine without such a bound.
+    [[nodiscard]] virtual TableFill fill() const { return {}; }
 
     // Ends background work. Nothing may be called after it but statistics() and the destructor.
     virtual async::Task<Status> close() = 0;

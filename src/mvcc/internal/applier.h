@@ -28,7 +28,7 @@ public:
     // The same for a command of one operation without conditions, not encoded.
     Status apply(Version stamp, const Operation& operation, ApplySink* sink);
 
-    [[nodiscard]] const RecordWriter& writer() const { return writer_; }
+    [[nodiscard]] RecordWriter& writer() { return writer_; }
 
 private:
     using Handler = Status (Applier::*)(const Operation& operation);
@@ -69,6 +69,10 @@ private:
     Status move(const Operation& operation);
     Status expire(const Operation& operation);
     Status erase_range(const Operation& operation);
+    [[nodiscard]] bool can_erase_all() const;
+    Status erase_all();
+    Status erase_own_writes();
+    void erase_found(ByteView key);
     Status erase_slice(Bytes& from, ByteView to, bool* done);
     Result<std::uint64_t> count_expired();
     Status compact(const Operation& operation);
@@ -85,6 +89,7 @@ private:
     Bytes previous_;  // the stored record before, while its value is shown
     Bytes value_;     // the value to write, where it is made from parts
     std::vector<Bytes> slice_;
+    LogPosition erased_until_;  // erase_own_writes() has dealt with the changes before it
     // Five kilobytes that few shards need.
     std::unique_ptr<FloatText> float_text_;
 };

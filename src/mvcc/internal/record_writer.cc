@@ -1,6 +1,7 @@
 #include "mvcc/internal/record_writer.h"
 
 #include <algorithm>
+#include <map>
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -18,6 +19,14 @@ std::uint64_t hash_of(const Found& found) {
     return entry_hash(found.key_hash, found.stored.substr(0, head_size), found.record.value);
 }
 
+Record removal_of(const Found& old, Version stamp, Revision revision) {
+    Record removal;
+    removal.version = stamp;
+    removal.mod_revision = revision;
+    removal.create_revision = old.record.create_revision;
+    return removal;
+}
+
 }  // namespace
 
 void RecordWriter::begin_command(Version stamp) {
@@ -33,6 +42,7 @@ void RecordWriter::begin_command(Version stamp) {
 Status RecordWriter::look_up(ByteView key, Found& found) {
     found.exists = false;
     found.present = false;
+    found.was_cleared = false;
     found.key_hash = hash64(key);
     switch (engine_.find(Table::kCurrent, key, &found.stored)) {
         case storage::Lookup::kFound: found.exists = true; break;
@@ -50,6 +60,15 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
         return corruption("unreadable record of key", key);
     }
     found.record = *record;
+    if (record->mod_revision < clearings_.cleared_below()) [[unlikely]] {
+        Clearing& clearing = clearings_.deleter_of(record->mod_revision);
+        track(key, found);
+        KVSTORE_TRY_OK(remove_cleared(key, found, clearing));
+        Clearings::store(engine_, clearing);
+        clearings_.drop_finished(engine_);
+        found = {.stored = {}, .record = {}, .key_hash = found.key_hash, .was_cleared = true};
+        return {};
+    }
     found.present = !record->has_expired(now_ms_);
     return {};
 }
@@ -76,7 +95,7 @@ void RecordWriter::put(ByteView key, const Found& old, Record record) {
     record.create_revision = old.present ? old.record.create_revision : state_.revision;
     record.version_count = old.present ? old.record.version_count + 1 : 1;
     if (keeps_history()) {
-        log_change(Change::Kind::kPut, key, record);
+        log_change(Change::Kind::kPut, key, record, number_++);
     }
     move_expiry(key, old.exists ? old.record.expires_at_ms : 0, record.expires_at_ms);
     const RecordHead head(record);
@@ -100,13 +119,80 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind) {
 }
 
 void RecordWriter::erase_all() {
-    KVSTORE_ASSERT(!keeps_history());
     begin_change();
-    engine_.erase_range(Table::kCurrent, {}, {});
-    engine_.erase_range(Table::kExpiry, {}, {});
+    if (keeps_history()) {
+        const std::uint32_t first = number_;
+        number_ += static_cast<std::uint32_t>(state_.key_count);
+        clearings_.add(engine_,
+                       {.revision = state_.revision,
+                        .stamp = state_.last_stamp,
+                        .next_number = first,
+                        .end_number = number_});
+    } else {
+        engine_.erase_range(Table::kCurrent, {}, {});
+        clearings_.forget(engine_);
+        end_tracking();
+    }
+    if (state_.expiring_key_count > 0) {
+        engine_.erase_range(Table::kExpiry, {}, {});
+    }
     state_.key_count = 0;
     state_.expiring_key_count = 0;
     state_.digest = 0;
+}
+
+Status RecordWriter::remove_cleared(const std::vector<SweepSlice::Row>& rows) {
+    std::map<Revision, const Clearing*> advanced;
+    for (const SweepSlice::Row& row : rows) {
+        const Found old{.stored = row.stored,
+                        .record = decode_record(row.stored).value_or(Record())};
+        make_index_key(row.key, old.record.mod_revision, table_key_);
+        if (was_replaced(table_key_)) {
+            continue;
+        }
+        if (old.record.mod_revision >= clearings_.cleared_below()) {
+            return corruption("a record outlived a delete of all keys:", row.key);
+        }
+        Clearing& clearing = clearings_.deleter_of(old.record.mod_revision);
+        KVSTORE_TRY_OK(remove_cleared(row.key, old, clearing));
+        advanced.emplace(clearing.revision, &clearing);
+    }
+    for (const auto& [revision, clearing] : advanced) {
+        Clearings::store(engine_, *clearing);
+    }
+    clearings_.drop_finished(engine_);
+    return {};
+}
+
+// Writes the history that a delete of this one record would have written.
+Status RecordWriter::remove_cleared(ByteView key, const Found& old, Clearing& clearing) {
+    if (clearing.remaining() == 0) {
+        return corruption("a delete of all keys did not count the record of key", key);
+    }
+    const std::uint32_t number = clearing.next_number++;
+    const bool had_expired = old.record.has_expired(clearing.stamp.milliseconds());
+    expired_count_ += had_expired ? 1U : 0U;
+    if (keeps_history()) {
+        keep_base(key, old);
+        log_change(had_expired ? Change::Kind::kExpire : Change::Kind::kDelete,
+                   key,
+                   removal_of(old, clearing.stamp, clearing.revision),
+                   number);
+    }
+    engine_.erase(Table::kCurrent, key);
+    return {};
+}
+
+void RecordWriter::track(ByteView key, const Found& old) {
+    if (is_tracking_) {
+        make_index_key(key, old.record.mod_revision, table_key_);
+        replaced_.insert(table_key_);
+    }
+}
+
+void RecordWriter::end_tracking() {
+    is_tracking_ = false;
+    replaced_ = std::unordered_set<Bytes>();
 }
 
 void RecordWriter::keep_history(std::uint64_t history_ms) {
@@ -115,6 +201,7 @@ void RecordWriter::keep_history(std::uint64_t history_ms) {
         // begins again later, after changes that were not logged.
         engine_.erase_range(Table::kLog, {}, {});
         engine_.erase_range(Table::kIndex, {}, {});
+        end_tracking();
         state_.compacted_revision = state_.revision;
     }
     state_.history_ms = history_ms;
@@ -153,31 +240,30 @@ void RecordWriter::keep_base(ByteView key, const Found& old) {
     if (old.record.mod_revision > state_.compacted_revision) {
         return;
     }
+    track(key, old);
     entry_.assign(old.stored);
     make_index_key(key, old.record.mod_revision, table_key_);
     engine_.put(Table::kIndex, table_key_, kBaseHead, entry_);
 }
 
 void RecordWriter::log_removal(Change::Kind kind, ByteView key, const Found& old) {
-    Record removal;
-    removal.version = state_.last_stamp;
-    removal.mod_revision = state_.revision;
-    removal.create_revision = old.record.create_revision;
-    log_change(kind, key, removal);
+    log_change(kind, key, removal_of(old, state_.last_stamp, state_.revision), number_++);
 }
 
-void RecordWriter::log_change(Change::Kind kind, ByteView key, const Record& record) {
-    make_log_key({.revision = state_.revision, .number = number_}, table_key_);
+void RecordWriter::log_change(Change::Kind kind,
+                              ByteView key,
+                              const Record& record,
+                              std::uint32_t number) {
+    make_log_key({.revision = record.mod_revision, .number = number}, table_key_);
     make_log_head(kind, key, entry_);
     entry_.append(RecordHead(record).bytes());
     engine_.put(Table::kLog, table_key_, entry_, record.value);
 
     const auto index_kind =
         kind == Change::Kind::kPut ? IndexEntry::Kind::kPut : IndexEntry::Kind::kDelete;
-    make_index_key(key, state_.revision, table_key_);
-    make_index_value(index_kind, number_, entry_);
+    make_index_key(key, record.mod_revision, table_key_);
+    make_index_value(index_kind, number, entry_);
     engine_.put(Table::kIndex, table_key_, entry_);
-    ++number_;
 }
 
 }  // namespace kvstore::mvcc::internal

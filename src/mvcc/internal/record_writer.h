@@ -3,10 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <unordered_set>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/hlc.h"
 #include "base/status.h"
+#include "mvcc/internal/clearing.h"
+#include "mvcc/internal/sweep_slice.h"
 #include "mvcc/record.h"
 #include "mvcc/shard.h"
 #include "storage/engine.h"
@@ -18,8 +22,9 @@ struct Found {
     ByteView stored;  // in the engine: until its next call
     Record record;    // its value is a part of `stored`
     std::uint64_t key_hash = 0;
-    bool exists = false;   // in the table
-    bool present = false;  // and has not expired at the command's time
+    bool exists = false;       // in the table
+    bool present = false;      // and has not expired at the command's time
+    bool was_cleared = false;  // the table held a cleared record, which is now removed
 };
 
 // Lifetime   Owned by the shard's Applier.
@@ -40,20 +45,35 @@ public:
     // Whether the command has changed any record so far.
     [[nodiscard]] bool has_changed() const { return changed_; }
 
+    // Finds the record of `key`. A cleared one is removed and counts as absent.
     // Errors: kCorruption, kIoError.
     Status look_up(ByteView key, Found& found);
 
     // Stores value, kind, expiry and lease of `record` at `key`; the rest of the record follows
-    // from `old` and the command. Requires: `old` was looked up at `key` since its last change.
-    // `key` and the value are not
+    // from `old` and the command.
+    // Requires: `old` was looked up at `key` since its last change. `key` and the value are not
     //           bytes of the engine.
     void put(ByteView key, const Found& old, Record record);
     // Removes what was found at `key`.
     // Requires: as put(), and old.exists. `kind` is kDelete or kExpire.
     void erase(ByteView key, const Found& old, Change::Kind kind);
-    // Removes all records without a trace of each.
-    // Requires: no history is kept.
+    // Deletes all records at once. With history that is a clearing (clearing.h).
+    // Requires: there are records. With history, none is of the command's own revision.
     void erase_all();
+
+    [[nodiscard]] Clearings& clearings() { return clearings_; }
+    // Removes cleared records that the sweep has read, except those that commands removed since.
+    // Errors: kCorruption.
+    Status remove_cleared(const std::vector<SweepSlice::Row>& rows);
+
+    // Tracking remembers the old records that commands replace while a slice of the sweep is
+    // planned. It ends early when whole tables go: the plan is void then.
+    void begin_tracking() { is_tracking_ = true; }
+    void end_tracking();
+    [[nodiscard]] bool is_tracking() const { return is_tracking_; }
+    [[nodiscard]] bool was_replaced(const Bytes& index_key) const {
+        return replaced_.contains(index_key);
+    }
 
     // Records whose time was up when they were removed or replaced.
     [[nodiscard]] std::uint64_t expired_count() const { return expired_count_; }
@@ -66,7 +86,9 @@ private:
     void begin_change();
     void move_expiry(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms);
     void keep_base(ByteView key, const Found& old);
-    void log_change(Change::Kind kind, ByteView key, const Record& record);
+    void track(ByteView key, const Found& old);
+    Status remove_cleared(ByteView key, const Found& old, Clearing& clearing);
+    void log_change(Change::Kind kind, ByteView key, const Record& record, std::uint32_t number);
     void log_removal(Change::Kind kind, ByteView key, const Found& old);
 
     storage::Engine& engine_;
@@ -75,6 +97,9 @@ private:
     bool changed_ = false;
     std::uint64_t expired_count_ = 0;
     std::uint32_t number_ = 0;  // of the next change within the revision
+    Clearings clearings_;
+    bool is_tracking_ = false;
+    std::unordered_set<Bytes> replaced_;  // index keys
     // Reused, so that a command need not allocate.
     Bytes table_key_;
     Bytes entry_;

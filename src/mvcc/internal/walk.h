@@ -25,8 +25,13 @@ public:
     [[nodiscard]] virtual const Record& record() const = 0;
 };
 
-[[nodiscard]] std::unique_ptr<Walk> walk_current(storage::View& view, const ScanRequest& request);
+// Both skip records with a mod_revision below `cleared_below`.
+[[nodiscard]] std::unique_ptr<Walk> walk_current(storage::View& view,
+                                                 const ScanRequest& request,
+                                                 Revision cleared_below);
 // As of request.as_of. Requires: it is retained.
-[[nodiscard]] std::unique_ptr<Walk> walk_past(storage::View& view, const ScanRequest& request);
+[[nodiscard]] std::unique_ptr<Walk> walk_past(storage::View& view,
+                                              const ScanRequest& request,
+                                              Revision cleared_below);
 
 }  // namespace kvstore::mvcc::internal

@@ -123,7 +123,7 @@ public:
                         .delta = static_cast<std::int64_t>(upto.value())});
     }
     void sweep() {
-        while (shard_->has_compaction_due()) {
+        while (shard_->has_sweep_due()) {
             KVSTORE_ASSERT(shard_->sweep_compacted(3).ok());
         }
         KVSTORE_ASSERT(shard_->finish_batch().ok());
@@ -142,7 +142,7 @@ public:
             case storage::Lookup::kAbsent: return std::nullopt;
             case storage::Lookup::kMustWait: break;
         }
-        auto loaded = run_now(Shard::load(engine_.get(), Bytes(key), now_ms_, &loaded_));
+        auto loaded = run_now(shard_->load(Bytes(key), now_ms_, &loaded_));
         KVSTORE_ASSERT(loaded.ok());
         return *loaded;
     }

@@ -97,6 +97,9 @@ async::Task<void> Maintenance::expire_loop() {
         if (group_.is_leader()) {
             co_await keep_time();
         }
+        if (group_.shard().cleared_below() != Revision()) {
+            compaction_nap_.cut_short();
+        }
         is_due = group_.shard().state().expiring_key_count > 0 && group_.is_leader();
         bool more = is_due;
         while (more && !is_stopping_) {
@@ -264,8 +267,15 @@ async::Task<void> Maintenance::compact_history() {
 }
 
 async::Task<void> Maintenance::sweep() {
-    while (!is_stopping_ && group_.health().ok() && group_.shard().has_compaction_due()) {
-        const Status swept = group_.sweep(kSweepBatch);
+    // History has to run out also where clients clear the shard faster than it is swept.
+    MonotonicTime compact_at = env_.clock.now() + options_.compaction_interval;
+    while (!is_stopping_ && group_.health().ok() && group_.shard().has_sweep_due()) {
+        if (env_.clock.now() >= compact_at && group_.is_leader()) {
+            co_await compact_history();
+            compact_at = env_.clock.now() + options_.compaction_interval;
+            continue;
+        }
+        const Status swept = co_await group_.sweep(kSweepBatch);
         if (!swept.ok() && swept.code() != Code::kUnavailable) {
             log_warning("sweeping compacted history failed", {{"reason", swept.to_string()}});
             co_return;

@@ -10,6 +10,7 @@
 #include "base/planted_bug.h"
 #include "replication/strong/expiry_times.h"
 #include "replication/strong/long_command.h"
+#include "replication/strong/table_room.h"
 
 namespace kvstore::replication {
 namespace {
@@ -113,6 +114,7 @@ Status RaftGroup::not_leader() const {
 
 Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) {
     KVSTORE_TRY_OK(rise_to(mvcc::level_of(operation)));
+    KVSTORE_TRY_OK(check_table_room(engine_->fill(), shard_->state().history_ms != 0, operation));
     const Version stamp = clock_.stamp();
     const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
     const mvcc::Operation& proposed = settled ? *settled : operation;
@@ -131,6 +133,7 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
 
 Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     KVSTORE_TRY_OK(rise_to(mvcc::level_of(command)));
+    KVSTORE_TRY_OK(check_table_room(engine_->fill(), shard_->state().history_ms != 0, command));
     Bytes encoded = std::move(scratch_);
     encoded.clear();
     mvcc::Command stamped = command;
@@ -722,23 +725,6 @@ async::Task<Status> RaftGroup::persist() {
         release_log();
     }
     co_return persisted;
-}
-
-Status RaftGroup::sweep(std::size_t count_max) {
-    if (apply_.is_in_batch()) {
-        return {Code::kUnavailable, "a batch is being applied"};
-    }
-    if (engine_state_ != EngineState::kOpen) {
-        return being_replaced();
-    }
-    const Status swept = shard_->sweep_compacted(count_max);
-    if (!swept.ok()) {
-        // The shard writes nothing more: better told now than with the next command's outcome.
-        quarantine(swept);
-        return swept;
-    }
-    apply_.commit_later();
-    return {};
 }
 
 void RaftGroup::release_log() {

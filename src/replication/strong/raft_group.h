@@ -213,9 +213,9 @@ public:
     // Commits what was applied, so that the engine's rows and applied index agree, and makes it
     // durable without the log. Errors: as Engine::persist(); those of a commit, which quarantine.
     async::Task<Status> persist();
-    // Deletes up to `count_max` rows of compacted history. Errors: kUnavailable: not now.
-    // kCorruption, kIoError: the replica is quarantined.
-    Status sweep(std::size_t count_max);
+    // Sweeps about `count_max` rows (mvcc/shard.h), unless the last slice is still unwritten.
+    // Errors: kUnavailable: not now. kCorruption, kIoError: the replica is quarantined.
+    async::Task<Status> sweep(std::size_t count_max);
     // Lets the log go up to what the engine has made durable.
     void release_log();
     [[nodiscard]] ShardClock& clock() { return clock_; }

@@ -535,14 +535,29 @@ TEST_F(ReplicationGroup, ASweepThatMeetsDamageQuarantinesTheReplicaAtOnce) {
     auto& rows = engine_->rows().rows(storage::Table::kLog);
     ASSERT_FALSE(rows.empty());
     rows.begin()->second = "rubbish";
-    Status swept;
-    on_core([&] { swept = group_->sweep(10); });
+    const Status swept = run(group_->sweep(10));
 
     EXPECT_EQ(swept.code(), Code::kCorruption);
     EXPECT_FALSE(group_->can_read_now());
     Told& later = put("k", "v3");
     EXPECT_EQ(later.refusal.code(), Code::kCorruption);
     EXPECT_EQ(later.refusal.effect(), Effect::kNone) << "it was never put into the log";
+}
+
+TEST_F(ReplicationGroup, RefusesWritesBeforeATableOutgrowsItsAddresses) {
+    open();
+    put("k", "v");
+
+    faults_.fill = {.records = 0.9};
+
+    EXPECT_EQ(put("more", "v").refusal.code(), Code::kMemoryFull);
+    EXPECT_EQ(propose({.kind = mvcc::OperationKind::kDeleteRange}).refusal.code(),
+              Code::kMemoryFull);
+    Told& erased = propose({.kind = mvcc::OperationKind::kDelete, .key = "k"});
+    wait(erased);
+    EXPECT_TRUE(erased.refusal.ok());
+    faults_.fill = {.records = 0.8};
+    EXPECT_TRUE(put("more", "v").refusal.ok());
 }
 
 TEST_F(ReplicationGroup, TheFirstReasonOfItsEndStays) {

@@ -20,6 +20,7 @@ struct SlowEngineFaults {
     Status commit;
     Status prefetch;
     Status persist;
+    storage::TableFill fill;
     // What happened.
     int persist_count = 0;
     int waited_commit_count = 0;
@@ -104,6 +105,7 @@ public:
     [[nodiscard]] storage::EngineStatistics statistics() const override {
         return rows_->statistics();
     }
+    [[nodiscard]] storage::TableFill fill() const override { return faults_.fill; }
     async::Task<Status> close() override { return rows_->close(); }
 
 private:

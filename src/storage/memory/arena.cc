@@ -161,6 +161,7 @@ void Arena::assign_page(std::uint32_t number, std::size_t size_class) {
         --unused_block_count_;
     }
     --block.free_count;
+    ++assigned_count_;
     if (page.is_dropped) {
         page.is_dropped = false;
         --block.dropped_count;
@@ -189,6 +190,7 @@ void Arena::release_page(std::uint32_t number) {
     push_page(free_pages_, number);
     Block& block = blocks_[page.block];
     ++block.free_count;
+    --assigned_count_;
     if (block.memory.size() != kHugePageSize || block.free_count != kPagesPerHugeBlock) {
         return;
     }
@@ -215,7 +217,7 @@ void Arena::add_block() {
         page_first = vacant_pages_.back();
         vacant_pages_.pop_back();
     } else {
-        // 64 GiB of small entries in one table: out of memory, which is not handled.
+        // Leaders refuse writes well before this, by Engine::fill().
         KVSTORE_ASSERT(pages_.size() + page_count <= kPageCountMax);
         blocks_.emplace_back();
         pages_.resize(pages_.size() + page_count);

@@ -92,6 +92,10 @@ public:
     [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }
     // Of that, what blobs and nodes were asked for.
     [[nodiscard]] std::uint64_t used_bytes() const { return used_bytes_; }
+    // The share of all page numbers that is in use. At 1 the next page ends the process.
+    [[nodiscard]] double fill() const {
+        return static_cast<double>(assigned_count_) / kPageCountMax;
+    }
 
     // Aborts where an invariant does not hold. Takes time in proportion to the slots.
     void check() const;
@@ -178,6 +182,7 @@ private:
     PageList free_pages_;
     std::array<PageList, kClassCount> with_room_;
     std::uint32_t unused_block_count_ = 0;  // huge blocks whose pages are all free
+    std::uint32_t assigned_count_ = 0;      // pages
     std::uint64_t memory_bytes_ = 0;
     std::uint64_t used_bytes_ = 0;
 };

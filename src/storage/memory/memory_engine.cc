@@ -255,6 +255,14 @@ EngineStatistics MemoryEngine::statistics() const {
     return statistics;
 }
 
+TableFill MemoryEngine::fill() const {
+    const auto of = [this](Table table) {
+        return tables_.rows(table).fill();
+    };
+    return {.records = std::max(of(Table::kCurrent), of(Table::kExpiry)),
+            .history = std::max(of(Table::kLog), of(Table::kIndex))};
+}
+
 async::Task<Status> MemoryEngine::close() {
     if (persisting_ != nullptr) {
         persisting_->cancel();

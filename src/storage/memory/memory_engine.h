@@ -62,6 +62,7 @@ public:
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
     [[nodiscard]] EngineStatistics statistics() const override;
+    [[nodiscard]] TableFill fill() const override;
     async::Task<Status> close() override;
 
 private:

@@ -101,6 +101,7 @@ public:
 
     [[nodiscard]] std::uint64_t key_count() const { return tree_.key_count(); }
     [[nodiscard]] std::uint64_t memory_bytes() const;
+    [[nodiscard]] double fill() const { return arena_.fill(); }
     [[nodiscard]] Access access() const {
         return hash_.has_value() ? Access::kHashedAndOrdered : Access::kOrdered;
     }

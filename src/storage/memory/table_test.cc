@@ -49,6 +49,18 @@ INSTANTIATE_TEST_SUITE_P(Access,
                          MemoryTableTest,
                          ::testing::Values(Access::kOrdered, Access::kHashedAndOrdered));
 
+TEST_P(MemoryTableTest, TellsItsShareOfSixtyFourGibibytes) {
+    constexpr double kMebibyte = 1.0 / (64 * 1024);
+    for (std::uint64_t i = 0; i < 4096; ++i) {
+        table_.put(numbered_key(i), Bytes(1000, 'v'), {});
+    }
+    EXPECT_NEAR(table_.fill(), 4 * kMebibyte, kMebibyte / 2);
+
+    table_.erase_range({}, {});
+    collect();
+    EXPECT_LT(table_.fill(), kMebibyte / 2);
+}
+
 TEST_P(MemoryTableTest, KeepsTheEmptyKeyAndTheEmptyValue) {
     EXPECT_TRUE(table_.put("", "", ""));
     EXPECT_EQ(value_of(""), "");

@@ -1,0 +1,80 @@
+"""FLUSHDB and the sweep of history cost the event loop little.
+
+The tests measure processor time, which other load on the machine does not change.
+"""
+
+import pathlib
+import time
+import unittest
+
+from cluster_support import ClusterTestCase
+from support import Redis, Server
+
+KEYS = 60_000
+
+
+def cpu_seconds(node: Server, threads: str = "*") -> float:
+    files = pathlib.Path(f"/proc/{node.process.pid}/task").glob(f"{threads}/schedstat")
+    return sum(int(file.read_text().split()[0]) for file in files) / 1e9
+
+
+def loop_seconds(node: Server) -> float:
+    """Processor time of the main thread, which runs the event loop."""
+    return cpu_seconds(node, str(node.process.pid))
+
+
+def load(client: Redis) -> None:
+    for first in range(0, KEYS, 1000):
+        client("MSET", *(word for i in range(first, first + 1000) for word in (f"key{i}", "old")))
+
+
+class LargeDeletes(ClusterTestCase):
+    def flush_cheaply(self, node: Server, client: Redis, *commands: tuple[str, ...]) -> None:
+        time.sleep(1.5)  # a new shard rises to the level of its cluster within a second
+        began = loop_seconds(node)
+        load(client)
+        loaded = loop_seconds(node)
+        client.pipeline(commands)
+        self.assertLess(loop_seconds(node) - loaded, (loaded - began) / 4)
+
+    def test_a_flush_is_cheap_keeps_the_past_and_survives_a_crash(self) -> None:
+        for engine in ("lsm", "memory"):
+            node = self.started("--default-engine", engine, data_dir=self.folder / engine)
+            with node.redis() as client:
+                self.flush_cheaply(node, client, ("MULTI",), ("SET", "a", "1"), ("FLUSHDB",), ("EXEC",))
+                client("SET", "key9", "new")
+                client("SAVE")
+            node.restart_after_kill()
+            with node.redis() as client:
+                self.assertEqual(client("MGET", "a", "key9", "key9999"), [None, b"new", None])
+                self.assertEqual(client("KEYS", "*"), [b"key9"])
+            past = node.http("GET", f"/v1/keys/key9999?revision={KEYS // 1000}")
+            self.assertEqual(past.json["value"], "old")
+            node.terminate()
+
+    def test_a_flush_of_several_shards_is_cheap_on_a_cluster(self) -> None:
+        nodes = self.cluster(3)
+        self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "g,n")
+        with nodes[0].redis() as client:
+            client("SELECT", "1")
+            self.flush_cheaply(nodes[0], client, ("FLUSHALL",))
+        for node in nodes:
+            with node.redis() as client:
+                client("SELECT", "1")
+                self.assertEqual(client("MGET", "key1", "key9999"), [None, None])
+                self.assertEqual(client("DBSIZE"), 0)
+
+    def test_old_history_is_read_off_the_event_loop(self) -> None:
+        node = self.started()
+        with node.redis() as client:
+            load(client)
+            client("SAVE")
+        loop, whole = loop_seconds(node), cpu_seconds(node)
+        self.assertEqual(node.http("PATCH", "/v1/keyspaces/default", {"history": "1s"}).status, 200)
+        self.eventually(lambda: node.http("GET", "/v1/keys/key1?revision=1").status != 200)
+        time.sleep(2)
+        self.assertLess(loop_seconds(node) - loop, (cpu_seconds(node) - whole) / 2)
+
+
+if __name__ == "__main__":
+    unittest.main()
