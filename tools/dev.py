@@ -39,10 +39,9 @@ def parser():
     add.add_argument("--preset", default="dev", choices=["dev", "asan", "tsan", "fuzz"])
     add.add_argument("--repeat", type=int, default=1, help="run them this many times")
     add = command("lint", "layers, source rules, promises, format; --tidy adds clang-tidy")
-    add.add_argument("--tidy", action="store_true", help="clang-tidy on the files that changed")
+    add.add_argument("--tidy", action="store_true", help="clang-tidy on new files and changed lines")
     add.add_argument("--all", action="store_true", help="clang-tidy on every file")
-    add.add_argument("--base", default="HEAD~10", help="what --tidy compares with")
-    add.add_argument("--max", type=int, default=40, help="at most so many files for --tidy")
+    add.add_argument("--base", help="what --tidy compares with [ten commits back]")
     add.add_argument("--minutes", type=int, default=8, help="at most so long for --tidy")
     add.add_argument("paths", nargs="*", help="files for --tidy")
     add = command("format", "apply clang-format")
@@ -88,9 +87,9 @@ def parse(words):
 
 def lint(options):
     counts = dev_lint.lint()
-    if options.tidy or options.all or dev_lint.tidy_wanted():
+    if options.tidy or options.all:
         paths, base = options.paths, options.base
-        counts.add(dev_lint.tidy(options.all, base, paths, options.max, options.minutes))
+        counts.add(dev_lint.tidy(options.all, base, paths, options.minutes))
     return counts
 
 

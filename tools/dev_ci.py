@@ -52,7 +52,7 @@ def stage_setup():
 
 def stage_lint():
     counts = dev_lint.lint()
-    if dev_lint.tidy_wanted():
+    if not counts.failures:
         counts.add(dev_lint.tidy())
     return counts
 

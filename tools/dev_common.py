@@ -19,7 +19,7 @@ CLANG_FORMAT = "clang-format-19"
 CLANG_TIDY = "clang-tidy-19"
 
 
-def jobs():
+def jobs() -> int:
     """How many processes a build may use: two, unless KVSTORE_JOBS says otherwise."""
     return int(os.environ.get("KVSTORE_JOBS", min(2, os.cpu_count() or 1)))
 
@@ -36,7 +36,7 @@ class Counts:
     failures: list = dataclasses.field(default_factory=list)
     skips: list = dataclasses.field(default_factory=list)
 
-    def add(self, other):
+    def add(self, other: "Counts") -> None:
         self.passed += other.passed
         self.failures += other.failures
         self.skips += other.skips
@@ -53,7 +53,7 @@ class Counts:
         print(self.line(), flush=True)
 
 
-def say(text):
+def say(text: str) -> None:
     print(text, flush=True)
 
 
@@ -75,7 +75,7 @@ def environment(extra=None):
     return env
 
 
-def run(command, env=None, check=True, quiet=False, cwd=ROOT, stdin=subprocess.DEVNULL):
+def run(command, env=None, check=True, quiet=False, cwd=ROOT, stdin=subprocess.DEVNULL) -> int:
     """Runs a command after printing it. With quiet, its output is shown only if it fails."""
     show(command, env)
     words = [str(word) for word in command]
@@ -95,7 +95,7 @@ def run(command, env=None, check=True, quiet=False, cwd=ROOT, stdin=subprocess.D
     return done.returncode
 
 
-def run_captured(command, seconds, env=None, cwd=ROOT):
+def run_captured(command, seconds, env=None, cwd=ROOT) -> tuple[int | None, str]:
     """Runs a command and returns (exit code, output); None as the code means out of time.
 
     The command gets a process group of its own, so that nothing it started outlives it.

@@ -1,16 +1,13 @@
 """./dev lint and ./dev format."""
 
 import compileall
-import concurrent.futures
-import os
 import pathlib
 import subprocess
 import sys
-import time
 
+import dev_tidy
 from dev_common import (
-    BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, Counts, Failure, added_since, changed_since, environment, jobs, run,
-    run_captured, say, show, source_files,
+    CLANG_FORMAT, ROOT, Counts, Failure, added_since, environment, run, run_captured, say, source_files,
 )  # fmt: skip
 
 # The first commit that counts as released.
@@ -76,39 +73,8 @@ def format_sources(paths):
             raise Failure(f"{CLANG_FORMAT} failed; ./dev setup installs it")
 
 
-def tidy(everything=False, base="HEAD~10", paths=(), at_most=40, minutes=8):
-    """clang-tidy on what changed, bounded in files and time; what was left out is named."""
-    files = list(paths) or (source_files(".cc") if everything else changed_since(base))
-    files = [f for f in files if (ROOT / f).is_file() and not f.endswith("_fuzz.cc")]
-    counts = Counts()
-    for name in files[at_most:]:
-        counts.skips.append((f"tidy {name}", f"more than {at_most} files changed"))
-    files = files[:at_most]
-    if not files:
-        return counts
-    # With a command for each file: the other presets compile in batches.
-    run(["cmake", "--preset", "dev", "-B", BUILD / "tidy", "-DKVSTORE_BATCHES=OFF"], quiet=True)
-    end = time.monotonic() + 60 * minutes
-    with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
-        for name, code, output in pool.map(lambda f: tidy_file(f, end), files):
-            if code == "late":
-                counts.skips.append((f"tidy {name}", f"the {minutes} minutes were over"))
-                continue
-            if code != 0:
-                say(output)
-            add(counts, f"tidy {name}", code == 0)
-    return counts
-
-
-def tidy_file(name, end):
-    left = end - time.monotonic()
-    if left <= 0:
-        return name, "late", ""
-    command = [CLANG_TIDY, "--quiet", "-p", BUILD / "tidy", name]
-    show(command)
-    code, output = run_captured(command, left)
-    return name, "late" if code is None else code, output
-
-
-def tidy_wanted():
-    return os.environ.get("KVSTORE_TIDY") == "1"
+def tidy(everything=False, base=None, paths=(), minutes=8):
+    """clang-tidy on new code, on every file, or on the named files with the path analyzer too."""
+    files = list(paths) or (source_files(".cc", ".h") if everything else [])
+    lines = {name: [] for name in files} or dev_tidy.new_code(RELEASED, base)
+    return dev_tidy.tidy(lines, minutes, alone=bool(paths))
