@@ -55,7 +55,7 @@ async::Task<void> count_keys(AwaitedCall* call) {
     }
 }
 
-async::Task<void> flush_all(AwaitedCall* call) {
+async::Task<void> flush_all_but(AwaitedCall* call, std::string spared) {
     kv::Kv& kv = call->hub.kv();
     // Also those that another node made a moment ago.
     const Status known = co_await kv.refresh_keyspaces(call->context.deadline);
@@ -66,7 +66,7 @@ async::Task<void> flush_all(AwaitedCall* call) {
     const std::vector<kv::KeyspaceInfo> all = kv.keyspaces();
     for (const kv::KeyspaceInfo& info : all) {
         const kv::KeyspaceHandle keyspace =
-            is_database(info.name) ? kv.find_keyspace(info.name) : nullptr;
+            is_database(info.name) && info.name != spared ? kv.find_keyspace(info.name) : nullptr;
         if (keyspace == nullptr) {
             continue;
         }
@@ -77,6 +77,14 @@ async::Task<void> flush_all(AwaitedCall* call) {
         }
     }
     call->reply.ok();
+}
+
+async::Task<void> flush_all(AwaitedCall* call) {
+    return flush_all_but(call, "");
+}
+
+async::Task<void> flush_others(AwaitedCall* call) {
+    return flush_all_but(call, call->keyspace->info().name);
 }
 
 async::Task<Status> persist(Hub* hub) {
@@ -226,6 +234,7 @@ Outcome flushall_command(Call& call) {
     if (call.is_in_transaction()) {
         // This database within the transaction; the others, if any, behind it.
         call.write(delete_everything(), kReplyNothing);
+        return call.await(flush_others);
     }
     return call.await(flush_all);
 }

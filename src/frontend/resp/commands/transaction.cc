@@ -1,9 +1,11 @@
 // MULTI, EXEC and what belongs to them.
 #include "frontend/resp/internal/transaction.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
+#include "base/parse.h"
 #include "frontend/resp/internal/commands.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
@@ -28,6 +30,17 @@ async::Task<void> watch(AwaitedCall* call) {
         call->session()->transaction().watch(call->keyspace, call->arguments()[i], revision);
     }
     call->reply.ok();
+}
+
+// The commands behind such a SELECT would run in a database that the client did not mean.
+bool leaves_database(Call& call, Transaction& transaction) {
+    return std::ranges::any_of(transaction.steps(), [&call](TransactionStep& step) {
+        const auto number = step.spec->handler == select_command
+                                ? parse_uint64(step.arguments.views()[1])
+                                : std::nullopt;
+        return number && *number < call.hub().options().databases &&
+               *number != call.session().database();
+    });
 }
 
 }  // namespace
@@ -64,6 +77,11 @@ Outcome exec_command(Call& call) {
     }
     auto transaction = std::make_unique<Transaction>(call.hub(), session, queue);
     queue.close();
+    if (leaves_database(call, *transaction)) {
+        return call.fail(
+            "EXECABORT Transaction discarded: SELECT of another database inside MULTI is not "
+            "supported");
+    }
     switch (transaction->compare_elsewhere()) {
         case Transaction::Comparison::kChanged: break;
         case Transaction::Comparison::kSame:
