@@ -164,12 +164,31 @@ Target ApiClient::key_target(ByteView key) const {
     return target("/v1/keys/" + http::percent_encode(key));
 }
 
+// A node that hangs still accepts connections, and a write that was sent to it cannot be repeated.
+async::Task<void> ApiClient::connect_to_live_endpoint() {
+    const std::size_t count = options_.endpoints.size();
+    const Duration patience =
+        std::min<Duration>(std::chrono::seconds(1), options_.timeout / (2 * count));
+    for (std::size_t tried = 0; count > 1 && tried < count; ++tried) {
+        client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_]);
+        http::ClientRequest probe;
+        probe.target = "/livez";
+        const auto deadline = async::Deadline::after(env_.clock.now(), patience);
+        const auto answer = co_await client_->request(std::move(probe), deadline);
+        if (answer.ok()) {
+            co_return;
+        }
+        current_ = (current_ + 1) % count;
+    }
+    client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_]);
+}
+
 async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request) {
     const auto deadline = async::Deadline::after(env_.clock.now(), options_.timeout);
     Status failure;
     for (std::size_t tried = 0; tried < options_.endpoints.size(); ++tried) {
         if (client_ == nullptr) {
-            client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_]);
+            co_await connect_to_live_endpoint();
         }
         http::ClientRequest copy = request;
         auto answer = co_await client_->request(std::move(copy), deadline);
@@ -178,6 +197,10 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request)
         }
         failure = answer.ok() ? status_of_answer(*answer)
                               : answer.status().with_context(client_->server().to_string());
+        if (request.method == http::Method::kGet) {
+            failure =
+                Status(failure.code(), std::string(failure.message()));  // a read has no effect
+        }
         const bool may_try_another =
             failure.code() == Code::kUnavailable && failure.effect() == Effect::kNone;
         if (!may_try_another) {
@@ -287,7 +310,6 @@ async::Task<Result<std::int64_t>> ApiClient::increment(Bytes key, std::int64_t b
 
 async::Task<Result<json::object>> ApiClient::scan_page(ScanOptions options) {
     Target page = target("/v1/keys");
-    page.add("limit", std::to_string(options.page_size));
     const std::pair<std::string_view, const std::string*> texts[] = {{"prefix", &options.prefix},
                                                                      {"from", &options.from},
                                                                      {"to", &options.to},
@@ -306,6 +328,12 @@ async::Task<Result<json::object>> ApiClient::scan_page(ScanOptions options) {
         }
     }
     http::ClientRequest request;
+    request.target = Target(page).add("limit", std::to_string(options.page_size)).text();
+    auto answer = co_await call_json(request);
+    if (answer.status().code() != Code::kInvalidArgument) {
+        co_return answer;
+    }
+    // The server may allow only smaller pages, and then chooses the size itself.
     request.target = page.text();
     co_return co_await call_json(std::move(request));
 }

@@ -92,6 +92,9 @@ public:
     [[nodiscard]] std::string endpoints_text() const;
 
 private:
+    // Chooses the first endpoint from the current one on that answers; if none does, the current one.
+    async::Task<void> connect_to_live_endpoint();
+
     env::Env& env_;
     ApiOptions options_;
     std::size_t current_ = 0;

@@ -116,7 +116,10 @@ TEST(ShellWords, AreTakenAsTyped) {
 }
 
 TEST(ShellWords, SayHowToWriteAQuote) {
-    for (const char* line : {"PUT a 'tis", R"(PUT a "Ada B","Bob")", "REMOVE 'a b'c"}) {
+    for (const char* line : {"PUT a 'tis",
+                             R"(PUT a "Ada B","Bob")",
+                             "REMOVE 'a b'c",
+                             R"(PUT a "C:\Program Files\new")"}) {
         const auto words = split_words(line);
         EXPECT_EQ(words.status().code(), Code::kInvalidArgument) << line;
         EXPECT_NE(words.status().message().find("between"), std::string_view::npos) << line;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <limits>
 #include <memory>
 #include <string>
 #include <utility>
@@ -76,6 +77,7 @@ struct Import {
     std::uint64_t written = 0;
     std::uint64_t bad_records = 0;
     std::size_t bytes_read = 0;
+    std::size_t first_failed_line = std::numeric_limits<std::size_t>::max();  // of all batches
     Status read_failure;  // what was read before it is written
     Status failure;       // ends the import
 };
@@ -258,8 +260,8 @@ async::Task<void> send_batch(Import* import, ApiClient* api, Batch whole) {
         if (answer.ok()) {
             count_results(*import, *answer, batch);
         } else if (!is_refusal(answer.status())) {
-            fail(*import,
-                 answer.status().with_context("lines from " + std::to_string(batch.front().line)));
+            import->first_failed_line = std::min(import->first_failed_line, batch.front().line);
+            fail(*import, answer.status());
             co_return;
         } else if (batch.size() == 1) {
             complain(*import, batch.front().line, answer.status().message());
@@ -293,13 +295,23 @@ async::Task<void> run_sender(Import* import, Lane* lane) {
     }
 }
 
+// Names the first line that any connection has not written for certain.
+Status write_failure(const Import& import) {
+    std::size_t line = import.first_failed_line;
+    for (const auto& lane : import.lanes) {
+        line = lane->waiting.empty() ? line : std::min(line, lane->waiting.front().line);
+    }
+    return import.failure.with_context("lines from " + std::to_string(line) +
+                                       " may be missing; import the file again");
+}
+
 ExitCode finish(const Import& import) {
     write_error("imported " + with_thousands(import.written) + " keys" +
                 (import.bad_records == 0
                      ? std::string()
                      : ", " + with_thousands(import.bad_records) + " lines were not taken") +
                 "\n");
-    for (const Status& failure : {import.failure, import.read_failure}) {
+    for (const Status& failure : {write_failure(import), import.read_failure}) {
         if (!failure.ok()) {
             return report_failure(import.session, failure);
         }

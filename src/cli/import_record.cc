@@ -38,7 +38,7 @@ std::string letters_of(std::string_view name) {
     for (const char c : name) {
         if (c >= 'A' && c <= 'Z') {
             letters += static_cast<char>(c - 'A' + 'a');
-        } else if (c != '_' && c != '-' && c != ' ') {
+        } else if (c != '_' && c != '-' && c != ' ' && c != '(' && c != ')') {
             letters += c;
         }
     }
@@ -98,6 +98,12 @@ Result<std::optional<ImportField>> import_field(std::string_view name) {
     if (letters == "ttl") {
         return invalid("'" + std::string(name) + "' has no unit; write 'ttl_seconds'");
     }
+    for (const std::string_view lifetime :
+         {"ttls", "ttlsec", "ttlsecs", "ttlsecond", "ttlms", "pttl", "expiresin"}) {
+        if (letters == lifetime) {
+            return invalid("'" + std::string(name) + "' is not known; write 'ttl_seconds'");
+        }
+    }
     return std::optional<ImportField>();
 }
 
@@ -109,7 +115,9 @@ Status ImportRecordBuilder::set(ImportField field, std::string_view text) {
         case ImportField::kValueBase64: return set_bytes_once(value_, "value", base64_decode(text));
         case ImportField::kTtlSeconds: break;
     }
-    const auto seconds = parse_uint64(text);
+    // Data frames write a column of whole numbers with gaps as 60.0.
+    const auto seconds =
+        parse_uint64(text.ends_with(".0") ? text.substr(0, text.size() - 2) : text);
     if (!seconds || *seconds == 0) {
         return invalid("'ttl_seconds' must be a whole number of at least 1, and not '" +
                        std::string(text) + "'");

@@ -80,6 +80,15 @@ std::string as_utf16(std::string_view text) {
     return out;
 }
 
+TEST(ImportTables, LoseNoLifetimeNoBlankAndNoLineInSilence) {
+    EXPECT_THAT(read_all("key,value,TTL (seconds)\na,1,60.0\n"), ElementsAre("2: a=1 60"));
+    EXPECT_THAT(read_all("key,value,ttl_ms\na,1,60\n"),
+                ElementsAre(HasSubstr("write 'ttl_seconds'")));
+    EXPECT_THAT(read_all("key,value,\"Last, first\"\na, 1 ,x\n"), ElementsAre("2: a= 1 "));
+    EXPECT_THAT(read_all("key,value\na,\"open\nb,2\nc,\"3\"\nd,4\n"),
+                ElementsAre(HasSubstr("up to line 4"), "5: d=4"));
+}
+
 TEST(ImportFile, HoldsAnObjectALine) {
     EXPECT_THAT(read_all(R"({"key":"a","value":"1","ttl_seconds":5,"mod_revision":9}
 

@@ -92,6 +92,17 @@ bool is_value_field(std::optional<ImportField> field) {
     return field == ImportField::kValue || field == ImportField::kValueBase64;
 }
 
+bool has_blank_behind(char separator, std::string_view header) {
+    bool is_quoted = false;
+    for (std::size_t at = 0; at + 1 < header.size(); ++at) {
+        is_quoted = is_quoted != (header[at] == '"');
+        if (!is_quoted && header[at] == separator && header[at + 1] == ' ') {
+            return true;
+        }
+    }
+    return false;
+}
+
 class Table : public RecordFormat {
 public:
     Table(char separator, Blanks blanks, Columns columns)
@@ -130,12 +141,19 @@ public:
                 return std::optional(ReadRecord{
                     .line = row_line_,
                     .record = invalid("a quote within a value: put the value into quotes, and "
-                                      "write each quote in it twice")});
+                                      "write each quote in it twice" +
+                                      lines_lost(reader))});
             }
         }
     }
 
 private:
+    [[nodiscard]] std::string lines_lost(const LineReader& reader) const {
+        return reader.line_number() == row_line_
+                   ? ""
+                   : "; nothing up to line " + std::to_string(reader.line_number()) + " was taken";
+    }
+
     Result<ImportRecord> read(const Cells& cells) const {
         ImportRecordBuilder builder;
         bool has_empty_value = false;
@@ -178,8 +196,8 @@ private:
 
 Result<std::unique_ptr<RecordFormat>> open_table(std::string_view header) {
     for (const char separator : kSeparators) {
-        const bool has_blanks = header.find(std::string{separator, ' '}) != std::string_view::npos;
-        const Blanks blanks = has_blanks ? Blanks::kOfSeparators : Blanks::kOfCells;
+        const Blanks blanks =
+            has_blank_behind(separator, header) ? Blanks::kOfSeparators : Blanks::kOfCells;
         RowParser parser(separator, blanks);
         if (!parser.take(std::string(header) + "\n") || parser.rows.size() != 1) {
             continue;

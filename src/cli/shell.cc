@@ -230,6 +230,14 @@ private:
     std::unique_ptr<LineReader> reader_;
 };
 
+// `DEL x # keep z` would delete z.
+bool deletes_a_comment(std::string_view line, const std::vector<std::string>& words) {
+    const std::string name = upper(words.front());
+    return (name == "DEL" || name == "DELETE" || name == "REMOVE") && words.size() > 2 &&
+           std::find(words.begin() + 2, words.end(), "#") != words.end() &&
+           line.find("# ") != std::string_view::npos;
+}
+
 async::Task<PromptEnd> run_lines(env::Env* env,
                                  ApiClient* api,
                                  MoreCommands* more,
@@ -243,6 +251,10 @@ async::Task<PromptEnd> run_lines(env::Env* env,
         auto words = split_words(*line);
         if (words.ok() && (words->empty() || words->front().starts_with('#'))) {
             continue;
+        }
+        if (words.ok() && deletes_a_comment(*line, *words)) {
+            words = Status(Code::kInvalidArgument,
+                           "a comment needs a line of its own; a key named # stands in quotes");
         }
         const std::string name = words.ok() ? upper(words->front()) : "";
         if (name == "EXIT" || name == "QUIT") {

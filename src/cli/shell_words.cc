@@ -1,3 +1,5 @@
+#include <cctype>
+
 #include <boost/json/stream_parser.hpp>
 
 #include "cli/shell.h"
@@ -11,12 +13,15 @@ bool is_blank(char c) {
     return c == ' ' || c == '\t' || c == '\r';
 }
 
-char escaped(char c) {
+// The character that a backslash and `c` stand for. Nullopt for a letter or digit without a meaning.
+std::optional<char> escaped(char c) {
     switch (c) {
         case 'n': return '\n';
         case 't': return '\t';
         case 'r': return '\r';
-        default: return c;
+        default:
+            return std::isalnum(static_cast<unsigned char>(c)) != 0 ? std::nullopt
+                                                                    : std::optional(c);
     }
 }
 
@@ -56,7 +61,13 @@ private:
         std::size_t at = 1;
         for (; at < rest_.size() && rest_[at] != quote; ++at) {
             const bool is_escape = quote == '"' && rest_[at] == '\\' && at + 1 < rest_.size();
-            word += is_escape ? escaped(rest_[++at]) : rest_[at];
+            const std::optional<char> next = is_escape ? escaped(rest_[++at]) : rest_[at];
+            if (!next) {
+                return Status(Code::kInvalidArgument,
+                              std::string("\\") + rest_[at] +
+                                  " means nothing; put text with backslashes between ' and '");
+            }
+            word += *next;
             has_blank = has_blank || is_blank(rest_[at]);
         }
         const std::string other = quote == '"' ? "'" : "\"";
