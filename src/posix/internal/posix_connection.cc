@@ -21,8 +21,10 @@ namespace {
 constexpr std::size_t kReadPerTurnMax = 256U << 10U;
 // An empty output buffer above this size is given back.
 constexpr std::size_t kOutputKeepMax = 64U << 10U;
-// Lingering ends when the peer goes on sending.
-constexpr std::size_t kSwallowMax = 4U << 20U;
+// Lingering lasts while the peer sends a step between two sweeps, up to the maximum. Many clients
+// write a whole request before they read why it was refused.
+constexpr std::size_t kSwallowStep = 64U << 10U;
+constexpr std::size_t kSwallowMax = 1U << 30U;
 // Sweeps without a byte taken, after which a closing connection is cut off.
 constexpr std::uint8_t kFlushSweepsMax = 5;
 
@@ -139,7 +141,9 @@ bool PosixConnection::may_read() const {
 }
 
 void PosixConnection::read_again() {
-    if (is_readable_ && may_read()) {
+    if (state_ == State::kLingering) {
+        swallow_input();
+    } else if (is_readable_ && may_read()) {
         read();
     }
 }
@@ -294,13 +298,16 @@ void PosixConnection::after_flush() {
 
 void PosixConnection::swallow_input() {
     // Lets the kernel drop the bytes without handing them over.
-    ssize_t size = 0;
-    do {
-        size = ::recv(descriptor_, nullptr, kSwallowMax, MSG_TRUNC);
-        swallowed_ += size > 0 ? static_cast<std::size_t>(size) : 0;
-    } while (swallowed_ < kSwallowMax && (size > 0 || (size < 0 && errno == EINTR)));
-    const bool may_go_on = size < 0 && errno == EAGAIN;
-    if (!may_go_on) {
+    const ssize_t size = ::recv(descriptor_, nullptr, kReadPerTurnMax, MSG_TRUNC);
+    if (size < 0 && errno == EAGAIN) {
+        return;
+    }
+    const std::size_t steps = swallowed_ / kSwallowStep;
+    swallowed_ += size > 0 ? static_cast<std::size_t>(size) : 0;
+    has_moved_ = has_moved_ || swallowed_ / kSwallowStep > steps;
+    if (swallowed_ < kSwallowMax && (size > 0 || (size < 0 && errno == EINTR))) {
+        network_.read_later(*this);
+    } else {
         end(Status());
     }
 }
