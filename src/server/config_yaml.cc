@@ -87,7 +87,9 @@ private:
             return invalid(mark, unknown_key(name));
         }
         if (!value.IsScalar()) {
-            return invalid(mark, name + " takes one value");
+            return invalid(
+                mark,
+                name + " takes one value" + (value.IsSequence() ? "; write a list as a,b,c" : ""));
         }
         if (!seen_.insert(name).second) {
             return invalid(mark, name + " is set twice");
@@ -117,8 +119,11 @@ Status apply_yaml(Config& config, std::string_view content, std::string_view fil
         return {Code::kInvalidArgument, std::string(file) + ": damaged UTF-16; save it as UTF-8"};
     }
     try {
-        const std::vector<YAML::Node> documents = YAML::LoadAll(*text);
-        if (documents.empty() || (documents.size() == 1 && documents.front().IsNull())) {
+        std::vector<YAML::Node> documents = YAML::LoadAll(*text);
+        while (!documents.empty() && documents.back().IsNull()) {
+            documents.pop_back();
+        }
+        if (documents.empty()) {
             return {};
         }
         const YAML::Node& root = documents.front();

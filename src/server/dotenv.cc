@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/log.h"
 #include "base/text_encoding.h"
 #include "server/config.h"
 
@@ -38,22 +39,36 @@ std::string_view value_of(std::string_view text) {
     return text;
 }
 
-// What a line says of `kName`: "NODE_ADDRESS=:8001", "export NODE_ADDRESS = ':8001' # first".
-std::optional<std::string_view> find_value(std::string_view line) {
+// What a line says of `name`: "NODE_ADDRESS=:8001", "export NODE_ADDRESS = ':8001' # first".
+std::optional<std::string_view> find_value(std::string_view line, std::string_view name) {
     line = trimmed(line);
     constexpr std::string_view kExport = "export";
     if (line.starts_with(kExport) && line.size() > kExport.size() &&
         kBlanks.find(line[kExport.size()]) != std::string_view::npos) {
         line = trimmed(line.substr(kExport.size()));
     }
-    if (!line.starts_with(kName)) {
+    if (!line.starts_with(name)) {
         return std::nullopt;
     }
-    line = trimmed(line.substr(kName.size()));
+    line = trimmed(line.substr(name.size()));
     if (!line.starts_with('=') && !line.starts_with(": ")) {
         return std::nullopt;
     }
     return value_of(trimmed(line.substr(1)));
+}
+
+// Taking them would change what a node does whose file was written for another program.
+void warn_of_settings(std::string_view line, std::string_view file) {
+    if (line.find("KVSTORE_") == std::string_view::npos) {
+        return;
+    }
+    for (const Setting& setting : settings()) {
+        if (const std::string name = setting.environment_variable(); find_value(line, name)) {
+            log_warning(
+                "only NODE_ADDRESS is read from this file; export the variable, or use --config",
+                {{"file", file}, {"variable", name}});
+        }
+    }
 }
 
 }  // namespace
@@ -66,7 +81,8 @@ Status apply_dotenv(Config& config, std::string_view content, std::string_view f
     std::string_view rest = *text;
     for (std::size_t line_number = 1; !rest.empty(); ++line_number) {
         const std::size_t end = std::min(rest.find('\n'), rest.size());
-        const auto value = find_value(rest.substr(0, end));
+        const auto value = find_value(rest.substr(0, end), kName);
+        warn_of_settings(rest.substr(0, end), file);
         rest.remove_prefix(std::min(end + 1, rest.size()));
         if (value) {
             const std::string place = std::string(file) + ":" + std::to_string(line_number);

@@ -49,7 +49,7 @@ class LargeDeletes(ClusterTestCase):
                 self.assertEqual(client("MGET", "a", "key9", "key9999"), [None, b"new", None])
                 self.assertEqual(client("KEYS", "*"), [b"key9"])
             past = node.http("GET", f"/v1/keys/key9999?revision={KEYS // 1000}")
-            self.assertEqual(past.json["value"], "old")
+            self.assertEqual(past.json()["value"], "old")
             node.terminate()
 
     def test_a_flush_of_several_shards_is_cheap_on_a_cluster(self) -> None:

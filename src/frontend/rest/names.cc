@@ -16,7 +16,7 @@ using Names = std::initializer_list<std::string_view>;
 constexpr std::size_t kSpelledSizeMin = 5;
 
 // Usual words, in plain letters, and what they stand for.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 24> kSynonyms{{
+constexpr std::array<std::pair<std::string_view, std::string_view>, 29> kSynonyms{{
     {"ttl", "ttl_seconds"},
     {"ttlms", "ttl_seconds"},
     {"ttlsecs", "ttl_seconds"},
@@ -29,6 +29,11 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 24> kSynonym
     {"lifetime", "ttl_seconds"},
     {"expect", "expected"},
     {"expectedvalue", "expected"},
+    {"cas", "expected"},
+    {"ifabsent", "expected"},
+    {"ifmatch", "expected"},
+    {"prevvalue", "expected"},
+    {"prevexist", "expected"},
     {"delta", "by"},
     {"amount", "by"},
     {"increment", "by"},

@@ -1,0 +1,103 @@
+"""Slips and setups that users of similar stores report: each works, or gets a message with its cause."""
+
+import json
+import re
+import signal
+import subprocess
+import unittest
+
+from cluster_support import ClusterTestCase
+from support import BINARY, Server, clean_environment
+
+
+def client(nodes: list[Server], *words: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+    endpoints = ",".join(f"127.0.0.1:{node.http_port}" for node in nodes)
+    return subprocess.run(
+        [BINARY, *words, "--endpoints", endpoints], input=stdin, text=True, capture_output=True,
+        env=clean_environment(), timeout=60, check=False,
+    )  # fmt: skip
+
+
+class Clients(ClusterTestCase):
+    def test_flushall_in_a_transaction_spares_the_writes_behind_it(self) -> None:
+        with self.started().redis() as redis:
+            redis.pipeline([("SET", "other", "1"), ("SELECT", "1"), ("SET", "old", "1")])
+            redis.pipeline([("MULTI",), ("FLUSHALL",), ("SET", "new", "1"), ("EXEC",)])
+            self.assertEqual(redis.pipeline([("KEYS", "*"), ("SELECT", "0"), ("DBSIZE",)]), [[b"new"], "OK", 0])
+
+    def test_a_transaction_does_not_run_in_the_database_that_it_tried_to_leave(self) -> None:
+        with self.started().redis() as redis:
+            replies = redis.pipeline([("SET", "a", "1"), ("MULTI",), ("SELECT", "1"), ("FLUSHDB",), ("EXEC",)])
+            self.assertEqual(redis("GET", "a"), b"1")
+            self.assertIn("EXECABORT", str(replies[-1]))
+
+    def test_a_keyspace_or_condition_in_the_wrong_place_changes_nothing(self) -> None:
+        node = self.started()
+        self.assertEqual(node.http("PUT", "/v1/keys/k", {"value": "1", "keyspace": "default"}).status, 201)
+        self.assertEqual(node.http("POST", "/v1/batch/delete", {"keyspace": "x", "keys": [{"key": "k"}]}).status, 400)
+        self.assertEqual(node.http("PUT", "/v1/keys/k", {"value": "2", "if_absent": True}).status, 400)
+        self.assertEqual(node.http("PUT", "/v1/keys/k?cas=0", {"value": "2"}).status, 400)
+        self.assertEqual(node.http("GET", "/v1/keys/k").json()["value"], "1")
+
+    def test_json_as_windows_saves_it_is_taken_or_its_encoding_named(self) -> None:
+        node, body, headers = self.started(), '{"value": "José"}', {"Content-Type": "application/json"}
+        self.assertEqual(node.http("PUT", "/v1/keys/k", body.encode("utf-8-sig"), headers).status, 201)
+        for encoding in ("utf-16", "utf-16-le", "cp1252"):
+            self.assertIn("UTF-8", node.http("PUT", "/v1/keys/k", body.encode(encoding), headers).json()["detail"])
+
+    def test_a_client_that_sends_all_of_an_oversized_body_reads_why_it_is_refused(self) -> None:
+        self.assertEqual(self.started().http("PUT", "/v1/keys/k", bytes(100 << 20)).status, 413)
+
+    def test_commands_go_past_an_endpoint_that_hangs(self) -> None:
+        hung, well = (self.started(data_dir=self.folder / name) for name in ("hung", "well"))
+        hung.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(hung.process.send_signal, signal.SIGCONT)
+        self.assertEqual(client([hung, well], "put", "a", "1").stdout, "OK\n")
+
+    def test_export_follows_a_lowered_page_size(self) -> None:
+        node = self.started("--limits-scan-rows-max", "2")
+        client([node], "import", "-", stdin="key,value\na,1\nb,2\nc,3\n")
+        self.assertEqual(len(client([node], "export").stdout.splitlines()), 3)
+
+    def test_a_failed_import_names_the_first_line_of_all_its_connections(self) -> None:
+        node = self.started()
+        node.kill()
+        rows = "".join(json.dumps({"key": f"k{i}", "value": "v"}) + "\n" for i in range(1000))
+        done = client([node], "import", "-", "--parallel", "64", stdin=rows)
+        self.assertEqual(re.findall(r"lines from (\d+) may be missing", done.stderr), ["1"])
+
+    def test_the_shell_deletes_no_word_of_a_comment(self) -> None:
+        done = client([self.started()], "shell", stdin="PUT z kept\nDEL x # keep z\nGET z\n")
+        self.assertEqual(done.stdout, "OK\nkept\n")
+
+
+class Servers(ClusterTestCase):
+    def test_files_of_other_tools_do_not_stop_or_mislead_a_start(self) -> None:
+        (self.folder / "volume").mkdir()
+        (self.folder / "volume/.gitkeep").touch()
+        (self.folder / "kv.yaml").write_text("---\nid: n1\n---\n")
+        (self.folder / ".env").write_text("KVSTORE_DATA_DIR=elsewhere\n")
+        node = self.started("--config", str(self.folder / "kv.yaml"), data_dir=self.folder / "volume")
+        self.eventually(lambda: "only NODE_ADDRESS is read" in node.log())
+
+    def test_a_path_that_no_shell_expanded_is_told(self) -> None:
+        node = self.started(data_dir=self.folder / "${HOME}")
+        self.eventually(lambda: "is not expanded" in node.log(), seconds=10)
+
+    def test_a_closed_terminal_stops_the_node_in_order(self) -> None:
+        node = self.server()
+        node.start(preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
+        node.process.send_signal(signal.SIGHUP)
+        self.assertEqual(node.process.wait(60), 0)
+
+    def test_a_node_that_ran_alone_says_that_it_joins_no_other_cluster(self) -> None:
+        other, node = self.node("n1"), self.node("n2")
+        other.start()
+        node.start()
+        node.terminate()
+        node.start("--join", other.peer_address)
+        self.eventually(lambda: "empty data directory" in node.log(), seconds=10)
+
+
+if __name__ == "__main__":
+    unittest.main()
