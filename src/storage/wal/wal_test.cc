@@ -661,6 +661,23 @@ TEST(Wal, AFullDiskThatGetsSpaceIsUsedAgainWithoutARestart) {
     EXPECT_TRUE(log.driver->append_next(kOne, Bytes(20'000, 'x')).ok());
 }
 
+TEST(Wal, ARecordThatCannotFitLeavesTheFreeSpaceAlone) {
+    WalFixture log;
+    log.options.segment_bytes = 1U << 20U;
+    log.options.disk_reserve_bytes = 1U << 20U;
+    log.host.disk_faults().capacity = 6U << 20U;
+    ASSERT_TRUE(log.open().ok());
+
+    ASSERT_TRUE(log.driver->append_next(kOne, Bytes(8U << 20U, 'x')).ok());
+    log.world.run_for(seconds(3));
+
+    const auto space = log.world.block_on(log.host, log.host.env().disk.space());
+    EXPECT_GE(space.value().available, log.options.disk_reserve_bytes);
+    log.host.disk_faults().capacity = 40U << 20U;
+    log.world.run_for(seconds(3));
+    EXPECT_EQ(log.driver->acknowledged_count(), log.driver->step_count());
+}
+
 TEST(Wal, OpensOnAFullDisk) {
     WalFixture log;
     ASSERT_TRUE(log.open().ok());

@@ -14,6 +14,8 @@ namespace kvstore::storage {
 namespace {
 
 constexpr std::size_t kZeroPieceSize = 256U << 10U;
+// A segment grows by up to this many bytes without a look at the free space.
+constexpr std::uint64_t kUncheckedGrowthMax = 4U << 20U;
 
 SegmentName used(std::uint64_t number) {
     return {.kind = SegmentName::Kind::kUsed, .number = number};
@@ -186,6 +188,17 @@ async::Task<Status> SegmentPool::write_zeros(std::shared_ptr<env::File> file,
 
 async::Task<Status> SegmentPool::extend(OpenSegment* segment, std::uint64_t capacity) {
     KVSTORE_ASSERT(segment->offset <= segment->capacity);
+    // Zeros for a long record that cannot fit would take all the room that engines and the next
+    // start need.
+    if (capacity > segment->capacity + kUncheckedGrowthMax) {
+        auto asked = co_await env_->disk.space();
+        KVSTORE_CO_TRY(const env::DiskSpace space, std::move(asked));
+        // An earlier attempt may have made the file longer than its capacity.
+        KVSTORE_CO_TRY(const std::uint64_t size, co_await segment->file->size());
+        if (size + space.available < capacity) {
+            co_return Status(Code::kDiskFull, "the disk has no space for a long log record");
+        }
+    }
     RecordBuffer piece;
     static_cast<void>(piece.room(kZeroPieceSize));
     std::memset(piece.data(), 0, kZeroPieceSize);
