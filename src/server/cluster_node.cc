@@ -526,6 +526,12 @@ async::Task<void> ClusterNode::find_moved_peers() {
         next_look = now + 2 * kPause;
         const std::vector<rpc::PeerStatus> peers = transport_->peers();
         look_for_twin(peers);
+        if (!twin_.ok()) {
+            // A refused copy that went on calling would be let in while the original restarts, and
+            // the original would then be refused in turn.
+            co_await transport_->stop();
+            co_return;
+        }
         for (const PeerAddresses::Move& move : addresses_.next(peers)) {
             transport_->set_peer(move.peer, move.address);
         }

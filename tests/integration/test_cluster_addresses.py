@@ -1,6 +1,7 @@
 """Nodes that come back at other addresses, and lists of nodes that have changed."""
 
 import shutil
+import time
 import unittest
 
 from cluster_support import ClusterTestCase, free_ports
@@ -75,6 +76,14 @@ class Addresses(ClusterTestCase):
         self.eventually(lambda: b"n3) runs already" in copy.http("GET", "/readyz").data)
         self.assertEqual(copy.http("GET", "/readyz").status, 503)
         self.expect_service(one, two, three)
+
+        # The refused copy does not take the node's place while the original is down.
+        three.terminate()
+        time.sleep(4)
+        self.assertNotIn(copy.peer_address, self.cli(one, "member", "list"))
+        three.start()
+        self.expect_service(three)
+        self.assertEqual(copy.terminate(), 0)
 
     def test_a_member_is_not_started_with_a_memory_that_forgets(self):
         nodes = self.cluster(2)
