@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "cluster/records.h"
-#include "cluster/shard_map.h"
 
 namespace {
 
@@ -29,6 +28,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check(input, kvstore::cluster::decode_node, kvstore::cluster::encode_node);
     check(input, kvstore::cluster::decode_shard, kvstore::cluster::encode_shard);
     check(input, kvstore::cluster::decode_cluster, kvstore::cluster::encode_cluster);
-    check(input, kvstore::cluster::decode_delta, kvstore::cluster::encode_delta);
     return 0;
 }

@@ -1,17 +1,11 @@
 #include "cluster/shard_map.h"
 
 #include <algorithm>
-#include <map>
 #include <tuple>
 #include <utility>
 
-#include "base/assert.h"
-#include "base/coding.h"
-
 namespace kvstore::cluster {
 namespace {
-
-constexpr std::uint64_t kDeltaFormat = 1;
 
 std::string shard_text(const ShardRecord& shard) {
     return "shard " + std::to_string(shard.id.value());
@@ -73,25 +67,6 @@ Status check_cover(std::span<const ShardRecord> shards) {
                            shard_text(last) + ") on");
     }
     return {};
-}
-
-bool have_same_place(const ShardRecord& one, const ShardRecord& other) {
-    return one.keyspace == other.keyspace && one.range_start == other.range_start &&
-           one.range_end == other.range_end && one.voters == other.voters &&
-           one.learners == other.learners;
-}
-
-// Which of two records of one shard stands, when `told` comes from a later version of the map.
-Result<ShardRecord> later_of(const ShardRecord& known, ShardRecord told) {
-    if (told.epoch < known.epoch) {
-        return known;
-    }
-    if (told.epoch == known.epoch && !have_same_place(known, told)) {
-        return corrupt(told.keyspace,
-                       shard_text(told) + " has two sets of bounds and replicas at epoch " +
-                           std::to_string(told.epoch.value()));
-    }
-    return told;
 }
 
 }  // namespace
@@ -174,112 +149,6 @@ std::span<const ShardRecord> ShardMap::overlapping(std::string_view keyspace,
     const auto last =
         end.empty() ? all.end() : std::ranges::lower_bound(all, end, {}, &ShardRecord::range_start);
     return {first, last};
-}
-
-ShardMapDelta difference(const ShardMap& older, const ShardMap& newer) {
-    KVSTORE_ASSERT(older.version() <= newer.version());
-    ShardMapDelta delta{
-        .from = older.version(), .to = newer.version(), .changed = {}, .removed = {}};
-    for (const ShardRecord& shard : newer.shards()) {
-        const ShardRecord* before = older.find(shard.id);
-        if (before == nullptr || *before != shard) {
-            delta.changed.push_back(shard);
-        }
-    }
-    for (const ShardRecord& shard : older.shards()) {
-        if (newer.find(shard.id) == nullptr) {
-            delta.removed.push_back({.id = shard.id, .epoch = shard.epoch});
-        }
-    }
-    return delta;
-}
-
-ShardMapDelta difference(const ShardMap& map) {
-    return difference(ShardMap(), map);
-}
-
-Result<std::shared_ptr<const ShardMap>> apply_delta(const std::shared_ptr<const ShardMap>& map,
-                                                    ShardMapDelta delta) {
-    if (delta.to <= map->version()) {
-        return map;
-    }
-    const bool is_whole = delta.from == MapVersion();
-    if (!is_whole && delta.from != map->version()) {
-        return Status(Code::kConflict,
-                      "changes of the shard map since version " +
-                          std::to_string(delta.from.value()) + " do not continue version " +
-                          std::to_string(map->version().value()));
-    }
-    std::map<ShardId, ShardRecord> shards;
-    if (!is_whole) {
-        for (const ShardRecord& shard : map->shards()) {
-            shards.emplace(shard.id, shard);
-        }
-        for (const ShardRemoval& removal : delta.removed) {
-            const auto known = shards.find(removal.id);
-            if (known != shards.end() && known->second.epoch <= removal.epoch) {
-                shards.erase(known);
-            }
-        }
-    }
-    for (ShardRecord& told : delta.changed) {
-        const ShardRecord* known = map->find(told.id);
-        if (known != nullptr) {
-            KVSTORE_TRY(told, later_of(*known, std::move(told)));
-        }
-        const ShardId id = told.id;
-        shards.insert_or_assign(id, std::move(told));
-    }
-    std::vector<ShardRecord> all;
-    all.reserve(shards.size());
-    for (auto& [id, shard] : shards) {
-        all.push_back(std::move(shard));
-    }
-    return ShardMap::build(delta.to, std::move(all));
-}
-
-Bytes encode_delta(const ShardMapDelta& delta) {
-    Bytes to;
-    put_varint(to, kDeltaFormat);
-    put_varint(to, delta.from.value());
-    put_varint(to, delta.to.value());
-    put_varint(to, delta.changed.size());
-    for (const ShardRecord& shard : delta.changed) {
-        put_length_prefixed(to, encode_shard(shard));
-    }
-    put_varint(to, delta.removed.size());
-    for (const ShardRemoval& removal : delta.removed) {
-        put_varint(to, removal.id.value());
-        put_varint(to, removal.epoch.value());
-    }
-    return to;
-}
-
-Result<ShardMapDelta> decode_delta(ByteView bytes) {
-    Decoder decoder(bytes);
-    const Status unreadable(Code::kCorruption, "unreadable changes of the shard map");
-    const bool is_known = decoder.varint() == kDeltaFormat;
-    ShardMapDelta delta;
-    delta.from = MapVersion(decoder.varint());
-    delta.to = MapVersion(decoder.varint());
-    // Counts are not trusted with memory: each turn of these loops takes bytes.
-    for (std::uint64_t left = decoder.varint(); left > 0 && decoder.ok(); --left) {
-        const ByteView record = decoder.length_prefixed();
-        if (!decoder.ok()) {
-            return unreadable;
-        }
-        KVSTORE_TRY(ShardRecord shard, decode_shard(record));
-        delta.changed.push_back(std::move(shard));
-    }
-    for (std::uint64_t left = decoder.varint(); left > 0 && decoder.ok(); --left) {
-        const ShardId id(decoder.varint());
-        const ShardEpoch epoch(decoder.varint());
-        delta.removed.push_back({.id = id, .epoch = epoch});
-    }
-    if (!is_known || !decoder.at_end() || delta.from > delta.to) {
-        return unreadable;
-    }
-    return delta;
 }
 
 }  // namespace kvstore::cluster

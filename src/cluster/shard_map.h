@@ -2,8 +2,8 @@
 //
 // The version of the map is a number that rises with every change of any shard's record; the
 // revision of the system shard that holds the records will do. A node that hears of a newer one
-// (gossip.h) asks for the changes since its own, a ShardMapDelta, and makes the next snapshot of
-// the map from it; requests that began with the old one keep it as long as they need it.
+// (gossip.h) fetches the records and builds the next snapshot from them; requests that began with
+// the old one keep it as long as they need it.
 //
 // A map may always be out of date. It says where to ask; whether that is right is decided there, by
 // the epoch that the request carries.
@@ -78,47 +78,5 @@ private:
     std::vector<Keyspace> keyspaces_;                     // by name
     std::vector<std::pair<ShardId, std::size_t>> by_id_;  // place in shards_, by id
 };
-
-struct ShardRemoval {
-    ShardId id;
-    ShardEpoch epoch;  // its last
-
-    friend bool operator==(const ShardRemoval&, const ShardRemoval&) = default;
-};
-
-// What became of the shards from one version of the map to a later one. One that begins at version
-// 0 holds a whole map.
-struct ShardMapDelta {
-    MapVersion from;
-    MapVersion to;
-    std::vector<ShardRecord> changed;  // and new ones, as they stand at `to`
-    std::vector<ShardRemoval> removed;
-
-    friend bool operator==(const ShardMapDelta&, const ShardMapDelta&) = default;
-};
-
-// What leads from `older` to `newer`. Requires: `newer` is not the older one.
-[[nodiscard]] ShardMapDelta difference(const ShardMap& older, const ShardMap& newer);
-// The whole map.
-[[nodiscard]] ShardMapDelta difference(const ShardMap& map);
-
-// The map after `delta`; `map` itself when the delta ends at its version or before.
-//
-// A shard is never taken back to an older epoch, and never removed by who knew an older one only.
-// At equal epochs the delta has the newer settings.
-//
-// Errors: kConflict: the delta begins at another version than that of `map`, which may hold shards
-//           that came and went in between; ask for one that begins there.
-//         kCorruption: the shards that come out do not fit together, or two sources tell different
-//         bounds or replicas of one shard at one epoch. Ask for a whole map.
-Result<std::shared_ptr<const ShardMap>> apply_delta(const std::shared_ptr<const ShardMap>& map,
-                                                    ShardMapDelta delta);
-
-// As nodes send it: varint format (1), from, to, count and records (each with its length), count
-// and removals (id, epoch).
-// Requires: every record passes check_record().
-[[nodiscard]] Bytes encode_delta(const ShardMapDelta& delta);
-// Errors: kCorruption.
-Result<ShardMapDelta> decode_delta(ByteView bytes);
 
 }  // namespace kvstore::cluster

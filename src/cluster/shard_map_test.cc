@@ -1,4 +1,4 @@
-// The shard map: what it finds, what it refuses to be made of, and how it follows changes.
+// The shard map: what it finds, and what it refuses to be made of.
 #include "cluster/shard_map.h"
 
 #include <algorithm>
@@ -149,136 +149,6 @@ TEST(ShardMap, IsNotMadeOfOneShardTwice) {
               "keyspace 'k': shard 1 stands twice, at '' and at 'c'");
 }
 
-// Splits shard 19 (b to m) at f.
-ShardMapDelta split() {
-    ShardMapDelta delta{.from = MapVersion(5), .to = MapVersion(6), .changed = {}, .removed = {}};
-    delta.changed = {shard(19, "default", "b", "f", 2), shard(30, "default", "f", "m")};
-    return delta;
-}
-
-TEST(ShardMapDelta, SplitsAShard) {
-    const MapPointer before = example_map();
-
-    const MapPointer after = apply_delta(before, split()).value();
-
-    EXPECT_EQ(after->version(), MapVersion(6));
-    EXPECT_EQ(id_at(*after, "default", "e"), 19U);
-    EXPECT_EQ(id_at(*after, "default", "f"), 30U);
-    EXPECT_EQ(id_at(*before, "default", "f"), 19U) << "who holds the old map keeps it";
-}
-
-TEST(ShardMapDelta, MergesShards) {
-    ShardMapDelta merge{.from = MapVersion(5), .to = MapVersion(9), .changed = {}, .removed = {}};
-    merge.changed = {shard(19, "default", "b", "t", 2)};
-    merge.removed = {{.id = ShardId(20), .epoch = ShardEpoch(1)}};
-
-    const MapPointer after = apply_delta(example_map(), merge).value();
-
-    EXPECT_EQ(ids(after->shards("default")), (Ids{18, 19, 21}));
-    EXPECT_EQ(after->find(ShardId(20)), nullptr);
-}
-
-TEST(ShardMapDelta, ThatEndsAtTheVersionOrBeforeChangesNothing) {
-    const MapPointer map = example_map(6);
-
-    EXPECT_EQ(apply_delta(map, split()).value(), map);
-    EXPECT_EQ(apply_delta(map, difference(*example_map(3))).value(), map);
-}
-
-// A shard may have come and gone between the two beginnings.
-TEST(ShardMapDelta, ThatBeginsAtAnotherVersionIsAConflict) {
-    for (const std::uint64_t version : {3U, 4U}) {
-        const auto refused = apply_delta(example_map(version), split());
-
-        EXPECT_EQ(refused.status().code(), Code::kConflict);
-        EXPECT_EQ(refused.status().message(),
-                  "changes of the shard map since version 5 do not continue version " +
-                      std::to_string(version));
-    }
-    ShardMapDelta early = split();
-    early.from = MapVersion(2);
-    EXPECT_EQ(apply_delta(example_map(), early).status().code(), Code::kConflict);
-}
-
-TEST(ShardMapDelta, NeverTakesAShardBackToAnOlderEpoch) {
-    std::vector<ShardRecord> shards = example();
-    shards[0].epoch = ShardEpoch(7);
-    shards[0].voters = {NodeId(3)};
-    const MapPointer map = ShardMap::build(MapVersion(5), shards).value();
-    ShardMapDelta late{.from = MapVersion(5), .to = MapVersion(8), .changed = {}, .removed = {}};
-    late.changed = {shard(20, "default", "m", "t", 6)};
-    ShardMapDelta whole = difference(*example_map(8));
-
-    const MapPointer after_late = apply_delta(map, late).value();
-    const MapPointer after_whole = apply_delta(map, whole).value();
-
-    EXPECT_EQ(after_late->version(), MapVersion(8));
-    EXPECT_EQ(*after_late->find(ShardId(20)), shards[0]);
-    EXPECT_EQ(*after_whole->find(ShardId(20)), shards[0]);
-}
-
-TEST(ShardMapDelta, RemovesNoShardThatItKnewInAnOlderEpochOnly) {
-    std::vector<ShardRecord> shards = {shard(1, "k", "", "", 4)};
-    const MapPointer map = ShardMap::build(MapVersion(5), shards).value();
-    ShardMapDelta delta{.from = MapVersion(5), .to = MapVersion(6), .changed = {}, .removed = {}};
-    delta.removed = {{.id = ShardId(1), .epoch = ShardEpoch(3)},
-                     {.id = ShardId(2), .epoch = ShardEpoch(9)}};
-
-    EXPECT_NE(apply_delta(map, delta).value()->find(ShardId(1)), nullptr);
-
-    delta.removed[0].epoch = ShardEpoch(4);
-    EXPECT_EQ(apply_delta(map, delta).value()->find(ShardId(1)), nullptr);
-}
-
-TEST(ShardMapDelta, ChangesSettingsWithoutANewEpochButNeverAPlace) {
-    ShardMapDelta delta{.from = MapVersion(5), .to = MapVersion(6), .changed = {}, .removed = {}};
-    delta.changed = {shard(20, "default", "m", "t")};
-    delta.changed[0].history_ms = 77;
-    const MapPointer after = apply_delta(example_map(), delta).value();
-    EXPECT_EQ(after->find(ShardId(20))->history_ms, 77U);
-
-    delta.changed[0].voters = {NodeId(2)};
-    const auto refused = apply_delta(example_map(), delta);
-    EXPECT_EQ(refused.status().code(), Code::kCorruption);
-    EXPECT_EQ(refused.status().message(),
-              "keyspace 'default': shard 20 has two sets of bounds and replicas at epoch 1");
-}
-
-TEST(ShardMapDelta, WhoseShardsDoNotFitIsRefused) {
-    ShardMapDelta delta = split();
-    delta.changed.pop_back();
-
-    EXPECT_EQ(apply_delta(example_map(), delta).status().code(), Code::kCorruption);
-}
-
-TEST(ShardMapDelta, ThatIsWholeReplacesWhatItDoesNotName) {
-    const MapPointer other = ShardMap::build(MapVersion(9), {shard(40, "k", "", "")}).value();
-
-    const MapPointer after = apply_delta(example_map(), difference(*other)).value();
-
-    EXPECT_EQ(ids(after->shards()), Ids{40});
-}
-
-TEST(ShardMapDelta, CrossesTheWire) {
-    ShardMapDelta delta = split();
-    delta.removed = {{.id = ShardId(300), .epoch = ShardEpoch(2)}};
-    const Bytes bytes = encode_delta(delta);
-
-    const auto decoded = decode_delta(bytes);
-
-    ASSERT_TRUE(decoded.ok());
-    EXPECT_EQ(*decoded, delta);
-    for (std::size_t size = 0; size < bytes.size(); ++size) {
-        EXPECT_EQ(decode_delta(bytes.substr(0, size)).status().code(), Code::kCorruption) << size;
-    }
-    EXPECT_EQ(decode_delta(bytes + "x").status().code(), Code::kCorruption);
-    Bytes later = bytes;
-    later.front() = 2;
-    EXPECT_EQ(decode_delta(later).status().code(), Code::kCorruption);
-    std::swap(delta.from, delta.to);
-    EXPECT_EQ(decode_delta(encode_delta(delta)).status().code(), Code::kCorruption);
-}
-
 // A cluster's map under random splits, merges, moves and changes of settings, as its owner keeps
 // it.
 class EvolvingMap {
@@ -309,7 +179,6 @@ public:
     }
 
     [[nodiscard]] const std::vector<ShardRecord>& shards() const { return shards_; }
-    Random& random() { return random_; }
 
 private:
     void split(std::size_t at) {
@@ -360,33 +229,12 @@ void expect_finds_what_a_walk_finds(EvolvingMap& model, const ShardMap& map) {
     EXPECT_EQ(ids(map.overlapping("k", key, end)), in_order);
 }
 
-// Followers at random distances, told by deltas that may come late, twice or as a whole map.
-TEST(ShardMap, IsFollowedByDeltasThroughAnyHistory) {
+TEST(ShardMap, FindsWhatAWalkFindsThroughAnyHistory) {
     for (std::uint64_t seed = 1; seed <= 60; ++seed) {
         SCOPED_TRACE(seed);
         EvolvingMap model(seed);
-        std::vector<MapPointer> versions = {std::make_shared<ShardMap>()};
-        MapPointer follower = versions.front();
         for (int step = 0; step < 60; ++step) {
-            versions.push_back(model.next());
-            expect_finds_what_a_walk_finds(model, *versions.back());
-            const std::size_t from = model.random().chance(1, 2)
-                                         ? follower->version().value()
-                                         : model.random().below(versions.size());
-            const std::size_t to = model.random().between(from, versions.size() - 1);
-            const Bytes sent = encode_delta(difference(*versions[from], *versions[to]));
-
-            const auto applied = apply_delta(follower, decode_delta(sent).value());
-
-            const bool is_late = to <= follower->version().value();
-            if (!is_late && from != 0 && from != follower->version().value()) {
-                EXPECT_EQ(applied.status().code(), Code::kConflict);
-                continue;
-            }
-            ASSERT_TRUE(applied.ok()) << applied.status().to_string();
-            const auto version = std::max<std::size_t>(follower->version().value(), to);
-            follower = *applied;
-            EXPECT_TRUE(std::ranges::equal(follower->shards(), versions[version]->shards()));
+            expect_finds_what_a_walk_finds(model, *model.next());
         }
     }
 }
