@@ -21,6 +21,7 @@
 #include "posix/machine.h"
 #include "posix/private_files.h"
 #include "posix/runtime.h"
+#include "posix/start_reserve.h"
 #include "server/node.h"
 #include "server/variable_names.h"
 
@@ -256,6 +257,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         writer.write("kvstore server: " + handled.to_string() + "\n");
         return ExitCode::kError;
     }
+    posix::release_start_reserve(config->data_dir);
     auto started = runtime.block_on(server::Node::start(&runtime.env(), *config, stop));
     if (!started.ok()) {
         writer.write("kvstore server: " + std::string(started.status().message()) + "\n");
@@ -266,6 +268,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     if (const Status taken = posix::make_private(config->data_dir); !taken.ok()) {
         log_warning("other accounts may read data of this node", {{"reason", taken.message()}});
     }
+    posix::keep_start_reserve(config->data_dir);
     handled = on_stop_signals(runtime, stop);
     KVSTORE_ASSERT(handled.ok());
     const metrics::Registration dropped_lines = node->registry().add_counter_callback(

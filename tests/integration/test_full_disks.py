@@ -1,0 +1,103 @@
+"""Every disk is full: nodes refuse writes, say so, stop and start, and go on when there is room."""
+
+import os
+import unittest
+
+from chaos_disks import Disk, NotHere
+from cluster_support import ClusterTestCase
+from support import OK, key_path
+
+FLAGS = ("--wal-segment-bytes", str(1 << 18), "--default-engine", "lsm")
+DISK_BYTES = 256 << 20
+VALUE = os.urandom(100_000)
+
+
+class FullDisks(ClusterTestCase):
+    def setUp(self):
+        super().setUp()
+        self.disks = {}
+
+    def add_disks(self, *names, size=DISK_BYTES):
+        for name in names:
+            try:
+                self.disks[name] = Disk(self.folder, name, size)
+            except NotHere as why:
+                self.skipTest(str(why))
+            self.addCleanup(self.disks[name].close)
+
+    def place(self, name):
+        return self.disks[name].place / "data"
+
+    def write(self, node, key):
+        """Returns: the reply or the error. A write that hangs raises the client's timeout."""
+        with node.redis() as client:
+            return client.pipeline([("SET", key, VALUE)])[0]
+
+    def fill(self, node):
+        """Takes all free space, then the log's reserve. Returns: the keys that were acknowledged."""
+        self.eventually(lambda: self.write(node, "first") == "OK")
+        for disk in self.disks.values():
+            disk.fill()
+        keys = ["first"]
+        while self.write(node, f"k{len(keys)}") == "OK":
+            keys.append(f"k{len(keys)}")
+        return keys
+
+    def expect_refusals(self, nodes):
+        for node in nodes:
+            self.eventually(lambda n=node: "disk" in str(self.write(n, "refused")))
+            self.eventually(lambda n=node: b"disk" in n.http("GET", "/readyz").data)
+            self.assertEqual(node.http("GET", "/readyz").status, 503)
+
+    def expect_values(self, node, keys):
+        with node.redis() as client:
+            for key in keys:
+                self.eventually(lambda key=key: client("GET", key) == VALUE)
+
+    def play(self, nodes):
+        keys = self.fill(nodes[0])
+        self.expect_refusals(nodes)
+        self.expect_values(nodes[-1], keys)
+
+        for node in nodes:
+            self.assertEqual(node.terminate(), OK, node.log())
+        for disk in self.disks.values():
+            disk.fill()
+        for node in nodes:
+            node.spawn()
+        for node in nodes:
+            node.wait_ready()
+            self.assertEqual(node.http("GET", key_path("first") + "?consistency=eventual").status, 200)
+        self.expect_values(nodes[-1], keys)
+        self.expect_refusals(nodes)
+
+        for disk in self.disks.values():
+            disk.empty()
+        for node in nodes:
+            self.eventually(lambda n=node: self.write(n, "after") == "OK")
+            self.eventually(lambda n=node: n.http("GET", "/readyz").status == 200)
+            self.expect_values(node, keys)
+
+    def test_a_single_node(self):
+        self.add_disks("n1")
+        self.play([self.started(*FLAGS, data_dir=self.place("n1"))])
+
+    def test_a_node_that_fills_its_disk_itself(self):
+        self.add_disks("n1", size=340 << 20)
+        node = self.started(data_dir=self.place("n1"))
+        value = os.urandom(1 << 20)
+        with node.redis() as client:
+            for number in range(340):
+                if "disk" in str(client.pipeline([("SET", number, value)])):
+                    break
+
+        self.eventually(lambda: self.write(node, "more") != "OK" and b"disk" in node.http("GET", "/readyz").data)
+        self.assertEqual(node.terminate(), OK)
+
+    def test_all_nodes_of_a_cluster(self):
+        self.add_disks("n1", "n2", "n3")
+        self.play(self.cluster(3, *FLAGS, place=self.place))
+
+
+if __name__ == "__main__":
+    unittest.main()
