@@ -58,7 +58,7 @@ void become_pre_candidate(ConsensusState& core) {
 }
 
 void become_candidate(ConsensusState& core) {
-    reset(core, core.term.next());
+    reset(core, std::max(core.term.next(), core.config.candidacy_term_min));
     core.vote = core.id();
     core.role = Role::kCandidate;
 }

@@ -217,6 +217,12 @@ void Node::tick() {
     }
 }
 
+void Node::extend_timeout() {
+    if (core_->election_elapsed > 0) {
+        --core_->election_elapsed;
+    }
+}
+
 void Node::step(Message message) {
     ConsensusState& core = *core_;
     if (core.quarantined) {

@@ -53,6 +53,9 @@ public:
 
     // ---- events ----
     void tick();
+    // Takes one tick back from the election timeout: a follower waits longer for its leader, and a
+    // leader for its majority. Heartbeats keep their pace.
+    void extend_timeout();
     void step(Message message);
     // Asks for an election now, by pre-vote where that is on.
     void campaign();

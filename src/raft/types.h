@@ -173,6 +173,8 @@ struct Config {
     std::uint64_t seed = 0;
     // Grows with every start of this member; see ReadToken.
     std::uint64_t incarnation = 0;
+    // The lowest term in which this member stands for election. Terms may have gaps.
+    Term candidacy_term_min{};
 
     std::size_t append_bytes_max = 1U << 20U;
     std::size_t inflight_bytes_max = 8U << 20U;

@@ -187,6 +187,7 @@ async::Task<Status> NodeHost::drop_shard(ShardId shard) {
 }
 
 async::Task<Status> NodeHost::drop_shard_inside(ShardId shard) {
+    KVSTORE_CO_TRY_OK(shared_.contradiction);
     if (fenced_.contains(shard)) {
         co_return co_await drop_fenced(shard);
     }
@@ -318,11 +319,32 @@ async::Task<void> NodeHost::tick_loop() {
     }
 }
 
+// Heartbeats wait behind large values, so timeouts run slower for a peer with such traffic. They
+// still run: the peer may hang.
+void NodeHost::excuse_busy_peers() {
+    constexpr std::uint64_t kSlowdown = 5;
+    if (options_.transport == nullptr) {
+        return;
+    }
+    busy_peers_.clear();
+    for (const rpc::PeerStatus& peer : options_.transport->peers()) {
+        if (peer.is_connected && peer.has_bulk_traffic) {
+            busy_peers_.push_back(peer.id);
+        }
+    }
+    if (!busy_peers_.empty() && ++busy_ticks_ % kSlowdown != 0) {
+        for (auto& [id, replica] : replicas_) {
+            replica.group->wait_longer_for(busy_peers_);
+        }
+    }
+}
+
 // All groups in one turn, so that what they say to a node leaves in one message.
 void NodeHost::tick() {
     look_for_room();
     look_at_log();
     look_at_clock();
+    excuse_busy_peers();
     std::vector<NodeId> asleep_with;
     std::int64_t asleep = 0;
     for (auto& [id, replica] : replicas_) {
@@ -346,6 +368,18 @@ void NodeHost::tick() {
         clock_distance_->set(clock_.distance_ms());
     }
     routes_.tick();
+}
+
+// The log may have segments in store while an engine has no room, and writes are refused then too.
+Status NodeHost::log_health() const {
+    KVSTORE_TRY_OK(shared_.log_health());
+    for (const auto& [id, replica] : replicas_) {
+        if (replica.group->is_out_of_room()) {
+            return {Code::kDiskFull,
+                    "the disk has no space for the data of shard " + std::to_string(id.value())};
+        }
+    }
+    return {};
 }
 
 void NodeHost::look_for_room() {
@@ -396,6 +430,10 @@ void NodeHost::look_at_clock() {
 }
 
 void NodeHost::on_node_silent(NodeId peer) {
+    if (std::ranges::find(busy_peers_, peer) != busy_peers_.end()) {
+        on_node_changed(peer);  // its followers wake, and give it a whole timeout
+        return;
+    }
     for (auto& [id, replica] : replicas_) {
         replica.group->on_node_silent(peer);
     }

@@ -191,6 +191,10 @@ public:
     // they are dropped; none is made any more.
     virtual void retire(const Status& why) = 0;
 
+    // Errors: kUnavailable: a leader has contradicted entries that are committed here. No replica
+    //         takes messages or is dropped any more.
+    [[nodiscard]] virtual Status check_one_history() const = 0;
+
     // As persist_all(), for one shard. Errors: kNotFound; as persist_all().
     virtual async::Task<Status> persist_shard(ShardId shard) = 0;
 
@@ -210,8 +214,9 @@ public:
     // What the shards on the memory engine hold in memory. Cheap.
     [[nodiscard]] virtual std::uint64_t memory_bytes() const = 0;
     [[nodiscard]] virtual storage::WalStatistics wal_statistics() const = 0;
-    // Whether the log takes writes. Errors: kDiskFull: not until there is room, and what this node
-    // leads goes to others meanwhile; kUnavailable: it has failed, and will not before a restart.
+    // Whether the log and the engines take writes.
+    // Errors: kDiskFull: not until there is room; other nodes lead meanwhile.
+    //         kUnavailable: the log has failed, and needs a restart.
     [[nodiscard]] virtual Status log_health() const = 0;
     // Whether a write of the log has not ended for seconds. It may yet.
     [[nodiscard]] virtual bool is_log_hung() const = 0;

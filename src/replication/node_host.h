@@ -48,6 +48,8 @@ public:
     NodeHost(env::Env& env, HostOptions options);
 
     async::Task<Status> recover();
+    // As recover(); see open_as_survivor().
+    async::Task<Status> recover_as_survivor();
 
     Group& route(ShardId shard) override { return routes_.route(shard); }
     void forget_route(ShardId shard) override { routes_.forget(shard); }
@@ -66,6 +68,7 @@ public:
         shared_.level = std::clamp(level, shared_.level, kNewestLevel);
     }
     void retire(const Status& why) override;
+    [[nodiscard]] Status check_one_history() const override { return shared_.contradiction; }
     async::Task<Result<Group*>> create_shard(ShardDescription description) override;
     async::Task<Status> drop_shard(ShardId shard) override;
     async::Task<Status> persist_shard(ShardId shard) override;
@@ -76,7 +79,7 @@ public:
     [[nodiscard]] storage::WalStatistics wal_statistics() const override {
         return wal_ ? wal_->statistics() : storage::WalStatistics{};
     }
-    [[nodiscard]] Status log_health() const override { return shared_.log_health(); }
+    [[nodiscard]] Status log_health() const override;
     [[nodiscard]] bool is_log_hung() const override { return log_watch_.is_hung(); }
     [[nodiscard]] std::uint64_t memory_bytes() const override;
     std::vector<ShardStatistics> statistics() override;
@@ -135,6 +138,7 @@ private:
     async::Task<Status> compact_every();
     async::Task<void> tick_loop();
     void tick();
+    void excuse_busy_peers();
     void look_for_room();
     void look_at_log();
     void look_at_clock();
@@ -179,6 +183,8 @@ private:
     std::vector<raft::Message> inbox_;  // of one call of on_messages(), to keep its capacity
     // Time goes on for groups until the last of them has stopped.
     async::Gate tick_gate_;
+    std::vector<NodeId> busy_peers_;  // with bulk traffic, as of the last tick
+    std::uint64_t busy_ticks_ = 0;
     bool is_ticking_over_ = false;
     LogWatch log_watch_;
     bool is_log_full_ = false;   // as was said last

@@ -129,6 +129,7 @@ public:
         std::vector<PeerStatus> all;
         for (const auto& [id, peer] : peers_) {
             all.push_back(peer->status());
+            all.back().has_bulk_traffic = hub_.has_bulk_traffic(id);
         }
         return all;
     }

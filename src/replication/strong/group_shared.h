@@ -66,6 +66,11 @@ struct GroupShared {
     Revision first_revision{1};
     std::uint64_t withdrawals = 0;  // rises when a group ends its part (node_watch.h)
     Level level = kFirstLevel;      // of the cluster (Host::set_level())
+    // Set when a leader contradicts entries that are committed here (history_check.h). From then on
+    // no group takes messages and no replica is dropped: this disk may hold the only copy.
+    Status contradiction{};
+    // Every replica begins as the only member of its group (replication/survivor.h).
+    bool is_survivor = false;
 
     // Whether the log takes another entry of a usual size. Errors: as storage::Wal::check_append().
     [[nodiscard]] Status log_health() const;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/landmark.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "replication/strong/expiry_times.h"
@@ -251,6 +250,7 @@ void RaftGroup::take(raft::Ready ready) {
     if (ready.soft) {
         note_role(*ready.soft);
     }
+    mark_.note_committed(ready.committed);
     send(ready.send_now);
     for (const raft::ReadyRead& read : ready.reads) {
         reads_.confirm(read.token, read.at);
@@ -290,19 +290,6 @@ void RaftGroup::note_role(const raft::SoftState& soft) {
     is_caught_up_ = false;
     if (!lost_at_ && has_waiting_callers()) {
         lost_at_ = shared_.env.clock.now();
-    }
-}
-
-void RaftGroup::send(const std::vector<raft::Message>& messages) {
-    if (shared_.link == nullptr || standing_ != Standing::kMember) {
-        return;
-    }
-    for (const raft::Message& message : messages) {
-        if (message.kind == raft::MessageKind::kSnapshot) {
-            shared_.link->send_snapshot(*this, message);
-        } else {
-            shared_.link->send(message);
-        }
     }
 }
 
@@ -347,53 +334,7 @@ void RaftGroup::on_durable(Index last) {
     persisted_through(shared_.wal->durable_write());
 }
 
-// ---- messages and time ----
-
-void RaftGroup::step(raft::Message message) {
-    if (!takes_part()) {
-        return;
-    }
-    // One that was never sent the group's state votes for nobody: it cannot tell a candidate that
-    // lacks what was committed, and an earlier replica of this node may have voted already.
-    const bool asks_for_vote =
-        message.kind == raft::MessageKind::kVote || message.kind == raft::MessageKind::kPreVote;
-    if (asks_for_vote && apply_.meta().conf.voters.empty()) {
-        return;
-    }
-    if (message.kind == raft::MessageKind::kTimeoutNow &&
-        (shared_.clock.is_unsure() ||
-         hand_over_.refuses(is_out_of_room(), shared_.env.clock.now()))) {
-        return;
-    }
-    std::size_t bytes = 0;
-    std::size_t largest = 0;
-    for (const raft::Entry& entry : message.entries) {
-        const bool is_whole = entry.kind != raft::EntryKind::kCommand || entry.data.empty() ||
-                              open_command(entry.data.view()).has_value();
-        if (!is_whole) {
-            log_warning("an entry was damaged on its way; its message is dropped",
-                        {{"shard", id_.value()},
-                         {"index", entry.index.value()},
-                         {"from", message.from.value()}});
-            return;
-        }
-        bytes += entry.data.size();
-        largest = std::max(largest, entry.data.size());
-    }
-    // What cannot be written is not taken, be it ever so small: the leader goes on without this
-    // member, and tries again.
-    const bool takes_empty = planted_bug(PlantedBug::kGroupCommitsBeforeEntries) ||
-                             planted_bug(PlantedBug::kGroupVotesWaitForEntries);
-    if (!message.entries.empty() && !(takes_empty && bytes == 0) && shared_.wal != nullptr) {
-        if (!shared_.wal->check_append(largest, bytes + shared_.gathered_bytes).ok()) {
-            reach(Landmark::kEntryRefused);
-            return;
-        }
-        reserve_room(bytes);
-    }
-    node_->step(std::move(message));
-    run_soon();
-}
+// ---- time and peers ----
 
 void RaftGroup::tick() {
     if (!takes_part()) {

@@ -33,6 +33,7 @@
 #include "replication/strong/group_meta.h"
 #include "replication/strong/group_shared.h"
 #include "replication/strong/hand_over.h"
+#include "replication/strong/history_check.h"
 #include "replication/strong/member_state.h"
 #include "replication/strong/pending_changes.h"
 #include "replication/strong/pending_proposals.h"
@@ -135,6 +136,8 @@ public:
 
     void step(raft::Message message);
     void tick();
+    // Extends the election timeout by a tick, if this member waits to hear from one of `peers`.
+    void wait_longer_for(const std::vector<NodeId>& peers);
     void on_snapshot_sent(NodeId peer, raft::SnapshotOutcome outcome);
     // Rows of the replica as it stands, for a peer: their applied index and what they say of the
     // group (group_meta.h) are what they will be installed as.
@@ -268,6 +271,8 @@ private:
     void take(raft::Ready ready);
     void note_role(const raft::SoftState& soft);
     void send(const std::vector<raft::Message>& messages);
+    // Returns false, and ends this member's part, if the sender has another history.
+    bool accept_history(const raft::Message& message);
     void write_ready();
     // Whether what was appended waits for room on a full disk. Proposals that wait for longer than
     // their patience, for the log or the engine, are told that nothing is known.
@@ -298,6 +303,7 @@ private:
     [[nodiscard]] Index sure_commit() const;
     [[nodiscard]] bool has_lost_an_interval() const;
     [[nodiscard]] Status check_whole() const;
+    async::Task<Status> take_over();
     void make_node();
     void note_idle();
     [[nodiscard]] bool is_idle() const;
@@ -323,6 +329,7 @@ private:
     std::size_t reserved_bytes_ = 0;
     ReadRounds reads_;
     HandOver hand_over_;
+    HistoryMark mark_;
     RevisionWaiters waiters_;               // for revisions that sessions have seen elsewhere
     PendingChanges changes_;                // of membership
     std::optional<MonotonicTime> lost_at_;  // when leadership with proposals under way was lost

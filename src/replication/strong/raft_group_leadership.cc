@@ -1,4 +1,5 @@
 // Who leads a group: this member or another, handing over, and sleep while nothing is to be led.
+#include <algorithm>
 #include <string>
 
 #include "base/landmark.h"
@@ -35,6 +36,16 @@ Term RaftGroup::term() const {
 
 std::optional<raft::NodeStatus> RaftGroup::raft_status() const {
     return node_ ? std::optional<raft::NodeStatus>(node_->status()) : std::nullopt;
+}
+
+void RaftGroup::wait_longer_for(const std::vector<NodeId>& peers) {
+    const auto is_awaited = [this](NodeId peer) {
+        return node_->is_leader() ? std::ranges::binary_search(configuration().voters, peer)
+                                  : node_->leader() == peer;
+    };
+    if (takes_part() && std::ranges::any_of(peers, is_awaited)) {
+        node_->extend_timeout();
+    }
 }
 
 // ---- handing over ----

@@ -159,6 +159,9 @@ async::Task<Status> RaftGroup::begin() {
     const bool is_hasty = planted_bug(PlantedBug::kGroupRecoversUncommitted);
     KVSTORE_CO_TRY_OK(replay_committed(is_hasty ? log_.last_index() : sure_commit()));
     KVSTORE_CO_TRY_OK(check_whole());
+    if (shared_.is_survivor && !configuration().voters.empty()) {
+        KVSTORE_CO_TRY_OK(co_await take_over());
+    }
     KVSTORE_CO_TRY_OK(co_await shard_->finish_batch_when_ready());
     clock_.take_in(shard_->state());
     go_on_to(Life::kRunning);
@@ -184,6 +187,24 @@ async::Task<Status> RaftGroup::begin() {
         run_soon();
     }
     co_return health_;
+}
+
+// Applies the whole log, since a lost leader may have acknowledged any entry of it. The new
+// configuration takes an index of its own and is durable before the log names it, like an installed
+// snapshot.
+async::Task<Status> RaftGroup::take_over() {
+    KVSTORE_CO_TRY_OK(replay_committed(log_.last_index()));
+    GroupMeta meta;
+    meta.term = std::max(recovered_.term, apply_.meta().term).next();
+    meta.conf.voters.push_back(shared_.self);
+    const Index index = apply_.applied().next();
+    engine_->put(storage::Table::kMeta, kGroupMetaKey, encode_group_meta(meta));
+    shard_->apply_nothing(index);
+    log_.restart(index, meta.term);
+    apply_.attach(engine_.get(), shard_.get(), std::move(meta));
+    is_alone_ = true;
+    KVSTORE_CO_TRY_OK(co_await shard_->finish_batch_when_ready());
+    co_return co_await engine_->persist();
 }
 
 async::Task<Status> RaftGroup::wait_caught_up() {
@@ -248,6 +269,10 @@ void RaftGroup::make_node() {
     config.seed = shared_.env.entropy.next();
     config.incarnation = shared_.incarnation;
     config.uncommitted_bytes_max = shared_.proposal_bytes_max;
+    if (written.term != Term() && !is_alone_) {
+        config.candidacy_term_min = first_term_after(shared_.env.clock.wall_now());
+    }
+    mark_ = HistoryMark(recovered_.term);
     node_.emplace(config,
                   log_,
                   raft::Recovered{

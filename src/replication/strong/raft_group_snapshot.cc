@@ -23,7 +23,8 @@ Result<std::unique_ptr<storage::SnapshotSource>> RaftGroup::snapshot_source() {
 }
 
 async::Task<Status> RaftGroup::install_snapshot(raft::Message message, ReceivedState* state) {
-    if (received_ != nullptr || !node_ || life_ >= Life::kEnding || is_quarantined()) {
+    if (received_ != nullptr || !node_ || life_ >= Life::kEnding || is_quarantined() ||
+        !accept_history(message)) {
         co_return Status(Code::kUnavailable, "the replica takes no snapshot now");
     }
     const Index index = message.snapshot->index;

@@ -382,7 +382,9 @@ void RoutedGroup::fail_impatient() {
     const MonotonicTime now = shared_.env.clock.now();
     while (!waiting_.empty() && waiting_.begin()->second->give_up <= now) {
         take(waiting_, waiting_.begin()->first)
-            ->fail({Code::kUnavailable, "no leader of the shard could be reached"});
+            ->fail({Code::kUnavailable,
+                    "no leader of the shard could be reached; if most nodes are lost for good, see "
+                    "`kvstore recover --help`"});
     }
 }
 

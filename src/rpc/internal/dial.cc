@@ -26,7 +26,9 @@ Status judge_identity(const wire::Hello& mine, const wire::Hello& theirs, NodeId
     }
     if (mine.cluster != 0 && theirs.cluster != 0 && theirs.cluster != mine.cluster) {
         return {Code::kInvalidArgument,
-                called(theirs) + " and " + called(mine) + " belong to different clusters"};
+                called(theirs) + " and " + called(mine) +
+                    " belong to different clusters; a node enters another cluster, also a "
+                    "recovered one, with an empty data directory and --join"};
     }
     if (mine.node != NodeId() && theirs.node == mine.node) {
         return {Code::kInvalidArgument,

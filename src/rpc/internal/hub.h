@@ -62,6 +62,19 @@ struct Hub {
 
     [[nodiscard]] MonotonicTime now() const { return env.clock.now(); }
 
+    // Called for each frame that is sent, and whenever a part of one arrives.
+    void note_frame(NodeId peer, std::size_t bytes) {
+        constexpr std::size_t kBulkBytes = 4U << 20U;
+        constexpr Duration kBulkLasts = std::chrono::seconds(3);
+        if (bytes >= kBulkBytes) {
+            bulk_until[peer] = now() + kBulkLasts;
+        }
+    }
+    [[nodiscard]] bool has_bulk_traffic(NodeId peer) const {
+        const auto found = bulk_until.find(peer);
+        return found != bulk_until.end() && now() < found->second;
+    }
+
     env::Env& env;
     Options options;
     AdmitPeer admit;
@@ -72,6 +85,7 @@ struct Hub {
     std::vector<std::pair<Topic, Service*>> services;
     // Every connection that has not ended, in the order in which they were made.
     std::map<std::uint64_t, Link*> links;
+    std::map<NodeId, MonotonicTime> bulk_until;  // see PeerStatus::has_bulk_traffic
     std::uint64_t last_link = 0;
     std::size_t incoming_connections = 0;
     // A peer has refused this node, on a connection that the peer made.

@@ -101,6 +101,7 @@ void Link::begin(NodeId peer) {
 void Link::send(wire::FrameKind kind, std::uint16_t topic, std::uint64_t call, ByteView payload) {
     if (is_open_) {
         wire::append_frame(out_, kind, topic, call, payload);
+        hub_.note_frame(peer_, payload.size());
         hub_.instruments.frames_sent.add();
         flush_later();
     }
@@ -109,6 +110,7 @@ void Link::send(wire::FrameKind kind, std::uint16_t topic, std::uint64_t call, B
 void Link::send_frames(ByteView frames, std::uint64_t count) {
     if (is_open_ && count > 0) {
         out_ += frames;
+        hub_.note_frame(peer_, frames.size());
         hub_.instruments.frames_sent.add(count);
         flush_later();
     }
@@ -232,6 +234,7 @@ bool Link::read_frame() {
         return false;
     }
     const std::size_t size = (*header)->size();
+    hub_.note_frame(peer_, size);
     if (input.size() < size) {
         connection_->expect_input(size);
         return false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "rpc/internal/dial.h"
 #include "wire/frame.h"
 #include "wire/status.h"
@@ -137,6 +138,10 @@ void Peer::on_link_down(const Status& why) {
 
 void Peer::note_refusal(const Status& why) {
     if (state_ != State::kConnected) {
+        if (why.code() != refusal_.code()) {
+            log_warning("a peer refuses this node",
+                        {{"peer", id_.value()}, {"reason", why.message()}});
+        }
         last_failure_ = why;
         refusal_ = why;
     }
