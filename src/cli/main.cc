@@ -17,6 +17,7 @@
 #include "cli/demo_command.h"
 #include "cli/exit_code.h"
 #include "cli/output.h"
+#include "cli/recover_command.h"
 #include "cli/server_command.h"
 #include "cli/shell.h"
 #include "cli/simulate_command.h"
@@ -43,7 +44,7 @@ ExitCode run_client(const Words& arguments) {
     return run_client_command(command(), arguments);
 }
 
-constexpr std::array<Command, 26> kCommands{{
+constexpr std::array<Command, 27> kCommands{{
     {.name = "server", .aliases = "", .help = "start a node", .run = run_server},
     {.name = "demo",
      .aliases = "",
@@ -129,6 +130,10 @@ constexpr std::array<Command, 26> kCommands{{
      .aliases = "",
      .help = "check a data directory offline",
      .run = run_verify},
+    {.name = "recover",
+     .aliases = "",
+     .help = "go on with one node after most are lost",
+     .run = run_recover},
     {.name = "version",
      .aliases = " --version ",
      .help = "what this program is built on",

@@ -8,6 +8,23 @@
 
 namespace kvstore::kv {
 
+Result<cluster::SystemRows> read_system_rows(mvcc::Shard& shard) {
+    cluster::SystemRows rows;
+    rows.version = cluster::MapVersion(shard.state().revision.value());
+    const std::unique_ptr<storage::View> view = shard.view();
+    mvcc::ScanRequest request;
+    request.limit = 0;
+    for (bool has_more = true; has_more;) {
+        KVSTORE_TRY(mvcc::ScanPage page, mvcc::Shard::scan(view.get(), request));
+        for (mvcc::ScanRow& row : page.rows) {
+            rows.rows.emplace_back(std::move(row.key), std::move(row.value));
+        }
+        has_more = page.has_more;
+        request.from = std::move(page.next);
+    }
+    return rows;
+}
+
 async::Task<Result<bool>> SystemStore::read_pages(cluster::SystemRows* rows,
                                                   async::Deadline deadline) {
     mvcc::ScanRequest request;
@@ -91,24 +108,11 @@ std::optional<cluster::SystemRows> SystemStore::read_local(cluster::MapVersion k
     std::optional<cluster::SystemRows> rows;
     const cluster::MapVersion version(group.shard().state().revision.value());
     if (version > known) {
-        rows.emplace();
-        rows->version = version;
-        const std::unique_ptr<storage::View> view = group.shard().view();
-        mvcc::ScanRequest request;
-        request.limit = 0;
-        for (bool has_more = true; has_more;) {
-            auto page = mvcc::Shard::scan(view.get(), request);
-            if (!page.ok()) {
-                log_warning("the system shard cannot be read",
-                            {{"reason", page.status().to_string()}});
-                rows.reset();
-                break;
-            }
-            for (mvcc::ScanRow& row : page->rows) {
-                rows->rows.emplace_back(std::move(row.key), std::move(row.value));
-            }
-            has_more = page->has_more;
-            request.from = std::move(page->next);
+        Result<cluster::SystemRows> read = read_system_rows(group.shard());
+        if (read.ok()) {
+            rows = *std::move(read);
+        } else {
+            log_warning("the system shard cannot be read", {{"reason", read.status().to_string()}});
         }
     }
     group.gate().leave();

@@ -9,6 +9,9 @@
 
 namespace kvstore::kv {
 
+// Reads every row of a replica of the system shard. Errors: kCorruption.
+Result<cluster::SystemRows> read_system_rows(mvcc::Shard& shard);
+
 // Lifetime  Owned by Kv.
 // Runs on   One core.
 class SystemStore final : public cluster::MetadataStore {

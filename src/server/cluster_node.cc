@@ -10,6 +10,7 @@
 #include "server/advertised.h"
 #include "server/members_file.h"
 #include "server/peer_list.h"
+#include "server/start_hold.h"
 
 namespace kvstore::server {
 namespace {
@@ -273,18 +274,41 @@ void ClusterNode::look_for_twin(const std::vector<rpc::PeerStatus>& peers) {
     const auto refusing = std::ranges::find_if(peers, [](const rpc::PeerStatus& peer) {
         return !peer.is_connected && peer.last_failure.code() == Code::kAlreadyExists;
     });
-    if (refusing == peers.end() || !twin_.ok()) {
+    if (refusing == peers.end() || !exclusion_.ok()) {
         refused_as_twin_since_.reset();
         return;
     }
     const MonotonicTime now = env_.clock.now();
     refused_as_twin_since_ = refused_as_twin_since_.value_or(now);
     if (now - *refused_as_twin_since_ > kTwinPatience) {
-        twin_ = Status(Code::kConflict, std::string(refusing->last_failure.message()));
+        exclusion_ = Status(Code::kConflict, std::string(refusing->last_failure.message()));
         log_error("this node takes no part: another process is the same node",
-                  {{"why", twin_.message()}});
-        kv_->exclude({Code::kUnavailable, std::string(twin_.message())});
+                  {{"why", exclusion_.message()}});
+        kv_->exclude({Code::kUnavailable, std::string(exclusion_.message())});
     }
+}
+
+// The hold outlasts this process: later the leader may be too far ahead for the contradiction to
+// show, and would replace the data here.
+async::Task<void> ClusterNode::look_for_other_history() {
+    const Status found = host_->check_one_history();
+    if (found.ok() || !exclusion_.ok()) {
+        co_return;
+    }
+    const std::string why =
+        std::string(found.message()) +
+        ". Were nodes restored from copies of different ages? This node keeps its data and takes "
+        "no part. To go on with the others' data, start it with an empty data directory and "
+        "--join. "
+        "To go on with its own, stop all nodes and run `kvstore recover` on its data directory";
+    log_error("this node takes no part: its cluster has another history", {{"why", why}});
+    kv_->exclude({Code::kUnavailable, why});
+    const Status held = co_await place_hold(&env_.disk, why);
+    if (!held.ok()) {
+        log_error("the data directory could not be put on hold; copy it before the next start",
+                  {{"reason", held.to_string()}});
+    }
+    exclusion_ = Status(Code::kConflict, why);
 }
 
 // ---- what it knew ----
@@ -524,9 +548,10 @@ async::Task<void> ClusterNode::find_moved_peers() {
             continue;
         }
         next_look = now + 2 * kPause;
+        co_await look_for_other_history();
         const std::vector<rpc::PeerStatus> peers = transport_->peers();
         look_for_twin(peers);
-        if (!twin_.ok()) {
+        if (!exclusion_.ok()) {
             // A refused copy that went on calling would be let in while the original restarts, and
             // the original would then be refused in turn.
             co_await transport_->stop();
@@ -684,8 +709,8 @@ void ClusterNode::on_map_version(cluster::MapVersion version, NodeId from) {
 }
 
 Status ClusterNode::standing() const {
-    if (!twin_.ok()) {
-        return twin_;
+    if (!exclusion_.ok()) {
+        return exclusion_;
     }
     return members_ != nullptr ? members_->standing() : Status();
 }

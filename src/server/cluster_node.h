@@ -95,6 +95,7 @@ private:
     // Errors: kAlreadyExists: another process is that node.
     Status check_single(const wire::Hello& hello);
     void look_for_twin(const std::vector<rpc::PeerStatus>& peers);
+    async::Task<void> look_for_other_history();
     [[nodiscard]] std::vector<env::Address> given_addresses() const;
     async::Task<void> find_moved_peers();
     async::Task<void> ask_who_is_at(std::vector<env::Address> addresses);
@@ -126,7 +127,7 @@ private:
     PeerAddresses addresses_;
     std::map<NodeId, std::uint64_t> incarnations_;  // of peers, as they were let in last
     std::optional<MonotonicTime> refused_as_twin_since_;
-    Status twin_;  // why this process must not take part beside another one of its node
+    Status exclusion_;  // this process has a twin, or another history than its cluster
     replication::Host* host_ = nullptr;
     kv::Kv* kv_ = nullptr;
     std::unique_ptr<replication::HostShardActor> actor_;

@@ -11,6 +11,7 @@
 #include "base/parse.h"
 #include "env/twin_file.h"
 #include "server/members_file.h"
+#include "server/start_hold.h"
 
 namespace kvstore::server {
 namespace {
@@ -187,6 +188,21 @@ async::Task<Result<std::optional<DataDirectory>>> find_identity(env::Disk* disk)
     co_return std::optional<DataDirectory>(std::move(directory));
 }
 
+async::Task<Result<DataDirectory>> lock_data_directory(env::Disk* disk) {
+    const Status none(Code::kNotFound, "no data directory of kvstore: it has no file 'kvstore'");
+    KVSTORE_CO_TRY(const bool is_there, co_await has_marker(disk));
+    if (!is_there) {
+        co_return none;
+    }
+    KVSTORE_CO_TRY(auto lock, co_await disk->lock(std::string(kLockFile)));
+    KVSTORE_CO_TRY(std::optional<DataDirectory> directory, co_await find_identity(disk));
+    if (!directory.has_value()) {
+        co_return none;
+    }
+    directory->lock = std::move(lock);
+    co_return *std::move(directory);
+}
+
 async::Task<Result<DataDirectory>> open_data_directory(env::Disk* disk,
                                                        std::string node_id,
                                                        FreshIdentity fresh) {
@@ -223,6 +239,7 @@ async::Task<Result<DataDirectory>> open_data_directory(env::Disk* disk,
                              "', not to '" + node_id + "'; start with --id " + directory->node_id +
                              " or use another directory");
     }
+    KVSTORE_CO_TRY_OK(co_await check_no_hold(disk));
     directory->lock = std::move(lock);
     co_return *std::move(directory);
 }

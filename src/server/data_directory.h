@@ -4,6 +4,7 @@
 //     kvstore   what this directory is: level, whose, of which cluster; text with a checksum.
 //               It stands twice (env/twin_file.h), as kvstore-copy too
 //     members   who else belongs to the cluster (members_file.h)
+//     hold      why no server may start on it, if so (start_hold.h)
 //     wal/      shards/
 #pragma once
 
@@ -58,6 +59,9 @@ struct FreshIdentity {
 async::Task<Result<DataDirectory>> open_data_directory(env::Disk* disk,
                                                        std::string node_id,
                                                        FreshIdentity fresh);
+// Locks an existing directory for an offline command, even if it is on hold.
+// Errors: kNotFound: it is no data directory. Otherwise as open_data_directory().
+async::Task<Result<DataDirectory>> lock_data_directory(env::Disk* disk);
 // What the directory says of itself, without a lock; nullopt: it has no file `kvstore`.
 // Errors: as open_data_directory().
 async::Task<Result<std::optional<DataDirectory>>> find_identity(env::Disk* disk);

@@ -65,6 +65,9 @@ Status LeaderWatch::status(MonotonicTime now, NameOf name_of) const {
     for (const NodeId node : unreachable) {
         names += (names.empty() ? "; not reached: " : ", ") + name_of(node);
     }
+    if (!names.empty()) {
+        names += ". Start them; if their data are lost for good, see `kvstore recover --help`";
+    }
     return {Code::kUnavailable,
             std::to_string(count) +
                 " shards without a leader take no writes, and are read with consistency=eventual "

@@ -83,6 +83,16 @@ class ReleasedData(ClusterTestCase):
                     writer("SET", "written today", "x")
                     self.assertEqual(b"x", reader("GET", "written today"))
 
+    def test_one_node_of_its_cluster_is_recovered_whole(self) -> None:
+        for version in released.versions():
+            folder = self.opened(version, "cluster-stopped")
+            node = self.node("n2")
+            node.data_dir = folder / "data2"
+            self.recover(node, "--yes")
+            self.expect_whole(node.start(), folder)
+            self.assertEqual(201, node.http("PUT", key_path("written today"), {"value": "x"}).status)
+            node.kill()
+
 
 if __name__ == "__main__":
     unittest.main()

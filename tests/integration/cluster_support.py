@@ -94,6 +94,15 @@ class ClusterTestCase(ServerTestCase):
         self.assertEqual(ended.returncode, expect, ended.stdout + ended.stderr)
         return ended.stdout + ended.stderr
 
+    def recover(self, node: Server, *flags: str, expect: int = 0) -> str:
+        """Runs `kvstore recover` on the node's data directory. Returns: what it printed."""
+        ended = subprocess.run(
+            [BINARY, "recover", node.data_dir, *flags], env=clean_environment(),
+            capture_output=True, text=True, timeout=150, check=False,
+        )  # fmt: skip
+        self.assertEqual(ended.returncode, expect, ended.stdout + ended.stderr)
+        return ended.stdout + ended.stderr
+
     def eventually(self, check, seconds=HEAL_SECONDS):
         """Calls `check` until it returns something true, and returns that."""
         end = time.monotonic() + seconds

@@ -90,7 +90,8 @@ Status check_replaceable(const ClusterView& view,
             "the name " + holder.name + " is that of " + called(holder) +
                 ", and an empty data directory cannot take its place: " +
                 std::string(needed.message()) +
-                ". Start it with the data directory that it had, or choose another name"};
+                ". Start it with the data directory that it had, or choose another name. If most "
+                "nodes are lost for good, see `kvstore recover --help`"};
 }
 
 // Takes the name from `holder`, which is found dead, for another node.

@@ -1,0 +1,118 @@
+#include "cli/recover_command.h"
+
+#include <array>
+#include <string_view>
+
+#include "base/log.h"
+#include "cli/arguments.h"
+#include "cli/output.h"
+#include "cli/text_table.h"
+#include "posix/machine.h"
+#include "posix/private_files.h"
+#include "posix/runtime.h"
+#include "server/recovery.h"
+
+namespace kvstore::cli {
+namespace {
+
+constexpr std::array<FlagSpec, 3> kRecoverFlags{{
+    {.name = "yes", .value = "", .help = "recover; without it the command only shows its plan"},
+    {.name = "help", .value = "", .help = "this text"},
+    {.name = "h", .value = "", .help = "this text"},
+}};
+
+constexpr std::string_view kRecoverUsage =
+    "Usage: kvstore recover DATA_DIR [--yes]\n\n"
+    "Makes one node a cluster of its own, with everything that its data directory holds. Use it\n"
+    "when half of the nodes or more have lost their data for good. Writes that never reached this\n"
+    "node are lost. Stop all nodes and copy the directory first: a recovery cannot be undone.\n"
+    "One that was cut short can be run again. See docs/operate/recovery.md.\n\n";
+
+std::string shards_text(const server::RecoverySurvey& survey) {
+    TextTable table({"SHARD", "KEYSPACE", "KEYS", "LAST ENTRY", "DATA"});
+    for (const cluster::ShardRecord& shard : survey.plan.shards) {
+        const replication::HeldReplica* const held = survey.find_held(shard.id);
+        table.add({std::to_string(shard.id.value()),
+                   shard.keyspace,
+                   held != nullptr ? std::to_string(held->state.key_count) : "-",
+                   held != nullptr ? std::to_string(held->last_index.value()) : "-",
+                   held != nullptr ? "kept" : "LOST: no usable replica here; begins empty"});
+    }
+    std::string text = table.text() + "\n";
+    for (const replication::DamagedReplica& damaged : survey.damaged) {
+        text += "Shard " + std::to_string(damaged.shard.value()) +
+                " is damaged; its files move to shard-damaged-*: " +
+                std::string(damaged.why.message()) + "\n";
+    }
+    if (!survey.has_records) {
+        text +=
+            "This node has no list of the keyspaces; it is rebuilt from the replicas here. Other\n"
+            "keyspaces, and other shards of these keyspaces, are LOST and cannot be named.\n";
+    }
+    return text + "Writes that never reached this node are missing, even acknowledged ones.\n";
+}
+
+std::string plan_text(const server::RecoverySurvey& survey) {
+    std::string text = "Node " + survey.plan.node.name + " would become a cluster of its own.\n";
+    for (const cluster::NodeRecord& other : survey.others) {
+        text += "  " + other.name + " does not answer at " + other.peer_address +
+                ", and would be shut out for good\n";
+    }
+    return text + "\n" + shards_text(survey) +
+           "The newest writes in the log may not be counted above; they are kept too.\n\n"
+           "Nothing was recovered yet. Make sure that the other nodes are gone, not just cut off.\n"
+           "Then copy the directory, and run the command again with --yes.\n";
+}
+
+async::Task<Result<ExitCode>> recover_directory(env::Env* env, bool is_confirmed) {
+    KVSTORE_CO_TRY(auto directory, co_await server::lock_data_directory(&env->disk));
+    KVSTORE_CO_TRY(const auto survey, co_await server::survey_recovery(env, &directory));
+    if (!survey.is_needed) {
+        write_output("Node " + directory.node_id + " is a cluster of its own already.\n");
+        co_return ExitCode::kOk;
+    }
+    if (!is_confirmed) {
+        write_output(plan_text(survey));
+        co_return ExitCode::kError;
+    }
+    KVSTORE_CO_TRY(const auto recovered, co_await server::recover_alone(env, &directory));
+    write_output(shards_text(recovered) + "\nNode " + directory.node_id +
+                 " is a cluster of its own now. Start it as before. Then start each other node\n"
+                 "with an empty data directory and --join with this node's peer address.\n");
+    co_return ExitCode::kOk;
+}
+
+}  // namespace
+
+ExitCode run_recover(const std::vector<std::string>& arguments) {
+    const Result<Arguments> parsed = parse_arguments(kRecoverFlags, arguments);
+    if (!parsed.ok()) {
+        write_error("kvstore recover: " + std::string(parsed.status().message()) + "\n");
+        return ExitCode::kUsage;
+    }
+    const std::string help = std::string(kRecoverUsage) + flags_help(kRecoverFlags);
+    if (parsed->has("help") || parsed->has("h")) {
+        write_output(help);
+        return ExitCode::kOk;
+    }
+    if (parsed->words().size() != 1) {
+        write_error(help);
+        return ExitCode::kUsage;
+    }
+    set_log_level(LogLevel::kError);
+    posix::make_new_files_private();
+    posix::raise_open_files_limit();
+    posix::RuntimeOptions options;
+    options.root_directory = parsed->words().front();
+    posix::Runtime runtime(options);
+    const Result<ExitCode> done =
+        runtime.block_on(recover_directory(&runtime.env(), parsed->has("yes")));
+    if (!done.ok()) {
+        write_error("kvstore recover: " + options.root_directory + ": " +
+                    std::string(done.status().message()) + "\n");
+        return server_exit_code(done.status());
+    }
+    return *done;
+}
+
+}  // namespace kvstore::cli

@@ -1,0 +1,117 @@
+#include "server/recovery_plan.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/keyspace_record.h"
+#include "kv/shard_records.h"
+
+namespace kvstore::server {
+namespace {
+
+using cluster::ShardRecord;
+using replication::HeldReplica;
+
+bool has_keyspace(const RecoveryPlan& plan, std::string_view name) {
+    return std::ranges::find(plan.shards, name, &ShardRecord::keyspace) != plan.shards.end();
+}
+
+void add_keyspace(RecoveryPlan& plan, kv::KeyspaceInfo info) {
+    plan.shards.push_back(kv::shard_record(info, cluster::kFounded, {}));
+    plan.rebuilt.push_back(std::move(info));
+}
+
+// The shards of a keyspace have consecutive ids in the order of their keys. Their bounds stood in
+// the lost records, so each one begins at the first key that it holds.
+void adopt_unlisted(RecoveryPlan& plan,
+                    const cluster::ShardMap& listed,
+                    const std::vector<HeldReplica>& held) {
+    const HeldReplica* before = nullptr;
+    for (const HeldReplica& replica : held) {
+        const replication::ShardDescription& shard = replica.description;
+        const bool is_name_taken = has_keyspace(plan, shard.keyspace);
+        if (shard.id == kv::kSystemShard || listed.find(shard.id) != nullptr ||
+            replica.state.is_closed() || (is_name_taken && replica.state.key_count == 0)) {
+            continue;
+        }
+        if (before != nullptr && before->description.keyspace == shard.keyspace &&
+            before->description.engine == shard.engine && before->last_key < replica.first_key) {
+            ShardRecord next = plan.shards.back();
+            plan.shards.back().range_end = replica.first_key;
+            next.id = shard.id;
+            next.range_start = replica.first_key;
+            plan.shards.push_back(std::move(next));
+        } else {
+            kv::KeyspaceInfo info;
+            info.name =
+                is_name_taken ? "recovered-" + std::to_string(shard.id.value()) : shard.keyspace;
+            info.shard = shard.id;
+            info.options.engine = shard.engine;
+            info.options.history = std::chrono::milliseconds(replica.state.history_ms);
+            add_keyspace(plan, std::move(info));
+        }
+        before = &replica;
+    }
+}
+
+// Every cluster has the system shard and the keyspace `default`.
+void add_essentials(RecoveryPlan& plan, const cluster::ShardMap& listed) {
+    if (listed.find(kv::kSystemShard) == nullptr) {
+        kv::KeyspaceInfo system{.name = "system", .options = {}, .shard = kv::kSystemShard};
+        system.options.engine = replication::EngineKind::kMemory;
+        system.options.history = Duration(0);
+        plan.shards.push_back(kv::shard_record(system, cluster::kFounded, {}));
+    }
+    if (!has_keyspace(plan, "default")) {
+        add_keyspace(plan, {.name = "default", .options = {}, .shard = plan.cluster.next_shard_id});
+        plan.cluster.next_shard_id = plan.cluster.next_shard_id.next();
+    }
+}
+
+cluster::NodeRecord survivor_record(const DataDirectory& directory,
+                                    const cluster::Metadata& known) {
+    cluster::NodeRecord node;
+    node.protocol_version = directory.level.value();
+    if (const cluster::NodeRecord* const recorded = known.find_node(directory.number)) {
+        node = *recorded;
+    }
+    node.id = directory.number;
+    node.name = directory.node_id;
+    node.store = directory.store;
+    node.state = cluster::NodeState::kActive;
+    node.is_learner = false;
+    return node;
+}
+
+}  // namespace
+
+RecoveryPlan plan_recovery(const DataDirectory& directory,
+                           const cluster::ClusterView& known,
+                           const std::vector<HeldReplica>& held) {
+    RecoveryPlan plan;
+    plan.node = survivor_record(directory, known.metadata);
+    plan.cluster = known.metadata.cluster.value_or(cluster::ClusterRecord());
+    plan.cluster.cluster_id = cluster_id_of(directory.cluster_id);
+    plan.cluster.format_version = std::max(known.level(), directory.level).value();
+    plan.cluster.next_node_id = std::max(plan.cluster.next_node_id, directory.number.next());
+    plan.cluster.next_shard_id =
+        std::max({plan.cluster.next_shard_id,
+                  ShardId(kv::kFirstUserShard),
+                  held.empty() ? ShardId() : held.back().description.id.next()});
+    plan.shards = known.metadata.shards;
+    adopt_unlisted(plan, *known.map, held);
+    add_essentials(plan, *known.map);
+    for (ShardRecord& shard : plan.shards) {
+        shard.epoch = shard.epoch.next();
+        shard.voters = {directory.number};
+        shard.learners.clear();
+        shard.wanted.clear();
+        shard.preferred_leader = NodeId();
+    }
+    std::ranges::sort(plan.shards, {}, &ShardRecord::id);
+    return plan;
+}
+
+}  // namespace kvstore::server
