@@ -64,6 +64,8 @@ class Addresses(ClusterTestCase):
 
     def test_a_copied_data_directory_is_refused_beside_the_original(self):
         one, two, three = self.cluster(3)
+        # The copy must hold the first records: no member will send them to it.
+        self.assertEqual(three.http("POST", "/v1/keyspaces", {"name": "other"}).status, 201)
         three.kill()
         copy = self.node("n3")
         copy.data_dir = self.folder / "copy"
