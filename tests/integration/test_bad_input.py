@@ -18,7 +18,7 @@ MIB = 1024 * 1024
 # Each ends its connection: where the next request would begin is unknown.
 MALFORMED_REDIS = {
     "a count that is no number": b"*x\r\n",
-    "far too many arguments": b"*2147483647\r\n",
+    "far too many arguments": b"*2147483648\r\n",
     "an argument without its length": b"*1\r\nPING\r\n",
     "a length that is no number": b"*1\r\n$ten\r\n",
     "a negative length": b"*1\r\n$-5\r\n",
