@@ -12,6 +12,8 @@ struct ProcessUsage {
     // Of the processor, since the start.
     Duration user_time{};
     Duration system_time{};
+    // The memory that the process may use, as of its start; 0: not known.
+    std::uint64_t limit_bytes = 0;
 };
 
 }  // namespace kvstore::env

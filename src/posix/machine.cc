@@ -108,7 +108,9 @@ std::uint64_t usable_memory_bytes() {
 }
 
 env::ProcessUsage process_usage() {
+    static const std::uint64_t kLimitBytes = usable_memory_bytes();
     env::ProcessUsage used;
+    used.limit_bytes = kLimitBytes;
     rusage usage = {};
     if (::getrusage(RUSAGE_SELF, &usage) == 0) {
         used.user_time = duration_of(usage.ru_utime);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "env/duplex_handler.h"
 #include "posix/internal/endpoint.h"
 #include "posix/internal/errors.h"
 #include "posix/internal/posix_network.h"
@@ -136,8 +137,8 @@ void PosixConnection::on_ready(std::uint32_t events) {
 }
 
 bool PosixConnection::may_read() const {
-    return state_ == State::kOpen && !is_paused_ && !is_above_high_water_ && !input_has_ended_ &&
-           handler_ != nullptr;
+    return state_ == State::kOpen && !is_paused_ && !input_has_ended_ && handler_ != nullptr &&
+           (!is_above_high_water_ || env::is_duplex(handler_.get()));
 }
 
 void PosixConnection::read_again() {
@@ -330,6 +331,9 @@ bool PosixConnection::report_end() {
         const std::unique_ptr<env::ConnectionHandler> handler = std::exchange(handler_, nullptr);
         handler->on_closed(*this, end_reason_);
     }
+    // A connection may linger for seconds, and no budget counts its input any more.
+    input_.consume(input_.size());
+    input_.shrink(0);
     return state_ == State::kLingering;
 }
 

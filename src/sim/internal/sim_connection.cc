@@ -1,6 +1,7 @@
 #include "sim/internal/sim_connection.h"
 
 #include "base/assert.h"
+#include "env/duplex_handler.h"
 #include "sim/internal/process.h"
 #include "sim/internal/sim_network.h"
 
@@ -59,7 +60,8 @@ void SimConnection::resume_input() {
 }
 
 bool SimConnection::can_read() const {
-    return !is_closing_ && !is_finished_ && !is_paused_ && !is_above_high_water_;
+    return !is_closing_ && !is_finished_ && !is_paused_ &&
+           (!is_above_high_water_ || env::is_duplex(handler_.get()));
 }
 
 void SimConnection::on_readable() {
