@@ -48,7 +48,7 @@ protected:
         : world_(1),
           host_(world_.add_host("n1")),
           service_(host_.env()),
-          server_(host_.env(), service_, {}) {
+          server_(host_.env(), service_, budget_, {}) {
         auto listening = host_.env().network.listen(
             {.host = "n1", .port = 8080},
             [this](env::Connection& connection) { return server_.accept(connection); });
@@ -64,6 +64,7 @@ protected:
     sim::World world_;
     sim::Host& host_;
     Echo service_;
+    env::ClientBudget budget_;
     Server server_;
     std::unique_ptr<env::Listener> listener_;
 };

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "env/client_budget.h"
 #include "env/network.h"
 
 namespace kvstore::http {
@@ -35,12 +36,19 @@ struct Request {
     Headers headers;
     Bytes body;
     env::Address peer;
+    // The connection's share of the memory, valid until the request is answered. Null: no bound.
+    env::ClientAccount* account = nullptr;
 
     [[nodiscard]] std::optional<std::string_view> header(std::string_view name) const {
         return find_header(headers, name);
     }
     // The first query parameter of this name.
     [[nodiscard]] std::optional<std::string_view> parameter(std::string_view name) const;
+    // Asks for memory to parse the body or to build the answer.
+    // Errors: those of env::ClientAccount::make_room().
+    [[nodiscard]] Status make_room(std::size_t bytes) const {
+        return account != nullptr ? account->make_room(bytes) : Status();
+    }
 };
 
 struct Response {

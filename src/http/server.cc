@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "env/duplex_handler.h"
 #include "http/internal/connection_state.h"
 #include "http/internal/response_writer.h"
 
@@ -21,7 +22,7 @@ public:
 }  // namespace
 
 // What the connection owns; the state is shared with requests under way.
-class Server::Handler final : public env::ConnectionHandler {
+class Server::Handler final : public env::DuplexHandler {
 public:
     explicit Handler(std::shared_ptr<ConnectionState> state) : state_(std::move(state)) {}
     void on_input(env::Connection& /*connection*/) override { state_->on_input(); }
@@ -29,20 +30,19 @@ public:
         state_->on_output_drained();
     }
     void on_input_end(env::Connection& /*connection*/) override { state_->on_input_end(); }
-    void on_closed(env::Connection& /*connection*/, const Status& /*reason*/) override {
-        state_->on_closed();
+    void on_closed(env::Connection& /*connection*/, const Status& reason) override {
+        state_->on_closed(reason);
     }
 
 private:
     std::shared_ptr<ConnectionState> state_;
 };
 
-Server::Server(env::Env& env, Service& service, ServerOptions options)
-    : env_(env), service_(service), options_(options), gate_(env.scheduler) {}
+Server::Server(env::Env& env, Service& service, env::ClientBudget& budget, ServerOptions options)
+    : env_(env), service_(service), budget_(budget), options_(options), gate_(env.scheduler) {}
 
 Server::~Server() {
     KVSTORE_ASSERT(connections_.empty());
-    KVSTORE_ASSERT(memory_bytes_ == 0);
 }
 
 std::unique_ptr<env::ConnectionHandler> Server::accept(env::Connection& connection) {
@@ -69,16 +69,6 @@ void Server::for_each_connection(Action action) {
         action(*at->second);
         at = connections_.upper_bound(number);
     }
-}
-
-bool Server::has_room(std::size_t more) {
-    const std::size_t bytes_max = options_.memory_bytes_max;
-    if (memory_bytes_ + more <= bytes_max) {
-        return true;
-    }
-    // Nobody tells when an answer has been taken.
-    for_each_connection([](ConnectionState& connection) { connection.recount(); });
-    return memory_bytes_ + more <= bytes_max;
 }
 
 async::Task<void> Server::stop() {

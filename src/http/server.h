@@ -11,6 +11,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "base/time.h"
+#include "env/client_budget.h"
 #include "env/env.h"
 #include "env/network.h"
 #include "http/message.h"
@@ -41,8 +42,6 @@ struct ServerOptions {
     // extensions.
     std::size_t header_bytes_max = 16U << 10U;
     std::size_t body_bytes_max = 64U << 20U;
-    // Bodies and answers of all connections together; above it new requests get 503.
-    std::size_t memory_bytes_max = 512U << 20U;
     std::size_t connections_max = 10'000;
     // From the first byte of a request to its last byte of headers.
     Duration header_timeout = std::chrono::seconds(10);
@@ -66,7 +65,7 @@ struct ServerStatistics {
 // Runs on   One core.
 class Server {
 public:
-    Server(env::Env& env, Service& service, ServerOptions options);
+    Server(env::Env& env, Service& service, env::ClientBudget& budget, ServerOptions options);
     Server(const Server&) = delete;
     Server& operator=(const Server&) = delete;
     ~Server();
@@ -89,14 +88,12 @@ private:
     // `action` may end any of them.
     template <typename Action>
     void for_each_connection(Action action);
-    // Whether `more` bytes can be held beside those that are.
-    [[nodiscard]] bool has_room(std::size_t more);
 
     env::Env& env_;
     Service& service_;
+    env::ClientBudget& budget_;
     ServerOptions options_;
     ServerStatistics statistics_;
-    std::size_t memory_bytes_ = 0;  // the sum of what the connections are charged
     // By the order in which they came, not by address: so that a run is its replay.
     std::map<std::uint64_t, ConnectionState*> connections_;
     std::uint64_t connections_ever_ = 0;

@@ -136,33 +136,37 @@ TEST_F(HttpLimits, RefusesLongChunkExtensionsAndTrailers) {
 
 // ---- memory ----
 
-TEST_F(HttpLimits, RefusesNewRequestsWhileBodiesHoldTheMemory) {
-    options_.memory_bytes_max = kMiB;
+TEST_F(HttpLimits, RefusesNewRequestsWhileBodiesOfTheirSizeHoldTheMemory) {
+    budget_.emplace(kMiB);
     const auto large = connect();
-    large->ask(head_of_put(kMiB - 10'000) + std::string(kMiB - 20'000, 'x'));
+    large->ask(head_of_put(600'000) + std::string(590'000, 'x'));
 
-    const std::string refused = ask(post("/now", std::string(20'000, 'x')));
+    const std::string refused = ask(head_of_put(600'000));
     EXPECT_EQ(status_of(refused), 503);
     EXPECT_NE(refused.find("refused: too many bytes"), std::string::npos);
 
     large->close();
-    EXPECT_EQ(status_of(ask(post("/now", std::string(20'000, 'x')))), 200);
+    EXPECT_EQ(status_of(ask(post("/now", std::string(600'000, 'x')))), 200);
+    EXPECT_EQ(status_of(ask(head_of_put(2 * kMiB))), 413);
 }
 
-TEST_F(HttpLimits, CountsHeadersThatHaveNotComeWhole) {
-    options_.memory_bytes_max = kMiB;
+TEST_F(HttpLimits, EndsALargeUnfinishedRequestInFavourOfASmallOne) {
+    budget_.emplace(kMiB);
     options_.header_bytes_max = 2 * kMiB;
-    const auto large = connect();
-    large->ask("GET /" + std::string(kMiB - 10'000, 'a'));
+    const std::string bytes(kMiB - 20'000, 'a');
+    for (const std::string& begin : {std::string("GET /"), head_of_put(kMiB - 10'000)}) {
+        const auto large = connect();
+        EXPECT_EQ(large->ask(begin + bytes), "");
 
-    EXPECT_EQ(status_of(ask(post("/now", std::string(20'000, 'x')))), 503);
+        EXPECT_EQ(status_of(ask(post("/now", std::string(20'000, 'x')))), 200);
 
-    large->close();
-    EXPECT_EQ(status_of(ask(post("/now", std::string(20'000, 'x')))), 200);
+        EXPECT_EQ(status_of(large->take()), 503);
+        EXPECT_TRUE(large->is_closed());
+    }
 }
 
 TEST_F(HttpLimits, CountsABodyThatComesInChunks) {
-    options_.memory_bytes_max = kMiB;
+    budget_.emplace(kMiB);
     const auto client = connect();
     client->send("PUT /now HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n400000\r\n");
     drip(*client, 4 * kMiB, 100'000, std::chrono::milliseconds(10));
@@ -171,7 +175,7 @@ TEST_F(HttpLimits, CountsABodyThatComesInChunks) {
 }
 
 TEST_F(HttpLimits, CountsABodyUntilItsHandlerIsDone) {
-    options_.memory_bytes_max = kMiB;
+    budget_.emplace(kMiB);
     const auto client = connect();
     client->send(post("/slow", std::string(kMiB - 20'000, 'x')));
     world_.run_for(std::chrono::milliseconds(100));
@@ -182,15 +186,30 @@ TEST_F(HttpLimits, CountsABodyUntilItsHandlerIsDone) {
     EXPECT_EQ(status_of(ask(post("/now", std::string(20'000, 'x')))), 200);
 }
 
-TEST_F(HttpLimits, CountsAnswersThatNobodyReads) {
-    options_.memory_bytes_max = 2 * kMiB;
+TEST_F(HttpLimits, CountsAnswersUntilTheyAreRead) {
+    budget_.emplace(4 * kMiB);
     const auto client = connect();
     client->stop_reading();
     client->ask(get("/big?n=3000000"));
-    EXPECT_EQ(status_of(ask(get("/now"))), 503);
+    EXPECT_EQ(status_of(ask(get("/big?n=3000000"))), 503);
+    EXPECT_EQ(status_of(ask(get("/now"))), 200);
     client->read_on();
     world_.run_for(std::chrono::seconds(1));
-    EXPECT_EQ(status_of(ask(get("/now"))), 200);
+    EXPECT_EQ(status_of(ask(get("/big?n=3000000"))), 200);
+}
+
+TEST_F(HttpLimits, TakesAWholePipelineBeforeItsAnswersAreRead) {
+    const auto client = connect();
+    client->stop_reading();
+    for (int i = 0; i < 10; ++i) {
+        client->send(post("/now", std::string(kMiB, 'x')));
+    }
+    world_.run_for(std::chrono::seconds(5));
+    EXPECT_EQ(client->unsent(), 0);
+
+    client->read_on();
+    world_.run_for(std::chrono::seconds(5));
+    EXPECT_EQ(count_answers(client->take()), 10);
 }
 
 TEST_F(HttpLimits, AnswersNoMoreWhileNobodyReads) {

@@ -11,6 +11,7 @@
 #include "async/deadline.h"
 #include "base/id.h"
 #include "base/time.h"
+#include "env/client_budget.h"
 #include "kv/session_token.h"
 
 namespace kvstore::kv {
@@ -38,6 +39,9 @@ struct CallContext {
     // The conditions of a write's operations are about this shard: in another, as of a keyspace
     // that was made anew, they do not hold, whatever revisions it has. 0: about any.
     ShardId conditions_of{};
+    // Counts the values that get_many() and scan() copy, and may fail them. Outlives the call.
+    // Null: they are not counted.
+    env::ReadLoan* loan = nullptr;
 };
 
 }  // namespace kvstore::kv

@@ -176,6 +176,11 @@ Status too_many_values(std::size_t bytes_max) {
                 " bytes together; ask for fewer keys"};
 }
 
+// Runs on any thread.
+Status borrow(env::ReadLoan* loan, std::size_t bytes) {
+    return loan != nullptr ? loan->grow(bytes) : Status();
+}
+
 // Adds what a shard gave to the page of all, as far as there is room for: a shard gives one row
 // whatever its size. Lowers `bytes_max`.
 void add_rows(mvcc::ScanPage page, mvcc::ScanRequest& request, mvcc::ScanPage& all) {
@@ -312,7 +317,8 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
     }
     const std::uint64_t now = hiding_time(env_, shard->group(), began);
     const Revision cleared = shard->group().shard().cleared_below();
-    auto find = [keys, now, cleared, values_bytes_max](storage::View* view) -> Result<Records> {
+    auto find = [keys, now, cleared, values_bytes_max, loan = context->loan](
+                    storage::View* view) -> Result<Records> {
         Records records;
         records.reserve(keys->size());
         std::size_t bytes = 0;
@@ -335,6 +341,7 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
             if (bytes > values_bytes_max) {
                 return too_many_values(values_bytes_max);
             }
+            KVSTORE_TRY_OK(borrow(loan, record->value.size()));
             records.push_back(record->has_expired(now)
                                   ? MaybeRecord()
                                   : MaybeRecord(OwnedRecord::copy_of(*record)));
@@ -368,8 +375,14 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
     }
     const std::size_t rows_max = options_.limits.scan_rows_max;
     request.limit = request.limit == 0 ? rows_max : std::min(request.limit, rows_max);
-    auto find = [&request](storage::View* view) {
-        return mvcc::Shard::scan(view, request);
+    auto find = [&request, loan = context->loan](storage::View* view) -> Result<mvcc::ScanPage> {
+        KVSTORE_TRY(mvcc::ScanPage found, mvcc::Shard::scan(view, request));
+        std::size_t bytes = 0;
+        for (const mvcc::ScanRow& row : found.rows) {
+            bytes += row.key.size() + row.value.size();
+        }
+        KVSTORE_TRY_OK(borrow(loan, bytes));
+        return found;
     };
     auto page = co_await replication::read_view<mvcc::ScanPage>(&env_, &shard->group(), find);
     if (page.ok()) {

@@ -426,6 +426,14 @@ const std::array kSettings{
             [](const C& c) {
                 return std::to_string(c.limits.memory_bytes_max);
             }},
+    Setting{"limits.client_bytes_max",
+            "requests and replies of all clients; 0: 1/4 of the memory, up to 2GiB",
+            [](C& c, T t) {
+                return set_size(c.client_bytes_max, t, parse_size(t) == 0U ? 0 : 16 * kMiB, kTiB);
+            },
+            [](const C& c) {
+                return std::to_string(c.client_bytes_max);
+            }},
     Setting{"limits.connections_max",
             "client connections of each protocol",
             [](C& c, T t) { return set_count(c.connections_max, t, 1, 1'000'000); },

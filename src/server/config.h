@@ -63,6 +63,8 @@ struct Config {
     // What the process uses, as INFO tells it; null: not known.
     env::ProcessUsage (*process_usage)() = nullptr;
     Duration request_timeout = std::chrono::seconds(60);
+    // The memory for requests and replies; 0: derived from the limit in `process_usage`.
+    std::uint64_t client_bytes_max = 0;
     std::uint64_t proposal_bytes_max = 256ULL << 20U;
     std::uint64_t lsm_cache_bytes = 256ULL << 20U;
     std::uint64_t lsm_write_buffer_bytes = 256ULL << 20U;

@@ -43,11 +43,20 @@ kv::Kv::Options kv_options(const Config& config) {
     return options;
 }
 
+std::size_t client_bytes_of(const Config& config) {
+    if (config.client_bytes_max != 0) {
+        return config.client_bytes_max;
+    }
+    return env::ClientBudget::default_bytes(
+        config.process_usage != nullptr ? config.process_usage().limit_bytes : 0);
+}
+
 }  // namespace
 
 Node::Node(StartKey /*key*/, env::Env& env, Config config)
     : env_(env),
       config_(std::move(config)),
+      budget_(client_bytes_of(config_)),
       door_(env.clock),
       gate_(env.scheduler),
       started_(env.clock.now()) {}
@@ -83,6 +92,7 @@ async::Task<Status> Node::open(Callback<void()> on_shutdown) {
     }
     make_front_ends(std::move(on_shutdown));
     add_metrics();
+    add_budget_metrics();
     if (config_.performance_log_interval.count() > 0) {
         gate_.spawn(performance_loop());
     }
@@ -249,11 +259,14 @@ void Node::make_front_ends(Callback<void()> on_shutdown) {
     resp::Options resp_options;
     resp_options.connections_max = config_.connections_max;
     resp_options.request_timeout = config_.request_timeout;
+    // One pipeline alone does not fill the room for writes under way.
+    resp_options.waiting_bytes_max =
+        std::min<std::size_t>(resp_options.waiting_bytes_max, config_.proposal_bytes_max / 4);
     resp_options.durability = durability_name(config_.durability);
     resp_options.port = resp_listener_->local().port;
     resp_options.on_shutdown = std::move(on_shutdown);
     resp_options.process_usage = config_.process_usage;
-    resp_ = std::make_unique<resp::RespServer>(*kv_, std::move(resp_options), registry_);
+    resp_ = std::make_unique<resp::RespServer>(*kv_, budget_, std::move(resp_options), registry_);
 }
 
 rest::PageGuard Node::page_guard() const {
@@ -282,7 +295,7 @@ Status Node::listen() {
     http_options.header_bytes_max += 8 * config_.limits.key_bytes_max;
     http_options.body_timeout = config_.request_timeout;
     http_options.header_timeout = std::min(http_options.header_timeout, config_.request_timeout);
-    http_ = std::make_unique<http::Server>(env_, door_, http_options);
+    http_ = std::make_unique<http::Server>(env_, door_, budget_, http_options);
     const auto accept_http = [this](env::Connection& connection) {
         return http_->accept(connection);
     };
@@ -422,10 +435,6 @@ void Node::add_metrics() {
     wal_counter("kvstore_wal_syncs_total",
                 "Times the log was made durable.",
                 &storage::WalStatistics::sync_count);
-    // Every entry of the log is one command of a shard.
-    wal_counter("kvstore_storage_operations_total",
-                "Commands that the shards of this node took.",
-                &storage::WalStatistics::entry_count);
     registrations_.push_back(registry_.add_gauge_callback(
         "kvstore_http_connections_open", "Connections of HTTP clients now.", {}, [this] {
             return static_cast<double>(http_->statistics().connection_count);
@@ -470,6 +479,28 @@ void Node::add_metrics() {
             }
             return keys;
         }));
+}
+
+void Node::add_budget_metrics() {
+    registry_
+        .add_gauge("kvstore_client_memory_limit_bytes",
+                   "The memory that requests and replies may hold together.")
+        .set(static_cast<std::int64_t>(budget_.bytes_max()));
+    registrations_.push_back(
+        registry_.add_gauge_callback("kvstore_client_memory_bytes",
+                                     "The memory that requests and replies hold now.",
+                                     {},
+                                     [this] { return static_cast<double>(budget_.measure()); }));
+    registrations_.push_back(registry_.add_counter_callback(
+        "kvstore_client_memory_evictions_total",
+        "Connections that were closed because the memory for clients was full.",
+        {},
+        [this] { return static_cast<double>(budget_.statistics().evictions); }));
+    registrations_.push_back(registry_.add_counter_callback(
+        "kvstore_client_memory_refusals_total",
+        "Requests that were refused because the memory for clients had no room for them.",
+        {},
+        [this] { return static_cast<double>(budget_.statistics().refusals); }));
 }
 
 // "Monitor the performance via logs": a line now and then, when there was something to tell.

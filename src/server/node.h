@@ -10,6 +10,7 @@
 #include "async/task.h"
 #include "base/callback.h"
 #include "base/status.h"
+#include "env/client_budget.h"
 #include "env/env.h"
 #include "frontend/resp/server.h"
 #include "frontend/rest/service.h"
@@ -80,6 +81,7 @@ private:
     [[nodiscard]] rest::PageGuard page_guard() const;
     Status listen();
     void add_metrics();
+    void add_budget_metrics();
     std::vector<rest::ReadyCheck> ready_checks();
     Status fenced_replicas();
     Status clock_status();
@@ -96,6 +98,7 @@ private:
     std::unique_ptr<replication::Host> host_;
     std::unique_ptr<kv::Kv> kv_;
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
+    env::ClientBudget budget_;
     FrontDoor door_;
     LeaderWatch leaders_;
     std::unique_ptr<rest::RestService> rest_;

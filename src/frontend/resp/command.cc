@@ -83,6 +83,14 @@ Outcome Call::integer(std::int64_t number) {
     return Outcome::kReplied;
 }
 
+bool Call::make_room(std::size_t bytes) {
+    const Status room = session_.account()->make_room(bytes);
+    if (!room.ok()) {
+        reply_.status(room);
+    }
+    return room.ok();
+}
+
 storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     storage::Lookup found = storage::Lookup::kAbsent;
     if (loaded_.empty()) {

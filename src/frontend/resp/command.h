@@ -92,7 +92,9 @@ public:
     void clear();
     // Valid until changed.
     [[nodiscard]] Arguments views() const { return views_; }
-    [[nodiscard]] std::size_t byte_count() const { return bytes_.size(); }
+    [[nodiscard]] std::size_t byte_count() const {
+        return bytes_.size() + (views_.size() * sizeof(ByteView));
+    }
 
 private:
     Bytes bytes_;
@@ -163,6 +165,9 @@ public:
     Outcome fail(std::string_view error);
     Outcome syntax_error() { return fail("ERR syntax error"); }
     Outcome integer(std::int64_t number);
+    // Asks for the memory of a large reply, before it is written.
+    // Returns: false when there is none; the error is the reply then.
+    [[nodiscard]] bool make_room(std::size_t bytes);
 
     // ---- read ----
 

@@ -158,8 +158,8 @@ void RequestParser::rewind() {
     places_.clear();
     views_.clear();
     if (places_.capacity() > kKeptPlacesMax) {
-        places_ = {};
-        views_ = {};
+        places_.shrink_to_fit();
+        views_.shrink_to_fit();
     }
 }
 

@@ -54,6 +54,10 @@ public:
 
     // How large the input must at least become before anything more can be read; 0: not known.
     [[nodiscard]] std::size_t wanted() const { return wanted_; }
+    // The memory that the arguments of a half-received request take once it is whole.
+    [[nodiscard]] std::size_t byte_count() const {
+        return places_.size() * (sizeof(Place) + sizeof(ByteView));
+    }
 
 private:
     struct Place {

@@ -9,6 +9,7 @@
 #include "async/task.h"
 #include "base/callback.h"
 #include "base/time.h"
+#include "env/client_budget.h"
 #include "env/network.h"
 #include "env/process_usage.h"
 #include "kv/kv.h"
@@ -19,8 +20,8 @@ namespace kvstore::resp {
 struct Options {
     std::size_t connections_max = 10'000;
     unsigned databases = 16;
-    // How many commands of one connection may wait for their outcome, and their bytes. Beyond it,
-    // the connection is not read further until some are answered.
+    // How many commands of one connection may wait for their outcome, and the bytes of their
+    // requests and expected replies. Beyond it, no more commands start until some are answered.
     std::size_t commands_waiting_max = 16'384;
     std::size_t waiting_bytes_max = 64U << 20U;
     // Of one request; a longer one ends the connection.
@@ -47,7 +48,7 @@ class Hub;
 // Runs on   One core.
 class RespServer {
 public:
-    RespServer(kv::Kv& kv, Options options, metrics::Registry& registry);
+    RespServer(kv::Kv& kv, env::ClientBudget& budget, Options options, metrics::Registry& registry);
     RespServer(const RespServer&) = delete;
     RespServer& operator=(const RespServer&) = delete;
     ~RespServer();

@@ -3,6 +3,7 @@
 #include "base/clean_text.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "frontend/rest/internal/json_cost.h"
 
 namespace kvstore::rest {
 namespace {
@@ -12,6 +13,10 @@ namespace json = boost::json;
 constexpr std::string_view kJsonType = "application/json";
 constexpr std::string_view kProblemType = "application/problem+json";
 constexpr std::size_t kJsonDepthMax = 32;
+constexpr std::size_t kJsonValuesMax = 65'536;
+constexpr std::size_t kJsonValuesPerItem = 32;
+// The memory of one parsed value, in the parser's stack and in the tree.
+constexpr std::size_t kJsonValueBytes = 64;
 
 std::string_view text(json::string_view view) {
     return {view.data(), view.size()};
@@ -19,6 +24,24 @@ std::string_view text(json::string_view view) {
 
 Status invalid(std::string message) {
     return {Code::kInvalidArgument, std::move(message)};
+}
+
+// Two bytes of text can become a whole value, so the size of a body alone bounds too little.
+Status check_parsing_cost(const http::Request& request, std::size_t items_max) {
+    if (request.body.size() <= kJsonValuesMax) {
+        return {};
+    }
+    const std::size_t count_max = kJsonValuesMax + (items_max * kJsonValuesPerItem);
+    const std::size_t count = count_json_values(request.body, count_max);
+    if (count <= count_max) {
+        return request.make_room(request.body.size() + (count * kJsonValueBytes));
+    }
+    std::string why = "the body has more than " + std::to_string(count_max) + " JSON values";
+    if (items_max > 0) {
+        why += "; a batch has at most " + std::to_string(items_max) +
+               " items (limits.batch_items_max)";
+    }
+    return {Code::kTooLarge, std::move(why)};
 }
 
 http::Response problem_response(unsigned status, json::object body) {
@@ -168,7 +191,8 @@ void put_session(http::Response& to, const kv::SessionToken& session) {
 
 // ---- requests ----
 
-Result<json::object> parse_object(const http::Request& request) {
+Result<json::object> parse_object(const http::Request& request, std::size_t items_max) {
+    KVSTORE_TRY_OK(check_parsing_cost(request, items_max));
     json::parse_options options;
     options.max_depth = kJsonDepthMax;
     boost::system::error_code error;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "frontend/rest/internal/answer.h"
+#include "frontend/rest/internal/json_cost.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
@@ -48,7 +49,7 @@ Result<BatchItem> read_item(const json::value& value) {
 
 Result<std::vector<BatchItem>> read_items(const http::Request& request, std::size_t count_max) {
     KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace"}));
-    KVSTORE_TRY(const json::object body, parse_object(request));
+    KVSTORE_TRY(const json::object body, parse_object(request, count_max));
     constexpr std::string_view kInItems = "it belongs to each item";
     KVSTORE_TRY_OK(check_misplaced(body, {"ttl_seconds", "expected", "expected_base64"}, kInItems));
     if (request.parameter("ttl_seconds")) {
@@ -69,7 +70,7 @@ Result<std::vector<BatchItem>> read_items(const http::Request& request, std::siz
 
 Result<std::vector<Bytes>> read_keys(const http::Request& request, std::size_t count_max) {
     KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "consistency", "max_staleness"}));
-    KVSTORE_TRY(const json::object body, parse_object(request));
+    KVSTORE_TRY(const json::object body, parse_object(request, count_max));
     return keys_member(body, "keys", count_max);
 }
 
@@ -101,6 +102,39 @@ json::object batch_body(const kv::BatchOutcome& outcome) {
         body["revision"] = outcome.revision.value();
     }
     return body;
+}
+
+// Writes one item at a time and frees its record, so that the values are held only once.
+http::Response records_response(const http::Request& request,
+                                const std::vector<Bytes>& keys,
+                                std::vector<std::optional<kv::OwnedRecord>> records,
+                                std::uint64_t now_ms) {
+    constexpr std::size_t kItemOverhead = 256;
+    std::size_t size = 0;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        const std::optional<kv::OwnedRecord>& record = records[i];
+        size += kItemOverhead + json_size_of(keys[i]) + (record ? json_size_of(record->value) : 0);
+    }
+    if (const Status room = request.make_room(size); !room.ok()) {
+        return problem(room);
+    }
+    http::Response response;
+    response.content_type = "application/json";
+    response.body.reserve(size);
+    response.body += R"({"results":[)";
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        const std::optional<kv::OwnedRecord> record = std::move(records[i]);
+        json::object result;
+        put_bytes(result, "key", keys[i]);
+        result["found"] = record.has_value();
+        if (record) {
+            put_record(result, record->value, record->record, now_ms);
+        }
+        response.body += i > 0 ? "," : "";
+        response.body += json::serialize(result);
+    }
+    response.body += "]}";
+    return response;
 }
 
 }  // namespace
@@ -147,26 +181,11 @@ async::Task<http::Response> RestService::batch_get(http::Request request, kv::Ca
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
-    const auto records =
-        co_await kv_.get_many(std::move(context), keyspace, *keys, kAnswerBytesMax);
+    auto records = co_await kv_.get_many(std::move(context), keyspace, *keys, kAnswerBytesMax);
     if (!records.ok()) {
         co_return problem(records.status());
     }
-    const std::uint64_t now = kv_.now_ms();
-    json::array results;
-    results.reserve(keys->size());
-    for (std::size_t i = 0; i < keys->size(); ++i) {
-        json::object result;
-        put_bytes(result, "key", (*keys)[i]);
-        const std::optional<kv::OwnedRecord>& record = (*records)[i];
-        result["found"] = record.has_value();
-        if (record) {
-            put_record(result, record->value, record->record, now);
-        }
-        results.push_back(std::move(result));
-    }
-    json::object body{{"results", std::move(results)}};
-    co_return json_response(200, body);
+    co_return records_response(request, *keys, *std::move(records), kv_.now_ms());
 }
 
 async::Task<http::Response> RestService::batch_delete(http::Request request,

@@ -101,7 +101,7 @@ public:
             [] { return std::vector<kvstore::rest::ReadyCheck>(); },
             *administration_);
         server_ = std::make_unique<kvstore::http::Server>(
-            machine_.env(), *service_, kvstore::http::ServerOptions{});
+            machine_.env(), *service_, budget_, kvstore::http::ServerOptions{});
         auto listener = machine_.env().network.listen(
             {.host = machine_.name(), .port = kPort},
             [this](kvstore::env::Connection& connection) { return server_->accept(connection); });
@@ -154,6 +154,7 @@ private:
     std::unique_ptr<kvstore::kv::Kv> kv_;
     std::unique_ptr<kvstore::kv::Administration> administration_;
     std::unique_ptr<kvstore::rest::RestService> service_;
+    kvstore::env::ClientBudget budget_;
     std::unique_ptr<kvstore::http::Server> server_;
     std::unique_ptr<kvstore::env::Listener> listener_;
 };

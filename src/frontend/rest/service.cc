@@ -11,6 +11,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
+#include "kv/metrics.h"
 
 namespace kvstore::rest {
 
@@ -137,6 +138,7 @@ RestService::RestService(kv::Kv& kv,
       measured_{
           .requests = registry.add_counter(
               "kvstore_requests_total", "Requests answered, by protocol.", {{"protocol", "http"}}),
+          .writes = kv::add_writes_counter(registry),
           .duration = registry.add_histogram("kvstore_request_duration_seconds",
                                              "Time from a whole request to its answer.",
                                              {{"protocol", "http"}},
@@ -274,7 +276,7 @@ async::Task<http::Response> RestService::dispatch(http::Request request) {
 
 async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
                                                            http::Request request) {
-    const auto context = context_of(request);
+    auto context = context_of(request);
     if (!context.ok()) {
         co_return problem(context.status());
     }
@@ -286,7 +288,14 @@ async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
             co_return problem(newest.status());
         }
     }
+    env::ReadLoan loan(request.account);
+    context->loan = &loan;
+    const bool is_write =
+        method_of(request) != http::Method::kGet && answer != &RestService::batch_get;
     http::Response response = co_await (this->*answer)(std::move(request), *context);
+    if (is_write && response.status < 300) {
+        measured_.writes.add();
+    }
     put_session(response, *context->session);
     co_return response;
 }

@@ -58,6 +58,7 @@ public:
 private:
     struct Measured {
         metrics::Counter& requests;
+        metrics::Counter& writes;
         metrics::Histogram& duration;
     };
 

@@ -1,23 +1,27 @@
 #include "http/internal/connection_state.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/log.h"
 
 namespace kvstore::http {
 namespace {
 
 // A request counts as this much more than its body, for headers and bookkeeping.
 constexpr std::size_t kRequestOverhead = 4096;
-// Input above this stays with the operating system while a request is answered.
-constexpr std::size_t kWaitingInputMax = 256U << 10U;
+// A smaller answer is sent without asking the budget first.
+constexpr std::size_t kLargeAnswerBytes = 1U << 20U;
 
 }  // namespace
 
 Server::ConnectionState::ConnectionState(Server& server, env::Connection& connection)
-    : server_(server), number_(++server.connections_ever_), connection_(&connection) {
+    : server_(server),
+      number_(++server.connections_ever_),
+      connection_(&connection),
+      account_(server.budget_, *this) {
+    flow_.emplace(server.env_.clock, connection, server.budget_.bytes_max(), [this] { advance(); });
     server_.connections_.emplace(number_, this);
     ++server_.statistics_.connection_count;
     set_deadline();
@@ -25,12 +29,12 @@ Server::ConnectionState::ConnectionState(Server& server, env::Connection& connec
 
 Server::ConnectionState::~ConnectionState() {
     KVSTORE_ASSERT(connection_ == nullptr);
-    KVSTORE_ASSERT(charged_ == 0);
 }
 
 // ---- the connection ----
 
 void Server::ConnectionState::on_output_drained() {
+    flow_->on_output_drained();
     // What was not read meanwhile could not be sent.
     header_begin_.reset();
     body_begin_.reset();
@@ -42,14 +46,19 @@ void Server::ConnectionState::on_input_end() {
     advance();
 }
 
-void Server::ConnectionState::on_closed() {
+void Server::ConnectionState::on_closed(const Status& reason) {
+    if (reason.code() == Code::kTooLarge) {
+        log_warning("a client sent too much at once; the connection is closed",
+                    {{"client", describe()}});
+    }
     if (timer_ != env::TimerId()) {
         server_.env_.clock.cancel_timer(timer_);
         timer_ = env::TimerId();
     }
     connection_ = nullptr;
+    flow_.reset();
     reader_.reset();
-    recharge();
+    account_.update();
     server_.connections_.erase(number_);
     --server_.statistics_.connection_count;
 }
@@ -75,7 +84,7 @@ void Server::ConnectionState::abort() {
 // ---- requests ----
 
 bool Server::ConnectionState::is_backed_up() const {
-    return connection_->output_size() > env::Connection::kOutputHighWater;
+    return flow_->is_backed_up();
 }
 
 bool Server::ConnectionState::may_take() const {
@@ -123,15 +132,12 @@ bool Server::ConnectionState::take() {
         refuse(reader_->refusal()->status, reader_->refusal()->why);
         return false;
     }
-    if (reader_->is_done()) {
-        finish_request();
-        return true;
+    const bool is_small = reader_->is_done() && reader_->body_size() <= kRequestOverhead;
+    if ((!is_small && !admit(0)) || !reader_->is_done()) {
+        return false;
     }
-    recharge();
-    if (!server_.has_room(0)) {
-        refuse(503, "too many bytes of requests and answers under way; try again");
-    }
-    return false;
+    finish_request();
+    return true;
 }
 
 void Server::ConnectionState::note_headers() {
@@ -142,8 +148,8 @@ void Server::ConnectionState::note_headers() {
     if (reader_->refusal()) {
         return;
     }
-    if (!server_.has_room(std::max(kRequestOverhead, reader_->announced()))) {
-        refuse(503, "too many bytes of requests and answers under way; try again");
+    if (reader_->announced() > reader_->body_size() &&
+        !admit(reader_->announced() - reader_->body_size())) {
         return;
     }
     if (reader_->awaits_continue()) {
@@ -160,6 +166,8 @@ void Server::ConnectionState::finish_request() {
     header_begin_.reset();
     body_begin_.reset();
     request.peer = connection_->peer();
+    request.account = &account_;
+    is_read_ = request.method == Method::kGet;
     if (request.path.empty()) {
         ++server_.statistics_.refused_count;
         send(server_.service_.refuse(400, "malformed request target"));
@@ -167,12 +175,11 @@ void Server::ConnectionState::finish_request() {
     }
     Response response;
     if (server_.service_.try_handle(request, response)) {
-        send(response);
+        send_if_room(response);
         return;
     }
     is_answering_ = true;
     answering_bytes_ = kRequestOverhead + request.body.size();
-    recharge();
     if (!server_.gate_.spawn(answer_later(shared_from_this(), std::move(request)))) {
         is_answering_ = false;
         answering_bytes_ = 0;
@@ -185,15 +192,26 @@ async::Task<void> Server::ConnectionState::answer_later(std::shared_ptr<Connecti
     const Response response = co_await self->server_.service_.handle(std::move(request));
     self->is_answering_ = false;
     self->answering_bytes_ = 0;
-    if (self->connection_ == nullptr) {
-        self->recharge();
+    if (self->connection_ == nullptr || self->is_closing_) {
         co_return;
     }
-    self->send(response);
+    self->send_if_room(response);
     self->advance();
 }
 
 // ---- answers ----
+
+// The answer to a write is always sent, since a refusal would say that nothing was done.
+void Server::ConnectionState::send_if_room(const Response& response) {
+    if (is_read_ && response.body.size() > kLargeAnswerBytes) {
+        if (const Status room = account_.make_room(response.body.size()); !room.ok()) {
+            ++server_.statistics_.refused_count;
+            send(server_.service_.refuse(503, room.message()));
+            return;
+        }
+    }
+    send(response);
+}
 
 void Server::ConnectionState::send(const Response& response) {
     using internal::Afterwards;
@@ -206,7 +224,6 @@ void Server::ConnectionState::send(const Response& response) {
                     body_mode_,
                     is_http_10_ ? Afterwards::kSayKeepAlive : Afterwards::kKeepAlive);
     connection_->flush_later();
-    recharge();
 }
 
 void Server::ConnectionState::send_and_close(const Response& response) {
@@ -214,7 +231,6 @@ void Server::ConnectionState::send_and_close(const Response& response) {
     connection_->flush_later();
     is_closing_ = true;
     connection_->close(env::Connection::CloseMode::kAfterFlush);
-    recharge();
     expect_by(MonotonicTime::max());
 }
 
@@ -228,27 +244,17 @@ void Server::ConnectionState::refuse(unsigned status, std::string_view why) {
 
 // What follows from where the connection stands after it was advanced.
 void Server::ConnectionState::settle() {
+    account_.update();
     if (connection_ == nullptr || is_closing_) {
         return;
     }
-    pause_when_waiting();
+    flow_->update(!may_take());
     if (has_input_ended_ && may_take()) {
         is_closing_ = true;
         connection_->close(env::Connection::CloseMode::kAfterFlush);
         return;
     }
     set_deadline();
-}
-
-void Server::ConnectionState::pause_when_waiting() {
-    const bool is_waiting = is_answering_ || is_backed_up();
-    if (is_waiting && !is_input_paused_ && connection_->input().size() > kWaitingInputMax) {
-        is_input_paused_ = true;
-        connection_->pause_input();
-    } else if (!is_waiting && is_input_paused_) {
-        is_input_paused_ = false;
-        connection_->resume_input();
-    }
 }
 
 // ---- time ----
@@ -258,6 +264,7 @@ void Server::ConnectionState::set_deadline() {
     if (is_answering_) {
         expect_by(MonotonicTime::max());
     } else if (!reader_ || is_backed_up()) {
+        idle_output_ = connection_->output_size();
         expect_by(now + server_.options_.idle_timeout);
     } else if (!reader_->has_headers()) {
         header_begin_ = header_begin_.value_or(now);
@@ -306,21 +313,52 @@ void Server::ConnectionState::on_timeout() {
         refuse(408, "the request did not arrive in time");
         return;
     }
+    if (is_backed_up()) {
+        if (connection_->output_size() < idle_output_) {
+            set_deadline();  // the client reads slowly
+            return;
+        }
+        log_warning("a client does not read its answers; the connection is closed",
+                    {{"client", describe()}});
+    }
     is_closing_ = true;
     connection_->close(env::Connection::CloseMode::kAfterFlush);
 }
 
 // ---- memory ----
 
-void Server::ConnectionState::recharge() {
-    std::size_t bytes = answering_bytes_;
-    bytes += connection_ != nullptr ? connection_->output_size() : 0;
-    bytes += reader_ ? kRequestOverhead + reader_->body_size() : 0;
-    // Headers are read when they are whole.
-    bytes += reader_ && !reader_->has_headers() ? connection_->input().size() : 0;
-    server_.memory_bytes_ += bytes;
-    server_.memory_bytes_ -= charged_;
-    charged_ = bytes;
+// Returns: whether the request that is arriving may hold `bytes` more. If not, it was refused.
+bool Server::ConnectionState::admit(std::size_t bytes) {
+    const Status room = account_.make_room(bytes);
+    if (room.ok()) {
+        return true;
+    }
+    // Behind unread answers the client may never see the refusal.
+    if (connection_->output_size() > env::Connection::kOutputLowWater) {
+        log_warning("the memory for clients is full; a pipeline is cut off",
+                    {{"client", describe()}, {"reason", room.message()}});
+    }
+    refuse(room.code() == Code::kTooLarge ? 413 : 503, room.message());
+    return false;
+}
+
+env::Holding Server::ConnectionState::measure() {
+    const std::size_t arriving =
+        reader_ ? kRequestOverhead + reader_->head_size() + reader_->body_size() : 0;
+    return {.bytes = flow_ ? flow_->measure() + arriving : 0, .pinned_bytes = answering_bytes_};
+}
+
+std::string Server::ConnectionState::describe() const {
+    return "http " + connection_->peer().to_string();
+}
+
+void Server::ConnectionState::evict(const Status& why) {
+    if (reader_ && !is_advancing_ && !is_closing_ && connection_->output_size() == 0) {
+        refuse(503, why.message());
+        return;
+    }
+    is_closing_ = true;
+    abort();
 }
 
 }  // namespace kvstore::http

@@ -84,9 +84,12 @@ void RequestReader::take_headers() {
     has_headers_ = true;
     const auto& message = parser_.get();
     request_.method = to_method(message.method());
+    head_size_ = message.target().size();
     for (const auto& field : message) {
         request_.headers.emplace_back(std::string(view(field.name_string())),
                                       std::string(view(field.value())));
+        head_size_ +=
+            sizeof(Headers::value_type) + field.name_string().size() + field.value().size();
     }
     if (!parse_target(view(message.target()), request_)) {
         request_.path.clear();

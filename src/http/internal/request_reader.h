@@ -37,6 +37,8 @@ public:
     [[nodiscard]] const std::optional<Refusal>& refusal() const { return refusal_; }
     [[nodiscard]] bool has_headers() const { return has_headers_; }
     [[nodiscard]] bool is_done() const { return parser_.is_done() && !refusal_; }
+    // The memory of the request line and the headers, once they are whole.
+    [[nodiscard]] std::size_t head_size() const { return head_size_; }
     // What has come of the body.
     [[nodiscard]] std::size_t body_size() const { return parser_.get().body().size(); }
 
@@ -65,6 +67,7 @@ private:
     boost::beast::http::request_parser<boost::beast::http::string_body> parser_;
     Request request_;
     std::optional<Refusal> refusal_;
+    std::size_t head_size_ = 0;
     std::size_t announced_ = 0;
     bool has_headers_ = false;
     bool awaits_continue_ = false;

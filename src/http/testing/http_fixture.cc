@@ -126,7 +126,7 @@ HttpFixture::~HttpFixture() {
 }
 
 void HttpFixture::start() {
-    server_ = std::make_unique<Server>(machine_.env(), service_, options_);
+    server_ = std::make_unique<Server>(machine_.env(), service_, *budget_, options_);
     auto listening = machine_.env().network.listen(
         {.host = machine_.name(), .port = kPort},
         [this](env::Connection& connection) { return server_->accept(connection); });

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -101,6 +102,7 @@ protected:
     sim::Host& machine_ = world_.add_host("n1");
     ScriptedService service_;
     ServerOptions options_;
+    std::optional<env::ClientBudget> budget_{std::in_place};
     std::unique_ptr<Server> server_;
     std::unique_ptr<env::Listener> listener_;
 };

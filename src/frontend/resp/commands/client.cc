@@ -38,7 +38,8 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
     text += " qbuf=" + std::to_string(session.input_size());
     text += " qbuf-free=0 argv-mem=0 multi-mem=" + std::to_string(queue.byte_count());
     text += " rbs=0 rbp=0 obl=0 oll=0 omem=" + std::to_string(session.output_size());
-    text += " tot-mem=" + std::to_string(session.input_size() + session.output_size());
+    text += " tot-mem=" +
+            std::to_string(session.input_size() + session.output_size() + session.command_bytes());
     text += " events=r cmd=" + std::string(facts.last_command);
     text += " user=default redir=-1 resp=";
     text += session.protocol() == Protocol::kResp2 ? "2" : "3";

@@ -129,7 +129,13 @@ Outcome command_count(Call& call) {
     return call.integer(static_cast<std::int64_t>(CommandTable::all().size()));
 }
 
+// About the size of the reply for one name. A request may repeat a name any number of times.
+constexpr std::size_t kDescriptionBytes = 512;
+
 Outcome command_info(Call& call) {
+    if (!call.make_room(call.size() * kDescriptionBytes)) {
+        return Outcome::kReplied;
+    }
     if (call.size() <= 2) {
         call.reply().array(CommandTable::all().size());
         for (const CommandSpec& spec : CommandTable::all()) {
@@ -161,6 +167,9 @@ void reply_docs(ReplyWriter& reply, const CommandSpec& spec) {
 }
 
 Outcome command_docs(Call& call) {
+    if (!call.make_room(call.size() * kDescriptionBytes)) {
+        return Outcome::kReplied;
+    }
     std::vector<const CommandSpec*> shown;
     for (std::size_t at = 2; at < call.size(); ++at) {
         const CommandSpec* const spec = CommandTable::find(call[at]);

@@ -171,6 +171,9 @@ Outcome lcs_command(Call& call) {
         return call.fail(
             "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
     }
+    if (!call.make_room((a.size() + 1) * (b.size() + 1) * sizeof(std::uint32_t))) {
+        return Outcome::kReplied;
+    }
     const LcsTable table(a, b);
     if (options.wants_length) {
         return call.integer(table.at(a.size(), b.size()));

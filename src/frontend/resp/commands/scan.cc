@@ -121,6 +121,7 @@ async::Task<void> keys(AwaitedCall* call) {
     std::size_t count = 0;
     ReplyWriter writer(found, call->reply.protocol(), nullptr);
     Bytes from = all.from;
+    const std::size_t held_before = call->slot->held_bytes;
     while (true) {
         mvcc::ScanRequest request = all;
         request.from = from;
@@ -129,13 +130,24 @@ async::Task<void> keys(AwaitedCall* call) {
             call->reply.status(page.status());
             co_return;
         }
+        Session* const session = call->slot->listener();
+        if (session == nullptr) {
+            co_return;
+        }
         for (const mvcc::ScanRow& row : page->rows) {
             if (glob_matches(pattern, row.key)) {
                 writer.bulk(row.key);
                 ++count;
             }
         }
-        if (!page->has_more || call->session() == nullptr) {
+        // Asks for the whole reply, so that the error tells whether it can ever fit.
+        session->hold(*call->slot, held_before);
+        if (const Status room = session->account()->make_room(found.size()); !room.ok()) {
+            call->reply.status(room);
+            co_return;
+        }
+        session->hold(*call->slot, held_before + found.size());
+        if (!page->has_more) {
             break;
         }
         from = std::move(page->next);

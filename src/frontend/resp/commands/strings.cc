@@ -6,6 +6,7 @@
 #include "base/parse.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/commands.h"
+#include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
 namespace {
@@ -213,6 +214,24 @@ Outcome set_many(Call& call, mvcc::ConditionKind condition, const Finisher& fini
     return call.write(command, finisher, 1);
 }
 
+// An MGET whose reply passes this size is measured before it is written.
+constexpr std::size_t kUnmeasuredReplyMax = 1U << 20U;
+
+// Returns: at least the size of the reply to an MGET; nullopt when a record must be loaded.
+std::optional<std::size_t> measure_values(Call& call) {
+    constexpr std::size_t kFramingMax = 16;
+    const Statistics counted = call.hub().statistics();
+    std::size_t size = call.size() * kFramingMax;
+    storage::Lookup found = storage::Lookup::kAbsent;
+    for (std::size_t i = 1; i < call.size() && found != storage::Lookup::kMustWait; ++i) {
+        mvcc::Record record;
+        found = call.find(i - 1, call[i], &record);
+        size += found == storage::Lookup::kFound ? record.value.size() : 0;
+    }
+    call.hub().statistics() = counted;  // measuring is neither a hit nor a miss
+    return found != storage::Lookup::kMustWait ? std::optional(size) : std::nullopt;
+}
+
 }  // namespace
 
 // ---- read ----
@@ -228,8 +247,22 @@ Outcome get_command(Call& call) {
 }
 
 Outcome mget_command(Call& call) {
+    Bytes& reply = call.reply().bytes();
+    const std::size_t mark = reply.size();
+    std::optional<std::size_t> size;
     call.reply().array(call.size() - 1);
     for (std::size_t i = 1; i < call.size(); ++i) {
+        if (!size && reply.size() - mark > kUnmeasuredReplyMax) {
+            size = measure_values(call);
+            if (!size) {
+                return Outcome::kMustWait;
+            }
+            if (const Status room = call.session().account()->make_room(*size); !room.ok()) {
+                reply.resize(mark);
+                return call.fail(error_text(room));
+            }
+            reply.reserve(mark + *size);
+        }
         mvcc::Record record;
         switch (call.find(i - 1, call[i], &record)) {
             case storage::Lookup::kFound: call.reply().bulk(record.value); break;

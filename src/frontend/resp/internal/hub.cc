@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "kv/metrics.h"
 
 namespace kvstore::resp {
 namespace {
@@ -40,8 +41,9 @@ std::string hexadecimal(std::uint64_t number) {
 
 }  // namespace
 
-Hub::Hub(kv::Kv& kv, Options options, metrics::Registry& registry)
+Hub::Hub(kv::Kv& kv, env::ClientBudget& budget, Options options, metrics::Registry& registry)
     : kv_(kv),
+      budget_(budget),
       options_(std::move(options)),
       applies_at_once_(options_.durability == "memory"),
       configuration_(options_, kv.limits()),
@@ -53,12 +55,15 @@ Hub::Hub(kv::Kv& kv, Options options, metrics::Registry& registry)
       random_state_(kv.env().entropy.next()),
       commands_total_(registry.add_counter("kvstore_resp_commands_total",
                                            "Commands of Redis clients that were taken.")),
+      writes_total_(kv::add_writes_counter(registry)),
       errors_total_(registry.add_counter("kvstore_resp_errors_total",
                                          "Errors that Redis clients were told.")),
       connections_total_(registry.add_counter("kvstore_resp_connections_total",
                                               "Connections of Redis clients since the start.")),
       connections_open_(registry.add_gauge("kvstore_resp_connections_open",
                                            "Connections of Redis clients now.")) {
+    // A pipeline whose replies are read stays far below the budget.
+    options_.waiting_bytes_max = std::min(options_.waiting_bytes_max, budget.bytes_max() / 8);
     for (int i = 0; i < 2; ++i) {
         run_id_ += hexadecimal(random());
     }
@@ -177,14 +182,15 @@ Slot& Hub::take_slot() {
 void Hub::release(Slot& slot) {
     --taken_slot_count_;
     if (free_slot_count_ >= kFreeSlotsMax || slot.reply.capacity() > kKeptReplyBytesMax ||
-        slot.byte_count > kKeptReplyBytesMax) {
+        slot.arguments.byte_count() > kKeptReplyBytesMax) {
         delete &slot;
     } else {
         slot.reply.clear();
         slot.transaction.reset();
         slot.keyspace.reset();
         slot.is_uncertain_read = false;
-        slot.byte_count = 0;
+        slot.held_bytes = 0;
+        slot.expected_bytes = 0;
         slot.session = nullptr;
         slot.next = free_slots_;
         free_slots_ = &slot;
@@ -220,23 +226,27 @@ async::Task<void> Hub::run_load(Slot* slot) {
     for (std::size_t i = 0; i < positions.count(); ++i) {
         keys.emplace_back(arguments[positions.at(i)]);
     }
-    kv::CallContext context;
-    if (slot->session != nullptr) {
-        context = slot->session->reads();
-    }
+    kv::CallContext context = slot->session->reads();
+    const std::shared_ptr<env::ClientAccount> account = slot->session->account();
+    env::ReadLoan loan(account.get());
+    context.loan = &loan;
     const kv::KeyspaceHandle keyspace = slot->keyspace;
-    const auto found = co_await kv_.get_many(context, keyspace, std::move(keys));
+    const auto found =
+        co_await kv_.get_many(context, keyspace, std::move(keys), budget_.bytes_max());
     if (!found.ok()) {
         slot->answer.reply.status(found.status());
-    } else if (slot->session != nullptr) {
+    } else if (slot->listener() != nullptr) {
         std::vector<LoadedRecord> records;
+        std::size_t bytes = 0;
         for (const auto& value : *found) {
             LoadedRecord& record = records.emplace_back();
             if (value) {
                 record = {.present = true, .record = value->record};
                 record.record.value = value->value;
+                bytes += value->value.size();
             }
         }
+        slot->session->note_read_size(bytes);
         Call call(*this, *slot->session, *slot->spec, slot->arguments.views(), slot->answer.reply);
         call.use_loaded(records);
         const Outcome outcome = slot->spec->handler(call);
@@ -342,6 +352,7 @@ async::Task<void> Hub::run_transaction_rest(Slot* slot) {
                         .slot = slot});
         call->owned.assign(step.arguments.views());
         co_await step.awaited(call.get());
+        slot->transaction->count_reply(step);
     }
     slot->transaction->write_reply(slot->answer.reply);
     slot->finish();
@@ -487,8 +498,11 @@ void Hub::reset_statistics() {
 
 // ---- the server ----
 
-RespServer::RespServer(kv::Kv& kv, Options options, metrics::Registry& registry)
-    : hub_(std::make_unique<Hub>(kv, std::move(options), registry)) {}
+RespServer::RespServer(kv::Kv& kv,
+                       env::ClientBudget& budget,
+                       Options options,
+                       metrics::Registry& registry)
+    : hub_(std::make_unique<Hub>(kv, budget, std::move(options), registry)) {}
 
 RespServer::~RespServer() = default;
 

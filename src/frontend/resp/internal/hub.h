@@ -77,7 +77,7 @@ struct Statistics {
 // Runs on   One core.
 class Hub final : public ErrorCounter {
 public:
-    Hub(kv::Kv& kv, Options options, metrics::Registry& registry);
+    Hub(kv::Kv& kv, env::ClientBudget& budget, Options options, metrics::Registry& registry);
     virtual ~Hub();
     Hub(const Hub&) = delete;
     Hub& operator=(const Hub&) = delete;
@@ -87,6 +87,7 @@ public:
 
     [[nodiscard]] kv::Kv& kv() { return kv_; }
     [[nodiscard]] env::Env& env() { return kv_.env(); }
+    [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
     // Whether a write takes effect inside its proposal.
     [[nodiscard]] bool applies_at_once() const { return applies_at_once_; }
@@ -155,6 +156,7 @@ public:
         rate_.count(turn_ms());
         commands_total_.add();
     }
+    void count_write() { writes_total_.add(); }
     void reset_statistics();
     // In the last second that is over.
     [[nodiscard]] std::uint64_t commands_per_second() { return rate_.per_second(turn_ms()); }
@@ -184,6 +186,7 @@ private:
     void note_idle();
 
     kv::Kv& kv_;
+    env::ClientBudget& budget_;
     Options options_;
     const bool applies_at_once_;
     Configuration configuration_;
@@ -219,6 +222,7 @@ private:
     std::string run_id_;
 
     metrics::Counter& commands_total_;
+    metrics::Counter& writes_total_;
     metrics::Counter& errors_total_;
     metrics::Counter& connections_total_;
     metrics::Gauge& connections_open_;

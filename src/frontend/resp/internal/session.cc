@@ -10,8 +10,11 @@
 namespace kvstore::resp {
 namespace {
 
-// Input above this stays with the operating system while nothing is parsed.
-constexpr std::size_t kIdleInputMax = 256U << 10U;
+// A new connection starts this many reads that have to wait, until their size is known.
+constexpr std::size_t kFirstReads = 16;
+
+// A larger reply is moved into an empty output instead of being copied.
+constexpr std::size_t kCopiedReplyMax = 64U << 10U;
 
 // Requests that are parsed before the first of them runs. Enough to hide a memory access, few
 // enough to stay in the first level cache.
@@ -53,6 +56,14 @@ bool reads_in_order(const kv::Keyspace& keyspace) {
     return group.can_read_now() && group.shard().engine().is_resident();
 }
 
+void move_reply(Bytes& reply, Bytes& output) {
+    if (reply.size() > kCopiedReplyMax && output.empty()) {
+        output.swap(reply);
+    } else {
+        output.append(reply);
+    }
+}
+
 }  // namespace
 
 Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
@@ -60,6 +71,11 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
       connection_(connection),
       id_(id),
       keyspace_(hub.kv().default_keyspace()),
+      account_(std::make_shared<env::ClientAccount>(hub.budget(),
+                                                    static_cast<env::MemoryHolder&>(*this))),
+      flow_(
+          hub.env().clock, connection, hub.budget().bytes_max(), [this] { on_input(connection_); }),
+      read_bytes_(hub.options().waiting_bytes_max / kFirstReads),
       pause_(hub.pause()) {
     reads_.session = std::make_shared<kv::SessionToken>();
     facts_.connected_ms = hub.turn_ms();
@@ -76,16 +92,15 @@ void Session::on_input(env::Connection& /*connection*/) {
     if (!can_parse()) {
         is_stalled_ = true;
         unfinished_since_.reset();
-        if (connection_.input().size() > kIdleInputMax && !is_input_paused_) {
-            is_input_paused_ = true;
-            connection_.pause_input();
-        }
+        flow_.update(is_stalled_);
+        report_memory();
         return;
     }
     process();
 }
 
 void Session::on_output_drained(env::Connection& /*connection*/) {
+    flow_.on_output_drained();
     wake_when_possible();
 }
 
@@ -102,7 +117,11 @@ void Session::close_when_idle() {
     }
 }
 
-void Session::on_closed(env::Connection& /*connection*/, const Status& /*reason*/) {
+void Session::on_closed(env::Connection& /*connection*/, const Status& reason) {
+    if (reason.code() == Code::kTooLarge) {
+        close_as_too_large();
+    }
+    account_->close();
     is_closing_ = true;
     while (first_ != nullptr) {
         Slot& slot = *first_;
@@ -182,8 +201,8 @@ bool Session::can_parse() const {
     return !is_closing_ && !is_awaiting_ && !is_held_by_pause() &&
            (!needs_no_slots_ || !has_slots()) &&
            slot_count_ < hub_.options().commands_waiting_max &&
-           waiting_bytes_ < hub_.options().waiting_bytes_max &&
-           connection_.output_size() <= env::Connection::kOutputHighWater;
+           held_bytes_ + expected_bytes_ < hub_.options().waiting_bytes_max &&
+           !flow_.is_backed_up();
 }
 
 bool Session::is_held_by_pause() const {
@@ -230,7 +249,7 @@ void Session::process() {
     }
     connection_.consume(taken);
     if (gathered_arguments_.capacity() > kKeptArgumentsMax) {
-        gathered_arguments_ = {};
+        gathered_arguments_ = std::vector<ByteView>();
     }
     is_processing_ = false;
     end_processing(taken);
@@ -294,6 +313,7 @@ std::size_t Session::run_gathered(std::size_t& taken) {
         }
         const Arguments arguments =
             Arguments(gathered_arguments_).subspan(request.first, request.count);
+        request_bytes_ = request.end - taken;
         if (!arguments.empty() && !dispatch(request.spec, arguments)) {
             needs_no_slots_ = !is_write_next_;
             return i;
@@ -305,15 +325,11 @@ std::size_t Session::run_gathered(std::size_t& taken) {
 
 void Session::end_processing(std::size_t taken) {
     note_rest_of_input(taken);
-    // Not before most of it is taken: with each pause more would have come than was taken since.
-    const bool is_more_wanted = !is_stalled_ || connection_.input().size() <= kIdleInputMax;
-    if (is_input_paused_ && is_more_wanted && !is_closing_) {
-        is_input_paused_ = false;
-        connection_.resume_input();
-    }
+    flow_.update(is_stalled_);
+    report_memory();
     if (!is_stalled_ && !is_closing_) {
         if (connection_.input().size() > hub_.options().request_bytes_max) {
-            close_now();
+            close_as_too_large();
             return;
         }
         if (parser_.wanted() > 0) {
@@ -418,7 +434,7 @@ bool Session::enqueue(const CommandSpec& spec, Arguments arguments) {
     }
     transaction_.add(spec, arguments);
     if (transaction_.byte_count() > hub_.options().request_bytes_max) {
-        close_now();
+        close_as_too_large();
         return true;
     }
     if (!has_slots() && reply_mode_ == ReplyMode::kOn) {
@@ -427,6 +443,7 @@ bool Session::enqueue(const CommandSpec& spec, Arguments arguments) {
     }
     Slot& slot = push_slot(spec, Slot::State::kDone);
     slot.reply = "+QUEUED\r\n";
+    hold(slot, slot.reply.size());
     drain();
     return true;
 }
@@ -446,6 +463,7 @@ void Session::reply_in_turn(std::string_view error) {
     }
     Slot& slot = push_slot(*CommandTable::find("ping"), Slot::State::kDone);
     slot.answer.reply.error(error);
+    hold(slot, slot.reply.size());
     drain();
 }
 
@@ -501,6 +519,7 @@ bool Session::run_behind_others(const CommandSpec& spec, Arguments arguments) {
         case Outcome::kReplied: {
             Slot& slot = push_slot(spec, Slot::State::kDone);
             slot.reply.swap(scratch);
+            hold(slot, slot.reply.size());
             if (!slot.reply.empty() && slot.reply.front() == '-') {
                 ++hub_.statistics_of(spec).failed_calls;
             }
@@ -541,7 +560,8 @@ void Session::pop_first() {
         last_ = nullptr;
     }
     --slot_count_;
-    waiting_bytes_ -= slot.byte_count;
+    held_bytes_ -= slot.held_bytes;
+    expected_bytes_ -= slot.expected_bytes;
     if (slot.is_uncertain_read) {
         --uncertain_reads_;
     }
@@ -556,7 +576,13 @@ void Session::on_slot_done(Slot& slot) {
     if (is_awaiting_) {
         is_awaiting_ = false;  // it was the only one
     }
+    expect(slot, 0);
+    // A read keeps its arguments. Other slots may have been charged for their reply as it grew.
+    std::size_t kept = slot.spec->kind == CommandKind::kRead ? slot.held_bytes : 0;
+    kept += slot.transaction != nullptr ? slot.transaction->byte_count() : 0;
+    hold(slot, kept + slot.reply.size());
     drain();
+    flow_.update(is_stalled_);
     if (!close_if_over()) {
         wake_when_possible();
     }
@@ -570,10 +596,10 @@ void Session::drain() {
     is_draining_ = true;
     Slot* slot = first_;
     bool has_written = false;
-    while (slot != nullptr) {
+    while (slot != nullptr && !is_evicted_) {
         if (slot->state == Slot::State::kDone && slot == first_) {
             if (!slot->is_silent) {
-                connection_.output().append(slot->reply);
+                move_reply(slot->reply, connection_.output());
                 has_written = true;
             }
             pop_first();
@@ -597,12 +623,17 @@ void Session::drain() {
 
 // ---- reads ----
 
-void Session::defer(const CommandSpec& spec, Arguments arguments) {
-    Slot& slot = push_slot(spec, Slot::State::kDeferred);
+Slot& Session::push_read(const CommandSpec& spec, Arguments arguments, Slot::State state) {
+    Slot& slot = push_slot(spec, state);
     slot.arguments.assign(arguments);
     slot.keyspace = keyspace_;
-    slot.byte_count = slot.arguments.byte_count();
-    waiting_bytes_ += slot.byte_count;
+    expect(slot, read_bytes_);
+    hold(slot, slot.arguments.byte_count());
+    return slot;
+}
+
+void Session::defer(const CommandSpec& spec, Arguments arguments) {
+    Slot& slot = push_read(spec, arguments, Slot::State::kDeferred);
     ++deferred_reads_;
     if (!reads_in_order(*keyspace_) && !planted_bug(PlantedBug::kRespWritesOvertakeReads)) {
         hold_writes_behind(slot);
@@ -622,23 +653,21 @@ void Session::run_deferred(Slot& slot) {
     Call call(hub_, *this, *slot.spec, slot.arguments.views(), slot.answer.reply);
     const Outcome outcome = slot.spec->handler(call);
     if (outcome == Outcome::kMustWait) {
-        slot.reply.clear();
+        Bytes().swap(slot.reply);
         load(slot);
         return;
     }
     KVSTORE_ASSERT(outcome == Outcome::kReplied);  // reads do nothing else
+    note_read_size(slot.reply.size());
+    expect(slot, 0);
+    hold(slot, slot.held_bytes + slot.reply.size());
     if (!slot.reply.empty() && slot.reply.front() == '-') {
         ++hub_.statistics_of(*slot.spec).failed_calls;
     }
 }
 
 void Session::load(const CommandSpec& spec, Arguments arguments) {
-    Slot& slot = push_slot(spec, Slot::State::kRunning);
-    slot.arguments.assign(arguments);
-    slot.keyspace = keyspace_;
-    slot.byte_count = slot.arguments.byte_count();
-    waiting_bytes_ += slot.byte_count;
-    load(slot);
+    load(push_read(spec, arguments, Slot::State::kRunning));
 }
 
 void Session::load(Slot& slot) {
@@ -652,6 +681,14 @@ void Session::load(Slot& slot) {
 Slot& Session::push_write(const CommandSpec& spec) {
     Slot& slot = push_slot(spec, Slot::State::kPending);
     ++pending_writes_;
+    expect(slot, request_bytes_);
+    return slot;
+}
+
+Slot& Session::push_transaction(const CommandSpec& spec, std::unique_ptr<Transaction> transaction) {
+    Slot& slot = push_write(spec);
+    slot.transaction = std::move(transaction);
+    slot.transaction->attach(slot);
     return slot;
 }
 
@@ -684,8 +721,7 @@ Outcome Session::propose(const CommandSpec& spec,
 }
 
 Outcome Session::propose(const CommandSpec& spec, std::unique_ptr<Transaction> transaction) {
-    Slot& slot = push_write(spec);
-    slot.transaction = std::move(transaction);
+    Slot& slot = push_transaction(spec, std::move(transaction));
     if (slot.transaction->is_unordered()) {
         hold_writes_behind(slot);
     }
@@ -705,8 +741,7 @@ Outcome Session::propose_transaction(Slot& slot) {
 
 Outcome Session::compare_and_propose(const CommandSpec& spec,
                                      std::unique_ptr<Transaction> transaction) {
-    Slot& slot = push_write(spec);
-    slot.transaction = std::move(transaction);
+    Slot& slot = push_transaction(spec, std::move(transaction));
     hold_writes_behind(slot);
     hub_.compare_watched(slot);
     return Outcome::kSubmitted;
@@ -720,6 +755,7 @@ Outcome Session::await(const CommandSpec& spec, Arguments arguments, AwaitedHand
     }
     Slot& slot = push_slot(spec, Slot::State::kRunning);
     is_awaiting_ = true;
+    hold(slot, request_bytes_ + arguments.size_bytes());
     hub_.start(slot, arguments, keyspace_, handler);
     return Outcome::kSubmitted;
 }

@@ -6,6 +6,7 @@
 // inside its completion, before a later write of the connection can be applied.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -14,6 +15,9 @@
 #include <vector>
 
 #include "base/time.h"
+#include "env/client_budget.h"
+#include "env/client_flow.h"
+#include "env/duplex_handler.h"
 #include "env/network.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/slot.h"
@@ -37,7 +41,8 @@ enum class ReplyMode : std::uint8_t { kOn, kOff, kSkipNext, kSkip };
 //   a command's reply follows the replies of all commands before it
 //   a read sees every write before it on the connection, and none after it
 //   slot_count_ is the length of the list from first_ to last_
-class Session final : public env::ConnectionHandler {
+//   held_bytes_ and expected_bytes_ are the sums over that list
+class Session final : public env::DuplexHandler, private env::MemoryHolder {
 public:
     Session(Hub& hub, env::Connection& connection, std::uint64_t id);
     ~Session() override;
@@ -121,6 +126,28 @@ public:
 
     [[nodiscard]] ReplyWriter writer(Bytes& to);
 
+    // ---- memory ----
+
+    // Reads under way share the account, since they may outlive the session.
+    [[nodiscard]] const std::shared_ptr<env::ClientAccount>& account() const { return account_; }
+    // Whether the budget has ended the connection. No more replies need to be built then.
+    [[nodiscard]] bool is_evicted() const { return is_evicted_; }
+    // The memory that the session holds besides its input and output.
+    [[nodiscard]] std::size_t command_bytes() const;
+    // Records that the slot holds `bytes` now. May evict any connection, this one too.
+    void hold(Slot& slot, std::size_t bytes) {
+        unreported_bytes_ += bytes - std::min(bytes, slot.held_bytes);
+        held_bytes_ += bytes - slot.held_bytes;
+        slot.held_bytes = bytes;
+        if (unreported_bytes_ > env::ClientBudget::kExemptBytes) {
+            report_memory();
+        }
+    }
+    // Records the size of a read that had to wait. The next ones are expected to be alike.
+    void note_read_size(std::size_t bytes) {
+        read_bytes_ = std::max(bytes, read_bytes_ - (read_bytes_ / 4));
+    }
+
     // For the core's list of sessions.
     Session* previous = nullptr;
     Session* next = nullptr;
@@ -157,16 +184,28 @@ private:
 
     Slot& push_slot(const CommandSpec& spec, Slot::State state);
     Slot& push_write(const CommandSpec& spec);
+    Slot& push_transaction(const CommandSpec& spec, std::unique_ptr<Transaction> transaction);
     static Outcome submitted(Slot& slot, const Status& status);
     void pop_first();
     void drain();
     void look_up_keyspace();
+    Slot& push_read(const CommandSpec& spec, Arguments arguments, Slot::State state);
     void defer(const CommandSpec& spec, Arguments arguments);
     // Later writes of the connection are not proposed before the slot is answered.
     void hold_writes_behind(Slot& slot);
     void run_deferred(Slot& slot);
     void load(Slot& slot);
     void load(const CommandSpec& spec, Arguments arguments);
+
+    env::Holding measure() override;
+    [[nodiscard]] std::string describe() const override;
+    void evict(const Status& why) override;
+    void report_memory();
+    void expect(Slot& slot, std::size_t bytes) {
+        expected_bytes_ += bytes - slot.expected_bytes;
+        slot.expected_bytes = bytes;
+    }
+    void close_as_too_large();
 
     Hub& hub_;
     env::Connection& connection_;
@@ -190,7 +229,14 @@ private:
     // Reads whose moment is not settled when the next command is parsed, since they may have to
     // wait for the disk or for another shard: writes wait behind them, or they could see those.
     std::size_t uncertain_reads_ = 0;
-    std::size_t waiting_bytes_ = 0;
+
+    std::shared_ptr<env::ClientAccount> account_;
+    env::ClientFlow flow_;
+    std::size_t held_bytes_ = 0;
+    std::size_t expected_bytes_ = 0;
+    std::size_t unreported_bytes_ = 0;  // growth of slots that the account has not seen
+    std::size_t request_bytes_ = 0;     // of the request that is being run
+    std::size_t read_bytes_;            // the likely size of the next read that has to wait
 
     std::optional<MonotonicTime> unfinished_since_;  // a request that has not come whole
 
@@ -199,7 +245,7 @@ private:
     bool needs_no_slots_ = false;  // the next request waits until all before it are answered
     bool is_write_next_ = false;   // the next request is a write that a pause held back
     bool is_stalled_ = false;      // input was left though it may hold requests
-    bool is_input_paused_ = false;
+    bool is_evicted_ = false;
     bool is_closing_ = false;  // nothing more is parsed
     bool has_input_ended_ = false;
     bool is_draining_ = false;

@@ -10,12 +10,16 @@ Slot::Slot(Hub& hub) : answer{.reply = ReplyWriter(reply, Protocol::kResp2, &hub
 
 Slot::~Slot() = default;
 
+Session* Slot::listener() const {
+    return session != nullptr && !session->is_evicted() ? session : nullptr;
+}
+
 void Slot::on_operation(std::size_t at, const mvcc::OperationResult& result) {
     if (transaction != nullptr) {
-        transaction->on_operation(session, at, result);
-        return;
+        transaction->on_operation(listener(), at, result);
+    } else if (listener() != nullptr) {
+        finisher->on_operation(answer, at, result);
     }
-    finisher->on_operation(answer, at, result);
 }
 
 void Slot::on_command(const mvcc::CommandResult& result) {
@@ -23,7 +27,7 @@ void Slot::on_command(const mvcc::CommandResult& result) {
         session->reads().session->note(shard, result.revision);
     }
     if (transaction != nullptr) {
-        transaction->on_end(session, result.conditions_held);
+        transaction->on_end(listener(), result.conditions_held);
         if (transaction->has_awaited() && session != nullptr) {
             session->finish_transaction(*this);
             return;
@@ -48,6 +52,9 @@ void Slot::on_failed(const Status& why) {
 void Slot::finish() {
     if (!reply.empty() && reply.front() == '-') {
         ++hub_.statistics_of(*spec).failed_calls;
+    } else if ((spec->flags & kFlagWrite) != 0 ||
+               (transaction != nullptr && transaction->has_written())) {
+        hub_.count_write();
     }
     if (session != nullptr) {
         session->on_slot_done(*this);

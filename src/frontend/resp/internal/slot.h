@@ -37,13 +37,17 @@ public:
 
     // The reply is complete: takes its turn in the session, or, without one, is released.
     void finish();
+    // The session that waits for the reply; null when it has closed or was evicted.
+    [[nodiscard]] Session* listener() const;
 
     Session* session = nullptr;  // null: the connection has closed
     Slot* next = nullptr;        // in the session, or in the pool
     State state = State::kDone;
     bool is_silent = false;          // CLIENT REPLY: the reply is dropped
     bool is_uncertain_read = false;  // counted by the session
-    std::size_t byte_count = 0;      // of copied arguments; counted by the session
+    // Both are counted by the session.
+    std::size_t held_bytes = 0;      // arguments, transaction and reply
+    std::size_t expected_bytes = 0;  // a write's proposal, or the likely size of a read
     const CommandSpec* spec = nullptr;
     const Finisher* finisher = nullptr;
     OwnedArguments arguments;

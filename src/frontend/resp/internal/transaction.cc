@@ -24,6 +24,7 @@ void TransactionQueue::watch(kv::KeyspaceHandle keyspace, ByteView key, Revision
     if (watches(*keyspace, key)) {
         return;  // the first look counts
     }
+    watched_bytes_ += key.size() + sizeof(WatchedKey);
     watched_.push_back(
         {.keyspace = std::move(keyspace), .key = Bytes(key), .mod_revision = mod_revision});
 }
@@ -37,6 +38,11 @@ bool TransactionQueue::watches(const kv::Keyspace& keyspace, ByteView key) const
     return false;
 }
 
+void TransactionQueue::unwatch() {
+    watched_.clear();
+    watched_bytes_ = 0;
+}
+
 void TransactionQueue::close() {
     is_open_ = false;
     is_spoiled_ = false;
@@ -45,7 +51,7 @@ void TransactionQueue::close() {
     is_unordered_ = false;
     byte_count_ = 0;
     steps_.clear();
-    watched_.clear();
+    unwatch();
 }
 
 // ---- plan ----
@@ -65,8 +71,10 @@ Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue)
       protocol_(session.protocol()),
       steps_(queue.take_steps()),
       watched_(queue.take_watched()),
+      queued_bytes_(queue.byte_count()),
       has_keys_(queue.has_keys()),
-      is_unordered_(queue.is_unordered()) {}
+      is_unordered_(queue.is_unordered()),
+      has_writes_(queue.has_writes()) {}
 
 Transaction::Comparison Transaction::compare_elsewhere() const {
     bool must_load = false;
@@ -167,6 +175,9 @@ void Transaction::on_operation(Session* session,
         return;
     }
     run_steps_without_operations(*session);
+    if (session->is_evicted()) {
+        return;
+    }
     TransactionStep& step = steps_[next_step_];
     const bool is_last = at + 1 == step.first_operation + step.operation_count;
     if (step.finisher != nullptr) {
@@ -199,11 +210,14 @@ void Transaction::take_record(TransactionStep& step, const mvcc::OperationResult
     if (step.operation_count > 1) {
         const Bytes& kept = step.values.emplace_front(result.previous->value);
         record.record.value = kept;
+        reply_bytes_ += kept.size();
+        charge();
     }
 }
 
 void Transaction::run_steps_without_operations(Session& session) {
-    while (next_step_ < steps_.size() && steps_[next_step_].operation_count == 0) {
+    while (!session.is_evicted() && next_step_ < steps_.size() &&
+           steps_[next_step_].operation_count == 0) {
         TransactionStep& step = steps_[next_step_++];
         if (!step.is_done) {
             run_step(session, step);
@@ -232,9 +246,16 @@ void Transaction::note_done(TransactionStep& step) {
     if (!step.reply.empty() && step.reply.front() == '-') {
         ++hub_.statistics_of(*step.spec).failed_calls;
     }
+    for (const Bytes& value : step.values) {
+        reply_bytes_ -= value.size();
+    }
+    step.records.clear();
+    step.values.clear();
+    count_reply(step);
 }
 
 void Transaction::on_end(Session* session, bool conditions_held) {
+    has_ended_ = true;
     conditions_held_ = conditions_held;
     if (conditions_held && session != nullptr) {
         run_steps_without_operations(*session);
@@ -246,9 +267,35 @@ void Transaction::write_reply(ReplyWriter& reply) {
         reply.null_array();
         return;
     }
+    if (slot_->listener() == nullptr) {
+        return;
+    }
     reply.array(steps_.size());
-    for (const TransactionStep& step : steps_) {
+    reply.bytes().reserve(reply.bytes().size() + std::exchange(reply_bytes_, 0));
+    for (TransactionStep& step : steps_) {
         reply.raw(step.reply);
+        Bytes().swap(step.reply);
+    }
+}
+
+// ---- memory ----
+
+void Transaction::attach(Slot& slot) {
+    slot_ = &slot;
+    charge();
+}
+
+void Transaction::count_reply(TransactionStep& step) {
+    if (slot_->listener() == nullptr) {
+        Bytes().swap(step.reply);
+    }
+    reply_bytes_ += step.reply.size();
+    charge();
+}
+
+void Transaction::charge() {
+    if (Session* const session = slot_->listener()) {
+        session->hold(*slot_, byte_count());
     }
 }
 

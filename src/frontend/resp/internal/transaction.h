@@ -58,14 +58,14 @@ public:
     void watch(kv::KeyspaceHandle keyspace, ByteView key, Revision mod_revision);
     [[nodiscard]] bool watches(const kv::Keyspace& keyspace, ByteView key) const;
     [[nodiscard]] const std::vector<WatchedKey>& watched() const { return watched_; }
-    void unwatch() { watched_.clear(); }
+    void unwatch();
     // Whether the shard orders it: it reads, writes or compares keys.
     [[nodiscard]] bool has_keys() const { return has_keys_ || !watched_.empty(); }
     [[nodiscard]] bool has_writes() const { return has_writes_; }
     // Whether it does things that the shard does not order (kFlagUnordered).
     [[nodiscard]] bool is_unordered() const { return is_unordered_; }
     [[nodiscard]] std::size_t size() const { return steps_.size(); }
-    [[nodiscard]] std::size_t byte_count() const { return byte_count_; }
+    [[nodiscard]] std::size_t byte_count() const { return byte_count_ + watched_bytes_; }
     // Ends the transaction and forgets what was watched.
     void close();
 
@@ -79,6 +79,7 @@ private:
     bool has_writes_ = false;
     bool is_unordered_ = false;
     std::size_t byte_count_ = 0;
+    std::size_t watched_bytes_ = 0;
     std::deque<TransactionStep> steps_;
     std::vector<WatchedKey> watched_;
 };
@@ -96,6 +97,16 @@ public:
     [[nodiscard]] Comparison compare_elsewhere() const;
     [[nodiscard]] const std::vector<WatchedKey>& watched() const { return watched_; }
     [[nodiscard]] bool is_unordered() const { return is_unordered_; }
+
+    // Whether it has writes and its watched keys were unchanged.
+    [[nodiscard]] bool has_written() const { return has_writes_ && conditions_held_ && has_ended_; }
+
+    // Names the slot that owns it, to which its memory is charged. To be called before plan().
+    void attach(Slot& slot);
+    // The memory of its commands and of their replies so far.
+    [[nodiscard]] std::size_t byte_count() const { return queued_bytes_ + reply_bytes_; }
+    // Charges the finished reply of a step, or drops it when no client waits for it.
+    void count_reply(TransactionStep& step);
 
     // Plans every step into command().
     void plan(Session& session);
@@ -121,10 +132,11 @@ private:
     void plan_step(Session& session, TransactionStep& step);
     void plan_reads(TransactionStep& step);
     [[nodiscard]] ByteView first_key() const;
-    static void take_record(TransactionStep& step, const mvcc::OperationResult& result);
+    void take_record(TransactionStep& step, const mvcc::OperationResult& result);
     void run_steps_without_operations(Session& session);
     void run_step(Session& session, TransactionStep& step);
     void note_done(TransactionStep& step);
+    void charge();
 
     Hub& hub_;
     kv::KeyspaceHandle keyspace_;
@@ -133,8 +145,13 @@ private:
     std::vector<WatchedKey> watched_;
     mvcc::Command command_;
     std::size_t next_step_ = 0;
+    Slot* slot_ = nullptr;
+    std::size_t queued_bytes_ = 0;
+    std::size_t reply_bytes_ = 0;
     bool has_keys_ = false;
     bool is_unordered_ = false;
+    bool has_writes_ = false;
+    bool has_ended_ = false;
     bool conditions_held_ = true;
     bool has_awaited_ = false;
 };

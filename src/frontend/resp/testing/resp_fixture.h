@@ -2,8 +2,10 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -70,6 +72,7 @@ protected:
     std::unique_ptr<replication::Host> host_;
     std::unique_ptr<kv::Kv> kv_;
     Options options_;
+    std::optional<env::ClientBudget> budget_{std::in_place};
     std::unique_ptr<RespServer> server_;
     std::unique_ptr<env::Listener> listener_;
     std::unique_ptr<TestClient> client_;

@@ -51,8 +51,10 @@ void put_session(http::Response& to, const kv::SessionToken& session);
 
 // ---- requests ----
 
-// Errors: kInvalidArgument that says where.
-Result<boost::json::object> parse_object(const http::Request& request);
+// Parses the body, which may be a batch of up to `items_max` items.
+// Errors: kInvalidArgument that says where; kTooLarge: far more values than the route can use;
+//         those of http::Request::make_room().
+Result<boost::json::object> parse_object(const http::Request& request, std::size_t items_max = 0);
 
 // A member that is bytes: `name` as text, or `name_base64`. Nullopt when neither is there.
 // Errors: kInvalidArgument: both, not text, not base64.

@@ -1,0 +1,136 @@
+"""Pipelines of any shape are answered, and requests and replies stay within one memory budget."""
+
+import contextlib
+import json
+import pathlib
+import re
+import socket
+import threading
+import unittest
+
+from cluster_support import ClusterTestCase, metric
+from support import RedisError, encode_command
+
+MIB = 1024 * 1024
+VALUE = b"v" * MIB
+IN_MEMORY = ("--default-engine", "memory", "--default-history", "0")
+SMALL_BUDGET = ("--limits-client-bytes-max", "64MiB")
+EVICTIONS = "kvstore_client_memory_evictions_total"
+HTTP_GET = b"GET /v1/keys/large HTTP/1.1\r\nAccept: application/octet-stream\r\n\r\n"
+
+
+def with_body(line, kind, body):
+    return b"%b HTTP/1.1\r\nContent-Type: application/%b\r\nContent-Length: %d\r\n\r\n%b" % (
+        line, kind, len(body), body)  # fmt: skip
+
+
+def read_answer(reader):
+    """Returns: the status and the body."""
+    status = int(reader.readline().split()[1])
+    headers = dict(line.split(b": ", 1) for line in iter(reader.readline, b"\r\n"))
+    return status, reader.read(int(headers[b"Content-Length"]))
+
+
+class ClientMemory(ClusterTestCase):
+    def loaded(self, *flags):
+        server = self.started(*flags)
+        self.redis(server)("SET", "large", VALUE)
+        return server
+
+    def redis(self, server):
+        return self.enterContext(server.redis(timeout=60))
+
+    def web(self, server):
+        connection = self.enterContext(socket.create_connection(("127.0.0.1", server.http_port), timeout=60))
+        return connection, self.enterContext(connection.makefile("rb"))
+
+    @contextlib.contextmanager
+    def growing_less_than(self, server, size):
+        process = pathlib.Path(f"/proc/{server.process.pid}")
+        before = server.memory_bytes()
+        yield
+        # Builds with a sanitizer have no jemalloc, and keep freed memory.
+        if "jemalloc" in (process / "maps").read_text():
+            peak = int(re.search(r"VmHWM:\s+(\d+)", (process / "status").read_text())[1]) * 1024
+            self.assertLess(peak - before, size)
+
+    def test_a_redis_pipeline_may_be_written_whole_before_it_is_read(self):
+        # The writes that gather behind the reads are more than may be under way at once.
+        redis = self.redis(self.loaded(*IN_MEMORY, "--limits-proposal-bytes-max", "16MiB"))
+        redis.send_raw(encode_command("GET", "large") * 200 + encode_command("SET", "other", VALUE) * 50)
+        self.assertTrue(all(redis.read() == VALUE for _ in range(200)))
+        self.assertEqual([redis.read() for _ in range(50)], ["OK"] * 50)
+        self.assertEqual(redis.pipeline([("ECHO", VALUE[:1000])] * 60_000).count(VALUE[:1000]), 60_000)
+
+    def test_an_http_pipeline_may_be_written_whole_before_it_is_read(self):
+        connection, reader = self.web(self.loaded(*IN_MEMORY))
+        connection.sendall(HTTP_GET * 200 + with_body(b"PUT /v1/keys/large", b"octet-stream", VALUE) * 50)
+        self.assertTrue(all(read_answer(reader) == (200, VALUE) for _ in range(200)))
+        self.assertEqual([read_answer(reader)[0] for _ in range(50)], [200] * 50)
+
+    def test_a_client_that_reads_while_it_writes_may_pass_any_amount(self):
+        redis = self.redis(self.loaded(*IN_MEMORY, *SMALL_BUDGET))
+        sender = threading.Thread(target=redis.send_raw, args=(encode_command("ECHO", VALUE) * 200,))
+        sender.start()
+        self.addCleanup(sender.join)
+        self.assertTrue(all(redis.read() == VALUE for _ in range(200)))
+
+    def test_reads_behind_a_write_do_not_pile_up(self):
+        server = self.loaded(*IN_MEMORY)
+        redis = self.redis(server)
+        with self.growing_less_than(server, 300 * MIB):
+            redis.send_raw(encode_command("SET", "a", "1") + b"GET large\r\n" * 1000)
+            self.assertEqual([redis.read(), redis.read()], ["OK", VALUE])
+
+    def test_every_node_of_a_cluster_paces_reads_and_refuses_a_huge_reply(self):
+        nodes = self.cluster(3, *SMALL_BUDGET)
+        self.eventually(lambda: self.redis(nodes[0])("SET", "large", VALUE))
+        for node in nodes:
+            redis = self.redis(node)
+            redis.send_raw(encode_command("GET", "large") * 100)
+            self.assertTrue(all(redis.read() == VALUE for _ in range(100)))
+            with self.assertRaisesRegex(RedisError, "ask for fewer keys"):
+                redis("MGET", *["large"] * 1000)
+
+    def test_a_pipeline_beyond_the_budget_ends_with_a_reason(self):
+        server = self.loaded(*IN_MEMORY, "--limits-client-bytes-max", "16MiB")
+        other = self.redis(server)
+        with self.assertRaises(ConnectionError):
+            self.redis(server).send_raw(encode_command("ECHO", VALUE) * 150)
+        self.eventually(lambda: re.search("holds the most.*redis 127.*limits.client_bytes_max", server.log()))
+        self.assertEqual(metric(server, EVICTIONS), 1)
+        self.assertEqual(other("GET", "large"), VALUE)
+        self.assertEqual(server.terminate(), 0)
+
+    def test_the_protocols_share_the_budget(self):
+        server = self.loaded(*IN_MEMORY, *SMALL_BUDGET)
+        greedy = self.redis(server)
+        greedy.pipeline([("MULTI",), *[("SET", "queued", VALUE)] * 55])
+        self.assertGreater(metric(server, "kvstore_client_memory_bytes"), 55 * MIB)
+        self.assertEqual(server.http("POST", "/v1/batch/get", {"keys": ["large"] * 12}).status, 200)
+        self.assertRegex(str(greedy.read()), "BUSY .*limits.client_bytes_max")
+
+    def test_large_answers_of_many_clients_are_sent_whole_or_refused(self):
+        server = self.loaded(*SMALL_BUDGET)
+        request = with_body(b"POST /v1/batch/get", b"json", json.dumps({"keys": ["large"] * 24}).encode())
+        clients = [self.web(server) for _ in range(30)]
+        with self.growing_less_than(server, 500 * MIB):
+            for connection, _ in clients:
+                connection.sendall(request)
+            for _, reader in clients:
+                reader.peek(1)
+        answers = [read_answer(reader) for _, reader in clients]
+        self.assertEqual({status for status, _ in answers}, {200, 429})
+        self.assertEqual({len(json.loads(body)["results"]) for status, body in answers if status == 200}, {24})
+
+    def test_a_json_body_of_countless_values_is_not_parsed(self):
+        server = self.started(*IN_MEMORY)
+        body = b'{"keys":[' + b"0," * (15 * MIB) + b"0]}"
+        with self.growing_less_than(server, 200 * MIB):
+            self.assertEqual(server.http("POST", "/v1/batch/get", body).status, 413)
+        self.assertEqual(server.http("PUT", "/v1/keys/a", body).status, 413)
+        self.assertEqual(server.http("PUT", "/v1/keys/a", {"value": '\\",[{' * 200_000}).status, 201)
+
+
+if __name__ == "__main__":
+    unittest.main()
