@@ -237,6 +237,10 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     set_log_format(::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson);
 
     posix::LogWriter writer(STDERR_FILENO);
+    if (config->data_dir.starts_with('~') || config->data_dir.find('$') != std::string::npos) {
+        log_warning("~ or $ in the data directory's name is not expanded; write the whole path",
+                    {{"data_dir", config->data_dir}});
+    }
     posix::raise_open_files_limit();
     posix::make_new_files_private();
     posix::RuntimeOptions runtime_options;
@@ -271,6 +275,10 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     posix::keep_start_reserve(config->data_dir);
     handled = on_stop_signals(runtime, stop);
     KVSTORE_ASSERT(handled.ok());
+    // A closed terminal stops the node too, unless it runs under nohup.
+    if (std::signal(SIGHUP, SIG_IGN) != SIG_IGN) {
+        static_cast<void>(runtime.on_signal(SIGHUP, stop));
+    }
     const metrics::Registration dropped_lines = node->registry().add_counter_callback(
         "kvstore_log_lines_dropped_total",
         "Lines of the log that were not written, since nothing took them.",

@@ -538,6 +538,11 @@ std::vector<env::Address> ClusterNode::given_addresses() const {
 // Peers may have moved while this node was down, or cut off from whoever knows where they are.
 async::Task<void> ClusterNode::find_moved_peers() {
     const std::vector<env::Address> given = given_addresses();
+    if (!given.empty() && !has_others()) {
+        log_warning(
+            "this node is a cluster of its own and joins no other; to join one, export its keys "
+            "and start it with an empty data directory");
+    }
     Duration pause = kPause;
     MonotonicTime next_look;
     MonotonicTime next_question;

@@ -92,6 +92,11 @@ async::Task<Result<bool>> has_marker(env::Disk* disk) {
     co_return co_await disk->exists(env::twin_name(marker));
 }
 
+// Other tools leave these in a folder that people call empty.
+bool is_placeholder(std::string_view name) {
+    return name == ".gitkeep" || name == ".keep" || name == ".DS_Store" || name == ".snapshot";
+}
+
 // Errors: kInvalidArgument: there is something that a first start cannot have left. kCorruption:
 //         there are data of ours.
 async::Task<Status> check_is_fresh(env::Disk* disk, std::string node_id) {
@@ -112,7 +117,7 @@ async::Task<Status> check_is_fresh(env::Disk* disk, std::string node_id) {
     }
     for (const env::DirectoryEntry& entry : entries) {
         if (entry.name != kLockFile && entry.name != "lost+found" && entry.name != half_written &&
-            entry.name != half_copied) {
+            entry.name != half_copied && !is_placeholder(entry.name)) {
             co_return Status(Code::kInvalidArgument,
                              "the data directory is not empty ('" + entry.name +
                                  "') and has no file '" + std::string(kMarkerFile) +

@@ -3,6 +3,7 @@
 #include "base/clean_text.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/text_encoding.h"
 #include "frontend/rest/internal/json_cost.h"
 
 namespace kvstore::rest {
@@ -196,7 +197,14 @@ Result<json::object> parse_object(const http::Request& request, std::size_t item
     json::parse_options options;
     options.max_depth = kJsonDepthMax;
     boost::system::error_code error;
-    json::value value = json::parse(request.body, error, json::storage_ptr(), options);
+    const TextStart start = look_at_start(request.body);
+    const ByteView body = ByteView(request.body).substr(start.mark_size);
+    json::value value = json::parse(body, error, json::storage_ptr(), options);
+    if (error && (start.encoding != TextEncoding::kUtf8 || !is_utf8(body))) {
+        return invalid(
+            "the body is no JSON: it is not UTF-8; convert it, or send raw bytes as "
+            "application/octet-stream");
+    }
     if (error) {
         return invalid("the body is no JSON: " + error.message());
     }
@@ -204,6 +212,16 @@ Result<json::object> parse_object(const http::Request& request, std::size_t item
         return invalid("the body must be a JSON object");
     }
     return std::move(value.as_object());
+}
+
+Result<json::object> parse_keys_body(const http::Request& request, std::size_t items_max) {
+    KVSTORE_TRY(json::object body, parse_object(request, items_max));
+    const json::value* const named = body.if_contains("keyspace");
+    if (named != nullptr && named->is_string() && !named->as_string().empty() &&
+        text(named->as_string()) != request.parameter("keyspace").value_or("default")) {
+        return invalid("'keyspace' has no effect in the body: name it in the URL, as ?keyspace=");
+    }
+    return body;
 }
 
 Result<std::optional<Bytes>> bytes_member(const json::object& from, std::string_view name) {

@@ -49,7 +49,7 @@ Result<BatchItem> read_item(const json::value& value) {
 
 Result<std::vector<BatchItem>> read_items(const http::Request& request, std::size_t count_max) {
     KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace"}));
-    KVSTORE_TRY(const json::object body, parse_object(request, count_max));
+    KVSTORE_TRY(const json::object body, parse_keys_body(request, count_max));
     constexpr std::string_view kInItems = "it belongs to each item";
     KVSTORE_TRY_OK(check_misplaced(body, {"ttl_seconds", "expected", "expected_base64"}, kInItems));
     if (request.parameter("ttl_seconds")) {
@@ -70,7 +70,7 @@ Result<std::vector<BatchItem>> read_items(const http::Request& request, std::siz
 
 Result<std::vector<Bytes>> read_keys(const http::Request& request, std::size_t count_max) {
     KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "consistency", "max_staleness"}));
-    KVSTORE_TRY(const json::object body, parse_object(request, count_max));
+    KVSTORE_TRY(const json::object body, parse_keys_body(request, count_max));
     return keys_member(body, "keys", count_max);
 }
 

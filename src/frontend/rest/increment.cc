@@ -40,7 +40,7 @@ Result<Increment> read_increment(const http::Request& request) {
     KVSTORE_TRY(increment.condition, header_condition(request));
     json::object body;
     if (!request.body.empty()) {
-        KVSTORE_TRY(body, parse_object(request));
+        KVSTORE_TRY(body, parse_keys_body(request));
         KVSTORE_TRY_OK(check_members(body, {"by", "ttl_seconds", "expected", "expected_base64"}));
     }
     KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));

@@ -72,7 +72,7 @@ Result<KeyWrite> read_put(const http::Request& request) {
         write.condition = header;
         return write;
     }
-    KVSTORE_TRY(const json::object body, parse_object(request));
+    KVSTORE_TRY(const json::object body, parse_keys_body(request));
     KVSTORE_TRY_OK(check_members(body, kMembersOfPut));
     KVSTORE_TRY(auto value, bytes_member(body, "value"));
     if (!value) {
@@ -92,7 +92,7 @@ Result<KeyWrite> read_delete(const http::Request& request) {
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(write.condition, header_condition(request));
     if (!request.body.empty()) {
-        KVSTORE_TRY(const json::object body, parse_object(request));
+        KVSTORE_TRY(const json::object body, parse_keys_body(request));
         KVSTORE_TRY_OK(check_members(body, {"expected", "expected_base64"}));
         KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));
         KVSTORE_TRY(write.condition, one_condition(write.condition, expected));

@@ -40,7 +40,7 @@ Result<LegacyWrite> read_write(const http::Request& request, Needs needs) {
     KVSTORE_TRY_OK(check_write_parameters(request, {"key", "keyspace", "ttl_seconds"}));
     json::object body;
     if (needs == Needs::kValue || !request.body.empty()) {
-        KVSTORE_TRY(body, parse_object(request));
+        KVSTORE_TRY(body, parse_keys_body(request));
         KVSTORE_TRY_OK(check_members(body, kMembersOfPut));
     }
     LegacyWrite write;

@@ -55,6 +55,9 @@ void put_session(http::Response& to, const kv::SessionToken& session);
 // Errors: kInvalidArgument that says where; kTooLarge: far more values than the route can use;
 //         those of http::Request::make_room().
 Result<boost::json::object> parse_object(const http::Request& request, std::size_t items_max = 0);
+// The same for a request on keys. Errors: also when the body names another keyspace than the URL.
+Result<boost::json::object> parse_keys_body(const http::Request& request,
+                                            std::size_t items_max = 0);
 
 // A member that is bytes: `name` as text, or `name_base64`. Nullopt when neither is there.
 // Errors: kInvalidArgument: both, not text, not base64.
