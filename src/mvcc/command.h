@@ -129,7 +129,8 @@ struct Command {
 // kShortCommandOperationsMax, or a command of more than kShortCommandBytesMax, is of level 2.
 inline constexpr std::size_t kCommandOperationsMax = 1U << 20U;
 inline constexpr std::size_t kShortCommandOperationsMax = 100'000;
-inline constexpr std::size_t kShortCommandBytesMax = 29U << 20U;
+// The longest entry of the first release's log, less its head and checksum.
+inline constexpr std::size_t kShortCommandBytesMax = (30U << 20U) - 46;
 // Both are hard: the settings are at most these.
 inline constexpr std::size_t kKeyBytesMax = 64U << 10U;
 // With its key and headers below what one log record and one snapshot row hold.

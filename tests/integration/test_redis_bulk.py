@@ -31,7 +31,7 @@ class RedisBulk(ClusterTestCase):
             with node.redis(timeout=120) as client:
                 self.assertRegex(str(self.load(client, 4_000)), "a cluster takes at most .* divide it into several")
                 self.assertEqual(client("DBSIZE"), 0)
-                self.assertEqual(self.load(client, 1_000), ["OK"] * 1_000)
+                self.assertEqual(self.load(client, 3_100), ["OK"] * 3_100)
                 client("FLUSHDB")
                 keys = [b"%d" % i for i in range(100_001)]
                 with self.assertRaisesRegex(RedisError, "100001 operations .* divide it into several"):

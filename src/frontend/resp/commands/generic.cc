@@ -289,7 +289,7 @@ Outcome del_command(Call& call) {
     if (call.size() == 2) {
         return call.write(operation_on(OperationKind::kDelete, call[1]), kReplyNumber);
     }
-    if (call.size() > mvcc::kShortCommandOperationsMax && !call.is_in_transaction() &&
+    if (call.size() - 1 > mvcc::kShortCommandOperationsMax && !call.is_in_transaction() &&
         are_in_one_shard(*call.keyspace(), call.arguments().subspan(1))) {
         return call.await(delete_in_parts);
     }
