@@ -60,7 +60,8 @@ public:
 // Runs on   One core.
 class Connection {
 public:
-    // Above this the protocol should stop producing; the socket layer stops reading by itself.
+    // Above this the protocol should stop producing; the socket layer stops reading by itself,
+    // except for a DuplexHandler.
     static constexpr std::size_t kOutputHighWater = 1U << 20U;
     static constexpr std::size_t kOutputLowWater = 1U << 18U;
 

@@ -15,11 +15,14 @@ namespace {
 // Collects the outcome of a command for the coroutine that waits for it.
 //
 // Lifetime  Shared by that coroutine and, from keep_until_told() on, by the outcome that is to
-// come:
-//           a coroutine whose deadline passes goes away before it.
+//           come: a coroutine whose deadline passes goes away before it.
 class Collector final : public replication::Proposal {
 public:
-    explicit Collector(env::Env& env) : env_(env), done_(env.scheduler) {}
+    // A failed condition shows the record that stands there. Many of them can name one large value.
+    enum class Conflicts : std::uint8_t { kWithValue, kWithoutValue };
+
+    explicit Collector(env::Env& env, Conflicts conflicts = Conflicts::kWithValue)
+        : env_(env), conflicts_(conflicts), done_(env.scheduler) {}
     virtual ~Collector() = default;
 
     void on_operation(std::size_t /*at*/, const mvcc::OperationResult& result) override {
@@ -28,7 +31,11 @@ public:
         outcome.changed = result.changed;
         outcome.had_previous = result.had_previous;
         if (result.previous) {
-            outcome.previous = OwnedRecord::copy_of(*result.previous);
+            mvcc::Record previous = *result.previous;
+            if (result.code == Code::kConflict && conflicts_ == Conflicts::kWithoutValue) {
+                previous.value = {};
+            }
+            outcome.previous = OwnedRecord::copy_of(previous);
         }
         outcome.number = result.number;
         outcome.text = result.text;
@@ -68,6 +75,7 @@ private:
     }
 
     env::Env& env_;
+    Conflicts conflicts_;
     CommandOutcome outcome_;
     async::OneShot<Result<CommandOutcome>> done_;
     env::Timer timer_{env_.clock};
@@ -373,7 +381,11 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
     KVSTORE_CO_TRY(std::vector<BatchPart> parts, divide(*keyspace, *operations));
     // All of them before any is waited for.
     for (BatchPart& part : parts) {
-        part.collector = std::make_shared<Collector>(env_);
+        const bool wants_values =
+            std::ranges::any_of(part.command.operations, &mvcc::Operation::wants_previous);
+        part.collector = std::make_shared<Collector>(
+            env_,
+            wants_values ? Collector::Conflicts::kWithValue : Collector::Conflicts::kWithoutValue);
         part.refused = submit_in(*keyspace, *part.shard, part.command, part.collector.get());
         if (part.refused.ok()) {
             part.collector->keep_until_told(part.collector, context->deadline);

@@ -131,6 +131,12 @@ class ClientMemory(ClusterTestCase):
         self.assertEqual(server.http("PUT", "/v1/keys/a", body).status, 413)
         self.assertEqual(server.http("PUT", "/v1/keys/a", {"value": '\\",[{' * 200_000}).status, 201)
 
+    def test_failed_conditions_of_a_batch_copy_no_value(self):
+        server = self.loaded()
+        items = [{"key": "large", "value": "new", "expected": "other"}] * 400
+        with self.growing_less_than(server, 100 * MIB):
+            self.assertEqual(server.http("POST", "/v1/batch/put", {"items": items}).status, 200)
+
 
 if __name__ == "__main__":
     unittest.main()
