@@ -153,6 +153,8 @@ class RollingUpgrade(MixedClusterTestCase):
         for verb in ("status", "upgrade"):
             said = self.cli(nodes[0], "cluster", verb, expect=ERROR)
             self.assertIn("runs an older version", said)
+        # The released program may drop a forwarded write when it stops as a leader.
+        self.lead(nodes[1])
         with contextlib.ExitStack() as stack:
             load = {node.name: stack.enter_context(contextlib.ExitStack()) for node in nodes}
             for node in nodes:

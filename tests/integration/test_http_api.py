@@ -162,7 +162,7 @@ class HttpApi(ServerTestCase):
         self.call("GET", self.at("a"), headers={"If-None-Match": etag})
         problem = self.put("a", "3", 412, {"If-Match": etag}).json()
         self.assertEqual((problem["effect"], problem["current_value"]), ("none", "2"))
-        self.assertEqual(problem["current_mod_revision"], int(newer.strip('"')))
+        self.assertEqual(problem["current_mod_revision"], int(newer.strip('"').split("-")[0]))
         self.put("a", "3", 412, {"If-None-Match": "*"})
         self.put("b", "1", 201, {"If-None-Match": "*"})
         self.put("b", "2", 200, {"If-Match": "*"})
