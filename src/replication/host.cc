@@ -372,14 +372,18 @@ void NodeHost::tick() {
 
 // The log may have segments in store while an engine has no room, and writes are refused then too.
 Status NodeHost::log_health() const {
-    KVSTORE_TRY_OK(shared_.log_health());
+    Status health = shared_.log_health();
     for (const auto& [id, replica] : replicas_) {
-        if (replica.group->is_out_of_room()) {
-            return {Code::kDiskFull,
-                    "the disk has no space for the data of shard " + std::to_string(id.value())};
+        if (health.ok() && replica.group->is_out_of_room()) {
+            health = {Code::kDiskFull,
+                      "the disk has no space for the data of shard " + std::to_string(id.value())};
         }
     }
-    return {};
+    if (health.code() != Code::kDiskFull) {
+        return health;
+    }
+    return {Code::kDiskFull,
+            std::string(health.message()) + "; enlarge the disk or delete other files on it"};
 }
 
 void NodeHost::look_for_room() {
@@ -462,6 +466,8 @@ async::Task<void> NodeHost::release_loop() {
         }
         co_await shorten_log();
         count_damaged();
+        const auto space = co_await env_.disk.space();
+        shared_.free_bytes = space.ok() ? space->available : UINT64_MAX;
     }
 }
 

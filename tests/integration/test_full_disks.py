@@ -1,6 +1,7 @@
 """Every disk is full: nodes refuse writes, say so, stop and start, and go on when there is room."""
 
 import os
+import time
 import unittest
 
 from chaos_disks import Disk, NotHere
@@ -46,7 +47,7 @@ class FullDisks(ClusterTestCase):
     def expect_refusals(self, nodes):
         for node in nodes:
             self.eventually(lambda n=node: "disk" in str(self.write(n, "refused")))
-            self.eventually(lambda n=node: b"disk" in n.http("GET", "/readyz").data)
+            self.eventually(lambda n=node: b"enlarge the disk" in n.http("GET", "/readyz").data)
             self.assertEqual(node.http("GET", "/readyz").status, 503)
 
     def expect_values(self, node, keys):
@@ -80,7 +81,18 @@ class FullDisks(ClusterTestCase):
 
     def test_a_single_node(self):
         self.add_disks("n1")
-        self.play([self.started(*FLAGS, data_dir=self.place("n1"))])
+        node = self.started(*FLAGS, data_dir=self.place("n1"))
+        self.cli(node, "keyspace", "create", "parts", "--split-at", "g,n,t")
+        self.play([node])
+
+    def test_a_command_longer_than_the_free_space_holds_up_no_other(self):
+        self.add_disks("n1", size=100 << 20)
+        node = self.started(data_dir=self.place("n1"))
+        time.sleep(2)  # the free space is measured once a second
+        with node.redis() as client:
+            words = (word for key in range(110) for word in (key, bytes(1 << 20)))
+            self.assertIn("divide it", str(client.pipeline([("MSET", *words)])))
+        self.assertEqual(self.write(node, "short"), "OK")
 
     def test_a_node_that_fills_its_disk_itself(self):
         self.add_disks("n1", size=340 << 20)

@@ -64,8 +64,9 @@ struct GroupShared {
     Index first_index{1};
     Term first_term{1};
     Revision first_revision{1};
-    std::uint64_t withdrawals = 0;  // rises when a group ends its part (node_watch.h)
-    Level level = kFirstLevel;      // of the cluster (Host::set_level())
+    std::uint64_t withdrawals = 0;          // rises when a group ends its part (node_watch.h)
+    std::uint64_t free_bytes = UINT64_MAX;  // on the disk, measured once a second
+    Level level = kFirstLevel;              // of the cluster (Host::set_level())
     // Set when a leader contradicts entries that are committed here (history_check.h). From then on
     // no group takes messages and no replica is dropped: this disk may hold the only copy.
     Status contradiction{};

@@ -95,6 +95,11 @@ Status RaftGroup::admit(std::size_t command_size) {
     if (apply_.is_out_of_room()) {
         return {Code::kDiskFull, "the disk has no space for the shard's data"};
     }
+    // It would wait in the log for room, and hold up every write behind it.
+    if (command_size > mvcc::kShortCommandBytesMax && command_size > shared_.free_bytes) {
+        return {Code::kDiskFull,
+                "the disk has no space for a command this long; divide it into several"};
+    }
     if (writer_.is_waiting()) {
         return {Code::kDiskFull, "the disk has no space for what the shard was given already"};
     }
@@ -489,7 +494,10 @@ void RaftGroup::quarantine(const Status& why) {
     log_error("shard quarantined",
               {{"shard", id_.value()},
                {"reason", why.to_string()},
-               {"help", "stop the server and run `kvstore verify-data` on its data directory"}});
+               {"help",
+                why.code() == Code::kDiskFull
+                    ? "make room on the disk; the log keeps the writes"
+                    : "stop the server and run `kvstore verify-data` on its data directory"}});
     if (node_) {
         node_->quarantine(std::string(why.message()));
     }

@@ -80,6 +80,8 @@ void set_housekeeping(const std::string& directory, rocksdb::Options& to) {
     to.info_log_level = rocksdb::WARN_LEVEL;
     to.info_log = std::make_shared<RocksLogger>(directory);
     to.max_manifest_file_size = 64U << 20U;
+    // Each open writes a new manifest, also on a disk that has only the reserve for a start.
+    to.manifest_preallocation_size = 0;
     to.stats_dump_period_sec = 0;
     to.stats_persist_period_sec = 0;
     // Files that an iterator kept alive are removed by a background thread, not by the core.
