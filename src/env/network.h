@@ -103,6 +103,8 @@ public:
     virtual ~Listener() = default;
     // With the real port where 0 was asked for.
     [[nodiscard]] virtual const Address& local() const = 0;
+    // Goes on accepting when other listeners have used up their share of the open files.
+    virtual void prefer() {}
 };
 
 // Runs on   One core; each core has its own.

@@ -95,6 +95,7 @@ public:
                     hub_.env.network.listen(address, [this](env::Connection& connection) {
                         return sessions_.accept(connection);
                     }));
+        listener_->prefer();
         return listener_->local();
     }
 

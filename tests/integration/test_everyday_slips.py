@@ -2,11 +2,13 @@
 
 import json
 import re
+import resource
 import signal
+import socket
 import subprocess
 import unittest
 
-from cluster_support import ClusterTestCase
+from cluster_support import ClusterTestCase, leader_of
 from support import BINARY, Server, clean_environment
 
 
@@ -97,6 +99,17 @@ class Servers(ClusterTestCase):
         node.terminate()
         node.start("--join", other.peer_address)
         self.eventually(lambda: "empty data directory" in node.log(), seconds=10)
+
+    def test_idle_clients_keep_no_peer_out(self) -> None:
+        *crowded, returning = nodes = self.cluster(3)
+        self.eventually(lambda: leader_of(nodes))
+        for node in crowded:
+            resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (400, 400))
+            for _ in range(330):
+                self.enterContext(socket.create_connection(("127.0.0.1", node.resp_port)))
+        returning.terminate()
+        returning.start()
+        self.eventually(lambda: returning.http("PUT", "/v1/keys/k", {"value": "v"}).status < 300)
 
 
 if __name__ == "__main__":

@@ -118,7 +118,7 @@ void Listener::on_ready(std::uint32_t /*events*/) {
 }
 
 bool Listener::accept_one() {
-    if (!world_.network.has_descriptors_to_spare()) {
+    if (!world_.network.has_descriptors_to_spare(is_preferred_)) {
         back_off(EMFILE);
         return false;
     }

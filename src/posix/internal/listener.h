@@ -34,6 +34,7 @@ public:
     Status start(env::AcceptHandler accept);
 
     [[nodiscard]] const env::Address& local() const override { return local_; }
+    void prefer() override { is_preferred_ = true; }
     void on_ready(std::uint32_t events) override;
 
 private:
@@ -44,6 +45,7 @@ private:
     World world_;
     int descriptor_;
     bool is_watched_ = false;
+    bool is_preferred_ = false;
     bool has_warned_ = false;
     env::Address local_;
     std::shared_ptr<env::AcceptHandler> accept_;  // shared with a call under way

@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::uint32_t kConnectionEvents = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
 
-// Connections leave one descriptor in so many to files.
+// Connections leave one descriptor in so many to files. Preferred listeners may take half of these.
 constexpr rlim_t kShareOfFiles = 4;
 
 Status unreachable(const env::Address& address, const std::string& why) {
@@ -82,10 +82,11 @@ Result<PosixConnection*> PosixNetwork::adopt(int descriptor, env::Address peer) 
     return connections_.back().get();
 }
 
-bool PosixNetwork::has_descriptors_to_spare() const {
+bool PosixNetwork::has_descriptors_to_spare(bool is_preferred) const {
     rlimit limit = {};
     return ::getrlimit(RLIMIT_NOFILE, &limit) != 0 ||
-           connections_.size() < limit.rlim_cur - limit.rlim_cur / kShareOfFiles;
+           connections_.size() <
+               limit.rlim_cur - limit.rlim_cur / (is_preferred ? 2 * kShareOfFiles : kShareOfFiles);
 }
 
 async::Task<Result<std::vector<Endpoint>>> PosixNetwork::resolve(

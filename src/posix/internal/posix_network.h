@@ -50,7 +50,7 @@ public:
     Result<PosixConnection*> adopt(int descriptor, env::Address peer);
     // Whether another one leaves enough descriptors for files: the log and the engines need new
     // ones at any time, and cannot wait until clients leave.
-    [[nodiscard]] bool has_descriptors_to_spare() const;
+    [[nodiscard]] bool has_descriptors_to_spare(bool is_preferred) const;
 
     // Connections whose share of the last turn did not empty their sockets, which therefore make no
     // event: to be read in each turn, after events.
