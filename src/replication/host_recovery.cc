@@ -23,8 +23,8 @@ async::Task<Status> check_log_exists(env::Disk* disk) {
         }
     }
     co_return Status(Code::kCorruption,
-                     "the write-ahead log (wal/) is missing while there are shards; restore the "
-                     "data directory from a backup");
+                     "the write-ahead log (wal/) is missing while there are shards; put it back "
+                     "(docs/operate/recovery.md), or restore the data directory from a backup");
 }
 
 Status missing_entries(GroupId group, Index held, Index last) {

@@ -145,6 +145,27 @@ class ClusterDamage(ClusterTestCase):
     def test_a_log_that_is_gone(self):
         self.hurt_and_heal(self.filled(), lambda node, _: shutil.rmtree(node.data_dir / "wal"))
 
+    def test_logs_that_no_node_had_mounted_can_be_put_back(self):
+        nodes = self.cluster(3)
+        self.eventually(lambda: nodes[0].http("PUT", "/v1/keys/k", {"value": "v"}).status < 300)
+        for node in nodes:
+            node.terminate()
+        for node in nodes:
+            (node.data_dir / "wal").rename(node.data_dir / "original")
+            node.spawn()
+        for node in nodes:
+            self.eventually(lambda n=node: "put it back" in n.log() and (n.data_dir / "wal").exists())
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            shutil.rmtree(node.data_dir / "wal")
+            (node.data_dir / "original").rename(node.data_dir / "wal")
+            for mark in node.data_dir.glob("shards/*/damaged"):
+                mark.unlink()
+            node.spawn()
+        nodes[0].wait_ready()
+        self.eventually(lambda: nodes[0].http("GET", "/v1/keys/k").json().get("value") == "v")
+
     def test_a_log_without_one_of_its_files(self):
         def damage(node, _):
             segments = sorted((node.data_dir / "wal").glob("wal-0*"))
