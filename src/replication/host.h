@@ -103,6 +103,8 @@ struct HostSettings : Thresholds {
 struct HostOptions : HostSettings {
     // The nodes that have replicas of a shard, as far as is known. Empty: only this node has any.
     Callback<std::vector<NodeId>(ShardId)> locate{};
+    // Tells the transport where the other nodes are, for a start that needs their clocks.
+    Callback<void()> reach_others{};
 };
 
 // Answers what other nodes ask about shards of this one (Group::ask()).

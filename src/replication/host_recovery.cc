@@ -196,6 +196,7 @@ async::Task<Status> NodeHost::recover() {
     KVSTORE_CO_TRY_OK(co_await open_shards());
     KVSTORE_CO_TRY_OK(co_await open_log());
     KVSTORE_CO_TRY_OK(co_await remove_unfinished_shard_folders(&env_.disk));
+    co_await hear_another_clock();
     KVSTORE_CO_TRY_OK(co_await begin_groups());
     is_recovered_ = true;
     count_damaged();
@@ -218,6 +219,21 @@ async::Task<Status> NodeHost::recover() {
         replica.maintenance->start();
     }
     co_return Status();
+}
+
+// A shard's only replica leads at once. It would take a clock that is ahead for time that has
+// passed, and end keys by it.
+async::Task<void> NodeHost::hear_another_clock() {
+    const bool leads_at_once = std::ranges::any_of(
+        replicas_, [](const auto& entry) { return entry.second.group->is_only_voter(); });
+    if (!leads_at_once || !options_.has_others || !clocks_ || !options_.reach_others) {
+        co_return;
+    }
+    options_.reach_others();
+    const MonotonicTime until = env_.clock.now() + NodeClock::kFirstWords;
+    for (clocks_->tick(); clock_.earliest_ms() == 0 && env_.clock.now() < until; clocks_->tick()) {
+        co_await env_.clock.sleep(std::chrono::milliseconds(10));
+    }
 }
 
 async::Task<Status> NodeHost::open_shards() {

@@ -117,6 +117,12 @@ void NodeClock::note_peer(NodeId peer, std::uint64_t wall_ms, MonotonicTime at, 
     find_bounds();
 }
 
+void NodeClock::share_doubt(std::uint64_t date_ms, MonotonicTime at) {
+    const Offset offset = static_cast<Offset>(date_ms) - to_ms(at);
+    wall_.lower_to(offset);
+    earliest_.lower_to(offset);
+}
+
 void NodeClock::keep_peers(const std::vector<NodeId>& peers) {
     has_others_ = !peers.empty();
     const MonotonicTime now = counted();

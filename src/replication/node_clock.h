@@ -65,6 +65,8 @@ public:
     // The wall clock of `peer` showed `wall_ms` at the moment that counted() calls `at`, or by
     // `error` earlier or later. What is known more exactly stays.
     void note_peer(NodeId peer, std::uint64_t wall_ms, MonotonicTime at, Duration error = {});
+    // Doubts dates after `date_ms` at `at`, as a peer does that saw the clocks jump before this node started.
+    void share_doubt(std::uint64_t date_ms, MonotonicTime at);
     // These are the other nodes. Forgets the clocks of all others, and those that were not heard
     // for long.
     void keep_peers(const std::vector<NodeId>& peers);
@@ -97,6 +99,7 @@ private:
     class SlowOffset {
     public:
         void look(Offset now, MonotonicTime at);
+        void lower_to(Offset offset) { certain_ = believed(offset); }
         void forget() { certain_.reset(); }
         [[nodiscard]] Offset believed(Offset now) const {
             return std::min(now, certain_.value_or(now));

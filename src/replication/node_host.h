@@ -118,6 +118,7 @@ private:
     async::Task<Status> open_shards();
     async::Task<Status> open_log();
     async::Task<Status> keep_ownerless(ShardId shard);
+    async::Task<void> hear_another_clock();
     async::Task<Status> begin_groups();
     async::Task<Status> lose_log(Status why);
     // A failure of one replica: fences it where others can fill it anew, else is the answer.

@@ -355,6 +355,16 @@ bool ClusterNode::has_others() const {
     });
 }
 
+void ClusterNode::reach_members() {
+    const auto view = directory_.view();
+    for (const NodeRecord& node : view->metadata.nodes) {
+        const auto address = env::Address::parse(node.peer_address);
+        if (node.id != self() && cluster::is_member(node.state) && address.ok()) {
+            transport_->set_peer(node.id, *address);
+        }
+    }
+}
+
 async::Task<void> ClusterNode::save_members() {
     is_saving_ = true;
     while (!is_stopping_) {

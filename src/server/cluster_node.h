@@ -61,6 +61,8 @@ public:
     // Whether others belong to the cluster, as far as is known, so that they can fill what is
     // damaged here.
     [[nodiscard]] bool has_others() const;
+    // Connects to the members that the data directory lists, before start() does.
+    void reach_members();
 
     // Makes this founder's replica of the system shard, the first time.
     // Errors: those of Host::create_shard(). kCorruption: it was made, and is missing.

@@ -149,6 +149,9 @@ async::Task<Status> Node::open_storage() {
         options.self = cluster_->self();
         options.transport = &cluster_->transport();
         options.has_others = cluster_->has_others();
+        options.reach_others = [this] {
+            cluster_->reach_members();
+        };
         options.locate = [this](ShardId shard) {
             return cluster_->locate(shard);
         };

@@ -45,6 +45,29 @@ class ClocksThatWereWrong(ClusterTestCase):
         node.clock.set_ahead(0)
         time.sleep(0.05)
 
+    def test_a_node_that_restarts_while_all_clocks_jump_ends_no_key(self):
+        nodes = self.three()
+        time.sleep(2)
+        leader = self.eventually(lambda: leader_of(nodes))
+        follower = next(node for node in nodes if node is not leader)
+        self.eventually(lambda: leader.http("PUT", "/v1/keys/k", {"value": "v", "ttl_seconds": 600}).status < 300)
+        for node in nodes:
+            node.clock.set_ahead(HOUR)
+        follower.restart_after_kill()
+        for _ in range(15):
+            self.assertNotEqual(follower.http("GET", "/v1/keys/k").status, 404)
+            time.sleep(0.2)
+
+    def test_an_only_copy_that_restarts_ahead_of_the_others_ends_no_key(self):
+        nodes, path = self.three(), "/v1/keys/k?keyspace=once"
+        self.cli(nodes[0], "keyspace", "create", "once", "--replication-factor", "1")
+        holder = self.eventually(lambda: leader_of(nodes, "once"))
+        self.eventually(lambda: holder.http("PUT", path, {"value": "v", "ttl_seconds": 600}).status < 300)
+        holder.terminate()
+        holder.clock.set_ahead(HOUR)
+        holder.start()
+        self.eventually(lambda: holder.http("GET", path).status == 200, seconds=10)
+
     def test_a_lock_is_free_in_time(self):
         node = self.give_clock(self.server()).start()
         self.write_with_wrong_clock(node, HOUR)

@@ -14,21 +14,23 @@ constexpr std::uint8_t kFormat = 1;
 
 }  // namespace
 
-void encode_clock(std::uint64_t wall_ms, Bytes& to) {
+void encode_clock(ClockAnswer answer, Bytes& to) {
     put_fixed(to, kFormat);
-    put_varint(to, wall_ms);
+    put_varint(to, answer.wall_ms);
+    put_varint(to, answer.doubted_ms);
 }
 
-Result<std::uint64_t> decode_clock(ByteView bytes) {
+Result<ClockAnswer> decode_clock(ByteView bytes) {
     Decoder decoder(bytes);
     const auto format = decoder.fixed<std::uint8_t>();
     const std::uint64_t wall_ms = decoder.varint();
+    const std::uint64_t doubted_ms = decoder.varint();
     // Later ones add to the end.
     constexpr std::uint64_t kFarthest = std::uint64_t{1} << 62U;
-    if (!decoder.ok() || format != kFormat || wall_ms > kFarthest) {
+    if (!decoder.ok() || format != kFormat || wall_ms > kFarthest || doubted_ms > wall_ms) {
         return Status(Code::kCorruption, "what another node's clock shows cannot be read");
     }
-    return wall_ms;
+    return ClockAnswer{.wall_ms = wall_ms, .doubted_ms = doubted_ms};
 }
 
 // Owns itself until it is told.
@@ -103,9 +105,16 @@ void ClockExchange::ask(NodeId peer) {
 
 void ClockExchange::on_answer(NodeId peer, MonotonicTime asked, ByteView answer) {
     const MonotonicTime now = clock_.counted();
-    const Result<std::uint64_t> wall_ms = decode_clock(answer);
-    if (wall_ms.ok() && now - asked <= kPatience) {
-        clock_.note_peer(peer, *wall_ms, asked + (now - asked) / 2, (now - asked) / 2);
+    const Result<ClockAnswer> told = decode_clock(answer);
+    if (!told.ok() || now - asked > kPatience) {
+        return;
+    }
+    const Duration half = (now - asked) / 2;
+    // Only at the first word: two nodes would otherwise keep each other in doubt for ever.
+    const bool shares_doubt = !clock_.knows(peer) && told->doubted_ms > NodeClock::kDistanceMsMax;
+    clock_.note_peer(peer, told->wall_ms, asked + half, half);
+    if (shares_doubt) {
+        clock_.share_doubt(told->wall_ms - told->doubted_ms, asked + half);
     }
 }
 
@@ -119,7 +128,9 @@ void ClockExchange::on_messages(NodeId /*from*/, rpc::Received /*messages*/) {}
 
 void ClockExchange::on_call(NodeId /*from*/, rpc::Received /*request*/, rpc::Responder responder) {
     Bytes answer;
-    encode_clock(to_unix_ms(env_.clock.wall_now()), answer);
+    const std::uint64_t wall_ms = to_unix_ms(env_.clock.wall_now());
+    encode_clock({.wall_ms = wall_ms, .doubted_ms = wall_ms - std::min(wall_ms, clock_.wall_ms())},
+                 answer);
     responder.answer(answer);
 }
 

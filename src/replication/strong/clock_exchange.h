@@ -1,9 +1,8 @@
 // Asks other nodes what their wall clocks show, once a second, and tells them the same.
 //
-// A call is a byte (the format, 1), and so is what its answer begins with; then the milliseconds
-// since 1970 follow (varint), and what later versions add. The other clock is taken to have shown
-// that halfway between question and answer; an answer that took long says too little. Nodes of the
-// first release do not answer, and their clocks are not known.
+// docs/internals/wire.md has the bytes. The other clock is taken to have shown its time halfway
+// between question and answer; an answer that took long says too little. Nodes of the first release
+// do not answer, and their clocks are not known.
 #pragma once
 
 #include <cstdint>
@@ -19,9 +18,14 @@
 
 namespace kvstore::replication {
 
-void encode_clock(std::uint64_t wall_ms, Bytes& to);
+struct ClockAnswer {
+    std::uint64_t wall_ms = 0;
+    std::uint64_t doubted_ms = 0;  // how far that is ahead of the date that the node believes
+};
+
+void encode_clock(ClockAnswer answer, Bytes& to);
 // Errors: kCorruption.
-Result<std::uint64_t> decode_clock(ByteView bytes);
+Result<ClockAnswer> decode_clock(ByteView bytes);
 
 // Lifetime  Owned by the host. The transport stops before it ends.
 // Runs on   One core.

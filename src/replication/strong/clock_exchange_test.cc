@@ -16,10 +16,10 @@ using testing::Told;
 
 TEST(ClockExchange, LooksAsItIsDocumented) {
     Bytes bytes;
-    encode_clock(2'000'000'000'000, bytes);
+    encode_clock({.wall_ms = 2'000'000'000'000, .doubted_ms = 5}, bytes);
 
-    EXPECT_EQ(bytes, Bytes("\x01\x80\xc0\xa8\xca\x9a\x3a"));
-    EXPECT_EQ(*decode_clock(bytes), 2'000'000'000'000U);
+    EXPECT_EQ(bytes, Bytes("\x01\x80\xc0\xa8\xca\x9a\x3a\x05"));
+    EXPECT_EQ(decode_clock(bytes)->wall_ms, 2'000'000'000'000U);
     EXPECT_TRUE(decode_clock(bytes + "more").ok()) << "of a later version";
     EXPECT_EQ(decode_clock("\x01").status().code(), Code::kCorruption);
     EXPECT_EQ(decode_clock("\x02\x05").status().code(), Code::kCorruption);
