@@ -1,0 +1,104 @@
+"""A disk that turns read-only, and nodes that stop while a shard's state is being sent."""
+
+import contextlib
+import random
+import unittest
+
+from chaos_disks import Disk, NotHere, run
+from cluster_support import ClusterTestCase, status, voters
+from support import OK, RedisError, key_path
+
+# At this rate the state takes two minutes, four times as long as any wait of these tests.
+SLOW_STATES = ("--cluster-state-rate", "64KiB", "--default-engine", "memory")
+VALUE_BYTES = 64 << 10
+VALUES = 128
+
+
+def is_receiving(node, shard):
+    with contextlib.suppress(OSError):
+        return any(node.data_dir.glob(f"shards/{shard}/incoming*"))
+    return False
+
+
+class ReadOnlyDisk(ClusterTestCase):
+    def node_on_a_failed_disk(self):
+        try:
+            disk = Disk(self.folder, "n1")
+            self.addCleanup(disk.close)
+            node = self.started(data_dir=disk.place / "data")
+            self.assertEqual(node.http("PUT", key_path("before"), {"value": "1"}).status, 201)
+            # As after a device error. A plain "remount,ro" is refused while files are open.
+            run("mount", "-o", "remount,abort", disk.place)
+        except NotHere as why:
+            self.skipTest(f"no file system that can turn read-only: {why}")
+        return node
+
+    def test_http_answers_unavailable(self):
+        answer = self.node_on_a_failed_disk().http("PUT", key_path("k"), {"value": "1"})
+
+        self.assertEqual(answer.status, 503, answer.data)
+        # If a write in the background failed first, the node refuses this one without trying it.
+        if b"Read-only file system" in answer.data:
+            self.assertEqual(answer.json()["effect"], "unknown")
+
+    def test_redis_does_not_answer_with_a_denied_permission(self):
+        with self.node_on_a_failed_disk().redis() as client, self.assertRaises(RedisError) as caught:
+            client("SET", "k", "1")
+
+        self.assertNotIn("NOPERM", str(caught.exception))
+
+
+class StateUnderWay(ClusterTestCase):
+    def only_copy(self, count):
+        """Returns: a filled shard that has one copy, its node, and the other nodes."""
+        nodes = self.cluster(count, "--replication-factor", "1", *SLOW_STATES)
+        self.eventually(lambda: all(node.http("GET", "/readyz").status == 200 for node in nodes))
+        self.cli(nodes[0], "keyspace", "create", "single")
+        holder = self.eventually(lambda: next((n for n in nodes if voters(n, "single")), None))
+        for number in range(VALUES):
+            value = {"value": random.randbytes(VALUE_BYTES // 2).hex()}
+            answer = holder.http("PUT", key_path(f"k{number}") + "?keyspace=single", value)
+            self.assertEqual(answer.status, 201, answer.data)
+        shard = next(one["shard"] for one in status(holder)["shards"] if one["keyspace"] == "single")
+        return shard, holder, [node for node in nodes if node is not holder]
+
+    def sending_node(self):
+        shard, holder, (heir, _) = self.only_copy(3)
+        self.cli(holder, "shard", "move", str(shard), "--from", holder.name, "--to", heir.name, "--wait", "0")
+        self.eventually(lambda: is_receiving(heir, shard))
+        return shard, holder
+
+    def test_a_stop_does_not_wait_for_the_state(self):
+        _, holder = self.sending_node()
+
+        self.assertEqual(holder.terminate(), OK)
+
+    def test_a_drop_does_not_wait_for_the_state(self):
+        shard, holder = self.sending_node()
+
+        self.cli(holder, "keyspace", "drop", "single")
+
+        self.eventually(lambda: not (holder.data_dir / f"shards/{shard}").exists())
+
+    def test_the_only_copy_outlasts_an_empty_node_under_the_name_of_its_leaving_node(self):
+        shard, holder, others = self.only_copy(4)
+        self.cli(holder, "node", "decommission", holder.name, "--wait", "0")
+        self.eventually(lambda: any(is_receiving(node, shard) for node in others))
+        holder.kill()
+        empty = self.node(holder.name, "--join", others[0].peer_address)
+        empty.data_dir = self.folder / "empty"
+        empty.spawn()
+        self.eventually(lambda: "live voters" in empty.log() or "  grpc " in empty.log(), seconds=60)
+        empty.kill()
+
+        holder.start()
+
+        def is_served():
+            self.assertTrue((holder.data_dir / f"shards/{shard}").exists(), "the only copy was deleted")
+            return others[0].http("GET", key_path("k0") + "?keyspace=single").status == 200
+
+        self.eventually(is_served)
+
+
+if __name__ == "__main__":
+    unittest.main()
