@@ -91,6 +91,8 @@ def stage_seeds():
     counts = dev_sim.storm("dev", SEEDS, first)
     if not counts.failures:
         counts.add(dev_sim.clusters("dev", CLUSTER_SEEDS, first))
+    if not counts.failures:
+        counts.add(dev_sim.directed_workloads("dev", first))
     return counts
 
 

@@ -1,7 +1,10 @@
 """./dev sim and ./dev fuzz: seeds and inputs that nobody chose."""
 
 import concurrent.futures
+import math
+import pathlib
 import random
+import re
 
 import dev_results
 from dev_build import build, configure, manifest
@@ -12,6 +15,13 @@ CLUSTER_WORKLOAD = ROOT / "tests" / "sim" / "ci.workload"
 SIM_MAIN = ROOT / "tests" / "sim" / "main.cc"
 # Runs are short, so memory is kept for the next: that saves a quarter of their time.
 KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1"}
+# A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
+ALL_STATES_SEEDS_MIN = 2000
+# A sound node decides each proposal by the time it applies that index. `--all-states` would demand this state too.
+UNREACHABLE_STATES = ("proposal-passed-over",)
+# All directed workloads together take about 45 CPU-seconds. The costly ones run one seed.
+DIRECTED_SEEDS = 2
+COSTLY_WORKLOADS = ("full-disks",)
 
 
 def storm(preset="dev", seeds=100, start=None, minutes=10):
@@ -23,7 +33,7 @@ def storm(preset="dev", seeds=100, start=None, minutes=10):
     first = random.SystemRandom().randrange(1, 2**48) if start is None else start
     command = [path, "--seeds", seeds, "--start", first]
     show(command)
-    code, output = run_captured(command, 60 * minutes, test_settings(preset))
+    code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset))
     say("\n".join(output.rstrip().split("\n")[-60:]))
     counts = dev_results.from_counted_line(f"sim_storm --start {first} --seeds {seeds}", code, output)
     say(f"sim_storm ({preset}): {counts.line()}")
@@ -34,16 +44,41 @@ def clusters(preset="dev", seeds=500, start=None, minutes=10):
     """Whole clusters under faults, as CI's workload says. Returns Counts."""
     build(preset, ["kvstore"])
     first = random.SystemRandom().randrange(1, 2**40) if start is None else start
-    command = [
-        BUILD / preset / "kvstore", "simulate", "--seed", first, "--seeds", seeds,
-        "--workload", CLUSTER_WORKLOAD,
-    ]  # fmt: skip
-    show(command)
-    code, output = run_captured(command, 60 * minutes, test_settings(preset) | KEEP_MEMORY)
-    say("\n".join(output.rstrip().split("\n")[-60:]))
-    counts = dev_results.from_counted_line(f"kvstore simulate --seed {first}", code, output)
-    say(f"simulated clusters ({preset}): {counts.line()}")
+    return run_workload(preset, CLUSTER_WORKLOAD, first, seeds, minutes)
+
+
+def directed_workloads(preset: str, first: int, minutes: int = 10) -> Counts:
+    """Runs a few seeds of every other workload in tests/sim."""
+    build(preset, ["kvstore"])
+    counts = Counts()
+    for path in sorted(CLUSTER_WORKLOAD.parent.glob("*.workload")):
+        if path != CLUSTER_WORKLOAD:
+            seeds = 1 if path.stem in COSTLY_WORKLOADS else DIRECTED_SEEDS
+            counts.add(run_workload(preset, path, first, seeds, minutes))
     return counts
+
+
+def run_workload(preset: str, path: pathlib.Path, first: int, seeds: int, minutes: int) -> Counts:
+    arguments = ["simulate", "--seed", str(first), "--seeds", str(seeds), "--workload", str(path.relative_to(ROOT))]
+    command = [BUILD / preset / "kvstore", *arguments]
+    show(command)
+    code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset) | KEEP_MEMORY)
+    say("\n".join(output.rstrip().split("\n")[-60:]))
+    counts: Counts = dev_results.from_counted_line(" ".join(["kvstore", *arguments]), code, output)
+    if seeds >= ALL_STATES_SEEDS_MIN:
+        counts.add(Counts(failures=[(f"no seed reached the state {state}", "") for state in missed_states(output)]))
+    say(f"simulated clusters ({preset}, {path.stem}): {counts.line()}")
+    return counts
+
+
+def missed_states(output: str) -> list[str]:
+    never = re.search(r"^never +(.+)$", output, re.MULTILINE)
+    return [state for state in never[1].split(", ") if state not in UNREACHABLE_STATES] if never else []
+
+
+def seconds_for(seeds: int, minutes: int) -> int:
+    """The time limit of a run: `minutes` for every 500 seeds."""
+    return 60 * minutes * math.ceil(seeds / 500)
 
 
 def fuzz(target, seconds=60):

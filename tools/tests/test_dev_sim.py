@@ -1,0 +1,37 @@
+"""The simulator runs that CI and ./dev sim ask for."""
+
+import pathlib
+import sys
+import unittest
+from unittest import mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
+
+import dev_ci  # noqa: E402
+import dev_sim  # noqa: E402
+from dev_common import ROOT, Counts  # noqa: E402
+
+
+class SimulatorRuns(unittest.TestCase):
+    def setUp(self):
+        self.commands = []
+        quiet = {name: mock.Mock() for name in ("build", "say", "show")}
+        self.enterContext(mock.patch.multiple(dev_sim, run_captured=self.simulate, storm=lambda *_: Counts(), **quiet))
+
+    def simulate(self, command, *_):
+        """Stands in for a program whose seeds all hold and miss a rare state."""
+        self.commands.append(command)
+        return 0, "never       proposal-passed-over, log-lost\n1 passed, 0 failed\n"
+
+    def test_ci_runs_every_workload_and_may_miss_a_rare_state(self):
+        self.assertFalse(dev_ci.stage_seeds().failures)
+
+        ran = [ROOT / command[command.index("--workload") + 1] for command in self.commands]
+        self.assertCountEqual(ran, (ROOT / "tests" / "sim").glob("*.workload"))
+
+    def test_thousands_of_seeds_fail_when_they_miss_a_rare_state(self):
+        self.assertEqual(dev_sim.clusters(seeds=2000).failures, [("no seed reached the state log-lost", "")])
+
+
+if __name__ == "__main__":
+    unittest.main()
