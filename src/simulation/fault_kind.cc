@@ -65,6 +65,8 @@ constexpr std::array<Fault, kFaultKinds> kFaults{{
     {"remake-keyspace"},
     {"move-cut"},
     {"cut-lead-again"},
+    {"lost-write", kOnlyByName},
+    {"misdirected-write", kOnlyByName},
 }};
 static_assert(!kFaults.back().name.empty(), "every kind has a name");
 

@@ -64,6 +64,9 @@ enum class FaultKind : std::uint8_t {
     kRemakeKeyspace,  // and made anew under its name
     kMoveCut,         // a leader is cut off while replicas move
     kCutLeadAgain,    // a leader is cut off with writes under way, and soon leads again
+    // ---- disks that report a write as done ----
+    kLostWrite,         // it never reaches the device
+    kMisdirectedWrite,  // it reaches another place of its file
     kCount,
 };
 inline constexpr std::size_t kFaultKinds = static_cast<std::size_t>(FaultKind::kCount);

@@ -48,6 +48,9 @@ constexpr Duration kQuietPatience = std::chrono::seconds(30);
 constexpr Duration kRest = std::chrono::seconds(3);
 constexpr Duration kProbePause = std::chrono::milliseconds(100);
 constexpr std::uint32_t kReadsAtOnce = 16;
+// A refused twin logs the address of its original, whose host is n1, n2, ... An original that is
+// refused names a host twin1, twin2, ..., and that error counts.
+constexpr const char* kTwinRefused = "runs already, at n";
 
 std::uint32_t draw_nodes(Random& random) {
     const std::uint64_t dice = random.below(10);
@@ -99,7 +102,7 @@ public:
     }
 
     Report run() {
-        const internal::ErrorWatch errors;
+        const internal::ErrorWatch errors(plan_.has(FaultKind::kTwin) ? kTwinRefused : "");
         begin_ = world_.now();
         look();
         bool goes_on = start_all();

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <fstream>
 #include <iterator>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -60,6 +61,29 @@ TEST_F(SimulatedCluster, ARecoveryThatTakesTooLongIsAViolation) {
     options.recovery_max = Duration(1);
 
     EXPECT_FALSE(simulation::run(1, options).violation.empty());
+}
+
+simulation::Options light_load_with(simulation::FaultKind fault, std::uint32_t joiners) {
+    simulation::Options options = half_a_minute();
+    options.joiners = joiners;
+    options.clients = 2;
+    options.pause = std::chrono::milliseconds(200);
+    options.value_bytes = 100;
+    options.faults = {{fault}};
+    return options;
+}
+
+TEST_F(SimulatedCluster, OutlastsANodeThatJoinsAndIsGoneForGood) {
+    EXPECT_EQ(first_that_fails(1, 12, light_load_with(simulation::FaultKind::kJoinRegret, 2)),
+              std::nullopt);
+}
+
+TEST_F(SimulatedCluster, ARefusedTwinIsNoViolation) {
+    simulation::Options options = light_load_with(simulation::FaultKind::kTwin, 0);
+    // Too short for a second fault, which could stop the original and so let the twin in.
+    options.length = std::chrono::seconds(8);
+
+    EXPECT_EQ(first_that_fails(1, 20, options), std::nullopt);
 }
 
 #if defined(KVSTORE_PLANTED_BUGS)

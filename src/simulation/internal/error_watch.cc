@@ -11,6 +11,7 @@ namespace {
 // A sink is a plain function.
 struct Heard {
     bool is_shown = false;  // also on stderr, as without a watch
+    std::string expected;
     std::string first;
 };
 
@@ -20,7 +21,9 @@ Heard& heard() {
 }
 
 void listen(LogLevel level, std::string_view line) {
-    if (level == LogLevel::kError && heard().first.empty()) {
+    const bool is_expected =
+        !heard().expected.empty() && line.find(heard().expected) != std::string_view::npos;
+    if (level == LogLevel::kError && !is_expected && heard().first.empty()) {
         heard().first = line;
     }
     // Of a process that ends these are the last words.
@@ -32,8 +35,8 @@ void listen(LogLevel level, std::string_view line) {
 
 }  // namespace
 
-ErrorWatch::ErrorWatch() : level_(log_level()) {
-    heard() = {.is_shown = level_ != LogLevel::kOff, .first = {}};
+ErrorWatch::ErrorWatch(std::string expected) : level_(log_level()) {
+    heard() = {.is_shown = level_ != LogLevel::kOff, .expected = std::move(expected), .first = {}};
     set_log_level(std::min(level_, LogLevel::kError));
     set_log_sink(&listen);
 }

@@ -11,7 +11,8 @@ namespace kvstore::simulation::internal {
 // Listens to the log of the process while it lives; there is one at a time.
 class ErrorWatch {
 public:
-    ErrorWatch();
+    // An error that contains `expected` is ignored. Empty: every error counts.
+    explicit ErrorWatch(std::string expected = {});
     ErrorWatch(const ErrorWatch&) = delete;
     ErrorWatch& operator=(const ErrorWatch&) = delete;
     ~ErrorWatch();

@@ -10,12 +10,22 @@ namespace {
 
 constexpr Duration kArmedInterval = std::chrono::milliseconds(100);
 
+// A shard with fewer voters has no majority without one of them.
+constexpr std::size_t kReplicas = 3;
+
 // One of three replicas, or more: not before a cluster that grows has as many.
 bool may_lose_a_disk(Fleet& fleet) {
-    constexpr std::size_t kReplicas = 3;
     return fleet.size() >= kReplicas &&
            std::ranges::none_of(fleet.members(),
                                 [](const auto& member) { return member->is_joiner(); });
+}
+
+// Whether a shard may need this node for its majority. A learner that holds data counts, because
+// its promotion may be under way.
+bool is_needed(const Member& member) {
+    return std::ranges::any_of(member.node->kv().host().statistics(), [](const auto& shard) {
+        return shard.applied != Index() && shard.voters.size() < kReplicas;
+    });
 }
 
 }  // namespace
@@ -128,6 +138,8 @@ void Faults::begin(FaultKind kind, Duration span) {
         case FaultKind::kCorruptRead:
         case FaultKind::kReadOnlyDisk:
         case FaultKind::kOutOfFiles: return spoil_disk(kind, span);
+        case FaultKind::kLostWrite:
+        case FaultKind::kMisdirectedWrite: return spoil_writes(kind);
         case FaultKind::kFullDisks: return fill_all_disks(span);
         case FaultKind::kClockJump: return jump_clock();
         case FaultKind::kClockFarAhead: return send_clock_ahead(span);
@@ -470,7 +482,7 @@ void Faults::lose_one(FaultKind kind) {
     const bool is_regret = kind == FaultKind::kJoinRegret;
     Member* const member = choose(is_regret ? &Member::is_new : &Member::has_sound_disk);
     std::uint32_t& left = is_regret ? regrets_left_ : disks_left_;
-    if (member == nullptr || left == 0 || !fleet_.all_up()) {
+    if (member == nullptr || left == 0 || !fleet_.all_up() || (is_regret && is_needed(*member))) {
         return;
     }
     --left;

@@ -66,6 +66,7 @@ private:
     // ---- disks, files, clocks (faults_disk.cc) ----
     void spoil_disk(FaultKind kind, Duration span);
     void set_disk_fault(FaultKind kind, sim::Host& host);
+    void spoil_writes(FaultKind kind);
     void fill_disk(Member& member);
     void fill_all_disks(Duration span);
     void jump_clock();

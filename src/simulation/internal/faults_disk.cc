@@ -97,6 +97,30 @@ void Faults::spoil_disk(FaultKind kind, Duration span) {
     });
 }
 
+// Makes a disk lose or misplace some of the writes that it reports as done. A power loss follows,
+// because the damage shows only when a start reads the files from the device.
+void Faults::spoil_writes(FaultKind kind) {
+    Member* const member = choose(&Member::has_sound_disk);
+    if (member == nullptr || disks_left_ == 0 || !fleet_.all_up()) {
+        return;
+    }
+    --disks_left_;
+    member->is_damaged = true;
+    member->disk_misbehaves = true;
+    strike(kind, member->name);
+    sim::DiskFaults& faults = member->host->disk_faults();
+    (kind == FaultKind::kLostWrite ? faults.lost_write : faults.misdirected_write) =
+        random_.chance(1, 2) ? 100'000 : 1'000'000;
+    end_after(some(500, 3'000), [this, member] {
+        mend_disk(*member);
+        // At once, the damage is at the end of the log. Later, sound records follow it.
+        later(random_.chance(1, 2) ? Duration() : some(100, 2'000), [this, member] {
+            fleet_.crash(*member, sim::CrashKind::kPowerLoss);
+            hold_down(*member, some(10, 1'000));
+        });
+    });
+}
+
 // There is room for some records more, and then a record does not fit.
 void Faults::fill_disk(Member& member) {
     member.disk_misbehaves = true;

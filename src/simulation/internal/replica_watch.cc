@@ -1,6 +1,7 @@
 #include "simulation/internal/replica_watch.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -74,6 +75,7 @@ std::string ReplicaWatch::look(Fleet& fleet) {
 std::string ReplicaWatch::find_unsettled(Fleet& fleet) {
     std::map<ShardId, replication::ShardStatistics> led;
     std::map<ShardId, std::size_t> copies;
+    std::set<ShardId> has_live_learner;
     for (const std::unique_ptr<Member>& member : fleet.members()) {
         if (!member->is_up()) {
             return member->name + " is not up";
@@ -103,8 +105,11 @@ std::string ReplicaWatch::find_unsettled(Fleet& fleet) {
                 return where + " is at index " + std::to_string(shard.applied.value()) +
                        ", and its leader at " + std::to_string(leader->second.applied.value());
             }
-            copies[shard.description.id] +=
-                lists(leader->second.voters, member->node->kv().self()) ? 1 : 0;
+            if (lists(leader->second.voters, member->node->kv().self())) {
+                ++copies[shard.description.id];
+            } else {
+                has_live_learner.insert(shard.description.id);
+            }
         }
     }
     // One that is gone for good counts until it is replaced, which has a time of its own.
@@ -115,6 +120,12 @@ std::string ReplicaWatch::find_unsettled(Fleet& fleet) {
     };
     for (const auto& [id, shard] : led) {
         copies[id] += static_cast<std::size_t>(std::ranges::count_if(shard.voters, is_gone));
+        // Placement promotes learners in pairs, to avoid an even number of voters. So one live
+        // learner may wait for a dead one until that is replaced.
+        const bool has_waiting_learner = shard.voters.size() % 2 == 1 &&
+                                         std::ranges::any_of(shard.learners, is_gone) &&
+                                         has_live_learner.contains(id);
+        copies[id] += has_waiting_learner ? 1 : 0;
         const std::size_t due = copies_due(fleet, shard.description.keyspace);
         if (copies[id] < due) {
             return "shard " + std::to_string(id.value()) + " has " + std::to_string(copies[id]) +
