@@ -17,8 +17,6 @@ SIM_MAIN = ROOT / "tests" / "sim" / "main.cc"
 KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1"}
 # A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
 ALL_STATES_SEEDS_MIN = 2000
-# A sound node decides each proposal by the time it applies that index. `--all-states` would demand this state too.
-UNREACHABLE_STATES = ("proposal-passed-over",)
 # All directed workloads together take about 45 CPU-seconds. The costly ones run one seed.
 DIRECTED_SEEDS = 2
 COSTLY_WORKLOADS = ("full-disks",)
@@ -73,7 +71,7 @@ def run_workload(preset: str, path: pathlib.Path, first: int, seeds: int, minute
 
 def missed_states(output: str) -> list[str]:
     never = re.search(r"^never +(.+)$", output, re.MULTILINE)
-    return [state for state in never[1].split(", ") if state not in UNREACHABLE_STATES] if never else []
+    return never[1].split(", ") if never else []
 
 
 def seconds_for(seeds: int, minutes: int) -> int:

@@ -17,7 +17,6 @@ constexpr std::array<std::string_view, kLandmarks> kLandmarkNames = {
     "state-sent",
     "state-over-proposals",
     "proposal-overtaken",
-    "proposal-passed-over",
     "membership-change-lost",
     "replica-fenced",
     "log-lost",

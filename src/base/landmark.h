@@ -21,7 +21,6 @@ enum class Landmark : std::uint8_t {
     kStateSent,             // a replica's whole state to another node
     kStateOverProposals,    // a state is installed over commands that this node had proposed
     kProposalOvertaken,     // another leader's entry is committed in a proposal's place
-    kProposalPassedOver,    // a later entry is applied while an older proposal waits
     kMembershipChangeLost,  // another leader's entry is committed in a change's place
     kReplicaFenced,         // a damaged replica takes no part any more
     kLogLost,               // a start finds the log damaged or gone, and goes on without it

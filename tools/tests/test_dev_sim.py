@@ -21,7 +21,7 @@ class SimulatorRuns(unittest.TestCase):
     def simulate(self, command, *_):
         """Stands in for a program whose seeds all hold and miss a rare state."""
         self.commands.append(command)
-        return 0, "never       proposal-passed-over, log-lost\n1 passed, 0 failed\n"
+        return 0, "never       log-lost\n1 passed, 0 failed\n"
 
     def test_ci_runs_every_workload_and_may_miss_a_rare_state(self):
         self.assertFalse(dev_ci.stage_seeds().failures)

@@ -68,7 +68,6 @@ Proposal* PendingProposals::take(Index index, Term term) {
             return pending.proposal;
         }
         if (pending.index < index) {
-            reach(Landmark::kProposalPassedOver);
             leave(pending, Status(Code::kUnavailable, "leadership was lost").with_unknown_effect());
         } else {
             reach(Landmark::kProposalOvertaken);

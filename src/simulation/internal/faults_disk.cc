@@ -143,7 +143,7 @@ void Faults::fill_all_disks(Duration span) {
 
 void Faults::jump_clock() {
     Member& member = fleet_.at(random_.below(fleet_.size()));
-    if (member.is_clock_ahead) {
+    if (member.clock_ahead != Duration()) {
         return;
     }
     strike(FaultKind::kClockJump, member.name);
@@ -161,7 +161,7 @@ void Faults::jump_clock() {
 // are wrong, nobody can tell the time.
 void Faults::send_clock_ahead(Duration span) {
     const auto is_ahead = [](const std::unique_ptr<Member>& member) {
-        return member->is_clock_ahead;
+        return member->clock_ahead != Duration();
     };
     if (std::ranges::any_of(fleet_.members(), is_ahead)) {
         return;
@@ -170,13 +170,13 @@ void Faults::send_clock_ahead(Duration span) {
     strike(FaultKind::kClockFarAhead, member.name);
     const Duration ahead =
         random_.chance(1, 2) ? std::chrono::hours(1) : std::chrono::hours(24 * 30);
-    member.is_clock_ahead = true;
+    member.clock_ahead = ahead;
+    member.corrects_clock_at_start =
+        plan_.has_expiry &&
+        (fleet_.size() < 3 || std::ranges::any_of(fleet_.members(), &Member::is_joiner));
     member.host->jump_wall_clock(ahead);
     // Also after the healing: a clock that stays wrong is another fault.
-    world_.after(std::min(span, some(100, 5'000)), [&member, ahead] {
-        member.is_clock_ahead = false;
-        member.host->jump_wall_clock(-ahead);
-    });
+    world_.after(std::min(span, some(100, 5'000)), [&member] { member.correct_clock(); });
 }
 
 // ---- files ----

@@ -128,6 +128,9 @@ void Fleet::start(Member& member) {
     if (!member.host->is_up()) {
         world_.restart(*member.host);
     }
+    if (member.corrects_clock_at_start) {
+        member.correct_clock();
+    }
     ++start_count_;
     member.state = State::kStarting;
     member.life = member.host->life();

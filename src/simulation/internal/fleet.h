@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/callback.h"
@@ -40,7 +41,10 @@ struct Member {
     std::optional<FaultKind> armed;
     std::uint64_t failures_when_armed = 0;
     bool is_in_chain = false;
-    bool is_clock_ahead = false;
+    Duration clock_ahead{};  // by the fault that sets it far ahead
+    // A node that starts alone cannot tell a clock that is ahead from time that has passed.
+    bool corrects_clock_at_start = false;
+    void correct_clock() { host->jump_wall_clock(-std::exchange(clock_ahead, Duration())); }
     bool is_folder_hidden = false;  // its shards': it need not start
     // Operators asked it to give everything away, or to lead nothing, at some time; whether that is
     // to be taken back; and under which number it was removed last.
