@@ -693,7 +693,11 @@ async::Task<void> ClusterNode::wait_founded() {
     for (int round = 1; !is_stopping_ && kv_->default_keyspace() == nullptr; ++round) {
         co_await env_.clock.sleep(kPause / 4);
         if (round % 100 == 0) {
-            log_info("waiting until the cluster can be seen", {{"node", self().value()}});
+            log_info("waiting until the cluster can be seen",
+                     {{"node", self().value()},
+                      {"help",
+                       "if the others serve and this node has lost files, start it with an empty "
+                       "data directory"}});
         }
     }
 }
