@@ -25,6 +25,7 @@ constexpr std::array<std::string_view, kLandmarks> kLandmarkNames = {
 };
 static_assert(!kLandmarkNames.back().empty(), "every landmark has a name");
 
+// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one set for each process
 std::array<std::atomic<std::uint64_t>, kLandmarks> landmark_counts{};
 
 }  // namespace

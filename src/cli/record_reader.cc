@@ -75,6 +75,7 @@ private:
     }
 
     [[nodiscard]] Result<ImportRecord> parse(std::string_view line) const {
+        // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): room for the parser
         std::array<unsigned char, 4096> memory;
         json::monotonic_resource resource(memory.data(), memory.size());
         boost::system::error_code error;
@@ -131,7 +132,7 @@ private:
         for (;;) {
             KVSTORE_TRY(const std::string_view text, reader.peek());
             if (text.empty()) {
-                return array_line_ == 0 ? Result<bool>(false) : cut_off(array_line_);
+                return array_line_ == 0 ? Result<bool>(/*value=*/false) : cut_off(array_line_);
             }
             const char c = text.front();
             if (c == '[' && array_line_ == 0) {

@@ -167,7 +167,7 @@ private:
             if (i >= columns_.size() || !columns_[i]) {
                 continue;
             }
-            const bool is_value = is_value_field(*columns_[i]);
+            const bool is_value = is_value_field(columns_[i]);
             if (cells[i].empty()) {
                 has_empty_value = has_empty_value || is_value;
                 continue;

@@ -99,13 +99,13 @@ private:
 
 Result<TextSource> TextSource::open(const std::string& path) {
     if (path == "-") {
-        return TextSource(stdin, false);
+        return TextSource(stdin, /*is_ours=*/false);
     }
     std::FILE* file = std::fopen(path.c_str(), "rb");
     if (file == nullptr) {
         return Status(Code::kNotFound, "cannot read " + path + ": " + std::strerror(errno));
     }
-    TextSource source(file, true);
+    TextSource source(file, /*is_ours=*/true);
     std::error_code unknown;
     const auto size = std::filesystem::file_size(path, unknown);
     source.bytes_total_ = unknown ? 0 : static_cast<std::size_t>(size);

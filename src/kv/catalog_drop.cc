@@ -67,6 +67,7 @@ async::Task<std::vector<ShardRecord>> Kv::Catalog::close_shards(KeyspaceHandle k
     const auto known = view().map->shards(keyspace->info().name);
     const std::vector<ShardRecord> shards(known.begin(), known.end());
     std::vector<mvcc::Operation> operations;
+    operations.reserve(shards.size());
     for (const ShardRecord& shard : shards) {
         operations.push_back(closing(shard.range_start));
     }

@@ -97,7 +97,7 @@ TEST(Level, OfALaterProgramStopsTheReplicaWithWordsThatHelp) {
     Bytes encoded;
     encode_command(Version(1), raise_to(kNewestLevel.next()), encoded);
 
-    const Status applied = fixture.shard().apply(Index(1), encoded, nullptr);
+    const Status applied = fixture.shard().apply(Index(1), encoded, /*sink=*/nullptr);
 
     EXPECT_EQ(applied.code(), Code::kUnimplemented);
     EXPECT_NE(applied.message().find("start a newer kvstore"), std::string_view::npos);

@@ -102,6 +102,7 @@ struct LogWriter::Queue {
 namespace {
 
 // What the log's sink, a plain function, finds the writer by.
+// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): the sink takes no context
 LogWriter* the_writer = nullptr;
 
 void take_line(LogLevel level, std::string_view line) {
@@ -129,7 +130,7 @@ LogWriter::~LogWriter() {
     } else {
         queue_->thread.detach();  // it waits for a reader that may never come
     }
-    set_log_sink(nullptr);
+    set_log_sink(/*sink=*/nullptr);
     the_writer = nullptr;
 }
 

@@ -25,7 +25,7 @@ protected:
     // Up to `end`, which must come.
     std::string read_until(const std::string& end) const {
         std::string text;
-        std::array<char, 4096> piece;
+        std::array<char, 4096> piece{};
         while (text.find(end) == std::string::npos) {
             const ssize_t size = ::read(ends_[0], piece.data(), piece.size());
             if (size <= 0) {

@@ -201,7 +201,8 @@ TEST_F(KnownClocks, SomebodyIsAlwaysRight) {
             NodeClock clock(machine_.env().clock);
             for (std::size_t other = 0; other < ahead.size(); ++other) {
                 if (other != own) {
-                    const auto wall = truth_ms() + 1'000 * (ahead[other] - ahead[own]);
+                    const auto wall =
+                        truth_ms() + std::int64_t{1'000} * (ahead[other] - ahead[own]);
                     clock.note_peer(
                         NodeId(other + 1), static_cast<std::uint64_t>(wall), clock.counted());
                 }

@@ -51,7 +51,7 @@ Result<Decoded> decode(ByteView bytes) {
             load_fixed<std::uint32_t>(bytes.data() + covered) != crc32c(bytes.substr(0, covered))) {
             return damaged;
         }
-        decoded.generation = load_fixed<std::uint64_t>(value.data());
+        decoded.generation = Decoder(value).fixed<std::uint64_t>();
     }
     if (!decoder.ok() || format != kMembersFormat ||
         (decoded.generation == kUnsealed && ends_with_seal(bytes))) {

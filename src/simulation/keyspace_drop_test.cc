@@ -66,7 +66,7 @@ protected:
         ASSERT_TRUE(world().run_until(condition, kPatience));
     }
 
-    // Returns: the status; `body` is the answer's from then on.
+    // Returns: the status; `body_` is the answer's from then on.
     unsigned ask(std::size_t number,
                  http::Method method,
                  std::string target,
@@ -80,7 +80,7 @@ protected:
         const auto answer = world().block_on(
             desk_, client.request(std::move(request), async::Deadline()), kPatience);
         EXPECT_TRUE(answer.ok()) << answer.status().to_string();
-        body = answer.ok() ? answer->body : std::string();
+        body_ = answer.ok() ? answer->body : std::string();
         return answer.ok() ? answer->status : 0;
     }
     unsigned make(std::size_t number) {
@@ -112,7 +112,7 @@ protected:
     // All nodes know what there is by then.
     void settle() { world().run_for(seconds(2)); }
 
-    std::string body;
+    std::string body_;
 
 private:
     std::shared_ptr<Stage> stage_ = std::make_shared<Stage>(1);
@@ -120,20 +120,20 @@ private:
 };
 
 TEST_F(KeyspaceDrop, AWriteBehindItGoesToTheKeyspaceThatWasMadeAnew) {
-    ASSERT_EQ(make(1), 201U) << body;
+    ASSERT_EQ(make(1), 201U) << body_;
     for (std::size_t round = 0; round < 6; ++round) {
         settle();
         // Whoever leads the old shard could go on with it.
         const std::size_t other = leader();
         const std::size_t asked = 1 + ((other + round % 2) % kNodes);
-        ASSERT_EQ(put(other, "before"), 201U) << body;
-        ASSERT_EQ(drop(asked), 204U) << body;
-        ASSERT_EQ(make(asked), 201U) << body;
-        EXPECT_EQ(get(other, "before"), 404U) << body;
-        EXPECT_EQ(put(other, "after"), 201U) << body;
+        ASSERT_EQ(put(other, "before"), 201U) << body_;
+        ASSERT_EQ(drop(asked), 204U) << body_;
+        ASSERT_EQ(make(asked), 201U) << body_;
+        EXPECT_EQ(get(other, "before"), 404U) << body_;
+        EXPECT_EQ(put(other, "after"), 201U) << body_;
         settle();
         for (std::size_t number = 1; number <= kNodes; ++number) {
-            EXPECT_EQ(get(number, "after"), 200U) << "round " << round << ": " << body;
+            EXPECT_EQ(get(number, "after"), 200U) << "round " << round << ": " << body_;
         }
     }
     EXPECT_EQ(fleet().failure(), "");
@@ -141,24 +141,25 @@ TEST_F(KeyspaceDrop, AWriteBehindItGoesToTheKeyspaceThatWasMadeAnew) {
 
 TEST_F(KeyspaceDrop, NoNodeAnswersForAKeyspaceThatIsGone) {
     for (std::size_t asked = 1; asked <= kNodes; ++asked) {
-        ASSERT_EQ(make(asked), 201U) << body;
+        ASSERT_EQ(make(asked), 201U) << body_;
         for (std::size_t number = 1; number <= kNodes; ++number) {
-            EXPECT_EQ(put(number, "k"), number == 1 ? 201U : 200U) << "made a moment ago: " << body;
+            EXPECT_EQ(put(number, "k"), number == 1 ? 201U : 200U)
+                << "made a moment ago: " << body_;
         }
         settle();
-        ASSERT_EQ(drop(asked), 204U) << body;
+        ASSERT_EQ(drop(asked), 204U) << body_;
         for (std::size_t number = 1; number <= kNodes; ++number) {
-            EXPECT_EQ(put(number, "k"), 404U) << body;
-            EXPECT_EQ(get(number, "k"), 404U) << body;
-            EXPECT_EQ(ask(number, http::Method::kGet, "/v1/keyspaces/t"), 404U) << body;
+            EXPECT_EQ(put(number, "k"), 404U) << body_;
+            EXPECT_EQ(get(number, "k"), 404U) << body_;
+            EXPECT_EQ(ask(number, http::Method::kGet, "/v1/keyspaces/t"), 404U) << body_;
         }
     }
 }
 
 TEST_F(KeyspaceDrop, IsFinishedByOthersWhereTheNodeDiesThatBeganIt) {
-    ASSERT_EQ(make(1), 201U) << body;
+    ASSERT_EQ(make(1), 201U) << body_;
     settle();
-    ASSERT_EQ(put(2, "k"), 201U) << body;
+    ASSERT_EQ(put(2, "k"), 201U) << body_;
     const ShardId shard = kv(1).find_keyspace("t")->info().shard;
     const auto is_closed = [&](std::size_t number) {
         replication::Group* const group = kv(number).host().find_group(shard);
@@ -171,15 +172,15 @@ TEST_F(KeyspaceDrop, IsFinishedByOthersWhereTheNodeDiesThatBeganIt) {
     ASSERT_NE(kv(2).find_keyspace("t"), nullptr) << "the records are deleted already";
     fleet().crash(member(1), sim::CrashKind::kPowerLoss);
 
-    EXPECT_GE(put(2, "k"), 400U) << "the node that died may have led it: " << body;
-    EXPECT_EQ(make(3), 201U) << body;
-    EXPECT_EQ(put(2, "later"), 201U) << body;
+    EXPECT_GE(put(2, "k"), 400U) << "the node that died may have led it: " << body_;
+    EXPECT_EQ(make(3), 201U) << body_;
+    EXPECT_EQ(put(2, "later"), 201U) << body_;
     fleet().start(member(1));
     until([&] { return fleet().all_up(); });
     settle();
     for (std::size_t number = 1; number <= kNodes; ++number) {
-        EXPECT_EQ(get(number, "later"), 200U) << body;
-        EXPECT_EQ(get(number, "k"), 404U) << body;
+        EXPECT_EQ(get(number, "later"), 200U) << body_;
+        EXPECT_EQ(get(number, "k"), 404U) << body_;
     }
 }
 
@@ -190,38 +191,38 @@ TEST_F(KeyspaceDrop, SaysThatAShardDidNotAnswerAndDeletesItAllTheSame) {
                   "/v1/keyspaces",
                   R"({"name":"t","engine":"memory","replication_factor":1})"),
               201U)
-        << body;
+        << body_;
     settle();
     const std::size_t home = leader();
     const std::size_t other = 1 + (home % kNodes);
-    ASSERT_EQ(put(other, "k"), 201U) << body;
+    ASSERT_EQ(put(other, "k"), 201U) << body_;
     fleet().crash(member(home), sim::CrashKind::kPowerLoss);
     settle();
 
     EXPECT_EQ(drop(other), 503U);
-    EXPECT_NE(body.find("did not answer"), std::string::npos) << body;
-    EXPECT_NE(body.find("\"effect\":\"unknown\""), std::string::npos) << body;
-    EXPECT_EQ(drop(other), 404U) << "it is deleted: " << body;
-    EXPECT_EQ(make(other), 201U) << body;
-    EXPECT_EQ(put(other, "later"), 201U) << body;
+    EXPECT_NE(body_.find("did not answer"), std::string::npos) << body_;
+    EXPECT_NE(body_.find("\"effect\":\"unknown\""), std::string::npos) << body_;
+    EXPECT_EQ(drop(other), 404U) << "it is deleted: " << body_;
+    EXPECT_EQ(make(other), 201U) << body_;
+    EXPECT_EQ(put(other, "later"), 201U) << body_;
     fleet().start(member(home));
     until([&] { return fleet().all_up(); });
     settle();
-    EXPECT_EQ(get(home, "k"), 404U) << body;
-    EXPECT_EQ(get(home, "later"), 200U) << body;
+    EXPECT_EQ(get(home, "k"), 404U) << body_;
+    EXPECT_EQ(get(home, "later"), 200U) << body_;
 }
 
 #ifdef KVSTORE_PLANTED_BUGS
 TEST_F(KeyspaceDrop, LosesWritesWhereTheOldShardGoesOn) {
     const ScopedPlantedBug planted(PlantedBug::kMvccForgetsClosing);
     std::size_t lost = 0;
-    ASSERT_EQ(make(1), 201U) << body;
+    ASSERT_EQ(make(1), 201U) << body_;
     for (std::size_t round = 0; round < 6; ++round) {
         settle();
         const std::size_t other = leader();
         const std::size_t asked = 1 + (other % kNodes);
-        ASSERT_EQ(drop(asked), 204U) << body;
-        ASSERT_EQ(make(asked), 201U) << body;
+        ASSERT_EQ(drop(asked), 204U) << body_;
+        ASSERT_EQ(make(asked), 201U) << body_;
         const bool is_taken = put(other, "after") < 300U;
         settle();
         lost += is_taken && get(other, "after") == 404U ? 1U : 0U;

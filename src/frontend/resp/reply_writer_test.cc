@@ -7,7 +7,7 @@ namespace {
 
 TEST(ReplyWriter, TellsErrorsAsTextWhateverTheyQuote) {
     Bytes reply;
-    ReplyWriter writer(reply, Protocol::kResp2, nullptr);
+    ReplyWriter writer(reply, Protocol::kResp2, /*errors=*/nullptr);
     writer.error("ERR unknown command 'Z\xfcrich'\r\nX");
     writer.error("ERR unknown command 'Z\xc3\xbcrich'");
     EXPECT_EQ(reply,

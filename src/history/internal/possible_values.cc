@@ -61,7 +61,7 @@ bool PossibleValues::are_possible(const MaybeValue& value, MonotonicTime moment)
     }
     const ByteView whole(*value);
     if (whole.empty()) {
-        const Writers* const writers = written_.find(*value);
+        const Writers* const writers = written_.find(value);
         const auto appended = appended_.find(*value);
         return (writers != nullptr && writers->earliest_call <= moment) ||
                (appended != appended_.end() && appended->second <= moment);

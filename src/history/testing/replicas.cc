@@ -35,7 +35,7 @@ private:
     };
     using Versions = std::vector<Version>;
 
-    MonotonicTime moment(std::uint64_t time) {
+    static MonotonicTime moment(std::uint64_t time) {
         return MonotonicTime(Duration(static_cast<std::int64_t>(time)));
     }
 
@@ -97,6 +97,7 @@ private:
 
     void write() {
         std::vector<std::size_t> order;
+        order.reserve(history_.size());
         for (std::size_t i = 0; i < history_.size(); ++i) {
             const bool never = history_[i].outcome == Outcome::kUnknown && random_.chance(1, 3);
             if (history_[i].kind != OperationKind::kRead && !never) {

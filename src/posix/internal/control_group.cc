@@ -101,7 +101,7 @@ std::optional<std::uint64_t> find_group_memory_limit(const std::string& process_
         const std::string name = mount.is_second_version ? "/memory.max" : "/memory.limit_in_bytes";
         std::string below = path_below(mount, read_group(process_folder, mount.is_second_version));
         for (;;) {
-            const auto limit = read_limit(mount.point + below + name);
+            const auto limit = read_limit((mount.point + below).append(name));
             if (limit) {
                 least = std::min(least.value_or(*limit), *limit);
             }

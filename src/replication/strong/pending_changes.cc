@@ -13,6 +13,7 @@ void PendingChanges::on_applied(Index index, Term term, bool is_joint) {
         const bool takes_any = planted_bug(PlantedBug::kGroupTakesAnyChangeForItsOwn);
         change->is_applied = change->is_applied || (takes_any && index > place.first) ||
                              (index == place.first && term == place.term);
+        // NOLINTNEXTLINE(bugprone-branch-clone): a change waits on for several reasons
         if ((change->is_applied && is_joint) || (!change->is_applied && takes_any)) {
             changes_.push_back(change);
         } else if (change->is_applied) {

@@ -82,7 +82,7 @@ void RaftGroup::step(raft::Message message) {
     // member, and tries again.
     const bool takes_empty = planted_bug(PlantedBug::kGroupCommitsBeforeEntries) ||
                              planted_bug(PlantedBug::kGroupVotesWaitForEntries);
-    if (!message.entries.empty() && !(takes_empty && bytes == 0) && shared_.wal != nullptr) {
+    if (!message.entries.empty() && (!takes_empty || bytes > 0) && shared_.wal != nullptr) {
         if (!shared_.wal->check_append(largest, bytes + shared_.gathered_bytes).ok()) {
             reach(Landmark::kEntryRefused);
             return;

@@ -101,6 +101,7 @@ protected:
         const ReadyWriter::Done done = writer_.take_done(wal_.gathering++);
         done_ = std::max(done_, done.seq);
         std::vector<raft::MessageKind> kinds;
+        kinds.reserve(done.messages.size());
         for (const raft::Message& message : done.messages) {
             kinds.push_back(message.kind);
         }

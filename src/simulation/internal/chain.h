@@ -23,7 +23,7 @@ enum class Blow : std::uint8_t {
 };
 
 struct Step {
-    Blow blow;
+    Blow blow{};
     // The pause before it.
     std::uint32_t least_ms = 0;
     std::uint32_t most_ms = 0;

@@ -42,7 +42,7 @@ ErrorWatch::ErrorWatch(std::string expected) : level_(log_level()) {
 }
 
 ErrorWatch::~ErrorWatch() {
-    set_log_sink(nullptr);
+    set_log_sink(/*sink=*/nullptr);
     set_log_level(level_);
 }
 

@@ -16,6 +16,7 @@ TEST(Cursors, KnowTheNewestAndNoOthers) {
     Random random(1);
     Cursors cursors;
     std::vector<std::uint64_t> given;
+    given.reserve(Cursors::kCountMax + kMore);
     for (std::size_t i = 0; i < Cursors::kCountMax + kMore; ++i) {
         given.push_back(cursors.add(std::to_string(i), random.next()));
     }
