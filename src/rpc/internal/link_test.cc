@@ -287,14 +287,20 @@ TEST(LinkPressure, OfACallerThatDoesNotReadItsAnswersEndsItsConnection) {
     raw.send(hello_frame(options_of(2).self, wire::ConnectionUse::kPeer));
     cluster.world.run_for(milliseconds(10));
     raw.stop_reading();
-    for (std::uint64_t i = 1; i <= 100; ++i) {
-        Bytes call;
-        wire::append_frame(call, wire::FrameKind::kCall, kTopic, i, "big 100000");
-        raw.send(call);
-        cluster.world.run_for(milliseconds(2));
-    }
+    std::uint64_t id = 0;
+    const auto ask = [&](int count, ByteView what) {
+        for (int i = 0; i < count; ++i) {
+            Bytes call;
+            wire::append_frame(call, wire::FrameKind::kCall, kTopic, ++id, what);
+            raw.send(call);
+            cluster.world.run_for(milliseconds(1));
+        }
+    };
+    ask(100, "big 100000");
+    EXPECT_EQ(registry.value("kvstore_rpc_connections"), 1) << "long answers become errors first";
+    ask(1000, "big 1000");
     EXPECT_EQ(registry.value("kvstore_rpc_connections"), 0);
-    EXPECT_LE(cluster.node(1).service.calls.size(), 50U);
+    EXPECT_LE(cluster.node(1).service.calls.size(), 800U);
     cluster.stop(1);
 }
 

@@ -109,6 +109,17 @@ void Session::send_answer(std::uint64_t call, ByteView answer) {
                           "an answer of " + std::to_string(answer.size()) + " bytes"));
         return;
     }
+    // All clients of the peer share this connection. Long answers must not fill it to its end.
+    constexpr std::size_t kShortAnswerMax = 1024;
+    if (answer.size() > kShortAnswerMax && link_->waiting() > 0 &&
+        link_->waiting() + answer.size() > hub_.options.peer_output_max / 8 * 7) {
+        send_error(call,
+                   Status(Code::kOverloaded,
+                          Effect::kUnknown,
+                          "too many large answers are on their way between two nodes; send shorter "
+                          "pipelines"));
+        return;
+    }
     --calls_open_;
     link_->send(FrameKind::kAnswer, 0, call, answer);
     end_if_not_read();
