@@ -118,14 +118,27 @@ Status Shard::finish_batch() {
         applied_ > engine_.applied_index().next()) {
         return engine_.commit(Index(applied_.value() - 1));
     }
-    return engine_.commit(applied_);
+    return note_commit(engine_.commit(applied_));
 }
 
 async::Task<Status> Shard::finish_batch_when_ready() {
     KVSTORE_CO_TRY_OK(write_sweep());
     store_state();
     Status committed = co_await engine_.commit_when_ready(applied_);
-    co_return committed;
+    co_return note_commit(std::move(committed));
+}
+
+Status Shard::note_commit(Status committed) {
+    if (committed.ok()) {
+        committed_bytes_ = applier_->writer().written_bytes();
+    }
+    return committed;
+}
+
+bool Shard::is_batch_full() const {
+    constexpr std::uint64_t kBatchBytesMax = 16U << 20U;
+    return applier_->writer().written_bytes() - committed_bytes_ >= kBatchBytesMax &&
+           engine_.view_blocks();
 }
 
 void Shard::store_state() {

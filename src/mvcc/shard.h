@@ -167,6 +167,9 @@ public:
     //         where it failed.
     Status finish_batch();
     async::Task<Status> finish_batch_when_ready();
+    // Whether the open batch should end before the next command. A short command such as APPEND can
+    // write a long value, and an engine on disk holds its whole batch in memory.
+    [[nodiscard]] bool is_batch_full() const;
 
     // ---- reads at the newest state ----
 
@@ -267,6 +270,7 @@ private:
     // Puts the state beside the records of the open batch.
     void store_state();
     Status write_sweep();
+    Status note_commit(Status committed);
     Status fail(Status failure);
     Status note_applied(Index index, const Status& applied);
 
@@ -278,6 +282,7 @@ private:
     bool stored_ = true;  // kMeta has state_
     Status failure_;      // of apply() or the sweep; final
     std::unique_ptr<internal::Applier> applier_;
+    std::uint64_t committed_bytes_ = 0;  // of the values written before the open batch
     std::shared_ptr<SweepSlice> unwritten_;
     Bytes clear_from_;  // the key at which the next slice of cleared records begins
     bool is_sweeping_clearing_ = false;  // the kind of the last slice

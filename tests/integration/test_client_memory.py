@@ -46,9 +46,9 @@ class ClientMemory(ClusterTestCase):
 
     @contextlib.contextmanager
     def growing_less_than(self, server, size):
-        process = pathlib.Path(f"/proc/{server.process.pid}")
         before = server.memory_bytes()
         yield
+        process = pathlib.Path(f"/proc/{server.process.pid}")
         # Builds with a sanitizer have no jemalloc, and keep freed memory.
         if "jemalloc" in (process / "maps").read_text():
             peak = int(re.search(r"VmHWM:\s+(\d+)", (process / "status").read_text())[1]) * 1024
@@ -136,6 +136,14 @@ class ClientMemory(ClusterTestCase):
         items = [{"key": "large", "value": "new", "expected": "other"}] * 400
         with self.growing_less_than(server, 100 * MIB):
             self.assertEqual(server.http("POST", "/v1/batch/put", {"items": items}).status, 200)
+
+    def test_short_changes_of_a_long_value_take_bounded_memory_also_at_a_start(self):
+        server = self.loaded()
+        with self.growing_less_than(server, 700 * MIB):
+            self.assertEqual(self.redis(server).pipeline([("APPEND", "large", "x")] * 400)[-1], MIB + 400)
+        with self.growing_less_than(server, 700 * MIB):
+            server.restart_after_kill()
+        self.assertEqual(self.redis(server)("STRLEN", "large"), MIB + 400)
 
 
 if __name__ == "__main__":

@@ -101,6 +101,7 @@ void RecordWriter::put(ByteView key, const Found& old, Record record) {
     const RecordHead head(record);
     state_.digest += entry_hash(old.key_hash, head.bytes(), record.value);
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
+    written_bytes_ += record.value.size();
 }
 
 void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind) {
@@ -244,6 +245,7 @@ void RecordWriter::keep_base(ByteView key, const Found& old) {
     entry_.assign(old.stored);
     make_index_key(key, old.record.mod_revision, table_key_);
     engine_.put(Table::kIndex, table_key_, kBaseHead, entry_);
+    written_bytes_ += entry_.size();
 }
 
 void RecordWriter::log_removal(Change::Kind kind, ByteView key, const Found& old) {
@@ -258,6 +260,7 @@ void RecordWriter::log_change(Change::Kind kind,
     make_log_head(kind, key, entry_);
     entry_.append(RecordHead(record).bytes());
     engine_.put(Table::kLog, table_key_, entry_, record.value);
+    written_bytes_ += record.value.size();
 
     const auto index_kind =
         kind == Change::Kind::kPut ? IndexEntry::Kind::kPut : IndexEntry::Kind::kDelete;

@@ -75,6 +75,8 @@ public:
         return replaced_.contains(index_key);
     }
 
+    // Bytes of values that were written to any table.
+    [[nodiscard]] std::uint64_t written_bytes() const { return written_bytes_; }
     // Records whose time was up when they were removed or replaced.
     [[nodiscard]] std::uint64_t expired_count() const { return expired_count_; }
 
@@ -96,6 +98,7 @@ private:
     std::uint64_t now_ms_ = 0;
     bool changed_ = false;
     std::uint64_t expired_count_ = 0;
+    std::uint64_t written_bytes_ = 0;
     std::uint32_t number_ = 0;  // of the next change within the revision
     Clearings clearings_;
     bool is_tracking_ = false;

@@ -1,5 +1,6 @@
 #include "replication/strong/apply_loop.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -30,7 +31,7 @@ void ApplyLoop::run() {
     if (is_in_batch() || is_halted_ || is_paused_ || queue_.empty()) {
         return;
     }
-    if (engine_->is_resident()) {
+    if (engine_->is_resident() && !shard_->is_batch_full()) {
         apply_resident();
         return;
     }
@@ -47,13 +48,13 @@ void ApplyLoop::start_applying() {
 // Applies everything at once. Outcomes and the owner may push more, which joins the queue.
 void ApplyLoop::apply_resident() {
     is_applying_ = true;
-    while (!queue_.empty() && !is_halted_) {
+    while (!queue_.empty() && !is_halted_ && !shard_->is_batch_full()) {
         if (queue_.size() > 1) {
             for (std::size_t i = 0; i < kLookAhead; ++i) {
                 hint_at(i);
             }
         }
-        while (!queue_.empty() && !is_halted_) {
+        while (!queue_.empty() && !is_halted_ && !shard_->is_batch_full()) {
             hint_at(kLookAhead);
             if (!apply_front()) {
                 break;
@@ -64,6 +65,10 @@ void ApplyLoop::apply_resident() {
         }
     }
     is_applying_ = false;
+    if (!queue_.empty()) {
+        start_applying();  // the batch is full, and its commit may have to wait
+        return;
+    }
     commit_later();
     note_idle();
 }
@@ -72,10 +77,11 @@ void ApplyLoop::apply_resident() {
 // reads are brought in before it is applied, so that applying does not block the core.
 async::Task<void> ApplyLoop::apply_with_prefetch() {
     mvcc::Command command;
+    std::size_t count_max = kBatchCommandsMax;
     while (!queue_.empty() && !is_halted_ && !is_paused_) {
         std::vector<Bytes> keys;
         std::size_t count = 0;
-        for (; count < queue_.size() && count < kBatchCommandsMax; ++count) {
+        for (; count < queue_.size() && count < count_max; ++count) {
             const raft::Entry& entry = queue_[count];
             // A command that cannot be read is told when it is applied.
             if (entry.kind == raft::EntryKind::kCommand &&
@@ -88,12 +94,16 @@ async::Task<void> ApplyLoop::apply_with_prefetch() {
             fail(fetched);
             break;
         }
+        const Index before = applied_;
         while (count > 0 && !queue_.empty() && !is_halted_ && apply_front()) {
-            --count;
+            count = shard_->is_batch_full() ? 0 : count - 1;
         }
         if (is_halted_) {
             break;
         }
+        // Records that were fetched for the commands behind a full batch are fetched again.
+        count_max = shard_->is_batch_full() ? applied_.value() - before.value() + 1
+                                            : std::min(2 * count_max, kBatchCommandsMax);
         const bool is_committed = co_await commit_once_there_is_room();
         if (!is_committed) {
             break;
@@ -156,7 +166,7 @@ Status ApplyLoop::apply(const raft::Entry& entry) {
 Status ApplyLoop::replay(const raft::Entry& entry) {
     KVSTORE_TRY_OK(apply(entry).with_context("index " + std::to_string(entry.index.value())));
     note_digest();
-    if (++replayed_ % kBatchCommandsMax == 0) {
+    if (++replayed_ % kBatchCommandsMax == 0 || shard_->is_batch_full()) {
         Status committed = shard_->finish_batch();
         // An engine that is behind keeps its batch open; the next turn of this loop tries again.
         if (!committed.ok() && committed.code() != Code::kUnavailable) {
@@ -200,7 +210,7 @@ void ApplyLoop::apply_at_once(Version stamp, const mvcc::Operation& operation, P
 }
 
 bool ApplyLoop::can_apply_at_once() const {
-    return is_quiet() && !is_halted_ && engine_->is_resident();
+    return is_quiet() && !is_halted_ && engine_->is_resident() && !shard_->is_batch_full();
 }
 
 void ApplyLoop::store_meta() {

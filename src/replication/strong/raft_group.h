@@ -300,6 +300,7 @@ private:
 
     // ---- recovery ----
     Status replay_committed(Index commit);
+    async::Task<Status> replay_all(Index commit);
     [[nodiscard]] Index sure_commit() const;
     [[nodiscard]] bool has_lost_an_interval() const;
     [[nodiscard]] Status check_whole() const;

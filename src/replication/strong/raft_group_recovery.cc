@@ -139,16 +139,30 @@ void RaftGroup::replay_drop() {
 
 // Applies up to `commit`, as far as the log is at hand. What the only voter has in its log is
 // committed too; that is asked again before each entry, since a change of membership may end it.
+// Stops at a full batch that the engine cannot take yet; the entries stay in the log.
 Status RaftGroup::replay_committed(Index commit) {
     if (!is_continued_) {
         return {};
     }
     while (apply_.applied() < log_.last_index() && (is_alone_ || apply_.applied() < commit)) {
+        // replay_all() waits for the engine, and reports its failures.
+        if (shard_->is_batch_full() && !shard_->finish_batch().ok()) {
+            break;
+        }
         const raft::Entry* const entry = log_.find(apply_.applied().next());
         KVSTORE_TRY_OK(apply_.replay(*entry).with_context(shard_name(id_)));
     }
     trim_log();
     return {};
+}
+
+async::Task<Status> RaftGroup::replay_all(Index commit) {
+    KVSTORE_CO_TRY_OK(replay_committed(commit));
+    while (shard_->is_batch_full()) {
+        KVSTORE_CO_TRY_OK(co_await shard_->finish_batch_when_ready());
+        KVSTORE_CO_TRY_OK(replay_committed(commit));
+    }
+    co_return Status();
 }
 
 async::Task<Status> RaftGroup::begin() {
@@ -157,7 +171,7 @@ async::Task<Status> RaftGroup::begin() {
         log_.restart(apply_.applied(), apply_.meta().term);
     }
     const bool is_hasty = planted_bug(PlantedBug::kGroupRecoversUncommitted);
-    KVSTORE_CO_TRY_OK(replay_committed(is_hasty ? log_.last_index() : sure_commit()));
+    KVSTORE_CO_TRY_OK(co_await replay_all(is_hasty ? log_.last_index() : sure_commit()));
     KVSTORE_CO_TRY_OK(check_whole());
     if (shared_.is_survivor && !configuration().voters.empty()) {
         KVSTORE_CO_TRY_OK(co_await take_over());
@@ -193,7 +207,7 @@ async::Task<Status> RaftGroup::begin() {
 // configuration takes an index of its own and is durable before the log names it, like an installed
 // snapshot.
 async::Task<Status> RaftGroup::take_over() {
-    KVSTORE_CO_TRY_OK(replay_committed(log_.last_index()));
+    KVSTORE_CO_TRY_OK(co_await replay_all(log_.last_index()));
     GroupMeta meta;
     meta.term = std::max(recovered_.term, apply_.meta().term).next();
     meta.conf.voters.push_back(shared_.self);

@@ -545,6 +545,7 @@ TEST_F(ReplicationGroup, ASweepThatMeetsDamageQuarantinesTheReplicaAtOnce) {
 }
 
 TEST_F(ReplicationGroup, RefusesWritesBeforeATableOutgrowsItsAddresses) {
+    history_ms_ = 60'000;
     open();
     put("k", "v");
 
