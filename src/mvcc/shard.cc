@@ -129,7 +129,8 @@ async::Task<Status> Shard::finish_batch_when_ready() {
 }
 
 Status Shard::note_commit(Status committed) {
-    if (committed.ok()) {
+    // A full disk may last for days, and a start has to replay its log all the same.
+    if (committed.ok() || committed.code() == Code::kDiskFull) {
         committed_bytes_ = applier_->writer().written_bytes();
     }
     return committed;

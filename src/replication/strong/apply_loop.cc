@@ -104,11 +104,16 @@ async::Task<void> ApplyLoop::apply_with_prefetch() {
         // Records that were fetched for the commands behind a full batch are fetched again.
         count_max = shard_->is_batch_full() ? applied_.value() - before.value() + 1
                                             : std::min(2 * count_max, kBatchCommandsMax);
-        const bool is_committed = co_await commit_once_there_is_room();
-        if (!is_committed) {
+        const Status committed = co_await shard_->finish_batch_when_ready();
+        if (!committed.ok() && committed.code() != Code::kDiskFull) {
+            fail(committed);
             break;
         }
+        // Reads see the open batch, so they need not wait for room on the disk.
         owner_.on_applied(applied_);
+        if (!committed.ok()) {
+            static_cast<void>(co_await commit_once_there_is_room());  // false also ends this loop
+        }
     }
     is_applying_ = false;
     note_idle();
@@ -168,8 +173,8 @@ Status ApplyLoop::replay(const raft::Entry& entry) {
     note_digest();
     if (++replayed_ % kBatchCommandsMax == 0 || shard_->is_batch_full()) {
         Status committed = shard_->finish_batch();
-        // An engine that is behind keeps its batch open; the next turn of this loop tries again.
-        if (!committed.ok() && committed.code() != Code::kUnavailable) {
+        // An engine that is behind or has no room keeps its batch open, and is asked again.
+        if (committed.code() != Code::kUnavailable && committed.code() != Code::kDiskFull) {
             return committed;
         }
     }

@@ -15,6 +15,11 @@ std::string shard_name(GroupId id) {
     return "shard " + std::to_string(id.value());
 }
 
+// The batch stays open on a full disk. The replica serves reads from it and commits it later.
+Status unless_disk_full(Status committed) {
+    return committed.code() == Code::kDiskFull ? Status() : std::move(committed);
+}
+
 }  // namespace
 
 async::Task<Result<std::unique_ptr<RaftGroup>>> RaftGroup::open(
@@ -146,7 +151,7 @@ Status RaftGroup::replay_committed(Index commit) {
     }
     while (apply_.applied() < log_.last_index() && (is_alone_ || apply_.applied() < commit)) {
         // replay_all() waits for the engine, and reports its failures.
-        if (shard_->is_batch_full() && !shard_->finish_batch().ok()) {
+        if (shard_->is_batch_full() && !unless_disk_full(shard_->finish_batch()).ok()) {
             break;
         }
         const raft::Entry* const entry = log_.find(apply_.applied().next());
@@ -159,7 +164,8 @@ Status RaftGroup::replay_committed(Index commit) {
 async::Task<Status> RaftGroup::replay_all(Index commit) {
     KVSTORE_CO_TRY_OK(replay_committed(commit));
     while (shard_->is_batch_full()) {
-        KVSTORE_CO_TRY_OK(co_await shard_->finish_batch_when_ready());
+        Status committed = co_await shard_->finish_batch_when_ready();
+        KVSTORE_CO_TRY_OK(unless_disk_full(std::move(committed)));
         KVSTORE_CO_TRY_OK(replay_committed(commit));
     }
     co_return Status();
@@ -176,7 +182,8 @@ async::Task<Status> RaftGroup::begin() {
     if (shared_.is_survivor && !configuration().voters.empty()) {
         KVSTORE_CO_TRY_OK(co_await take_over());
     }
-    KVSTORE_CO_TRY_OK(co_await shard_->finish_batch_when_ready());
+    Status committed = co_await shard_->finish_batch_when_ready();
+    KVSTORE_CO_TRY_OK(unless_disk_full(std::move(committed)));
     clock_.take_in(shard_->state());
     go_on_to(Life::kRunning);
     if (shared_.wal == nullptr && is_alone_) {
