@@ -83,7 +83,7 @@ std::string sample_of(const server::Setting& setting) {
     }
     if (!value.empty() && value.find_first_not_of("0123456789") == std::string::npos) {
         return setting.name.ends_with("_bytes_max") || setting.name.ends_with("_bytes")
-                   ? (setting.name == "limits.key_bytes_max" ? "777" : "7777777")
+                   ? (setting.name == "limits.key_bytes_max" ? "777" : "17777777")
                    : "777";
     }
     if (setting.name == "join") {

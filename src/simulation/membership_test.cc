@@ -293,7 +293,7 @@ TEST_F(WholeMembers, ANodeWhoseOnlyKnownMemberWasReplacedFindsTheClusterAgain) {
     fleet()->crash(member(2), sim::CrashKind::kKill);
     member(2).holds = 1;
     fleet()->grow();
-    until([&] { return member(3).is_up(); }, "a node did not join");
+    until([&] { return member(3).is_up() && all_are_active(); }, "a node did not join");
     administer(1, "/v1/cluster/members/n1/decommission", "", 202);
     until(
         [&] {

@@ -105,6 +105,9 @@ class FullDisks(ClusterTestCase):
 
         self.eventually(lambda: self.write(node, "more") != "OK" and b"disk" in node.http("GET", "/readyz").data)
         self.assertEqual(node.terminate(), OK)
+        self.disks["n1"].fill()
+        with node.start().redis() as client:
+            self.assertEqual(client("STRLEN", number - 1), len(value))
 
     def test_all_nodes_of_a_cluster(self):
         self.add_disks("n1", "n2", "n3")
