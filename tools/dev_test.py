@@ -11,7 +11,7 @@ from dev_common import (
     BUILD, ROOT, Counts, Failure, changed_since, jobs, last_commit_before, run_captured, say, show,
 )  # fmt: skip
 
-BINARY_SECONDS = 600
+BINARY_SECONDS = 1200
 SCRIPT_SECONDS = 1200
 HEADERS_SINCE = "2 days ago"
 # What these judge is how long something took.
@@ -122,10 +122,16 @@ def test(name=None, pattern=None, preset="dev", seed=None, rewrite=False, withou
     for _ in range(repeat):
         if plan.whole and proofs:
             counts.add(run_proofs(preset))
-        counts.add(run_binaries(preset, plan.modules, pattern, settings))
-        if plan.tools:
-            counts.add(run_scripts(sorted((ROOT / "tools/tests").glob("test_*.py")), None, preset, {}))
-        counts.add(run_scripts(plan.scripts, pattern, preset, settings))
+        beside = [module for module in plan.modules if module == LONGEST]
+        alone = [path for path in plan.scripts if path.stem in ALONE]
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            longest = pool.submit(run_binaries, preset, beside, pattern, settings)
+            counts.add(run_binaries(preset, [m for m in plan.modules if m not in beside], pattern, settings))
+            if plan.tools:
+                counts.add(run_scripts(sorted((ROOT / "tools/tests").glob("test_*.py")), None, preset, {}))
+            counts.add(run_scripts([p for p in plan.scripts if p not in alone], pattern, preset, settings))
+            counts.add(longest.result())
+        counts.add(run_scripts(alone, pattern, preset, settings))
     return counts
 
 
