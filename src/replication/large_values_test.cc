@@ -40,5 +40,18 @@ TEST_F(LargeValues, DelayTheElectionAfterALeadersDeathBySecondsAtMost) {
     EXPECT_LT(cluster_.world().now() - began, std::chrono::seconds(6));
 }
 
+TEST_F(LargeValues, CostALeaderItsPlaceWhenItsLinksBreakUnderEachOfThem) {
+    for (std::uint64_t node = 1; node <= 3; ++node) {
+        cluster_.world().link(cluster_.machine(leader_), cluster_.machine(node)).corruption =
+            40'000;
+    }
+    value_.resize(16U << 20U);
+
+    cluster_.propose(leader_, testing::put_of("k", value_));
+    cluster_.world().run_for(std::chrono::seconds(6));
+
+    EXPECT_FALSE(cluster_.group(leader_)->is_leader());
+}
+
 }  // namespace
 }  // namespace kvstore::replication

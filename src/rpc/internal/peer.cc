@@ -130,6 +130,14 @@ void Peer::on_link_down(const Status& why) {
     // A peer that accepts and ends connections at once is left alone as one that refuses them.
     if (hub_.now() - connected_at_ >= hub_.options.backoff_max) {
         backoff_ = hub_.options.backoff_min;
+        bulk_breaks_ = 0;
+    }
+    // A link may pass heartbeats and break under every long entry. A leader behind it would commit
+    // nothing and keep its place, so it stays away until the others have elected another one.
+    bulk_breaks_ = hub_.has_bulk_traffic(id_) ? bulk_breaks_ + 1 : 0;
+    hub_.bulk_until.erase(id_);
+    if (bulk_breaks_ >= kBulkBreaksMax) {
+        backoff_ = 4 * hub_.options.backoff_max;
     }
     if (state_ == State::kConnected) {
         retry_later(why);

@@ -85,6 +85,9 @@ private:
     std::uint64_t attempt_ = 0;   // the number of the one whose outcome is wanted
     env::TimerId retry_timer_;
     Duration backoff_;
+    // Connections that broke under a long frame, one soon after the other.
+    static constexpr int kBulkBreaksMax = 3;
+    int bulk_breaks_ = 0;
     MonotonicTime connected_at_;
     Status last_failure_;
     Status refusal_;

@@ -160,6 +160,7 @@ void Session::on_stream_begin(const wire::FrameHeader& header, ByteView payload)
 }
 
 void Session::on_link_down(const Status& /*why*/) {
+    hub_.bulk_until.erase(node_);
     sessions_.forget(*this);
 }
 
