@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
+#include "base/planted_bug.h"
 #include "base/random.h"
 #include "http/client.h"
 #include "kv/keyspace_record.h"
@@ -149,6 +150,7 @@ protected:
             until([&] { return kv(number).find_keyspace(name) != nullptr; }, "it is not seen");
         }
     }
+    Status read_after_removal_and_crash();
 
 private:
     int desk_count_ = 0;
@@ -401,7 +403,7 @@ TEST_F(WholeMembers, AShardThatMovedToAnotherNodeIsLedAfterACrashOfThatOne) {
 
 // The same of three: two of those who stay are a majority, whether or not they knew at once that a
 // fourth one had gone.
-TEST_F(WholeMembers, AfterACrashNobodyAsksForTheVoteOfOneWhoWasRemoved) {
+Status WholeMembers::read_after_removal_and_crash() {
     begin(4, 0);
     world().run_for(seconds(20));  // balanced
     const ShardId shard = kv(1).default_keyspace()->info().shard;
@@ -417,7 +419,7 @@ TEST_F(WholeMembers, AfterACrashNobodyAsksForTheVoteOfOneWhoWasRemoved) {
             free = number;
         }
     }
-    ASSERT_EQ(holders.size(), 3U);
+    KVSTORE_ASSERT(holders.size() == 3);
     const std::size_t gone = holders[0];
     const std::size_t stays = holders[1];
     move_shard(free, shard, member(gone).name, member(free).name);
@@ -437,8 +439,22 @@ TEST_F(WholeMembers, AfterACrashNobodyAsksForTheVoteOfOneWhoWasRemoved) {
     context.deadline = async::Deadline::after(world().now(), seconds(10));
     const auto read =
         run(gone, kv(gone).get(context, kv(gone).default_keyspace(), "k", Revision()));
-    EXPECT_TRUE(read.ok()) << read.status().to_string();
+    return read.status();
 }
+
+TEST_F(WholeMembers, AfterACrashNobodyAsksForTheVoteOfOneWhoWasRemoved) {
+    const Status read = read_after_removal_and_crash();
+
+    EXPECT_TRUE(read.ok()) << read.to_string();
+}
+
+#if defined(KVSTORE_PLANTED_BUGS)
+TEST_F(WholeMembers, ARemovalThatIsNotSettledIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kGroupForgetsRemovals);
+
+    EXPECT_FALSE(read_after_removal_and_crash().ok());
+}
+#endif
 
 // Whatever number the nodes' configuration says.
 TEST_F(WholeMembers, TheJudgeAsksForAsManyCopiesAsAKeyspaceIsToHaveNow) {
