@@ -79,6 +79,9 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
         WatchedNodes& watched = *this;
         watch_.emplace(*options_.transport, watched, options_.timing.election_ticks);
         clocks_.emplace(env, *options_.transport, clock_);
+        if (options_.has_others) {
+            clock_.expect_peers();
+        }
     }
     if (options_.registry != nullptr) {
         damaged_count_ = &options_.registry->add_gauge(

@@ -67,6 +67,8 @@ public:
     void note_peer(NodeId peer, std::uint64_t wall_ms, MonotonicTime at, Duration error = {});
     // Doubts dates after `date_ms` at `at`, as a peer does that saw the clocks jump before this node started.
     void share_doubt(std::uint64_t date_ms, MonotonicTime at);
+    // Says that there are other nodes, before keep_peers() can name them.
+    void expect_peers() { has_others_ = true; }
     // These are the other nodes. Forgets the clocks of all others, and those that were not heard
     // for long.
     void keep_peers(const std::vector<NodeId>& peers);

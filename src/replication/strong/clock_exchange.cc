@@ -76,11 +76,14 @@ void ClockExchange::tick() {
     if (now < look_at_) {
         return;
     }
-    look_at_ = now + kFirstInterval;
     std::vector<NodeId> peers;
     for (const rpc::PeerStatus& peer : transport_.peers()) {
         peers.push_back(peer.id);
     }
+    if (peers.empty() && next_.empty()) {
+        return;  // the transport may not have been told of them yet
+    }
+    look_at_ = now + kFirstInterval;
     clock_.keep_peers(peers);
     std::erase_if(next_, [&](const auto& entry) {
         return std::ranges::find(peers, entry.first) == peers.end();
