@@ -296,7 +296,7 @@ TEST_F(WholeMembers, ANodeWhoseOnlyKnownMemberWasReplacedFindsTheClusterAgain) {
     member(2).holds = 1;
     fleet()->grow();
     until([&] { return member(3).is_up() && all_are_active(); }, "a node did not join");
-    administer(1, "/v1/cluster/members/n1/decommission", "", 202);
+    administer(1, "/v1/cluster/members/n1/decommission", "");
     until(
         [&] {
             const auto view = kv(3).options().cluster.directory->view();
@@ -326,7 +326,7 @@ TEST_F(WholeMembers, AStateIsSentNoFasterThanItMayBe) {
     fleet()->grow();
     until([&] { return fleet()->all_up() && all_are_active(); }, "a node did not join");
     world().run_for(seconds(20));  // balanced
-    create(1, "large");
+    create(1, "large", /*factor=*/1);
     const std::string value(50'000, 'x');
     for (int i = 0; i < kValues; ++i) {
         const std::string key = std::to_string(i);

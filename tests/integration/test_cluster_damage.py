@@ -197,6 +197,7 @@ class ClusterDamage(ClusterTestCase):
         flip_both(folder)
         hurt = nodes[2].start()
 
+        self.eventually(lambda: hurt.http("GET", "/readyz").status == 200)  # once the system shard has a leader
         ready = hurt.http("GET", "/readyz")
         self.assertEqual(ready.status, 200)
         self.assertIn("[!]replicas", ready.data.decode())
