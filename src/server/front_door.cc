@@ -17,6 +17,10 @@ http::Response text(unsigned status, std::string body) {
     return response;
 }
 
+bool asks_for_life(const http::Request& request) {
+    return request.path == "/livez" || request.path == "/healthz" || request.path == "/startupz";
+}
+
 }  // namespace
 
 Duration FrontDoor::notice() const {
@@ -37,13 +41,26 @@ bool FrontDoor::try_handle(const http::Request& request, http::Response& respons
     if (service_ != nullptr) {
         return service_->try_handle(request, response);
     }
+    if (!asks_for_life(request) && request.path != "/readyz") {
+        return false;
+    }
     response = answer(request);
     return true;
 }
 
 async::Task<http::Response> FrontDoor::handle(http::Request request) {
     if (service_ == nullptr) {
-        co_return answer(request);
+        // Scripts wait for the port and then send requests. Most starts are over in a moment.
+        const MonotonicTime until = clock_.now() + std::chrono::seconds(3);
+        while (service_ == nullptr && clock_.now() < until) {
+            co_await clock_.sleep(std::chrono::milliseconds(10));
+        }
+        if (service_ == nullptr) {
+            co_return answer(request);
+        }
+        if (http::Response response; service_->try_handle(request, response)) {
+            co_return response;
+        }
     }
     co_return co_await service_->handle(std::move(request));
 }
@@ -53,7 +70,7 @@ http::Response FrontDoor::refuse(unsigned status, std::string_view why) {
 }
 
 http::Response FrontDoor::answer(const http::Request& request) const {
-    if (request.path == "/livez" || request.path == "/healthz" || request.path == "/startupz") {
+    if (asks_for_life(request)) {
         return text(200, "ok\n");
     }
     if (request.path == "/readyz") {

@@ -34,8 +34,9 @@ protected:
         http::Request request;
         request.path = std::move(path);
         http::Response response;
-        EXPECT_TRUE(door_.try_handle(request, response));
-        return response;
+        return door_.try_handle(request, response)
+                   ? std::move(response)
+                   : world_.block_on(host_, door_.handle(std::move(request)));
     }
     // Asks /readyz so often, with `pause` behind each question.
     void probe(int times, Duration pause) {
@@ -50,6 +51,12 @@ protected:
     FrontDoor door_{host_.env().clock};
     Services services_;
 };
+
+TEST_F(FrontDoorTest, LetsARequestWaitForAShortStart) {
+    world_.after(seconds(1), [this] { door_.open(services_); });
+
+    EXPECT_EQ(get("/v1/keys/a").body, "served");
+}
 
 TEST_F(FrontDoorTest, IsAliveAndNotReadyBeforeThereAreServices) {
     door_.set_doing("it waits for n2");

@@ -78,6 +78,7 @@ async::Task<Result<std::unique_ptr<Node>>> Node::start(env::Env* env,
 async::Task<Status> Node::open(Callback<void()> on_shutdown) {
     KVSTORE_CO_TRY_OK(check_config(config_));
     KVSTORE_CO_TRY_OK(co_await open_storage());
+    KVSTORE_CO_TRY_OK(listen_for_redis());
     if (cluster_ != nullptr) {
         cluster::NodeFacts facts;
         const NodeAddresses told = advertised();
@@ -302,15 +303,20 @@ Status Node::listen() {
     const auto accept_http = [this](env::Connection& connection) {
         return http_->accept(connection);
     };
+    KVSTORE_TRY(http_listener_, env_.network.listen(config_.http_addr, accept_http));
+    // HTTP answers on the gRPC port too.
+    KVSTORE_TRY(grpc_listener_, env_.network.listen(config_.grpc_addr, accept_http));
+    return {};
+}
+
+// Called once the data are read: scripts wait for this port and then send commands.
+Status Node::listen_for_redis() {
     // A node that waits for its cluster turns Redis clients away.
     using Handler = std::unique_ptr<env::ConnectionHandler>;
     const auto accept_resp = [this](env::Connection& connection) {
         return resp_ != nullptr ? resp_->accept(connection) : Handler();
     };
     KVSTORE_TRY(resp_listener_, env_.network.listen(config_.resp_addr, accept_resp));
-    KVSTORE_TRY(http_listener_, env_.network.listen(config_.http_addr, accept_http));
-    // HTTP answers on the gRPC port too.
-    KVSTORE_TRY(grpc_listener_, env_.network.listen(config_.grpc_addr, accept_http));
     return {};
 }
 

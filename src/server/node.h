@@ -80,6 +80,7 @@ private:
     void make_front_ends(Callback<void()> on_shutdown);
     [[nodiscard]] rest::PageGuard page_guard() const;
     Status listen();
+    Status listen_for_redis();
     void add_metrics();
     void add_budget_metrics();
     std::vector<rest::ReadyCheck> ready_checks();
