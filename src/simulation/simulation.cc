@@ -140,7 +140,8 @@ private:
     // For the length of the run.
     void look() {
         fleet_.look();
-        disturbances_.look();
+        // The first election of a new shard takes seconds when its votes are split.
+        disturbances_.look(keyspaces_.are_made() ? "" : "a keyspace is being made");
         for (const std::string& found : {watch_.look(fleet_), service_.look(), look_at_errors()}) {
             if (!found.empty()) {
                 fail(found);

@@ -50,8 +50,11 @@ std::string Disturbances::find() {
     return found;
 }
 
-void Disturbances::look() {
+void Disturbances::look(const std::string& other) {
     std::string found = find();
+    if (found.empty()) {
+        found = other;
+    }
     const MonotonicTime now = world_.now();
     if (found.empty()) {
         calm_since_ = std::exchange(is_disturbed_, false) ? now : calm_since_;

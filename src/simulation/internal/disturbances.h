@@ -21,7 +21,8 @@ public:
     Disturbances(sim::World& world, Fleet& fleet) : world_(world), fleet_(fleet) {}
 
     // Called every Fleet::kLookInterval.
-    void look();
+    // `other` names a disturbance that the world does not show; empty: none.
+    void look(const std::string& other = {});
 
     // In order; the last one may go on.
     [[nodiscard]] const std::vector<history::Fault>& all() const { return all_; }
