@@ -277,12 +277,14 @@ async::Task<Status> Kv::Catalog::drop(std::string name, ShardId begun) {
     return in_turn(drop_alone(std::move(name), begun));
 }
 
-// As many nodes as the factor asks for: first who is usable, then of the zone that has the fewest
-// of the shard's replicas, then who has the fewest of all. This node alone when none is known.
+// Chooses as many nodes as the factor asks for. It prefers usable nodes, then those that are not
+// draining, then the zone with the fewest of the shard's replicas, then the node with the fewest of
+// all. It chooses this node alone when none is known.
 std::vector<std::vector<NodeId>> Kv::Catalog::choose_voters(std::uint32_t replication_factor,
                                                             std::size_t count) const {
     struct Candidate {
         bool is_unusable;
+        bool is_draining = false;
         std::size_t load;
         NodeId id;
         std::string_view zone;
@@ -290,7 +292,8 @@ std::vector<std::vector<NodeId>> Kv::Catalog::choose_voters(std::uint32_t replic
     const NodeJudge* const judge = kv_.options_.cluster.judge;
     std::vector<Candidate> candidates;
     for (const NodeRecord& node : view().metadata.nodes) {
-        if (node.state != cluster::NodeState::kActive || node.is_learner) {
+        const bool is_draining = node.state == cluster::NodeState::kDraining;
+        if ((node.state != cluster::NodeState::kActive && !is_draining) || node.is_learner) {
             continue;
         }
         const auto load = std::ranges::count_if(
@@ -299,6 +302,7 @@ std::vector<std::vector<NodeId>> Kv::Catalog::choose_voters(std::uint32_t replic
         const bool is_usable =
             node.id == kv_.self() || (judge != nullptr && judge->is_usable(node.id));
         candidates.push_back({.is_unusable = !is_usable,
+                              .is_draining = is_draining,
                               .load = static_cast<std::size_t>(load),
                               .id = node.id,
                               .zone = node.zone});
@@ -312,7 +316,12 @@ std::vector<std::vector<NodeId>> Kv::Catalog::choose_voters(std::uint32_t replic
         std::map<std::string_view, std::size_t> taken;  // by zone
         const auto cost = [&](const Candidate& node) {
             const bool is_chosen = std::ranges::find(of_one, node.id) != of_one.end();
-            return std::tuple(is_chosen, node.is_unusable, taken[node.zone], node.load, node.id);
+            return std::tuple(is_chosen,
+                              node.is_unusable,
+                              node.is_draining,
+                              taken[node.zone],
+                              node.load,
+                              node.id);
         };
         while (of_one.size() < factor) {
             Candidate& best = *std::ranges::min_element(candidates, {}, cost);

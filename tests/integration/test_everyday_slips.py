@@ -8,7 +8,7 @@ import socket
 import subprocess
 import unittest
 
-from cluster_support import ClusterTestCase, leader_of
+from cluster_support import ClusterTestCase, leader_of, voters
 from support import BINARY, Server, clean_environment
 
 
@@ -110,6 +110,12 @@ class Servers(ClusterTestCase):
         returning.terminate()
         returning.start()
         self.eventually(lambda: returning.http("PUT", "/v1/keys/k", {"value": "v"}).status < 300)
+
+    def test_a_keyspace_that_is_made_during_a_drain_gets_all_its_copies(self) -> None:
+        nodes = self.cluster(3)
+        self.cli(nodes[0], "node", "drain", "n3")
+        self.cli(nodes[0], "keyspace", "create", "new")
+        self.eventually(lambda: len(voters(nodes[0], "new")) == 3, seconds=10)
 
 
 if __name__ == "__main__":
