@@ -349,7 +349,11 @@ void Clients::send(Client& client, Member& member, Deed deed) {
     attempt->question.patience = attempt->context.deadline.at - world_.now();
     if (deed == Deed::kRead) {
         choose_level(client, *attempt);
-        attempt->question.is_time_unknown = member.node->kv().host().clock().earliest_ms() == 0;
+        // A node without a replica passes the read on to any other.
+        attempt->question.is_time_unknown =
+            std::ranges::any_of(fleet_.members(), [](const auto& any) {
+                return any->is_up() && any->node->kv().host().clock().earliest_ms() == 0;
+            });
     }
     if (deed == Deed::kExpire) {
         // HTTP counts in seconds.

@@ -167,13 +167,16 @@ void Faults::send_clock_ahead(Duration span) {
         return;
     }
     Member& member = choose_place();
+    member.corrects_clock_at_start =
+        plan_.has_expiry &&
+        (fleet_.size() < 3 || std::ranges::any_of(fleet_.members(), &Member::is_joiner));
+    if (member.corrects_clock_at_start && member.state == Member::State::kStarting) {
+        return;
+    }
     strike(FaultKind::kClockFarAhead, member.name);
     const Duration ahead =
         random_.chance(1, 2) ? std::chrono::hours(1) : std::chrono::hours(24 * 30);
     member.clock_ahead = ahead;
-    member.corrects_clock_at_start =
-        plan_.has_expiry &&
-        (fleet_.size() < 3 || std::ranges::any_of(fleet_.members(), &Member::is_joiner));
     member.host->jump_wall_clock(ahead);
     // Also after the healing: a clock that stays wrong is another fault.
     world_.after(std::min(span, some(100, 5'000)), [&member] { member.correct_clock(); });
