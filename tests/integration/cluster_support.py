@@ -83,6 +83,11 @@ class ClusterTestCase(ServerTestCase):
             node.wait_ready()
         return nodes
 
+    def wait_healthy(self, *nodes):
+        """A node serves before each of its shards has a leader, and /readyz waits for those."""
+        for node in nodes:
+            self.eventually(lambda node=node: node.http("GET", "/readyz").status == 200)
+
     def cli(self, node, *words, expect=0, seconds=150):
         """Runs a command through `node`, or through several. Returns: what it printed."""
         nodes = node if isinstance(node, list) else [node]

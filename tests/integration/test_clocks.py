@@ -126,6 +126,7 @@ class ClocksThatWereWrong(ClusterTestCase):
         other = self.eventually(lambda: leader_of([node for node in nodes if node is not wrong]))
         self.assertIsNot(other, wrong)
         self.assertIn("clock is far from", wrong.log())
+        self.wait_healthy(wrong)
         ready = wrong.http("GET", "/readyz")
         self.assertEqual(ready.status, 200)
         self.assertIn("behind the other nodes", ready.data.decode())

@@ -187,7 +187,7 @@ class Administrating(ClusterTestCase):
         # The data are where they should be, and the node says that it is out.
         self.assertEqual(len(self.shard(staying[0])["voters"]), 3)
         self.eventually(lambda: leaving.http("GET", "/readyz").status == 503)
-        self.assertIn("removed", leaving.http("GET", "/readyz").data.decode())
+        self.eventually(lambda: "removed" in leaving.http("GET", "/readyz").data.decode())
         refused = leaving.http("GET", "/v1/keys/k")
         self.assertEqual((refused.status, refused.json()["effect"]), (503, "none"))
         self.assertIn("removed", refused.json()["detail"])
@@ -275,6 +275,7 @@ class Administrating(ClusterTestCase):
 
     def test_endpoints_are_asked_each_by_itself(self):
         nodes = self.cluster(3)
+        self.wait_healthy(*nodes)
         health = self.cli_json(nodes, "endpoint", "health")["endpoints"]
         self.assertEqual([one["healthy"] for one in health], [True] * 3)
         names = [

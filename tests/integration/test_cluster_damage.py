@@ -197,7 +197,7 @@ class ClusterDamage(ClusterTestCase):
         flip_both(folder)
         hurt = nodes[2].start()
 
-        self.eventually(lambda: hurt.http("GET", "/readyz").status == 200)  # once the system shard has a leader
+        self.wait_healthy(hurt)
         ready = hurt.http("GET", "/readyz")
         self.assertEqual(ready.status, 200)
         self.assertIn("[!]replicas", ready.data.decode())
@@ -211,7 +211,7 @@ class ClusterDamage(ClusterTestCase):
 
         nodes[1].start()
         self.assert_made_anew(nodes, hurt)
-        self.assertEqual(hurt.http("GET", "/readyz").data, b"ready\n")
+        self.eventually(lambda: hurt.http("GET", "/readyz").data == b"ready\n")
 
     def test_a_damaged_shard_file(self):
         self.hurt_and_heal(self.filled(), lambda _, folder: flip_both(folder))

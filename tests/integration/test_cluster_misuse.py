@@ -117,7 +117,7 @@ class Mistakes(ClusterTestCase):
                 self.assertTrue(late.is_running())
                 late.process.terminate()
                 late.process.wait(10)
-        self.assertEqual(first.http("GET", "/readyz").status, 200)
+        self.wait_healthy(first)
 
     def test_a_join_by_one_right_address_of_several_works(self):
         first = self.node("n1").start()

@@ -36,6 +36,8 @@ class TwoNodes(ClusterTestCase):
         one, two = self.cluster(2)
         self.expect_two_copies(one, two)
         self.fill(one)
+        # Eventual reads show only the writes that this node knows to be committed.
+        self.assertEqual(two.http("GET", key_path(KEYS[-1])).status, 200)
 
         self.lose(one)
 

@@ -97,7 +97,6 @@ private:
 
     void write() {
         std::vector<std::size_t> order;
-        order.reserve(history_.size());
         for (std::size_t i = 0; i < history_.size(); ++i) {
             const bool never = history_[i].outcome == Outcome::kUnknown && random_.chance(1, 3);
             if (history_[i].kind != OperationKind::kRead && !never) {
@@ -140,6 +139,7 @@ private:
     // Each replica shows a state of the whole shard, at some moment that its level allows.
     void read() {
         std::vector<std::size_t> order;
+        order.reserve(history_.size());
         for (std::size_t i = 0; i < history_.size(); ++i) {
             order.push_back(i);
         }
