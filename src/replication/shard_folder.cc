@@ -238,6 +238,8 @@ async::Task<Status> create_shard_folder(env::Disk* disk, ShardDescription descri
         co_return Status(Code::kAlreadyExists, path + " exists already");
     }
     KVSTORE_CO_TRY_OK(co_await disk->create_directories(shard_engine_folder(description.id)));
+    // A shard's file without its engine's folder would look like lost data.
+    KVSTORE_CO_TRY_OK(co_await disk->sync_directory(shard_folder(description.id)));
     KVSTORE_CO_TRY_OK(co_await write_shard_file(disk, description));
     KVSTORE_CO_TRY_OK(co_await disk->sync_directory(std::string(kShardsFolder)));
     co_return co_await disk->sync_directory("");

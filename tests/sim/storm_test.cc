@@ -33,7 +33,8 @@ TEST_F(Storm, SameSeedGivesTheSameTrace) {
 
 // Each found a bug once: names that a kill leaves undurable (20116, 30342, 30831, 30869, 31165,
 // 31814), a segment whose only record was read from the page cache and then lost (20754, 20904,
-// 21050, 40490), a free segment renamed over while it was prepared (41748).
+// 21050, 40490), a free segment renamed over while it was prepared (41748), a shard's file that was
+// durable before its engine's folder (769092161387).
 TEST_F(Storm, SeedsThatOnceFailedHold) {
     for (const std::uint64_t seed : {20116ULL,
                                      20754ULL,
@@ -45,7 +46,8 @@ TEST_F(Storm, SeedsThatOnceFailedHold) {
                                      31165ULL,
                                      31814ULL,
                                      40490ULL,
-                                     41748ULL}) {
+                                     41748ULL,
+                                     769092161387ULL}) {
         EXPECT_EQ(run_storm(seed, {}).violation, "") << "seed " << seed;
     }
 }
