@@ -296,7 +296,7 @@ TEST_F(WholeMembers, ANodeWhoseOnlyKnownMemberWasReplacedFindsTheClusterAgain) {
     member(2).holds = 1;
     fleet()->grow();
     until([&] { return member(3).is_up() && all_are_active(); }, "a node did not join");
-    administer(1, "/v1/cluster/members/n1/decommission", "");
+    administer(3, "/v1/cluster/members/n1/decommission", "");
     until(
         [&] {
             const auto view = kv(3).options().cluster.directory->view();
