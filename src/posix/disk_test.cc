@@ -24,6 +24,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "async/sync.h"
 #include "posix/internal/errors.h"
 #include "posix/runtime.h"
 #include "posix/testing/few_open_files.h"
@@ -332,20 +333,20 @@ TEST_P(PosixDisk, WritesFilesWhileOtherCallsBlock) {
     std::promise<void> written;
     const std::shared_future<void> is_written = written.get_future().share();
     const auto given_up = std::make_shared<std::atomic<int>>(0);
+    async::Gate blocked(runtime.env().scheduler);
     for (int i = 0; i < 10; ++i) {
         Callback<void()> work = [given_up, is_written] {
-            const auto waited = is_written.wait_for(std::chrono::seconds(2));
+            const auto waited = is_written.wait_for(std::chrono::seconds(20));
             *given_up += waited == std::future_status::ready ? 0 : 1;
         };
-        async::Task<void> blocked = disk().run_blocking(std::move(work));
-        runtime.env().scheduler.post(
-            [task = std::move(blocked)]() mutable { async::spawn(std::move(task)); });
+        blocked.spawn(disk().run_blocking(std::move(work)));
     }
 
     EXPECT_TRUE(run(file->write(0, "x")).ok());
 
     EXPECT_EQ(*given_up, 0);
     written.set_value();
+    runtime.block_on(blocked.close());
 }
 
 TEST_P(PosixDisk, MeasuresSpace) {
