@@ -1,6 +1,7 @@
 #include "history/expiry.h"
 
 #include <algorithm>
+#include <iterator>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -51,14 +52,14 @@ struct LastMoment {
 
 }  // namespace
 
-History with_expiries(const History& history, Clocks clocks) {
-    History all = history;
+History with_expiries(History history, Clocks clocks) {
+    History deletions;
     for (const KeyOperations& key : partition_by_key(history)) {
         std::vector<std::size_t> expiring;
         for (const std::size_t place : key.places) {
             if (runs_out(history[place])) {
                 expiring.push_back(place);
-                all.push_back(deletion_of(history[place]));
+                deletions.push_back(deletion_of(history[place]));
             }
         }
         if (clocks == Clocks::kAgree) {
@@ -70,12 +71,13 @@ History with_expiries(const History& history, Clocks clocks) {
                                          return is_doubtful(history[place], history[write]);
                                      });
             if (is_in_doubt) {
-                all[place].consistency = Consistency::kBounded;
-                all[place].staleness_max = Duration(0);
+                history[place].consistency = Consistency::kBounded;
+                history[place].staleness_max = Duration(0);
             }
         }
     }
-    return all;
+    std::ranges::move(deletions, std::back_inserter(history));
+    return history;
 }
 
 void check_expiry(const History& history, const KeyOperations& key, CheckReport& report) {

@@ -29,7 +29,7 @@ enum class Clocks : std::uint8_t {
 // nobody saw may come at any time. Requires: a key whose values run
 // out is only read and written, each value by one write: a conditional operation decides by the
 // time at which it was proposed, a read by when it was answered.
-[[nodiscard]] History with_expiries(const History& history, Clocks clocks);
+[[nodiscard]] History with_expiries(History history, Clocks clocks);
 
 void check_expiry(const History& history, const KeyOperations& key, CheckReport& report);
 

@@ -57,11 +57,17 @@ Bytes FileContent::durable() const {
 FileContent::SectorRef FileContent::with_bytes(const SectorRef& base,
                                                std::size_t at,
                                                ByteView data) {
-    auto copy = base == nullptr ? std::make_shared<Sector>() : std::make_shared<Sector>(*base);
+    static constexpr Sector kZeros{};
+    const ByteView zeros(kZeros.data(), kZeros.size());
+    if (data == zeros) {
+        return nullptr;
+    }
+    auto copy = std::make_shared_for_overwrite<Sector>();
+    if (data.size() < kSectorSize) {
+        *copy = base == nullptr ? kZeros : *base;
+    }
     std::memcpy(copy->data() + at, data.data(), data.size());
-    const bool is_zero =
-        std::all_of(copy->begin(), copy->end(), [](char byte) { return byte == 0; });
-    return is_zero ? nullptr : copy;
+    return ByteView(copy->data(), copy->size()) == zeros ? nullptr : copy;
 }
 
 void FileContent::add_version(std::uint64_t number, SectorState& state, SectorVersion version) {

@@ -41,7 +41,6 @@ async::Task<Result<Bytes>> SimFile::read(std::uint64_t offset, std::size_t size)
 SimFile::WriteUnderWay SimFile::begin_write(std::uint64_t offset, ByteView data, bool fails) {
     FileContent& content = node_->content;
     Timeline& timeline = disk_.process().timeline();
-    timeline.trace(TraceKind::kDiskData, hash64(data), offset);
     WriteUnderWay write;
     if (disk_.faults().is_read_only) {
         write.outcome = disk_.read_only(path_);
@@ -76,14 +75,15 @@ async::Task<Status> SimFile::write_with(std::uint64_t offset,
     ++calls_;
     const SimDisk::Fate fate = disk_.begin(DiskCall::kWrite, path_);
     WriteUnderWay write;
+    const std::uint64_t fingerprint = hash64(data);
     if (disk_.process().is_alive()) {
+        disk_.process().timeline().trace(TraceKind::kDiskData, fingerprint, offset);
         write = begin_write(offset, data, fate.fails);
     }
     SimDisk::Fate sync_fate;
     if (durability == Durability::kOnReturn) {
         sync_fate = disk_.begin(DiskCall::kSync, path_);
     }
-    const std::uint64_t fingerprint = hash64(data);
     co_await disk_.process().delay(fate.latency + sync_fate.latency);
     // The caller had to keep `data` alive and unchanged.
     KVSTORE_ASSERT(hash64(data) == fingerprint);

@@ -98,7 +98,8 @@ Judgement judge_history(history::History history,
     name_shards(history, plan);
     history::settle(history, options.patience);
     const history::History judged = history::with_expiries(
-        history, plan.skew_max > Duration(0) ? history::Clocks::kDiffer : history::Clocks::kAgree);
+        std::move(history),
+        plan.skew_max > Duration(0) ? history::Clocks::kDiffer : history::Clocks::kAgree);
     const history::Verification verification = history::verify(judged, options);
 
     Judgement judgement;
