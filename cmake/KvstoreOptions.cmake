@@ -62,8 +62,7 @@ if(KVSTORE_SANITIZE)
   target_compile_definitions(kvstore_options INTERFACE KVSTORE_SANITIZED=1)
 endif()
 if(KVSTORE_FUZZ)
-  # Coverage feedback for libFuzzer; the driver itself is linked by *_fuzz only.
-  target_compile_options(kvstore_options INTERFACE -fsanitize=fuzzer-no-link)
+  # Some modules report coverage (KvstoreModule.cmake); the driver is linked by *_fuzz only.
   target_link_options(kvstore_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 if(KVSTORE_COVERAGE)
