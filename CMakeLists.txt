@@ -39,6 +39,7 @@ endif()
 if(KVSTORE_BENCH)
   find_package(benchmark REQUIRED)
 endif()
+include(KvstorePrecompiled)
 
 # The module table is the one list of modules, and it stands in layer order.
 set(layer_table ${PROJECT_SOURCE_DIR}/tools/layers.toml)

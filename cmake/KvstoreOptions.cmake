@@ -21,7 +21,8 @@ if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
   if(KVSTORE_CCACHE)
     # A second clone is served from what the first one compiled: no path of the clone counts.
     set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-        CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${KVSTORE_CCACHE})
+        CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
+        CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 ${KVSTORE_CCACHE})
   endif()
 endif()
 
