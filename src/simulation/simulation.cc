@@ -147,9 +147,12 @@ private:
                 fail(found);
             }
         }
-        if (progress_ && world_.now() - told_ >= std::chrono::seconds(1)) {
+        if (world_.now() - told_ >= std::chrono::seconds(1)) {
             told_ = world_.now();
-            progress_(world_.now() - begin_, options_.length);
+            log_info("simulation: time", {{"seconds", (told_ - begin_) / std::chrono::seconds(1)}});
+            if (progress_) {
+                progress_(told_ - begin_, options_.length);
+            }
         }
         world_.after(internal::Fleet::kLookInterval, [this] { look(); });
     }

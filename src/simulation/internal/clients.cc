@@ -416,6 +416,11 @@ void Clients::finish(Client& client, Ticket ticket, Answer answer) {
     const bool is_ok = answer.outcome == Outcome::kOk;
     record(ticket, std::move(answer));
     note_seen(client, ticket);
+    if (Operation& read = recorder_.at(ticket); read.kind == OperationKind::kRead) {
+        // A read that waits for a replica can be answered by a node that started meanwhile.
+        read.is_time_unknown |= std::ranges::any_of(
+            fleet_.members(), [&read](const auto& any) { return any->up_since >= read.called; });
+    }
     const std::shared_ptr<Attempt> attempt = std::exchange(client.attempt, nullptr);
     if (is_ok && attempt->time_to_live) {
         Operation& write = recorder_.at(ticket);

@@ -146,6 +146,7 @@ async::Task<void> Fleet::open(Member* member, std::uint64_t life) {
         member->node = &member->host->own(*std::move(started));
         member->state = State::kUp;
         member->has_been_up = true;
+        member->up_since = world_.now();
         member->has_new_disk = false;
         co_return;
     }

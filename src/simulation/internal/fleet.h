@@ -34,6 +34,7 @@ struct Member {
     std::uint32_t holds = 0;       // faults that keep it down
     bool is_member = true;         // false until it is let join
     bool has_been_up = false;      // one that joins disturbs nobody before
+    MonotonicTime up_since;        // the end of its latest start
     std::uint64_t pause_life = 0;  // the life in which it is paused; 0: it is not
     // Its disk may have lost what it promised: by a flipped bit, or all of it.
     bool is_damaged = false;
