@@ -222,9 +222,8 @@ std::string ServiceWatch::judge(const Member& member, const Ward& ward) const {
     if (!ward.is_ready && calm <= now && now - calm > 2 * kReadyMax) {
         return member.name + " is not ready, and no fault explains it: " + ward.why_not;
     }
-    // A node that does not reach a majority, or not the leader, says that it is ready. So it is
-    // judged only while all that run reach one another, and have for long enough to elect anew;
-    // take the condition away once it does not.
+    // A node can know its leader and still get no write through a slow or lossy link. So it is
+    // judged only after all running nodes have reached one another for long enough to elect anew.
     const bool reaches_all = whole_since_ && now - *whole_since_ > kWriteMax;
     if (ward.is_ready && reaches_all && ward.failing_since &&
         now - *ward.failing_since > kReadyMax) {
