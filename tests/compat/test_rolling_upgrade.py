@@ -78,6 +78,7 @@ class MixedClusterTestCase(ChaosTestCase):
             node.spawn()
         for node in self.nodes:
             node.wait_ready()
+        self.wait_replicas(*self.nodes)
         return self.nodes
 
     def restart_with(self, node, program):
@@ -103,10 +104,18 @@ class MixedClusterTestCase(ChaosTestCase):
         return all(member["liveness"] == "alive" for member in members)
 
     def lead(self, node):
-        """Has the node lead every shard in which it has a vote, the system shard too."""
+        """Has the node lead every shard in which it has a vote, except the system shard."""
         for shard in status(node)["shards"]:
             answer = node.http("POST", f"/v1/cluster/shards/{shard['shard']}/leader?wait=10s", {"node": node.name})
             self.assertEqual(answer.status, 200, answer.data)
+
+    def lead_all_databases(self, node):
+        """Lets the other nodes stop: the released program may drop a forwarded write when it stops as a leader."""
+        with node.redis() as redis:
+            for database in range(1, DATABASES):
+                redis("SELECT", database)
+                self.wait_replicas(node, keyspace=f"redis/{database}")
+        self.lead(node)
 
     # ---- clients ----
 
@@ -153,8 +162,7 @@ class RollingUpgrade(MixedClusterTestCase):
         for verb in ("status", "upgrade"):
             said = self.cli(nodes[0], "cluster", verb, expect=ERROR)
             self.assertIn("runs an older version", said)
-        # The released program may drop a forwarded write when it stops as a leader.
-        self.lead(nodes[1])
+        self.lead_all_databases(nodes[1])
         with contextlib.ExitStack() as stack:
             load = {node.name: stack.enter_context(contextlib.ExitStack()) for node in nodes}
             for node in nodes:
@@ -207,6 +215,7 @@ class MixedVersions(MixedClusterTestCase):
     def test_leaders_followers_and_states_of_both_programs_get_along(self):
         """Each program leads the other, and fills new replicas from what the other has written."""
         nodes = self.mixed_cluster(*[self.released] * 3)
+        self.lead_all_databases(nodes[2])
         with self.clients_at(nodes[0]):
             self.restart_with(nodes[1], BINARY)
             for leader in (nodes[1], nodes[0], nodes[1]):
@@ -219,7 +228,7 @@ class MixedVersions(MixedClusterTestCase):
                 self.eventually(lambda at=leader, node=newcomer: self.takes_replicas(at, node))
                 number = status(newcomer)["node_number"]
                 self.move_here(leader, newcomer)
-                self.assertIn(number, voters(newcomer))
+                self.eventually(lambda number=number, node=newcomer: number in voters(node))
                 self.say(f"{name} was filled by {leader.name}")
         self.nodes = self.eventually(self.holders_of_default)
         self.check_no_request_failed()
@@ -252,6 +261,7 @@ class MixedVersions(MixedClusterTestCase):
 
     def test_a_node_goes_back_to_the_released_program_until_the_upgrade_is_ended(self):
         nodes = self.mixed_cluster(*[self.released] * 3)
+        self.lead_all_databases(nodes[2])
         with self.clients_at(nodes[0]):
             for program in (BINARY, self.released, BINARY):
                 self.restart_with(nodes[1], program)

@@ -17,14 +17,22 @@ HEAL_SECONDS = 30
 PORTS = range(10000, 29000)
 
 
+def claim_port(port):
+    """Raises OSError if a test has the port already: it looks free while that test's node is down."""
+    with socket.socket(socket.AF_UNIX) as claim:
+        claim.bind(f"\0kvstore-test-port-{port}")
+        claim.detach()  # Linux frees the name when this process ends.
+
+
 def free_ports(count):
-    """Ports that nobody listens on now, and that no other test is likely to choose."""
+    """Ports that nobody listens on now, and that no test is given again while this process lives."""
     found = []
     while len(found) < count:
         port = random.choice(PORTS)
         with contextlib.closing(socket.socket()) as one, contextlib.suppress(OSError):
             one.bind(("127.0.0.1", port))
-            found += [port] if port not in found else []
+            claim_port(port)
+            found.append(port)
     return found
 
 
@@ -87,6 +95,21 @@ class ClusterTestCase(ServerTestCase):
         """A node serves before each of its shards has a leader, and /readyz waits for those."""
         for node in nodes:
             self.eventually(lambda node=node: node.http("GET", "/readyz").status == 200)
+
+    def wait_replicas(self, *nodes, keyspace="default"):
+        """A node serves before it has made its replica. Until then it forwards even eventual reads."""
+        for node in nodes:
+            self.eventually(lambda node=node: voters(node, keyspace))
+
+    def wait_connected(self, *nodes):
+        """Waits until every member answers each of `nodes`. A write proves that only of a majority."""
+
+        def reaches_all(node):
+            members = node.http("GET", "/v1/cluster/members").json().get("members", [])
+            return {member["liveness"] for member in members} == {"alive"}
+
+        for node in nodes:
+            self.eventually(lambda node=node: reaches_all(node))
 
     def cli(self, node, *words, expect=0, seconds=150):
         """Runs a command through `node`, or through several. Returns: what it printed."""
@@ -160,6 +183,11 @@ def leader_of(nodes, keyspace="default"):
 
 def status(node):
     return node.http("GET", "/v1/status").json()
+
+
+def shard_records(node):
+    """The cluster's records of all shards. Unlike status(), they include the system shard."""
+    return node.http("GET", "/v1/cluster/shards").json()["shards"]
 
 
 def metric(node, name):

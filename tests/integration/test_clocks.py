@@ -72,12 +72,14 @@ class ClocksThatWereWrong(ClusterTestCase):
         node = self.give_clock(self.server()).start()
         self.write_with_wrong_clock(node, HOUR)
         with node.redis() as client:
+            begin = asked = time.monotonic()
             self.assertEqual(client("SET", "lock", "me", "EX", 2, "NX"), "OK")
-            begin = time.monotonic()
-            self.assertIsNone(client("SET", "lock", "you", "EX", 2, "NX"))
+            # The span starts between `begin` and `taken`, however long the machine stalls.
+            taken = time.monotonic()
             while client("SET", "lock", "you", "EX", 2, "NX") is None:
-                self.assertLess(time.monotonic() - begin, 4)
+                self.assertLess(asked - taken, 4)
                 time.sleep(0.02)
+                asked = time.monotonic()
             self.assertGreater(time.monotonic() - begin, 1.9)
 
     def test_a_span_outlives_a_clock_that_jumps(self):
@@ -103,9 +105,11 @@ class ClocksThatWereWrong(ClusterTestCase):
             self.assertEqual(client("GET", "c"), b"v")
             self.assertEqual(client("EXPIRETIME", "c"), date)
             self.assertIn(client("TTL", "c"), range(HOUR - 5, HOUR + 1))
+            begin = time.monotonic()
             client("SET", "d", "v", "EX", 2)
             time.sleep(1)
-            self.assertEqual(client("GET", "d"), b"v")
+            if client("GET", "d") != b"v":
+                self.assertGreater(time.monotonic() - begin, 1.9, "the key ended early")
             time.sleep(1.5)
             self.assertIsNone(client("GET", "d"))
 
@@ -125,7 +129,7 @@ class ClocksThatWereWrong(ClusterTestCase):
         wrong.clock.set_ahead(-HOUR)
         other = self.eventually(lambda: leader_of([node for node in nodes if node is not wrong]))
         self.assertIsNot(other, wrong)
-        self.assertIn("clock is far from", wrong.log())
+        self.eventually(lambda: "clock is far from" in wrong.log())
         self.wait_healthy(wrong)
         ready = wrong.http("GET", "/readyz")
         self.assertEqual(ready.status, 200)

@@ -45,6 +45,8 @@ class Beginning(ClusterTestCase):
             self.assertEqual(answer.json()["value"], "1")
             with node.redis() as client:
                 self.assertEqual(client("GET", "a"), b"1")
+                # Each node announces its Redis address some time after it has begun to serve.
+                self.eventually(lambda c=client: b"ip=,port=," not in c("INFO", "replication"))
                 # Clients send no writes to a node that says "slave", and each node takes them.
                 told = client("INFO", "replication").decode()
                 self.assertIn("role:master\r\nconnected_slaves:2\r\n", told)
@@ -149,7 +151,7 @@ class Joining(ClusterTestCase):
         nodes = self.cluster(3)
         nodes[2].kill()
         with nodes[0].redis() as client:
-            client("SET", "k", "1")
+            self.eventually(lambda: client("SET", "k", "1") == "OK")
         nodes[2].peer_port = free_ports(1)[0]
         nodes[2].start()
         with nodes[2].redis() as client:
@@ -208,9 +210,15 @@ class Dying(ClusterTestCase):
 
     def test_a_dead_leader_is_replaced_and_the_election_counted(self):
         nodes = self.cluster(3)
-        leader = self.eventually(lambda: leader_of(nodes))
+
+        def counts_and_leader():
+            # In this order: the balancer may move the leader in between.
+            counts = {node.name: metric(node, "kvstore_raft_leader_elections_total") for node in nodes}
+            leader = leader_of(nodes)
+            return leader and (counts, leader)
+
+        before, leader = self.eventually(counts_and_leader)
         others = [node for node in nodes if node is not leader]
-        before = {node.name: metric(node, "kvstore_raft_leader_elections_total") for node in others}
         leader.kill()
         heir = self.eventually(lambda: leader_of(others))
         self.assertGreater(metric(heir, "kvstore_raft_leader_elections_total"), before[heir.name])
@@ -243,6 +251,7 @@ class Dying(ClusterTestCase):
 
     def test_a_minority_refuses_writes_and_shows_what_it_holds(self):
         nodes = self.cluster(3)
+        self.wait_replicas(nodes[0])
         with nodes[0].redis() as client:
             client("SET", "k", "v")
         self.eventually(

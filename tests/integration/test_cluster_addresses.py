@@ -72,6 +72,8 @@ class Addresses(ClusterTestCase):
         shutil.copytree(three.data_dir, copy.data_dir)
         three.start()
         self.expect_service(one, two, three)
+        # A node refuses the copy only while it is connected to the original.
+        self.wait_connected(one, two)
 
         copy.start()
 

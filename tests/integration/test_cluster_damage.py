@@ -7,10 +7,11 @@ import shutil
 import threading
 import unittest
 
-from cluster_support import ClusterTestCase, metric, status, voters
+from cluster_support import ClusterTestCase, metric, shard_records, status, voters
 from support import BROKEN_CONNECTION, RedisError
 
 COUNT = 200
+FOUNDING_EPOCH = 1
 FLAGS = ("--default-engine", "memory", "--wal-segment-bytes", "1MiB")
 
 
@@ -78,6 +79,11 @@ class ClusterDamage(ClusterTestCase):
         with nodes[0].redis() as redis:
             for i in range(COUNT):
                 redis("SET", f"key{i}", value_of(i))
+        # While a shard is being founded, a missing replica is not yet taken for a lost one.
+        self.eventually(lambda: all(shard["epoch"] > FOUNDING_EPOCH for shard in shard_records(nodes[0])))
+        # A write needs only two nodes. A read makes the third catch up, so it has values to damage.
+        for node in nodes:
+            self.assertEqual(node.http("GET", f"/v1/keys/key{COUNT - 1}").status, 200)
         return nodes
 
     def stop_gently(self, node):

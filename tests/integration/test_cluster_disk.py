@@ -111,7 +111,8 @@ class OneBadDisk(ClusterTestCase):
             held_up = self.seconds_of_writes(client)
             throttle.heal()
         print(f"100 writes: {usual:.2f} s, with one slow disk {held_up:.2f} s")
-        self.assertLess(held_up, 3 * usual + 2)
+        # Waiting for the slow disk would take 20 s.
+        self.assertLess(held_up, 3 * usual + 5)
         self.eventually(lambda: len({status(n)["shards"][0]["digest"] for n in nodes}) == 1)
 
     @staticmethod

@@ -48,6 +48,7 @@ class Mistakes(ClusterTestCase):
 
     def test_a_second_node_under_a_members_name_waits_and_says_why(self):
         nodes = self.cluster(3)
+        self.wait_replicas(nodes[0])
         with nodes[0].redis() as client:
             client("SET", "k", "v")
         double = self.node("other", "--join", nodes[0].peer_address)
@@ -63,6 +64,7 @@ class Mistakes(ClusterTestCase):
     def test_two_founders_under_one_name_do_not_both_take_part(self):
         """Both are the n3 of the list, on different machines, as it were."""
         nodes = self.cluster(3)
+        self.wait_replicas(nodes[0])
         with nodes[0].redis() as client:
             client("SET", "k", "v")
         founding = nodes[2].flags
@@ -78,10 +80,14 @@ class Mistakes(ClusterTestCase):
     def test_a_copied_data_directory_beside_the_original_is_refused(self):
         nodes = self.cluster(3)
         original = nodes[2]
+        # The copy must hold the first records: no member will send them to it.
+        self.assertEqual(original.http("POST", "/v1/keyspaces", {"name": "other"}).status, 201)
         original.terminate()
         copied = original.data_dir.with_name("copied")
         shutil.copytree(original.data_dir, copied)
         original.start()
+        # A node refuses the copy only while it is connected to the original.
+        self.wait_connected(*nodes[:2])
         with nodes[0].redis() as client:
             client("SET", "k", "v")
         double = self.node("double")
@@ -251,8 +257,7 @@ class Interrupted(ClusterTestCase):
         *others, victim = self.behind()
         victim.start()
         self.wait_for_transfer(victim)
-        leader = leader_of(others)
-        self.assertIsNotNone(leader)
+        leader = self.eventually(lambda: leader_of(others))
         leader.restart_after_kill()
         self.check_whole([*others, victim])
 

@@ -50,6 +50,7 @@ class Recovery(ClusterTestCase):
 
     def test_the_survivor_of_a_lost_majority_goes_on_and_takes_only_new_nodes_in(self):
         one, two, three = nodes = self.cluster(3)
+        self.wait_replicas(one)
         self.write_everywhere(nodes, "k", b"last")
         self.assertIn("LOCK", self.recover(one, "--yes", expect=ERROR))
         self.kill_all([one, three])
@@ -79,6 +80,7 @@ class Recovery(ClusterTestCase):
 
     def test_shards_that_the_survivor_lacks_are_named_and_begin_empty(self):
         one, *_ = nodes = self.cluster(3)
+        self.wait_replicas(one)
         self.add_database(one, replication_factor=1)
         for key in "amz":
             self.write_everywhere(nodes, key, b"v", database=1)
@@ -108,6 +110,7 @@ class Recovery(ClusterTestCase):
 
     def test_a_node_with_a_newer_history_than_a_restored_majority_refuses_and_keeps_it(self):
         one, *others = nodes = self.cluster(3)
+        self.wait_replicas(*nodes)
         self.write_everywhere(nodes, "k", b"copied")
         self.kill_all(nodes)
         for node in others:

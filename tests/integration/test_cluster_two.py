@@ -3,7 +3,7 @@
 import shutil
 import unittest
 
-from cluster_support import ClusterTestCase, status
+from cluster_support import ClusterTestCase, shard_records, status
 from support import key_path
 
 KEYS = [f"key-{number}" for number in range(20)]
@@ -22,6 +22,8 @@ class TwoNodes(ClusterTestCase):
     def expect_two_copies(self, *nodes):
         for node in nodes:
             self.eventually(lambda node=node: set(copies(node).values()) == {2})
+        # The system shard may get its second voter later than the others.
+        self.eventually(lambda: {len(shard["voters"]) for shard in shard_records(nodes[0])} == {2})
 
     def expect_data(self, node):
         for key in KEYS:
