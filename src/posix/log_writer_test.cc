@@ -57,6 +57,10 @@ TEST_F(LogWriterTest, LinesAndTextLeaveInTheirOrder) {
 
 TEST_F(LogWriterTest, AReaderThatStopsHoldsNobodyUpAndIsToldWhatItMissed) {
     LogWriter writer(written_end(), std::chrono::milliseconds(10));
+    // The thread is stuck before the first line is dropped, so one notice tells of all. A second
+    // could be written after the test, into the pipe of the next.
+    writer.write(std::string(LogWriter::kWaitingBytesMax / 4, '.'));
+    read_until(".");
     const std::string filler(1000, 'x');
     for (int i = 0; i < 5000; ++i) {
         log_warning("line", {{"number", i}, {"filler", filler}});
@@ -72,7 +76,7 @@ TEST_F(LogWriterTest, AReaderThatStopsHoldsNobodyUpAndIsToldWhatItMissed) {
 }
 
 TEST_F(LogWriterTest, AnErrorHasLeftWhenItsCallReturns) {
-    LogWriter writer(written_end());
+    LogWriter writer(written_end(), std::chrono::seconds(60));
 
     log_error("the last words of a process");
 

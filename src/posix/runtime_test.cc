@@ -7,6 +7,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstring>
+#include <future>
 #include <memory>
 #include <thread>
 #include <vector>
@@ -136,12 +137,15 @@ TEST(PosixRuntime, CoresExchangeMessagesThroughMailboxes) {
     async::Mailbox to_here(here.env().scheduler, 16);
     std::atomic<async::Mailbox*> to_there{nullptr};
     std::atomic<Runtime*> there{nullptr};
-    std::thread other([&] {
+    std::promise<void> sent_all;
+    std::thread other([&, has_sent_all = sent_all.get_future()] {
         Runtime runtime(RuntimeOptions{});
         async::Mailbox mailbox(runtime.env().scheduler, 16);
         there = &runtime;
         to_there = &mailbox;
         runtime.run();
+        // The sender of the last message may still be about to wake this runtime.
+        has_sent_all.wait();
     });
     while (to_there == nullptr) {
         std::this_thread::yield();
@@ -171,6 +175,7 @@ TEST(PosixRuntime, CoresExchangeMessagesThroughMailboxes) {
 
     here.env().scheduler.post([&] { ball.hit(); });
     here.run();
+    sent_all.set_value();
     other.join();
 
     EXPECT_EQ(returns, kReturns);
