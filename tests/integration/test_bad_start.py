@@ -181,6 +181,9 @@ class Goodbye(ServerTestCase):
         for thread in threads:
             thread.start()
         time.sleep(0.7)
+        end = time.monotonic() + 20
+        while len(done) <= 20 and time.monotonic() < end:
+            time.sleep(0.01)
         self.assertEqual(server.terminate(), OK, server.log())
         for thread in threads:
             thread.join(20)

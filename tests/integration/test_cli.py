@@ -4,20 +4,15 @@ import json
 import os
 import pathlib
 import signal
-import socket
 import subprocess
 import tempfile
 import time
 import unittest
 
+from cluster_support import free_ports
+
 BINARY = pathlib.Path(os.environ.get("KVSTORE_BIN", "build/dev/kvstore")).resolve()
 TIMEOUT_SECONDS = 60
-
-
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
 
 
 def run(name, *arguments, stdin="", cwd=None, endpoints="127.0.0.1:1"):
@@ -38,7 +33,7 @@ def run(name, *arguments, stdin="", cwd=None, endpoints="127.0.0.1:1"):
 
 class Server:
     def __init__(self, directory):
-        self.http, self.resp, grpc = (f"127.0.0.1:{free_port()}" for _ in range(3))
+        self.http, self.resp, grpc = (f"127.0.0.1:{port}" for port in free_ports(3))
         command = [BINARY, "server", "--data-dir", directory]
         command += ["--http-addr", self.http, "--resp-addr", self.resp, "--grpc-addr", grpc]
         self.process = subprocess.Popen(command, stderr=subprocess.DEVNULL)
@@ -66,9 +61,11 @@ class WithServer(unittest.TestCase):
         return run("kvstore-cli", *arguments, stdin=stdin, endpoints=self.server.http)
 
     def test_put_get_delete_as_promised(self):
+        began = time.monotonic()
         self.assertEqual(self.cli("put", "hello", "world", "--ttl", "1h")[:2], (0, "OK\n"))
         self.assertEqual(self.cli("get", "hello")[:2], (0, "world\n"))
-        self.assertIn(self.cli("ttl", "hello")[1], {"3600\n", "3599\n"})
+        left = self.cli("ttl", "hello")[1]
+        self.assertIn(left, [f"{3600 - age}\n" for age in range(int(time.monotonic() - began) + 2)])
         self.assertEqual(self.cli("put", "hello", "x", "--if-absent")[0], 6)
         self.assertEqual(self.cli("put", "hello", "again", "--prev")[:2], (0, "world\n"))
         self.assertEqual(self.cli("delete", "hello", "other")[:2], (0, "1\n"))

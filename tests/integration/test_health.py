@@ -26,11 +26,14 @@ class Health(ClusterTestCase):
     def test_whoever_watches_learns_of_a_stop_before_the_ports_close(self):
         node = self.started()
         heard = []
-        for _ in range(4):
+        # The node serves on for twice the longer of the last two pauses, unless that has passed already.
+        for pause in (0, 0, 0, 0.6):
+            time.sleep(pause)
             heard.append(node.http("GET", "/readyz").status)
-            time.sleep(0.3)
 
         node.process.send_signal(signal.SIGTERM)
+        # Probes that overtook the signal would shorten that time.
+        self.eventually(lambda: "serving on for a moment" in node.log())
         while node.process.poll() is None:
             try:
                 heard.append(node.http("GET", "/readyz").status)

@@ -145,9 +145,17 @@ class HttpApi(ServerTestCase):
         self.assertNotIn("value", record)
         raw = self.call("GET", self.at(BINARY), headers={"Accept": RAW["Content-Type"]})
         self.assertEqual(raw.data, BINARY)
+        began = time.time()
         self.call("PUT", self.at("raw", ttl_seconds=60), BINARY, RAW, 201)
         record = self.call("GET", self.at("raw")).json()
-        self.assertEqual((record["value_base64"], record["ttl_seconds"]), (BINARY_TEXT, 60))
+        self.assertEqual(record["value_base64"], BINARY_TEXT)
+        self.assert_lifetime(record, 60, began)
+
+    def assert_lifetime(self, record, seconds, began):
+        """The record was given `seconds` to live at some moment since `began`."""
+        age = time.time() - began
+        self.assertIn(record["ttl_seconds"], range(seconds - int(age + 0.1), seconds + 1))
+        self.assertTrue(-0.1 < record["expires_at_ms"] / 1000 - seconds - began < age + 0.1, (record, began))
 
     def test_head_answers_as_get_without_a_body(self):
         self.put("a", "1")
@@ -191,12 +199,14 @@ class HttpApi(ServerTestCase):
         self.assertNotIn("old_value", self.put("a", "2").json())
 
     def test_keys_expire(self):
+        began = time.time()
         self.put("a", "1", ttl_seconds=1)
-        record = self.call("GET", self.at("a")).json()
-        self.assertEqual(record["ttl_seconds"], 1)
-        left = record["expires_at_ms"] / 1000 - time.time()
-        self.assertTrue(-0.1 < left <= 1.1, left)
-        time.sleep(max(0, left) + 0.1)
+        record = self.batch("get", keys=["a"])["results"][0]
+        if record["found"]:
+            self.assert_lifetime(record, 1, began)
+            time.sleep(max(0, record["expires_at_ms"] / 1000 - time.time()) + 0.1)
+        else:
+            self.assertGreater(time.time() - began, 0.99, "the key ended early")
         self.call("GET", self.at("a"), status=404)
         self.assertEqual(self.page()["count"], 0)
         self.put("b", "1", ttl_seconds=3600)

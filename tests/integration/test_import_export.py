@@ -4,6 +4,7 @@ import base64
 import gzip
 import json
 import subprocess
+import time
 
 from support import BINARY, OK, ServerTestCase, clean_environment
 
@@ -106,7 +107,9 @@ class Import(ServerTestCase):
         }.items():
             with self.subTest(name):
                 (self.folder / name).write_bytes(content)
+                began = time.monotonic()
                 self.cli("import", str(self.folder / name))
                 self.assertEqual(self.cli("scan")[0].decode(), 'straße\ta;"b"\n')
-                self.assertIn(self.cli("ttl", "straße")[0], (b"3600\n", b"3599\n", b"3598\n"))
+                left = self.cli("ttl", "straße")[0]
+                self.assertIn(left, [b"%d\n" % (HOUR - age) for age in range(int(time.monotonic() - began) + 2)])
                 self.cli("delete", "straße")

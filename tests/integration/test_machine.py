@@ -66,7 +66,10 @@ class Machine(ServerTestCase):
 
     def assert_private(self, folder: pathlib.Path):
         for path in [folder, *folder.rglob("*")]:
-            mode = stat.S_IMODE(path.stat().st_mode)
+            try:
+                mode = stat.S_IMODE(path.stat().st_mode)
+            except FileNotFoundError:
+                continue  # the running node has renamed or removed it
             self.assertEqual(mode & 0o077, 0, f"{path} has mode {mode:o}")
 
 

@@ -299,9 +299,9 @@ class RedisDifferential(ClusterTestCase):
 
     @staticmethod
     def has_ending(data):
-        """Whether a key ends within the next seconds."""
+        """Whether a key ends within the next seconds, or ended between its GET and its PEXPIRETIME (-2)."""
         horizon = (time.time() + 10) * 1000
-        return any(0 < ends < horizon for _value, ends in data.values())
+        return any(ends == -2 or 0 < ends < horizon for _value, ends in data.values())
 
     # ---- the tests ----
 

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import socket
@@ -11,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-from cluster_support import OneCluster
+from cluster_support import OneCluster, free_ports
 
 BIN = os.environ.get("KVSTORE_BIN", "")
 SEED = int(os.environ.get("KVSTORE_SEED", "1"))
@@ -126,10 +127,10 @@ class Client:
         return line
 
 
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
+def differ_by_age(theirs, ours, seconds):
+    """Whether `seconds` explain the gap between two replies to TTL, which rounds to the nearest second."""
+    left = [int(reply[1:]) for reply in (theirs, ours) if re.fullmatch(rb":\d+\r\n", reply)]
+    return len(left) == 2 and abs(left[0] - left[1]) <= round(seconds)
 
 
 def end(process):
@@ -153,14 +154,14 @@ class RedisOracle(unittest.TestCase):
             self.skipTest("redis-server is not installed")
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="kvstore-redis-oracle-"))
         self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
-        theirs = free_port()
+        theirs = free_ports(1)[0]
         self.start(["redis-server", "--port", str(theirs), "--bind", "127.0.0.1", "--save", ""])
         self.theirs = self.connect(theirs)
         self.ours = self.connect(self.start_ours())
 
     def start_ours(self):
         """Returns: the port."""
-        ours = free_port()
+        ours = free_ports(1)[0]
         self.start(
             [BIN, "server", "--data-dir", str(self.folder / "data"), "--resp-addr", f"127.0.0.1:{ours}"]
             + ["--http-addr", "127.0.0.1:0", "--addr", "127.0.0.1:0"]
@@ -188,12 +189,16 @@ class RedisOracle(unittest.TestCase):
 
     def compare(self, commands):
         differences = []
+        began = time.monotonic()
         for words in self.alike(commands):
+            previous_began, began = began, time.monotonic()
             request = encode(words)
             self.theirs.send(request)
             self.ours.send(request)
             theirs, ours = self.theirs.reply(), self.ours.reply()
-            if theirs != ours:
+            # The script asks for a lifetime right after it has set it.
+            is_aged = words[0] == b"TTL" and differ_by_age(theirs, ours, time.monotonic() - previous_began)
+            if theirs != ours and not is_aged:
                 differences.append(f"{words}\n  redis  {theirs!r}\n  here   {ours!r}")
         self.assertEqual(differences, [], "\n" + "\n".join(differences))
 

@@ -20,7 +20,7 @@ import tempfile
 import time
 import unittest
 
-from cluster_support import OneCluster
+from cluster_support import OneCluster, free_ports
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BIN = os.environ.get("KVSTORE_BIN", "")
@@ -96,12 +96,6 @@ def fetch_suite(folder):
     return sources[0].parent if sources else None
 
 
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
-
-
 def read_exceptions(on_cluster=False):
     """{(file, test): reason} of the list: those everywhere, or those that are so on a cluster alone."""
     found = {}
@@ -144,7 +138,7 @@ class RedisSuite(unittest.TestCase):
             self.skipTest("the source package of redis cannot be fetched")
 
     def start_server(self, durability):
-        port = free_port()
+        port = free_ports(1)[0]
         log = open(self.folder / "server.log", "wb")
         self.addCleanup(log.close)
         server = subprocess.Popen(
