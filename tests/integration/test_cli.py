@@ -34,7 +34,7 @@ def run(name, *arguments, stdin="", cwd=None, endpoints="127.0.0.1:1"):
 class Server:
     def __init__(self, directory):
         self.http, self.resp, grpc = (f"127.0.0.1:{port}" for port in free_ports(3))
-        command = [BINARY, "server", "--data-dir", directory]
+        command = [BINARY, "server", "--data-dir", directory, "--peer-addr", "127.0.0.1:0"]
         command += ["--http-addr", self.http, "--resp-addr", self.resp, "--grpc-addr", grpc]
         self.process = subprocess.Popen(command, stderr=subprocess.DEVNULL)
         deadline = time.monotonic() + TIMEOUT_SECONDS

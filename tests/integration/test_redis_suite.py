@@ -151,6 +151,8 @@ class RedisSuite(unittest.TestCase):
                 f"127.0.0.1:{port}",
                 "--http-addr",
                 "127.0.0.1:0",
+                "--peer-addr",
+                "127.0.0.1:0",
                 "--addr",
                 "127.0.0.1:0",
                 "--default-engine",
