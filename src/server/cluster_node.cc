@@ -786,6 +786,10 @@ async::Task<void> ClusterNode::stop_transport() {
     if (gossip_ != nullptr) {
         gossip_->stop();
     }
+    // A contradiction may have been found since the last periodic look.
+    if (host_ != nullptr && kv_ != nullptr) {
+        co_await look_for_other_history();
+    }
 }
 
 }  // namespace kvstore::server

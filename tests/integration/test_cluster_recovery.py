@@ -108,7 +108,8 @@ class Recovery(ClusterTestCase):
             self.assertEqual(self.ask(one, "GET", key, database=1), key.encode())
         self.assertEqual(sum(shard["keyspace"] == "redis/1" for shard in status(one)["shards"]), 3)
 
-    def test_a_node_with_a_newer_history_than_a_restored_majority_refuses_and_keeps_it(self):
+    def restore_a_majority(self):
+        """Returns a stopped node with newer data, and two running nodes that were restored from copies."""
         one, *others = nodes = self.cluster(3)
         self.wait_replicas(*nodes)
         self.write_everywhere(nodes, "k", b"copied")
@@ -125,6 +126,19 @@ class Recovery(ClusterTestCase):
         self.start_all(others)
         self.assertEqual(self.ask(others[0], "GET", "k"), b"copied")
         self.write_everywhere(others, "k", b"other")
+        return one, others
+
+    def test_a_node_that_stops_right_after_it_met_another_history_is_held(self):
+        one, _ = self.restore_a_majority()
+        one.start()
+        self.eventually(lambda: b"two histories" in one.http("GET", key_path("k")).data)
+
+        self.assertEqual(one.terminate(), OK)
+
+        self.assert_refuses_to_start(one, ERROR, "two histories", "--join")
+
+    def test_a_node_with_a_newer_history_than_a_restored_majority_refuses_and_keeps_it(self):
+        one, others = self.restore_a_majority()
 
         one.start()
 
