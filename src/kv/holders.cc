@@ -102,7 +102,8 @@ std::vector<std::string> Kv::other_replicas(ShardId shard) {
         for (const NodeId member : *members) {
             const auto node =
                 std::ranges::find(view->metadata.nodes, member, &cluster::NodeRecord::id);
-            if (member != self() && node != view->metadata.nodes.end()) {
+            if (member != self() && node != view->metadata.nodes.end() &&
+                !node->resp_address.empty()) {
                 addresses.push_back(node->resp_address);
             }
         }

@@ -46,7 +46,8 @@ class Beginning(ClusterTestCase):
             with node.redis() as client:
                 self.assertEqual(client("GET", "a"), b"1")
                 # Each node announces its Redis address some time after it has begun to serve.
-                self.eventually(lambda c=client: b"ip=,port=," not in c("INFO", "replication"))
+                self.assertNotIn(b"ip=,", client("INFO", "replication"))
+                self.eventually(lambda c=client: b"connected_slaves:2" in c("INFO", "replication"))
                 # Clients send no writes to a node that says "slave", and each node takes them.
                 told = client("INFO", "replication").decode()
                 self.assertIn("role:master\r\nconnected_slaves:2\r\n", told)
