@@ -29,6 +29,7 @@ LOAD_SECONDS = 1
 STEP_SECONDS = 60
 UPGRADE = "/v1/cluster/upgrade"
 REFUSED = 6
+UNDER_WAY, CONFLICT = 202, 412
 RELEASED_FAULT = "this node leads the shard itself"
 
 
@@ -105,9 +106,17 @@ class MixedClusterTestCase(ChaosTestCase):
 
     def lead(self, node):
         """Has the node lead every shard in which it has a vote, except the system shard."""
-        for shard in status(node)["shards"]:
-            answer = node.http("POST", f"/v1/cluster/shards/{shard['shard']}/leader?wait=10s", {"node": node.name})
-            self.assertEqual(answer.status, 200, answer.data)
+
+        def leads_all():
+            for shard in status(node)["shards"]:
+                answer = node.http("POST", f"/v1/cluster/shards/{shard['shard']}/leader?wait=10s", {"node": node.name})
+                if answer.status in (UNDER_WAY, CONFLICT):  # the balancer is moving this replica
+                    self.say(answer.data)
+                    return False
+                self.assertEqual(answer.status, 200, answer.data)
+            return True
+
+        self.eventually(leads_all)
 
     def lead_all_databases(self, node):
         """Lets the other nodes stop: the released program may drop a forwarded write when it stops as a leader."""
@@ -226,9 +235,7 @@ class MixedVersions(MixedClusterTestCase):
                 newcomer = self.mixed_node(name, program, "--join", nodes[0].peer_address).start()
                 self.nodes.append(newcomer)
                 self.eventually(lambda at=leader, node=newcomer: self.takes_replicas(at, node))
-                number = status(newcomer)["node_number"]
-                self.move_here(leader, newcomer)
-                self.eventually(lambda number=number, node=newcomer: number in voters(node))
+                self.eventually(lambda at=leader, node=newcomer: self.move_here(at, node), STEP_SECONDS)
                 self.say(f"{name} was filled by {leader.name}")
         self.nodes = self.eventually(self.holders_of_default)
         self.check_no_request_failed()
@@ -240,16 +247,22 @@ class MixedVersions(MixedClusterTestCase):
         return (known.get("state"), known.get("liveness")) == ("active", "alive")
 
     def move_here(self, leader, newcomer):
-        """The shard of `default` goes from one of the old followers to the newcomer."""
-        shards = status(leader)["shards"]
-        default = next(shard for shard in shards if shard["keyspace"] == "default")
-        away = next(
-            node for node in self.nodes[2:] + self.nodes[:2]
-            if node is not leader and status(node)["node_number"] in default["voters"]
+        """Moves `default` from an old follower to the newcomer. Returns whether the newcomer votes."""
+        numbers = {node.name: status(node)["node_number"] for node in self.nodes}
+        default = next(
+            shard for node in (leader, *self.nodes) for shard in status(node)["shards"]
+            if shard["keyspace"] == "default"
         )  # fmt: skip
-        self.cli(
-            leader, "shard", "move", str(default["shard"]), "--from", away.name, "--to", newcomer.name
-        )
+        # The balancer may have moved it there already, or be moving it now.
+        if numbers[newcomer.name] not in default["voters"]:
+            away = next(
+                node for node in self.nodes[2:] + self.nodes[:2]
+                if node is not leader and numbers[node.name] in default["voters"]
+            )  # fmt: skip
+            move = {"from": away.name, "to": newcomer.name}
+            answer = leader.http("POST", f"/v1/cluster/shards/{default['shard']}/move?wait=10s", move)
+            self.assertIn(answer.status, (200, UNDER_WAY, CONFLICT), answer.data)
+        return numbers[newcomer.name] in voters(newcomer)
 
     def holders_of_default(self):
         """The three nodes that hold it, once those that gave it away have removed theirs."""

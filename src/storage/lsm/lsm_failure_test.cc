@@ -129,7 +129,12 @@ TEST_F(LsmFailureTest, GoesOnHoweverOftenItFoundNoRoom) {
         }
     }
 
-    ASSERT_TRUE(run(engine().commit_when_ready(Index(applied))).ok());
+    // A flush and a compaction that failed above may report it only now, and fail one call each.
+    Status committed = run(engine().commit_when_ready(Index(applied)));
+    for (int late = 0; late < 2 && committed.code() == Code::kDiskFull; ++late) {
+        committed = run(engine().commit_when_ready(Index(applied)));
+    }
+    ASSERT_TRUE(committed.ok());
     persist();
     for (int i = 0; i < 400; ++i) {  // writes wait for flushes again
         change();
