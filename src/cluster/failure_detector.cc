@@ -207,7 +207,6 @@ std::vector<GossipUpdate> FailureDetector::pick_updates(NodeId to) {
 }
 
 void FailureDetector::begin_period() {
-    ++periods_;
     const NodeId target = next_in_round();
     if (target != NodeId()) {
         probe(target);
@@ -217,7 +216,10 @@ void FailureDetector::begin_period() {
     if (last_suspect_probed_ != NodeId()) {
         probe(last_suspect_probed_);
     }
-    if (periods_ % options_.dead_ping_periods == 0) {
+    // A node that was cut off takes itself for slow, and must not look for the others less often.
+    periods_ += 1 + health_;
+    if (periods_ >= options_.dead_ping_periods) {
+        periods_ %= options_.dead_ping_periods;
         last_dead_pinged_ = next_after(last_dead_pinged_, [](const Member& member) {
             return member.view.state == MemberState::kDead;
         });

@@ -202,7 +202,7 @@ private:
     Random random_;
     Tick now_ = 0;
     Tick next_period_ = 0;
-    std::uint64_t periods_ = 0;
+    std::uint64_t periods_ = 0;  // of the usual length, since a dead node was last pinged
     std::uint64_t incarnation_ = 1;
     bool is_leaving_ = false;
     std::uint32_t health_ = 0;

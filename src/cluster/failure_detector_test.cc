@@ -69,6 +69,26 @@ bool mentions(const GossipMessage& message, const GossipUpdate& expected) {
     return std::ranges::find(message.updates, expected) != message.updates.end();
 }
 
+TEST(FailureDetector, PingsTheDeadAsOftenWhenItTakesItselfForSlow) {
+    FailureDetector detector = detector_of(2);
+    for (std::uint64_t incarnation = 1; incarnation <= 3; ++incarnation) {
+        detector.receive(
+            kTwo, message(GossipKind::kPing, 1, {update(kSelf, incarnation, MemberState::kDead)}));
+    }
+    while (detector.now() < 200) {
+        detector.tick();
+    }
+    ASSERT_EQ(detector.find(kTwo)->state, MemberState::kDead);
+    ASSERT_EQ(detector.health(), 3U);
+    static_cast<void>(detector.take_output());
+
+    while (detector.now() < 400) {
+        detector.tick();
+    }
+
+    EXPECT_EQ(detector.take_output().messages.size(), 10U);
+}
+
 TEST(FailureDetector, AnswersAPingWithItsNumber) {
     FailureDetector detector = detector_of(3);
 
