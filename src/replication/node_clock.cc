@@ -67,7 +67,7 @@ NodeClock::Offset NodeClock::earliest_offset(MonotonicTime at) const {
 }
 
 std::uint64_t NodeClock::earliest_ms() const {
-    if (has_others_ && peers_.empty()) {
+    if (!knows_date()) {
         return 0;
     }
     const MonotonicTime at = counted();
@@ -77,7 +77,7 @@ std::uint64_t NodeClock::earliest_ms() const {
 void NodeClock::look() {
     const MonotonicTime at = counted();
     wall_.look(wall_offset(at), at);
-    if (!has_others_ || !peers_.empty()) {
+    if (knows_date()) {
         earliest_.look(earliest_offset(at), at);
     }
 }

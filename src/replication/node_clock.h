@@ -77,9 +77,11 @@ public:
     // How far the own wall clock is ahead of the middle of all; 0 while less than three are known.
     [[nodiscard]] std::int64_t distance_ms() const;
     [[nodiscard]] bool is_far() const { return is_far(distance_ms()); }
+    // False while there are other nodes and none of their clocks is known.
+    [[nodiscard]] bool knows_date() const { return !has_others_ || !peers_.empty(); }
     // Nobody has said yet whether the own wall clock is right: no time to begin to lead.
     [[nodiscard]] bool is_unsure() const {
-        return has_others_ && peers_.empty() && counted() - began_ < kFirstWords;
+        return !knows_date() && counted() - began_ < kFirstWords;
     }
     // The same of another node. False where its clock is not known.
     [[nodiscard]] bool is_far(NodeId peer) const;

@@ -156,6 +156,25 @@ TEST_F(WrongClocks, ALeaderWhoseClockIsALittleAheadEndsNoKeyEarly) {
     EXPECT_TRUE(finds(ahead, "lock"));
 }
 
+// The only voter confirms reads as soon as it starts, before the learner has asked for its clock.
+TEST_F(WrongClocks, AReplicaThatJustStartedShowsNoKeyThatRanOutWhileItWasDown) {
+    ASSERT_TRUE(leader() == 1 || cluster_.transfer(1));
+    run_for(seconds(1));
+    ASSERT_TRUE(cluster_.change(1, raft::ConfOperation::kAddLearner, 2).ok());
+    ASSERT_TRUE(cluster_.change(1, raft::ConfOperation::kAddLearner, 3).ok());
+    for (int delay_ms = 0; delay_ms < 1'000; delay_ms += 50) {
+        put_for(1, "lock", seconds(5));
+        run_for(seconds(1));
+        cluster_.stop_all();
+        run_for(seconds(10));
+        cluster_.start(2);
+        run_for(milliseconds(delay_ms));
+        cluster_.start(1);
+
+        EXPECT_FALSE(finds(2, "lock")) << delay_ms;
+    }
+}
+
 // A month ahead together, and then set right together: nobody's clock is far from the others'.
 TEST_F(WrongClocks, AWholeClusterThatWasWrongCountsOn) {
     constexpr Duration kWrong = std::chrono::days(30);

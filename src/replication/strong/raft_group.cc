@@ -277,7 +277,7 @@ void RaftGroup::take(raft::Ready ready) {
         apply_.push(std::move(entry));
     }
     apply_.run();
-    reads_.on_applied(apply_.applied());
+    release_reads(apply_.applied());
 }
 
 void RaftGroup::note_role(const raft::SoftState& soft) {
@@ -357,6 +357,7 @@ void RaftGroup::tick() {
         node_->tick();
     }
     const Duration election = shared_.timing.tick * shared_.timing.election_ticks;
+    release_reads(apply_.applied());
     static_cast<void>(reads_.retry(now, now - election));
     begin_reads();
     if (lost_at_ && now - *lost_at_ > kLostPatience) {
@@ -424,7 +425,7 @@ void RaftGroup::on_applied(Index index) {
             caught_up_.set();
         }
     }
-    reads_.on_applied(index);
+    release_reads(index);
     waiters_.on_applied(shard_->state().revision);
     if (apply_.meta().term > served_term_) {
         // Who was asked before leads no more, or could not answer yet.
@@ -628,6 +629,13 @@ void RaftGroup::begin_reads() {
     const Result<raft::ReadToken> token = node_->read_index();
     if (token.ok()) {
         reads_.begin(*token, shared_.env.clock.now());
+    }
+}
+
+void RaftGroup::release_reads(Index applied) {
+    if (reads_.has_confirmed() &&
+        (shard_->state().expiring_key_count == 0 || !clock_.should_wait_for_date())) {
+        reads_.on_applied(applied);
     }
 }
 

@@ -281,6 +281,7 @@ private:
     void on_durable(Index last) override;
     void on_log_failed(const Status& why) override;
     void begin_reads();
+    void release_reads(Index applied);
     void fail_reads(const Status& why);
     void consider_handing_over();
     // The log is full, and another member may be better off.

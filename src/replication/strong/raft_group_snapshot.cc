@@ -57,7 +57,7 @@ async::Task<void> RaftGroup::install(raft::Ready ready) {
     pending_.pass_over(ready.install->index, ready.install->term);
     writer_.push(std::move(ready));
     write_ready();
-    reads_.on_applied(apply_.applied());
+    release_reads(apply_.applied());
     waiters_.on_applied(shard_->state().revision);
     installed_.set();
     pump();

@@ -41,6 +41,7 @@ public:
 
     // The core's answer: reads under `token` may be served once `at` is applied.
     void confirm(raft::ReadToken token, Index at);
+    [[nodiscard]] bool has_confirmed() const { return !confirmed_.empty(); }
     // Lets go whoever waits for an index up to here.
     void on_applied(Index applied);
 

@@ -37,6 +37,15 @@ std::int64_t ShardClock::ahead_ms() const {
     return is_near ? 0 : ahead;
 }
 
+bool ShardClock::should_wait_for_date() {
+    constexpr Duration kPatience = std::chrono::seconds(1);
+    if (leads_ || node_.knows_date()) {
+        return false;
+    }
+    date_due_ = date_due_.value_or(node_.counted() + kPatience);
+    return node_.counted() < *date_due_;
+}
+
 Version ShardClock::stamp() {
     return stamps_.tick(from_unix_ms(now_ms()));
 }

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "base/hlc.h"
 #include "base/time.h"
@@ -35,6 +36,11 @@ public:
     // NodeClock::kDistanceMsMax is 0.
     [[nodiscard]] std::int64_t ahead_ms() const;
     [[nodiscard]] std::uint64_t wall_ms() const { return node_.wall_ms(); }
+
+    // Whether a confirmed read should wait for another node's clock. A follower without one cannot
+    // tell how long it was down. The wait ends a second after the first call, because members of
+    // the first release never tell their time.
+    [[nodiscard]] bool should_wait_for_date();
 
     // For the next command. Requires: leads.
     Version stamp();
@@ -63,6 +69,7 @@ private:
     std::uint64_t base_ms_ = 0;
     MonotonicTime base_at_{};
     std::int64_t noted_ahead_ms_ = 0;
+    std::optional<MonotonicTime> date_due_;
     bool leads_ = false;
 };
 
