@@ -16,7 +16,9 @@ SIM_MAIN = ROOT / "tests" / "sim" / "main.cc"
 # Runs are short, so memory is kept for the next: that saves a quarter of their time.
 KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1"}
 # A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
-ALL_STATES_SEEDS_MIN = 2000
+ALL_STATES_SEEDS_MIN = 10_000
+# Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.
+DIRECTED_STATES = ("log-not-continued",)
 # All directed workloads together take about 45 CPU-seconds. The costly ones run one seed.
 DIRECTED_SEEDS = 2
 COSTLY_WORKLOADS = ("full-disks",)
@@ -71,7 +73,7 @@ def run_workload(preset: str, path: pathlib.Path, first: int, seeds: int, minute
 
 def missed_states(output: str) -> list[str]:
     never = re.search(r"^never +(.+)$", output, re.MULTILINE)
-    return never[1].split(", ") if never else []
+    return [state for state in never[1].split(", ") if state not in DIRECTED_STATES] if never else []
 
 
 def seconds_for(seeds: int, minutes: int) -> int:

@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/landmark.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "replication/host_shard_actor.h"
@@ -120,6 +121,37 @@ TEST_F(CatchingUp, AMemberIsSentOneStateHoweverMuchIsWrittenMeanwhile) {
     cluster_.start(away);
     ASSERT_TRUE(is_sent_state(away));
     EXPECT_TRUE(catches_up_under_load(away, seconds(20))) << "ten seconds for the state";
+}
+
+// The former leader's log reaches beyond the state that it receives, with entries of its own.
+TEST_F(CatchingUp, ACrashRightAfterAStateArrivedRevivesNoUncommittedEntry) {
+    fill(1);
+    const std::uint64_t former = leader_;
+    const std::vector<std::uint64_t> others{former % 3 + 1, (former + 1) % 3 + 1};
+    std::ranges::for_each(others, [&](std::uint64_t node) { cluster_.crash(node); });
+    for (int i = 0; i < 200; ++i) {
+        cluster_.propose(former, put_of("uncommitted", "v"));
+    }
+    cluster_.world().run_for(seconds(10));
+    cluster_.crash(former);
+    std::ranges::for_each(others, [&](std::uint64_t node) { cluster_.start(node); });
+    fill(1);
+    cluster_.world().run_for(seconds(20));
+    for (int i = 0; i < 100; ++i) {
+        ASSERT_TRUE(put("hot"));
+    }
+    const std::uint64_t before = times_reached(Landmark::kLogNotContinued);
+
+    cluster_.start(former);
+    ASSERT_TRUE(catches_up(former));
+    cluster_.crash(former);
+    cluster_.start(former);
+
+    EXPECT_EQ(times_reached(Landmark::kLogNotContinued), before + 1);
+    EXPECT_EQ(cluster_.group(former)->last_index(), cluster_.group(leader_)->last_index());
+    ASSERT_TRUE(put("later"));
+    EXPECT_TRUE(catches_up(former));
+    EXPECT_EQ(cluster_.local_value(former, "uncommitted"), std::nullopt);
 }
 
 // Nothing is written afterwards, so there is no newer state.

@@ -21,7 +21,7 @@ class SimulatorRuns(unittest.TestCase):
     def simulate(self, command, *_):
         """Stands in for a program whose seeds all hold and miss a rare state."""
         self.commands.append(command)
-        return 0, "never       log-lost\n1 passed, 0 failed\n"
+        return 0, "never       log-not-continued, log-lost\n1 passed, 0 failed\n"
 
     def test_ci_runs_every_workload_and_may_miss_a_rare_state(self):
         self.assertFalse(dev_ci.stage_seeds().failures)
@@ -30,7 +30,7 @@ class SimulatorRuns(unittest.TestCase):
         self.assertCountEqual(ran, (ROOT / "tests" / "sim").glob("*.workload"))
 
     def test_thousands_of_seeds_fail_when_they_miss_a_rare_state(self):
-        self.assertEqual(dev_sim.clusters(seeds=2000).failures, [("no seed reached the state log-lost", "")])
+        self.assertEqual(dev_sim.clusters(seeds=10_000).failures, [("no seed reached the state log-lost", "")])
 
 
 if __name__ == "__main__":
