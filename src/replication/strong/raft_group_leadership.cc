@@ -16,7 +16,9 @@ constexpr std::uint64_t kHeirLagMax = 256;
 }  // namespace
 
 bool RaftGroup::is_leader() const {
-    return standing_ < Standing::kRetired && (!node_ || node_->is_leader());
+    // Without a core, a running group is alone and has no log. One that recovers has no core yet.
+    return life_ != Life::kRecovering && standing_ < Standing::kRetired &&
+           (!node_ || node_->is_leader());
 }
 
 bool RaftGroup::takes_proposals() const {
@@ -24,7 +26,7 @@ bool RaftGroup::takes_proposals() const {
 }
 
 NodeId RaftGroup::leader() const {
-    if (standing_ == Standing::kRetired) {
+    if (life_ == Life::kRecovering || standing_ == Standing::kRetired) {
         return {};
     }
     return node_ ? node_->leader() : shared_.self;

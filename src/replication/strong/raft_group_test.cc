@@ -652,6 +652,20 @@ Bytes encoded_increment(std::uint64_t stamp_ms) {
     return encoded;
 }
 
+// The host lists a new replica while begin() waits for its engine, and proposes through leaders.
+TEST_F(ReplicationGroup, DoesNotLeadBeforeItHasBegun) {
+    begins_ = false;
+    open();
+
+    EXPECT_FALSE(group_->is_leader());
+    EXPECT_FALSE(group_->takes_proposals());
+    EXPECT_EQ(group_->leader(), NodeId());
+
+    ASSERT_TRUE(run(group_->begin()).ok());
+    ASSERT_TRUE(run(group_->wait_caught_up()).ok());
+    EXPECT_TRUE(group_->is_leader());
+}
+
 TEST_F(ReplicationGroup, ReplayPassesOverWhatTheEngineHoldsAndNamesWhatIsMissing) {
     begins_ = false;
     open();
