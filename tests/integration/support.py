@@ -149,6 +149,13 @@ class ServerTestCase(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="kvstore-test-"))
         self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
+        self.addCleanup(self.check_no_assertion_failed)
+
+    def check_no_assertion_failed(self):
+        """A cluster outlives the crash of one node, so a test may not notice it otherwise."""
+        for path in (*self.folder.glob("log-*"), *self.folder.glob("*/log-*")):
+            lines = path.read_text(errors="replace").splitlines() if path.is_file() else []
+            self.assertEqual([line for line in lines if "assertion failed" in line], [], path)
 
     def server(self, *flags, **options):
         """A server that is not yet started."""

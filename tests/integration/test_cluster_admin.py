@@ -221,7 +221,7 @@ class Administrating(ClusterTestCase):
     def test_a_removal_that_would_lose_a_majority_is_refused(self):
         nodes = self.cluster(3)
         held = nodes[2].data_dir / "shards" / str(self.shard(nodes[0])["id"])
-        self.eventually(held.is_dir)
+        self.wait_replicas(*nodes)
         nodes[2].kill()
         self.wait_alive(nodes[0], "n3", "dead")
         said = self.cli(nodes[0], "member", "remove", "n2", expect=CONFLICT)
