@@ -103,10 +103,11 @@ private:
     class SlowOffset {
     public:
         void look(Offset now, MonotonicTime at);
-        void lower_to(Offset offset) { certain_ = believed(offset); }
+        void lower_to(Offset offset) { certain_ = std::min(offset, certain_.value_or(offset)); }
         void forget() { certain_.reset(); }
         [[nodiscard]] Offset believed(Offset now) const {
-            return std::min(now, certain_.value_or(now));
+            // Rounding alone moves an offset by a millisecond, and that is no jump.
+            return certain_ && now - *certain_ > 1 ? *certain_ : now;
         }
 
     private:

@@ -44,6 +44,16 @@ TEST_F(KnownClocks, AloneItsOwnIsRight) {
     EXPECT_EQ(error_ms(), 3'600'000);
 }
 
+TEST_F(KnownClocks, TheDateNeverLagsBehindARightWallClock) {
+    machine_.set_wall_clock_skew(std::chrono::microseconds(500));
+    for (int i = 0; i < 20; ++i) {
+        clock_.look();
+        world_.run_for(std::chrono::microseconds(100));
+
+        EXPECT_EQ(error_ms(), 0) << i;
+    }
+}
+
 TEST_F(KnownClocks, OfTwoNobodyCanSayWhichIsWrong) {
     hear(2, seconds(3'600));
 
