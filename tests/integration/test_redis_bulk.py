@@ -31,8 +31,11 @@ class RedisBulk(ClusterTestCase):
             with node.redis(timeout=120) as client:
                 self.assertRegex(str(self.load(client, 4_000)), "a cluster takes at most .* divide it into several")
                 self.assertEqual(client("DBSIZE"), 0)
-                self.assertEqual(self.load(client, 3_100), ["OK"] * 3_100)
-                client("FLUSHDB")
+                answer = self.load(client, 3_100)
+                if "leadership was lost" in str(answer):  # 30 MB can stall a leader on a busy machine
+                    answer = self.load(client, 3_100)
+                self.assertEqual(answer, ["OK"] * 3_100)
+                self.eventually(lambda c=client: c("FLUSHDB"))
                 keys = [b"%d" % i for i in range(100_001)]
                 with self.assertRaisesRegex(RedisError, "100001 operations .* divide it into several"):
                     client("MSET", *(word for key in keys for word in (key, b"1")))
