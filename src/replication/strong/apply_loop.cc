@@ -28,7 +28,7 @@ void ApplyLoop::attach(storage::Engine* engine, mvcc::Shard* shard, GroupMeta me
 }
 
 void ApplyLoop::run() {
-    if (is_in_batch() || is_halted_ || is_paused_ || queue_.empty()) {
+    if (is_in_batch() || is_halted_ || is_paused_ || gap_waiters_ > 0 || queue_.empty()) {
         return;
     }
     if (engine_->is_resident() && !shard_->is_batch_full()) {
@@ -78,7 +78,7 @@ void ApplyLoop::apply_resident() {
 async::Task<void> ApplyLoop::apply_with_prefetch() {
     mvcc::Command command;
     std::size_t count_max = kBatchCommandsMax;
-    while (!queue_.empty() && !is_halted_ && !is_paused_) {
+    while (!queue_.empty() && !is_halted_ && !is_paused_ && gap_waiters_ == 0) {
         std::vector<Bytes> keys;
         std::size_t count = 0;
         for (; count < queue_.size() && count < count_max; ++count) {
@@ -301,6 +301,15 @@ void ApplyLoop::fail(const Status& why) {
 void ApplyLoop::halt() {
     is_halted_ = true;
     queue_.clear();
+}
+
+async::Task<void> ApplyLoop::wait_for_gap() {
+    const MonotonicTime end = env_.clock.now() + std::chrono::seconds(2);
+    ++gap_waiters_;
+    while (is_in_batch() && !is_out_of_room_ && env_.clock.now() < end) {
+        co_await env_.clock.sleep(std::chrono::milliseconds(1));
+    }
+    --gap_waiters_;
 }
 
 async::Task<void> ApplyLoop::pause() {

@@ -99,6 +99,11 @@ public:
     // Commits what was applied at the end of this turn.
     void commit_later();
 
+    // Starts no new batch while it waits: under load one follows another without a gap. The caller
+    // must call run() afterwards.
+    // Suspends: until the batch under way has ended, or for two seconds.
+    async::Task<void> wait_for_gap();
+
     // Applies nothing more, and drops what waits. What is under way ends.
     void halt();
     // The same until attach(). Suspends: until what is under way has ended.
@@ -136,6 +141,7 @@ private:
     Index applied_;
     DigestTrail digests_;
     std::size_t replayed_ = 0;
+    std::size_t gap_waiters_ = 0;
     bool is_applying_ = false;
     bool is_committing_ = false;  // commit_when_ready() is under way: nothing may be applied
     bool is_paused_ = false;

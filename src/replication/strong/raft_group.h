@@ -143,6 +143,9 @@ public:
     // group (group_meta.h) are what they will be installed as.
     // Errors: kUnavailable (not now: a batch is being applied, or the replica is no good).
     Result<std::unique_ptr<storage::SnapshotSource>> snapshot_source();
+    // The same between two batches. Requires: the caller is inside gate().
+    // Suspends: until the batch under way has ended; the leader may change meanwhile.
+    async::Task<Result<std::unique_ptr<storage::SnapshotSource>>> snapshot_source_when_ready();
     // Takes a leader's snapshot message whose state has been received.
     // Suspends: until it is installed. Errors: kConflict: it is older than what is here; those of
     //           `state`, which quarantine the replica; kUnavailable (stopping, another is under

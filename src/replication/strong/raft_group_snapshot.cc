@@ -22,6 +22,17 @@ Result<std::unique_ptr<storage::SnapshotSource>> RaftGroup::snapshot_source() {
     return engine_->snapshot_source();
 }
 
+async::Task<Result<std::unique_ptr<storage::SnapshotSource>>>
+RaftGroup::snapshot_source_when_ready() {
+    if (!apply_.is_in_batch()) {
+        co_return snapshot_source();
+    }
+    co_await apply_.wait_for_gap();
+    auto source = snapshot_source();
+    apply_.run();
+    co_return source;
+}
+
 async::Task<Status> RaftGroup::install_snapshot(raft::Message message, ReceivedState* state) {
     if (received_ != nullptr || !node_ || life_ >= Life::kEnding || is_quarantined() ||
         !accept_history(message)) {

@@ -211,6 +211,22 @@ protected:
     }
 };
 
+TEST_F(SlowReplicationGroup, GivesItsStateBetweenTwoBatchesAndGoesOn) {
+    open();
+    on_core([&] {
+        for (std::size_t i = 0; i < 4 * ApplyLoop::kBatchCommandsMax; ++i) {
+            take(put_of("k", "v"));
+        }
+    });
+    wait(told_.front());
+    ASSERT_EQ(group_->snapshot_source().status().code(), Code::kUnavailable);
+
+    EXPECT_TRUE(run(group_->snapshot_source_when_ready()).ok());
+
+    EXPECT_FALSE(told_.back().is_over());
+    wait(told_.back());
+}
+
 // ---- durable, applied, told ----
 
 TEST_F(ReplicationGroup, TellsAnOutcomeOnlyWhenTheLogHasTheCommandOnTheDevice) {

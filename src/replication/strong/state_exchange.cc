@@ -186,10 +186,11 @@ async::Task<Status> StateExchange::send_state_of(ShardId shard, NodeId to) {
     }
     Status sent;
     {
-        auto source = group->snapshot_source();
         header.from = self_;
         header.term = group->term();
-        sent = source.status();
+        auto source = co_await group->snapshot_source_when_ready();
+        sent = group->term() == header.term ? source.status()
+                                            : Status(Code::kUnavailable, "leadership was lost");
         if (sent.ok()) {
             header.applied = (*source)->applied_index();
             sent = co_await send_stream(source->get(), std::move(header), to);
