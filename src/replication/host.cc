@@ -164,14 +164,27 @@ async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription descr
         begun = co_await raw->wait_caught_up();
     }
     if (!begun.ok()) {
-        routes_.detach(id);
-        (void)co_await raw->abandon();
-        // What it appended may still be on its way, and the log calls back.
-        closed_.push_back(std::move(replicas_.extract(id).mapped()));
+        co_await give_up_creating(id);
         co_return begun;
     }
     replicas_.at(id).maintenance->start();
     co_return &routes_.route(id);
+}
+
+async::Task<void> NodeHost::give_up_creating(ShardId shard) {
+    // It leaves the list first, so that it is not also fenced while its engine closes.
+    auto node = replicas_.extract(shard);
+    if (node.empty()) {
+        co_return;  // it was fenced already
+    }
+    Replica replica = std::move(node.mapped());
+    routes_.detach(shard);
+    (void)co_await abandon(&replica);
+    if (!replica.group->has_begun()) {
+        half_made_.insert(shard);
+    }
+    // What it appended may still be on its way, and the log calls back.
+    closed_.push_back(std::move(replica));
 }
 
 void NodeHost::retire(const Status& why) {
@@ -540,7 +553,10 @@ async::Task<Status> NodeHost::persist_shard(ShardId shard) {
     }
     RaftGroup* const group = found->second.group.get();
     if (!group->gate().try_enter()) {
-        co_return stopping_status();
+        co_return is_stopping_ ? stopping_status()
+                               : Status(Code::kUnavailable,
+                                        "shard " + std::to_string(shard.value()) +
+                                            " is receiving a newer state; try again");
     }
     Status persisted = co_await group->persist();
     group->gate().leave();
@@ -582,12 +598,12 @@ async::Task<Status> NodeHost::compact_every() {
     Status first;
     for (const ShardId id : shard_ids()) {
         const auto found = replicas_.find(id);
-        if (found == replicas_.end() || !found->second.group->gate().try_enter()) {
+        if (found == replicas_.end() || found->second.group->gate().is_closing()) {
             continue;
         }
-        RaftGroup* group = found->second.group.get();
-        const Status compacted = co_await group->engine().compact();
-        group->gate().leave();
+        // Outside the group's gate, which would hold up a drop or a newer state. An engine that
+        // closes cancels its compaction and waits for it.
+        const Status compacted = co_await found->second.group->engine().compact();
         if (!compacted.ok() && first.ok()) {
             first = compacted;
         }

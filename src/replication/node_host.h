@@ -128,6 +128,7 @@ private:
     void fence_quarantined();
     async::Task<Status> drop_fenced(ShardId shard);
     async::Task<Result<Group*>> create_shard_inside(ShardDescription description);
+    async::Task<void> give_up_creating(ShardId shard);
     async::Task<Status> drop_shard_inside(ShardId shard);
     // Ends a replica that is no part of replicas_ any more, and the states on their way from or to
     // it. Errors: of closing it, which is done all the same.

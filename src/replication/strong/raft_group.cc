@@ -665,7 +665,7 @@ async::Task<Status> RaftGroup::persist() {
     if (engine_state_ != EngineState::kOpen) {
         co_return being_replaced();
     }
-    if (life_ == Life::kRecovering) {
+    if (!has_begun()) {
         co_return Status();  // a new replica holds no write yet, and begin() is using its engine
     }
     // An open batch would put rows under an index that does not cover them. An engine that is not

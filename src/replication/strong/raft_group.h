@@ -231,6 +231,8 @@ public:
 
     // From now on every proposal is refused with kUnavailable; those under way go on.
     void refuse_proposals() { go_on_to(Life::kEnding); }
+    // Whether begin() got far enough for this member to take part. It may be ending before that.
+    [[nodiscard]] bool has_begun() const { return node_.has_value() || is_caught_up_; }
     // Refuses proposals, waits for those under way, closes the engine. A persist() under way ends
     // with kUnavailable.
     async::Task<Status> stop();

@@ -17,8 +17,7 @@ constexpr std::uint64_t kHeirLagMax = 256;
 
 bool RaftGroup::is_leader() const {
     // Without a core, a running group is alone and has no log. One that recovers has no core yet.
-    return life_ != Life::kRecovering && standing_ < Standing::kRetired &&
-           (!node_ || node_->is_leader());
+    return has_begun() && standing_ < Standing::kRetired && (!node_ || node_->is_leader());
 }
 
 bool RaftGroup::takes_proposals() const {
@@ -26,7 +25,7 @@ bool RaftGroup::takes_proposals() const {
 }
 
 NodeId RaftGroup::leader() const {
-    if (life_ == Life::kRecovering || standing_ == Standing::kRetired) {
+    if (!has_begun() || standing_ == Standing::kRetired) {
         return {};
     }
     return node_ ? node_->leader() : shared_.self;

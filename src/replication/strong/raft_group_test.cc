@@ -682,6 +682,18 @@ TEST_F(ReplicationGroup, DoesNotLeadBeforeItHasBegun) {
     EXPECT_TRUE(group_->is_leader());
 }
 
+TEST_F(ReplicationGroup, LeavesItsEngineAloneWhenItEndsBeforeItHasBegun) {
+    begins_ = false;
+    open();
+    const int before = faults_.persist_count;
+    group_->refuse_proposals();
+
+    EXPECT_TRUE(run(group_->persist()).ok());
+
+    EXPECT_EQ(faults_.persist_count, before);
+    EXPECT_FALSE(group_->is_leader());
+}
+
 TEST_F(ReplicationGroup, ReplayPassesOverWhatTheEngineHoldsAndNamesWhatIsMissing) {
     begins_ = false;
     open();
