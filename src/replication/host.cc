@@ -83,6 +83,7 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
             clock_.expect_peers();
         }
     }
+    clock_.look();  // a jump before the first tick is doubted too
     if (options_.registry != nullptr) {
         damaged_count_ = &options_.registry->add_gauge(
             "kvstore_replication_damaged_replicas",

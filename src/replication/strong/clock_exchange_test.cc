@@ -25,6 +25,18 @@ TEST(ClockExchange, LooksAsItIsDocumented) {
     EXPECT_EQ(decode_clock("\x02\x05").status().code(), Code::kCorruption);
 }
 
+TEST(LoneClock, AJumpRightAfterTheStartIsDoubted) {
+    testing::HostCluster cluster(1, 1, 1);
+    cluster.stop(1);
+    cluster.start(1);
+    const std::uint64_t before = cluster.host(1).clock().wall_ms();
+
+    cluster.machine(1).jump_wall_clock(seconds(3'600));
+    cluster.world().run_for(seconds(1));
+
+    EXPECT_LT(cluster.host(1).clock().wall_ms(), before + 2'000);
+}
+
 // Three nodes that all have the shard.
 class WrongClocks : public ::testing::Test {
 protected:
