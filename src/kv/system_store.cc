@@ -107,7 +107,8 @@ std::optional<cluster::SystemRows> SystemStore::read_local(cluster::MapVersion k
     }
     std::optional<cluster::SystemRows> rows;
     const cluster::MapVersion version(group.shard().state().revision.value());
-    if (version > known) {
+    // An empty replica knows less than the list of members, at whatever revision it begins.
+    if (version > known && group.shard().state().key_count > 0) {
         Result<cluster::SystemRows> read = read_system_rows(group.shard());
         if (read.ok()) {
             rows = *std::move(read);
