@@ -13,7 +13,8 @@ std::uint64_t ShardClock::counted_ms() const {
 
 std::uint64_t ShardClock::now_ms() const {
     if (planted_bug(PlantedBug::kGroupTimeFollowsStamps)) {
-        return std::max(node_.wall_ms(), stamps_.last().milliseconds());
+        const auto own_ms = node_.wall_ms() + static_cast<std::uint64_t>(node_.distance_ms());
+        return std::max(own_ms, stamps_.last().milliseconds());
     }
     const std::uint64_t counted = counted_ms();
     if (leads_) {
