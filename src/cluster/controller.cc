@@ -158,6 +158,8 @@ private:
 
     async::Task<Status> carry_out(const ShardStep* step) {
         if (step->record_before.has_value()) {
+            const Status founded = co_await check_founded(step->shard);
+            KVSTORE_CO_TRY_OK(founded);
             const Status written = co_await write(step->record_before, step->taker);
             KVSTORE_CO_TRY_OK(written);
         }
@@ -179,6 +181,18 @@ private:
             KVSTORE_CO_TRY_OK(written);
         }
         co_return Status();
+    }
+
+    // A change of the record ends the founding, and founders that have no replica by then cannot
+    // vote. So the leader first proves that a majority still answers: a transfer to itself does.
+    async::Task<Status> check_founded(ShardId shard) {
+        if (view_->map->find(shard)->epoch != kFounding) {
+            co_return Status();
+        }
+        const NodeId leader = survey_.leader_of(shard);
+        const async::Deadline deadline = in(kActPatience);
+        co_return co_await owner_.members_.act(
+            leader, ActionKind::kTransferLeader, shard, leader, deadline);
     }
 
     // Errors: kInvalidArgument: no record may be so; those of the store.

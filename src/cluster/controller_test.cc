@@ -111,6 +111,27 @@ TEST(Controller, MovesNoShardThatIsBeingFoundedUnlessAFounderIsDead) {
     EXPECT_EQ(cluster.truth.group(record.id).led.voters, record.wanted);
 }
 
+// The third founder may still make its replica, but only while the record stays as it is.
+TEST(Controller, KeepsTheRecordOfANewShardWhoseLeaderHasNoMajority) {
+    MemberWorld cluster(34);
+    grow(cluster, 1, 5);
+    cluster.crash(3);
+    cluster.world.run_for(seconds(60));
+    ShardRecord record =
+        testing::shard_record(40, "k9", {cluster.id(1), cluster.id(2), cluster.id(3)});
+    record.epoch = kFounding;
+    cluster.truth.add_shard(record);
+    cluster.truth.group(record.id).late_founder = cluster.id(2);
+    cluster.truth.group(record.id).leader = cluster.id(1);
+
+    cluster.world.run_for(seconds(5));
+    EXPECT_EQ(cluster.truth.metadata().shards.back().epoch, kFounding);
+
+    cluster.truth.group(record.id).late_founder = NodeId();
+    cluster.world.run_for(seconds(30));
+    EXPECT_GT(cluster.truth.metadata().shards.back().epoch, kFounding);
+}
+
 TEST(Controller, RebuildsAReplicaThatWasDamagedWhileItsShardWasFounded) {
     MemberWorld cluster(33);
     grow(cluster, 1, 3);

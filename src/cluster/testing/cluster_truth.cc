@@ -118,8 +118,9 @@ bool ClusterTruth::has_damaged() const {
 }
 
 bool ClusterTruth::has_majority(const Group& group) const {
-    const auto live =
-        std::ranges::count_if(group.led.voters, [&](NodeId id) { return takes_part(group, id); });
+    const auto live = std::ranges::count_if(group.led.voters, [&](NodeId id) {
+        return id != group.late_founder && takes_part(group, id);
+    });
     return static_cast<std::size_t>(live) > group.led.voters.size() / 2;
 }
 

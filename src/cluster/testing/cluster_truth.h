@@ -29,6 +29,7 @@ struct Group {
     NodeId leader;
     std::map<NodeId, MonotonicTime> full_at;  // of learners that have a replica
     std::optional<Change> pending;
+    NodeId late_founder;  // a voter that has not made its replica yet
     // A leader that was deposed and does not know it yet, and what it believes.
     NodeId deposed;
     LedShard believed;
