@@ -21,7 +21,8 @@ struct LogWriter::Queue {
     void add(std::string_view line) {
         {
             const std::lock_guard lock(mutex);
-            if (waiting.size() + line.size() > kWaitingBytesMax) {
+            const bool is_notice = noticing == std::this_thread::get_id();
+            if (!is_notice && waiting.size() + line.size() > kWaitingBytesMax) {
                 ++dropped;
                 ++dropped_now;
                 return;
@@ -42,10 +43,11 @@ struct LogWriter::Queue {
 
     // Returns: whether the thread ends by itself now.
     bool end() {
-        const std::lock_guard lock(mutex);
+        std::unique_lock lock(mutex);
+        changed.wait(lock, [this] { return noticing == std::thread::id(); });
         is_ending = true;
         changed.notify_all();
-        return !is_stuck;
+        return waiting.empty() && !is_writing;
     }
 
     void run() {
@@ -61,15 +63,17 @@ struct LogWriter::Queue {
             lock.unlock();
             write_all(taken);
             lock.lock();
-            is_writing = false;
-            is_stuck = false;
-            changed.notify_all();
             // Behind the end the log is no longer ours.
             if (lost > 0 && !is_ending) {
+                noticing = std::this_thread::get_id();
                 lock.unlock();
                 log_warning("log lines were dropped, since nothing took them", {{"lines", lost}});
                 lock.lock();
+                noticing = {};
             }
+            is_writing = false;
+            is_stuck = false;
+            changed.notify_all();
         }
     }
 
@@ -93,6 +97,7 @@ struct LogWriter::Queue {
     std::string waiting;
     std::uint64_t dropped = 0;
     std::uint64_t dropped_now = 0;  // since that was last told
+    std::thread::id noticing;       // the writing thread, while it logs the count of dropped lines
     bool is_writing = false;
     bool is_stuck = false;
     bool is_ending = false;

@@ -75,6 +75,22 @@ TEST_F(LogWriterTest, AReaderThatStopsHoldsNobodyUpAndIsToldWhatItMissed) {
     EXPECT_NE(text.find("\"number\":1,"), std::string::npos);
 }
 
+TEST_F(LogWriterTest, TheCountOfDroppedLinesGetsIntoAFullQueue) {
+    LogWriter writer(written_end(), std::chrono::seconds(60));
+    writer.write(std::string(LogWriter::kWaitingBytesMax, 'A'));
+    read_until("A");
+    writer.write(std::string(LogWriter::kWaitingBytesMax, 'B'));
+    for (int i = 0; i < 7; ++i) {
+        writer.write("dropped\n");
+    }
+    read_until("B");
+    writer.write(std::string(LogWriter::kWaitingBytesMax, 'C'));
+
+    const std::string text = read_until("\n");
+
+    EXPECT_NE(text.find("\"lines\":7"), std::string::npos);
+}
+
 TEST_F(LogWriterTest, AnErrorHasLeftWhenItsCallReturns) {
     LogWriter writer(written_end(), std::chrono::seconds(60));
 
