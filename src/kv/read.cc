@@ -240,6 +240,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
                                                            ShardHandle shard,
                                                            Bytes* key,
                                                            Revision as_of) {
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     const Beginning began = beginning_of(env_, shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard, as_of));
     if (place == Place::kElsewhere) {
@@ -287,12 +288,13 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
                                                     : MaybeRecord();
     }
     Bytes stored;
-    auto loaded = co_await state.load(std::move(*key), now, &stored);
+    auto loaded = co_await state.load(*key, now, &stored);
     // The record may be newer than the state was before.
     const Revision revision = state.state().revision;
     gate.leave();
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     if (!loaded.ok()) {
-        if (loaded.status().code() == Code::kCorruption && !shard->is_gone()) {
+        if (loaded.status().code() == Code::kCorruption) {
             shard->group().note_damage(loaded.status());
         }
         co_return loaded.status();
@@ -309,6 +311,7 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
                                                  ShardHandle shard,
                                                  std::vector<Bytes>* keys,
                                                  std::size_t values_bytes_max) {
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     const Beginning began = beginning_of(env_, shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard));
     if (place == Place::kElsewhere) {
@@ -351,6 +354,7 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
     // The view is taken before anything else can happen.
     const Revision revision = shard->group().shard().state().revision;
     auto found = co_await replication::read_view<Records>(&env_, &shard->group(), find);
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     if (found.ok()) {
         note_seen(*context, shard->id(), revision);
         for (MaybeRecord& record : *found) {
@@ -365,6 +369,7 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
 async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
                                                 ShardHandle shard,
                                                 mvcc::ScanRequest request) {
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     const Beginning began = beginning_of(env_, shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard, request.as_of));
     if (place == Place::kElsewhere) {
@@ -385,6 +390,7 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
         return found;
     };
     auto page = co_await replication::read_view<mvcc::ScanPage>(&env_, &shard->group(), find);
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
     if (page.ok()) {
         note_seen(*context, shard->id(), page->revision);
         for (mvcc::ScanRow& row : page->rows) {
