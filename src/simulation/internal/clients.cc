@@ -352,7 +352,7 @@ void Clients::send(Client& client, Member& member, Deed deed) {
         // A node without a replica passes the read on to any other.
         attempt->question.is_time_unknown =
             std::ranges::any_of(fleet_.members(), [](const auto& any) {
-                return any->is_up() && any->node->kv().host().clock().earliest_ms() == 0;
+                return any->is_up() && !any->node->kv().host().clock().knows_date();
             });
     }
     if (deed == Deed::kExpire) {
