@@ -199,7 +199,7 @@ Status Kv::Catalog::check_not_lost() const {
     }
     for (const replication::ShardDescription& shard : kv_.host_.shards()) {
         replication::Group* const group = kv_.host_.find_group(shard.id);
-        if (shard.id != kSystemShard && group->shard().state().revision > Revision()) {
+        if (shard.id != kSystemShard && group->revision() > Revision()) {
             return {Code::kCorruption,
                     "the catalogue of keyspaces (shards/1) is empty, though shards/" +
                         std::to_string(shard.id.value()) + " (keyspace '" + shard.keyspace +

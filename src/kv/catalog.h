@@ -94,7 +94,7 @@ private:
     async::Task<Status> remove_shard(ShardId shard);
     async::Task<void> end_founding();
     async::Task<void> reconcile_loop();
-    [[nodiscard]] std::vector<cluster::ShardRecord> shards_being_founded() const;
+    async::Task<std::vector<cluster::ShardRecord>> shards_being_founded();
 
     // ---- changes ----
     // Carries `change` out when those before it are done.

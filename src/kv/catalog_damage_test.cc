@@ -14,7 +14,7 @@
 #include "kv/keyspace_record.h"
 #include "kv/kv.h"
 #include "kv/shard_records.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "replication/strong/raft_group.h"
 #include "rpc/transport.h"
 #include "sim/world.h"
@@ -58,7 +58,7 @@ protected:
         sim::Host* machine = nullptr;
         std::unique_ptr<rpc::Transport> transport;
         std::unique_ptr<cluster::Directory> directory;
-        std::unique_ptr<replication::Host> host;
+        std::unique_ptr<replication::LocalHost> host;
         std::unique_ptr<Kv> kv;
     };
 
@@ -95,7 +95,7 @@ protected:
             return all();
         };
         auto opened =
-            run(id, replication::Host::open(&node.machine->env(), std::move(host_options)));
+            run(id, replication::LocalHost::open(&node.machine->env(), std::move(host_options)));
         ASSERT_TRUE(opened.ok()) << opened.status().to_string();
         node.host = *std::move(opened);
         ASSERT_TRUE(node.transport->listen({.host = node.machine->name(), .port = kPort}).ok());
@@ -252,7 +252,7 @@ TEST_F(CatalogDamage, ALostReplicaIsMadeAnewOnlyBehindItsRemoval) {
 
     list({NodeId(1), NodeId(2)}, {NodeId(3)});
     ASSERT_TRUE(until([this] { return has_replica(3); }));
-    EXPECT_EQ(group(3)->shard().applied_index(), Index()) << "it waits for its state";
+    EXPECT_EQ(group(3)->facts().applied, Index()) << "it waits for its state";
 }
 
 // The log was lost with the folder, and whether the group has made it a voter the record does not

@@ -44,7 +44,7 @@ bool is_over(const Status& closed) {
 
 bool Kv::Catalog::is_closed(const Keyspace& keyspace) {
     return std::ranges::any_of(keyspace.shards(), [](const ShardHandle& shard) {
-        return shard->group().has_replica() && shard->group().shard().state().is_closed();
+        return shard->group().has_replica() && shard->group().facts().is_closed();
     });
 }
 

@@ -9,7 +9,6 @@
 #include "kv/catalog.h"
 #include "kv/keyspace_record.h"
 #include "kv/shard_records.h"
-#include "replication/strong/raft_group.h"
 
 namespace kvstore::kv {
 namespace {
@@ -84,10 +83,9 @@ void Kv::Catalog::show_keyspace(KeyspaceInfo info, const ClusterView& newest) {
                          .group = &kv_.host_.route(info.shard)});
     }
     for (const Keyspace::Part& part : parts) {
-        if (part.group->has_replica() && !part.group->shard().state().is_closed()) {
+        if (part.group->has_replica() && !part.group->facts().is_closed()) {
             // A change that was cut short may have reached the shards alone, which act on it.
-            info.options.history =
-                std::chrono::milliseconds(part.group->shard().state().history_ms);
+            info.options.history = std::chrono::milliseconds(part.group->facts().history_ms);
             break;
         }
     }
@@ -134,7 +132,7 @@ bool Kv::Catalog::differs() const {
 
 // Whether there is a replica, or a damaged one that the records have to let go first.
 bool Kv::Catalog::is_here(ShardId shard) const {
-    return kv_.host_.find_raft_group(shard) != nullptr ||
+    return kv_.host_.standing(shard).is_here ||
            std::ranges::any_of(kv_.host_.damaged(),
                                [shard](const auto& damaged) { return damaged.shard == shard; });
 }
@@ -228,7 +226,7 @@ std::vector<ShardId> Kv::Catalog::unlisted() const {
         add(shard.id);
     }
     for (const replication::DamagedReplica& damaged : kv_.host_.damaged()) {
-        if (kv_.host_.find_raft_group(damaged.shard) == nullptr) {
+        if (!kv_.host_.standing(damaged.shard).is_here) {
             add(damaged.shard);
         }
     }
@@ -251,9 +249,7 @@ async::Task<Status> Kv::Catalog::remove_unlisted() {
         co_return Status();
     }
     for (const ShardId shard : doubtful) {
-        if (replication::RaftGroup* const group = kv_.host_.find_raft_group(shard)) {
-            group->pause();
-        }
+        co_await kv_.host_.pause(shard);
     }
     Status known;
     if (!kv_.is_alone()) {
@@ -261,11 +257,10 @@ async::Task<Status> Kv::Catalog::remove_unlisted() {
     }
     const std::vector<ShardId> gone = known.ok() ? unlisted() : std::vector<ShardId>();
     for (const ShardId shard : doubtful) {
-        replication::RaftGroup* const group = kv_.host_.find_raft_group(shard);
         if (lists_shard(gone, shard)) {
             KVSTORE_CO_TRY_OK(co_await remove_shard(shard));
-        } else if (group != nullptr) {
-            group->resume();
+        } else {
+            co_await kv_.host_.resume(shard);
         }
     }
     co_return Status();
@@ -323,28 +318,27 @@ async::Task<void> Kv::Catalog::reconcile_loop() {
 }
 
 // Of those that this node leads, the shards whose founders all have their replica now.
-std::vector<ShardRecord> Kv::Catalog::shards_being_founded() const {
+async::Task<std::vector<ShardRecord>> Kv::Catalog::shards_being_founded() {
+    const std::shared_ptr<const ClusterView> newest = kv_.directory().view();
     std::vector<ShardRecord> shards;
-    for (const ShardRecord& record : view().map->shards()) {
-        const replication::RaftGroup* const group = kv_.host_.find_raft_group(record.id);
-        if (record.epoch != kFounding || group == nullptr || !group->is_leader()) {
+    for (const ShardRecord& record : newest->map->shards()) {
+        if (record.epoch != kFounding) {
             continue;
         }
-        const std::optional<raft::NodeStatus> status = group->raft_status();
+        const auto members = co_await kv_.host_.progress(record.id);
         // The first entry of a group has index 2.
-        const bool are_all_there =
-            status.has_value() && std::ranges::all_of(status->peers, [](const auto& peer) {
-                return peer.match > Index(1);
-            });
-        if (are_all_there) {
+        if (members.has_value() && !members->empty() &&
+            std::ranges::all_of(*members,
+                                [](const auto& member) { return member.held > Index(1); })) {
             shards.push_back(record);
         }
     }
-    return shards;
+    co_return shards;
 }
 
 async::Task<void> Kv::Catalog::end_founding() {
-    for (ShardRecord& record : shards_being_founded()) {
+    std::vector<ShardRecord> founded = co_await shards_being_founded();
+    for (ShardRecord& record : founded) {
         std::vector<MetadataChange> changes(1);
         changes[0].key = cluster::shard_key(record.id);
         changes[0].expected = cluster::encode_shard(record);

@@ -421,11 +421,11 @@ TEST_F(Catalog, AChangeIsInForceAtOnceAndAfterARestart) {
 
     ASSERT_TRUE(changed.ok());
     EXPECT_EQ(changed->options.history, seconds(0));
-    EXPECT_EQ(kv_->find_keyspace("k")->group().shard().state().history_ms, 0U);
+    EXPECT_EQ(kv_->find_keyspace("k")->group().facts().history_ms, 0U);
     reopen();
     EXPECT_EQ(kv_->find_keyspace("k")->info().options.history, seconds(0));
     EXPECT_EQ(kv_->find_keyspace("k")->info().options.replication_factor, 5U);
-    EXPECT_EQ(kv_->find_keyspace("k")->group().shard().state().history_ms, 0U);
+    EXPECT_EQ(kv_->find_keyspace("k")->group().facts().history_ms, 0U);
 }
 
 // Found an answer that said "effect none" about a history that was already gone.

@@ -305,6 +305,21 @@ TEST_F(KvConsistency, AKeyspaceThatIsDroppedWhileAReadWaitsIsNotFound) {
     EXPECT_EQ(answer_->status().code(), Code::kNotFound);
 }
 
+TEST_F(KvConsistency, AKeyspaceThatIsDroppedWhileTheDiskIsReadIsNotFound) {
+    put_briefly();
+    group_->while_reading = [this] {
+        (void)behind_->drop();
+    };
+    const auto anew = [this] {
+        behind_ = std::make_shared<Keyspace>(real_->info(), group_.get());
+        return behind_;
+    };
+
+    EXPECT_EQ(run(kv_->get({}, anew(), "k", {})).status().code(), Code::kNotFound);
+    EXPECT_EQ(run(kv_->get_many({}, anew(), {"k"})).status().code(), Code::kNotFound);
+    EXPECT_EQ(run(kv_->scan({}, anew(), {})).status().code(), Code::kNotFound);
+}
+
 TEST_F(KvConsistency, EveryAnswerNotesWhatItHasShown) {
     const auto session = std::make_shared<SessionToken>();
     const CallContext context = at(Consistency::kEventual, session);

@@ -7,7 +7,6 @@
 #include "kv/inside.h"
 #include "kv/kv.h"
 #include "kv/remote_read.h"
-#include "replication/strong/raft_group.h"
 
 namespace kvstore::kv {
 namespace {
@@ -17,20 +16,12 @@ constexpr Duration kLook = std::chrono::milliseconds(5);
 // Beyond the wait, for the way to the leader and its proof that it leads.
 constexpr Duration kAskPatience = std::chrono::seconds(1);
 
-// Nullopt: it does not lead. What a follower has acknowledged it keeps, if it is committed; so a
-// leader that was deposed without knowing counts too few at worst.
-std::optional<std::uint64_t> count_in(const replication::RaftGroup& group, Index index) {
-    if (!group.is_leader()) {
-        return std::nullopt;
-    }
-    const std::optional<raft::NodeStatus> status = group.raft_status();
-    if (!status.has_value()) {
-        return 0;  // without a log there are no others
-    }
-    return static_cast<std::uint64_t>(
-        std::ranges::count_if(status->peers, [&](const raft::PeerStatus& peer) {
-            return peer.id != status->id && peer.match >= index;
-        }));
+// A follower keeps the committed entries that it has acknowledged. So a leader that was deposed
+// without knowing counts too few at worst.
+std::uint64_t count_in(const std::vector<replication::MemberProgress>& members, Index index) {
+    return static_cast<std::uint64_t>(std::ranges::count_if(members, [index](const auto& member) {
+        return !member.is_leader && member.held >= index;
+    }));
 }
 
 }  // namespace
@@ -40,8 +31,7 @@ async::Task<Result<Holders>> Kv::count_holders(ShardHandle shard, HoldersQuestio
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
     question.wait = std::clamp(question.wait, Duration(0), kHoldersWaitMax);
-    const replication::RaftGroup* const group = host_.find_raft_group(shard->id());
-    if (group != nullptr && group->is_leader()) {
+    if (host_.standing(shard->id()).is_leader) {
         co_return co_await count_holders_here(std::move(shard), question);
     }
     CallContext context;
@@ -68,15 +58,14 @@ async::Task<Result<Holders>> Kv::count_holders_here(ShardHandle shard, HoldersQu
         if (!shard->group().has_replica()) {
             co_return Status(Code::kUnavailable, "the shard has left this node");
         }
-        holders.index = shard->group().shard().applied_index();
+        holders.index = shard->group().facts().applied;
     }
     for (;;) {
-        const replication::RaftGroup* const group = host_.find_raft_group(shard->id());
-        const auto count = group != nullptr ? count_in(*group, holders.index) : std::nullopt;
-        if (!count.has_value()) {
+        const auto members = co_await host_.progress(shard->id());
+        if (!members.has_value()) {
             co_return Status(Code::kUnavailable, "this node does not lead the shard");
         }
-        holders.count = *count;
+        holders.count = count_in(*members, holders.index);
         const MonotonicTime now = env_.clock.now();
         if (holders.count >= question.wanted || now >= end || gate_.is_closing()) {
             co_return holders;

@@ -44,7 +44,7 @@ protected:
     std::vector<std::uint64_t> revisions() {
         std::vector<std::uint64_t> found;
         for (const ShardHandle& shard : keyspace_->shards()) {
-            found.push_back(shard->group().shard().state().revision.value());
+            found.push_back(shard->group().revision().value());
         }
         return found;
     }
@@ -169,7 +169,7 @@ TEST_F(DividedKeyspace, AChangeOfItsHistoryReachesEveryShard) {
     ASSERT_TRUE(run(kv_->change_keyspace({}, "t", change)).ok());
 
     for (const ShardHandle& shard : keyspace_->shards()) {
-        EXPECT_EQ(shard->group().shard().state().history_ms, 180'000U);
+        EXPECT_EQ(shard->group().facts().history_ms, 180'000U);
     }
     EXPECT_EQ(kv_->find_keyspace("t")->info().options.history, minutes(3));
 }

@@ -220,7 +220,7 @@ storage::Lookup Kv::find(Keyspace& keyspace, ByteView key, mvcc::Record* record)
     if (!group.can_read_now()) {
         return storage::Lookup::kMustWait;
     }
-    const storage::Lookup found = group.shard().find(key, group.now_ms(), record);
+    const storage::Lookup found = group.find(key, group.now_ms(), record);
     if (found == storage::Lookup::kFound) {
         show_end(*record, group);
     }

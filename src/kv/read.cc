@@ -8,7 +8,6 @@
 #include "kv/kv.h"
 #include "kv/readable.h"
 #include "kv/shard_records.h"
-#include "replication/read_view.h"
 
 namespace kvstore::kv {
 namespace {
@@ -96,15 +95,14 @@ async::Task<Status> begin_read(env::Env* env,
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed");
     }
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
-    const bool is_ahead =
-        as_of > shard->group().shard().state().revision && !shard->group().can_read_now();
+    const bool is_ahead = as_of > shard->group().revision() && !shard->group().can_read_now();
     if (is_ahead || !suits_level(*context, shard->id(), shard->group())) {
         const Status barrier = co_await shard->group().read_barrier(context->deadline);
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
         KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
     }
-    if (seen_by(*context, shard->id()) > shard->group().shard().state().revision) {
+    if (seen_by(*context, shard->id()) > shard->group().revision()) {
         const Revision wanted = seen_by(*context, shard->id());
         const Status applied = co_await shard->group().wait_applied(wanted, context->deadline);
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
@@ -163,9 +161,8 @@ std::uint64_t hiding_time(const env::Env& env, replication::Group& group, Beginn
     }
     const auto waited = static_cast<std::uint64_t>(
         std::chrono::ceil<std::chrono::milliseconds>(env.clock.boot_now() - began.at).count());
-    return std::max({began.time_ms,
-                     now - std::min(now, waited),
-                     group.shard().state().last_stamp.milliseconds()});
+    return std::max(
+        {began.time_ms, now - std::min(now, waited), group.facts().last_stamp.milliseconds()});
 }
 
 constexpr std::size_t kAnySize = ~std::size_t{0};
@@ -218,13 +215,12 @@ storage::Lookup Kv::find(const CallContext& context,
     if (!group.has_replica()) {
         return storage::Lookup::kMustWait;
     }
-    mvcc::Shard& shard = group.shard();
-    const Revision revision = shard.state().revision;
+    const Revision revision = group.revision();
     if (!suits_level(context, id, group) || seen_by(context, id) > revision ||
-        group.gate().is_closing() || !check_replica(group).ok()) {
+        !check_replica(group).ok()) {
         return storage::Lookup::kMustWait;
     }
-    const storage::Lookup found = shard.find(key, group.now_ms(), record);
+    const storage::Lookup found = group.find(key, group.now_ms(), record);
     if (found != storage::Lookup::kMustWait) {
         note_seen(context, id, revision);
     }
@@ -253,58 +249,41 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
     }
     const ShardId id = shard->id();
     if (as_of != Revision()) {
-        auto find = [key, as_of](storage::View* view) -> Result<MaybeRecord> {
+        MaybeRecord past;
+        replication::ViewWork find = [key, as_of, &past](
+                                         storage::View* view,
+                                         const replication::ReplicaFacts& /*facts*/) -> Status {
             Bytes value;
-            auto found = mvcc::Shard::find_as_of(view, *key, as_of, &value);
-            if (!found.ok()) {
-                return found.status();
+            KVSTORE_TRY(const auto found, mvcc::Shard::find_as_of(view, *key, as_of, &value));
+            if (found.has_value()) {
+                past = OwnedRecord{.value = std::move(value), .record = *found};
+                past->record.value = {};
             }
-            if (!found->has_value()) {
-                return MaybeRecord();
-            }
-            OwnedRecord owned{.value = std::move(value), .record = **found};
-            owned.record.value = {};
-            return MaybeRecord(std::move(owned));
+            return {};
         };
-        auto found = co_await replication::read_view<MaybeRecord>(&env_, &shard->group(), find);
-        if (found.ok()) {
-            note_seen(*context, id, as_of);
-        }
-        co_return found;
-    }
-    async::Gate& gate = shard->group().gate();
-    if (!gate.try_enter()) {
-        co_return Status(Code::kUnavailable, "the shard is closing");
+        KVSTORE_CO_TRY_OK(co_await shard->group().read(std::move(find)));
+        note_seen(*context, id, as_of);
+        co_return past;
     }
     mvcc::Record record;
-    mvcc::Shard& state = shard->group().shard();
     const std::uint64_t now = hiding_time(env_, shard->group(), began);
-    const storage::Lookup lookup = state.find(*key, now, &record);
+    const storage::Lookup lookup = shard->group().find(*key, now, &record);
     if (lookup != storage::Lookup::kMustWait) {
-        gate.leave();
         show_end(record, shard->group());
-        note_seen(*context, id, state.state().revision);
+        note_seen(*context, id, shard->group().revision());
         co_return lookup == storage::Lookup::kFound ? MaybeRecord(OwnedRecord::copy_of(record))
                                                     : MaybeRecord();
     }
     Bytes stored;
-    auto loaded = co_await state.load(*key, now, &stored);
-    // The record may be newer than the state was before.
-    const Revision revision = state.state().revision;
-    gate.leave();
+    auto loading = co_await shard->group().load(*key, now, &stored);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    if (!loaded.ok()) {
-        if (loaded.status().code() == Code::kCorruption) {
-            shard->group().note_damage(loaded.status());
-        }
-        co_return loaded.status();
-    }
-    note_seen(*context, id, revision);
-    if (!loaded->has_value()) {
+    KVSTORE_CO_TRY(replication::LoadedRecord loaded, std::move(loading));
+    note_seen(*context, id, loaded.revision);
+    if (!loaded.record.has_value()) {
         co_return MaybeRecord();
     }
-    show_end(**loaded, shard->group());
-    co_return MaybeRecord(OwnedRecord::copy_of(**loaded));
+    show_end(*loaded.record, shard->group());
+    co_return MaybeRecord(OwnedRecord::copy_of(*loaded.record));
 }
 
 async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
@@ -319,10 +298,12 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
             context, std::move(shard), keys, Revision(), values_bytes_max);
     }
     const std::uint64_t now = hiding_time(env_, shard->group(), began);
-    const Revision cleared = shard->group().shard().cleared_below();
-    auto find = [keys, now, cleared, values_bytes_max, loan = context->loan](
-                    storage::View* view) -> Result<Records> {
-        Records records;
+    Records records;
+    Revision revision;
+    replication::ViewWork find =
+        [keys, now, values_bytes_max, loan = context->loan, &records, &revision](
+            storage::View* view, const replication::ReplicaFacts& facts) -> Status {
+        revision = facts.revision;
         records.reserve(keys->size());
         std::size_t bytes = 0;
         for (const Bytes& key : *keys) {
@@ -334,9 +315,9 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
             }
             const auto record = mvcc::decode_record(stored);
             if (!record) {
-                return Status(Code::kCorruption, "unreadable record");
+                return {Code::kCorruption, "unreadable record"};
             }
-            if (record->mod_revision < cleared) {
+            if (record->mod_revision < facts.cleared_below) {
                 records.emplace_back();
                 continue;
             }
@@ -349,21 +330,18 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
                                   ? MaybeRecord()
                                   : MaybeRecord(OwnedRecord::copy_of(*record)));
         }
-        return records;
+        return {};
     };
-    // The view is taken before anything else can happen.
-    const Revision revision = shard->group().shard().state().revision;
-    auto found = co_await replication::read_view<Records>(&env_, &shard->group(), find);
+    const Status read = co_await shard->group().read(std::move(find));
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    if (found.ok()) {
-        note_seen(*context, shard->id(), revision);
-        for (MaybeRecord& record : *found) {
-            if (record.has_value()) {
-                show_end(record->record, shard->group());
-            }
+    KVSTORE_CO_TRY_OK(read);
+    note_seen(*context, shard->id(), revision);
+    for (MaybeRecord& record : records) {
+        if (record.has_value()) {
+            show_end(record->record, shard->group());
         }
     }
-    co_return found;
+    co_return records;
 }
 
 async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
@@ -380,22 +358,23 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
     }
     const std::size_t rows_max = options_.limits.scan_rows_max;
     request.limit = request.limit == 0 ? rows_max : std::min(request.limit, rows_max);
-    auto find = [&request, loan = context->loan](storage::View* view) -> Result<mvcc::ScanPage> {
-        KVSTORE_TRY(mvcc::ScanPage found, mvcc::Shard::scan(view, request));
+    mvcc::ScanPage page;
+    replication::ViewWork find = [&request, &page, loan = context->loan](
+                                     storage::View* view,
+                                     const replication::ReplicaFacts& /*facts*/) -> Status {
+        KVSTORE_TRY(page, mvcc::Shard::scan(view, request));
         std::size_t bytes = 0;
-        for (const mvcc::ScanRow& row : found.rows) {
+        for (const mvcc::ScanRow& row : page.rows) {
             bytes += row.key.size() + row.value.size();
         }
-        KVSTORE_TRY_OK(borrow(loan, bytes));
-        return found;
+        return borrow(loan, bytes);
     };
-    auto page = co_await replication::read_view<mvcc::ScanPage>(&env_, &shard->group(), find);
+    const Status read = co_await shard->group().read(std::move(find));
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    if (page.ok()) {
-        note_seen(*context, shard->id(), page->revision);
-        for (mvcc::ScanRow& row : page->rows) {
-            show_end(row.record, shard->group());
-        }
+    KVSTORE_CO_TRY_OK(read);
+    note_seen(*context, shard->id(), page.revision);
+    for (mvcc::ScanRow& row : page.rows) {
+        show_end(row.record, shard->group());
     }
     co_return page;
 }
@@ -614,7 +593,7 @@ async::Task<Result<std::uint64_t>> Kv::count_all(const CallContext* context,
             count += page.count;
             continue;
         }
-        count += shard->group().shard().state().key_count;
+        count += shard->group().facts().key_count;
     }
     co_return count;
 }

@@ -8,7 +8,6 @@
 #include "replication/group.h"
 #include "replication/host.h"
 #include "replication/strong/expiry_times.h"
-#include "replication/strong/raft_group.h"
 
 namespace kvstore::kv {
 
@@ -21,7 +20,7 @@ inline void show_end(mvcc::Record& record, replication::Group& group) {
     const std::int64_t ahead = group.ahead_ms();
     // When the clock was just set, the keys are yet to follow.
     const std::int64_t noted =
-        named != 0 && group.has_replica() ? group.shard().state().clock_ahead_ms : ahead;
+        named != 0 && group.has_replica() ? group.facts().clock_ahead_ms : ahead;
     if (named != 0 && (replication::ends_at(named, record.expires_at_ms, ahead) ||
                        replication::ends_at(named, record.expires_at_ms, noted))) {
         record.expires_at_ms = named;
@@ -34,13 +33,13 @@ inline void show_end(mvcc::Record& record, replication::Group& group) {
 // Whether the shard's leader is the replica on this node: no other node knows more. One that is
 // paused confirms nothing.
 [[nodiscard]] inline bool is_led_here(replication::Host& host, ShardId shard) {
-    const replication::RaftGroup* const group = host.find_raft_group(shard);
-    return group != nullptr && group->is_leader() && !group->is_paused();
+    const replication::ReplicaStanding standing = host.standing(shard);
+    return standing.is_leader && !standing.is_paused;
 }
 
 // Whether one has applied nothing: it was made a moment ago and waits for its leader.
 [[nodiscard]] inline bool is_empty(replication::Group& group) {
-    return group.has_replica() && !group.can_read_now() && group.shard().applied_index() == Index();
+    return group.has_replica() && !group.can_read_now() && group.facts().applied == Index();
 }
 
 // Whether there is a state here to show, however old. A replica that has failed may hold anything.
@@ -49,7 +48,7 @@ inline void show_end(mvcc::Record& record, replication::Group& group) {
     if (group.can_read_now()) {
         return {};
     }
-    if (group.shard().state().is_closed()) {
+    if (group.facts().is_closed()) {
         return replication::closed_status();
     }
     if (!group.has_sound_state()) {

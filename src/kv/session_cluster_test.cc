@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "kv/kv.h"
 #include "kv/testing/kv_fixture.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "replication/strong/raft_group.h"
 #include "rpc/transport.h"
 #include "sim/world.h"
@@ -54,7 +54,7 @@ protected:
     struct Node {
         sim::Host* machine = nullptr;
         std::unique_ptr<rpc::Transport> transport;
-        std::unique_ptr<replication::Host> host;
+        std::unique_ptr<replication::LocalHost> host;
         std::unique_ptr<Kv> kv;
         KeyspaceHandle keyspace;
     };
@@ -75,7 +75,7 @@ protected:
         host_options.self = NodeId(id);
         host_options.transport = node.transport.get();
         node.host =
-            *run(id, replication::Host::open(&node.machine->env(), std::move(host_options)));
+            *run(id, replication::LocalHost::open(&node.machine->env(), std::move(host_options)));
         Kv::Options kv_options;
         kv_options.defaults.engine = replication::EngineKind::kMemory;
         node.kv = *run(id, Kv::open(&node.machine->env(), node.host.get(), kv_options));
@@ -278,9 +278,7 @@ TEST_F(SessionCluster, ANodeThatIsBehindTheSessionAnswersOnceItHasCaughtUp) {
 
     world_.heal_all();
     world_.run_until(
-        [this, behind] {
-            return at(behind).keyspace->group().shard().state().revision == Revision(1);
-        },
+        [this, behind] { return at(behind).keyspace->group().revision() == Revision(1); },
         seconds(20));
     EXPECT_EQ(read(client, behind, Consistency::kCausal), 7U);
 }

@@ -4,24 +4,27 @@
 
 #include "base/log.h"
 #include "kv/keyspace_record.h"
-#include "replication/strong/raft_group.h"
 
 namespace kvstore::kv {
 
-Result<cluster::SystemRows> read_system_rows(mvcc::Shard& shard) {
+Result<cluster::SystemRows> read_system_rows(replication::Group& system) {
     cluster::SystemRows rows;
-    rows.version = cluster::MapVersion(shard.state().revision.value());
-    const std::unique_ptr<storage::View> view = shard.view();
-    mvcc::ScanRequest request;
-    request.limit = 0;
-    for (bool has_more = true; has_more;) {
-        KVSTORE_TRY(mvcc::ScanPage page, mvcc::Shard::scan(view.get(), request));
-        for (mvcc::ScanRow& row : page.rows) {
-            rows.rows.emplace_back(std::move(row.key), std::move(row.value));
+    const auto read = [&rows](storage::View* view,
+                              const replication::ReplicaFacts& facts) -> Status {
+        rows.version = cluster::MapVersion(facts.revision.value());
+        mvcc::ScanRequest request;
+        request.limit = 0;
+        for (bool has_more = true; has_more;) {
+            KVSTORE_TRY(mvcc::ScanPage page, mvcc::Shard::scan(view, request));
+            for (mvcc::ScanRow& row : page.rows) {
+                rows.rows.emplace_back(std::move(row.key), std::move(row.value));
+            }
+            has_more = page.has_more;
+            request.from = std::move(page.next);
         }
-        has_more = page.has_more;
-        request.from = std::move(page.next);
-    }
+        return {};
+    };
+    KVSTORE_TRY_OK(system.read_at_once(read));
     return rows;
 }
 
@@ -102,27 +105,23 @@ async::Task<Status> SystemStore::write(std::vector<cluster::MetadataChange> chan
 
 std::optional<cluster::SystemRows> SystemStore::read_local(cluster::MapVersion known) {
     replication::Group& group = system_->group();
-    if (!group.has_replica() || !group.health().ok() || !group.gate().try_enter()) {
+    // An empty replica knows less than the list of members, at whatever revision it begins.
+    if (!group.health().ok() || cluster::MapVersion(group.revision().value()) <= known ||
+        group.facts().key_count == 0) {
         return std::nullopt;
     }
-    std::optional<cluster::SystemRows> rows;
-    const cluster::MapVersion version(group.shard().state().revision.value());
-    // An empty replica knows less than the list of members, at whatever revision it begins.
-    if (version > known && group.shard().state().key_count > 0) {
-        Result<cluster::SystemRows> read = read_system_rows(group.shard());
-        if (read.ok()) {
-            rows = *std::move(read);
-        } else {
-            log_warning("the system shard cannot be read", {{"reason", read.status().to_string()}});
-        }
+    Result<cluster::SystemRows> read = read_system_rows(group);
+    if (read.ok()) {
+        return *std::move(read);
     }
-    group.gate().leave();
-    return rows;
+    if (read.status().code() != Code::kUnavailable) {
+        log_warning("the system shard cannot be read", {{"reason", read.status().to_string()}});
+    }
+    return std::nullopt;
 }
 
 bool SystemStore::is_leader() const {
-    const replication::RaftGroup* const group = kv_.host().find_raft_group(kSystemShard);
-    return group != nullptr && group->is_leader();
+    return kv_.host().standing(kSystemShard).is_leader;
 }
 
 }  // namespace kvstore::kv

@@ -9,8 +9,8 @@
 
 namespace kvstore::kv {
 
-// Reads every row of a replica of the system shard. Errors: kCorruption.
-Result<cluster::SystemRows> read_system_rows(mvcc::Shard& shard);
+// Reads every row of a replica of the system shard. Errors: kCorruption; kUnavailable: it is closing.
+Result<cluster::SystemRows> read_system_rows(replication::Group& system);
 
 // Lifetime  Owned by Kv.
 // Runs on   One core.

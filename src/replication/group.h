@@ -2,15 +2,17 @@
 // been applied; make sure a read is not stale.
 //
 // What a host hands out (strong/routed_group.h) reaches the shard from wherever it is asked: the
-// replica on this node where there is one, and the nodes that have others.
+// replica on this node where there is one, and the nodes that have others. The interface hands
+// out no part of the replica, so that an implementation can stand for one on another core.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "async/deadline.h"
-#include "async/sync.h"
 #include "async/task.h"
 #include "base/bytes.h"
+#include "base/callback.h"
 #include "base/id.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -41,6 +43,21 @@ protected:
 }
 
 enum class AskWhom : std::uint8_t { kLeader = 1, kAnyReplica = 2 };
+
+// A copy of a replica's numbers, all of one moment.
+struct ReplicaFacts : mvcc::ShardState {
+    Index applied;
+    Revision cleared_below;           // see mvcc::Shard
+    std::uint64_t expired_count = 0;  // since the replica was opened
+};
+
+// Reads a view, and gets the facts of the view's moment. It may run on any thread.
+using ViewWork = Callback<Status(storage::View* view, const ReplicaFacts& facts)>;
+
+struct LoadedRecord {
+    std::optional<mvcc::Record> record;
+    Revision revision;  // of the replica; not older than the record
+};
 
 // Lifetime  Owned by the host of its core.
 // Runs on   One core.
@@ -75,18 +92,18 @@ public:
                                            AskWhom whom,
                                            async::Deadline deadline) = 0;
 
-    // True when a linearizable read may be served from shard() now. While false, await
+    // True when a linearizable read may be served from the replica here now. While false, await
     // read_barrier(). False without a replica here.
     [[nodiscard]] virtual bool can_read_now() const = 0;
     // Errors: kUnavailable (also: no replica here), kDeadlineExceeded, kCorruption (quarantined),
     //         kNotFound (closed).
     virtual async::Task<Status> read_barrier(async::Deadline deadline) = 0;
 
-    // How old at most what shard() shows may be: everything that was acknowledged so long ago is in
+    // How old at most what the replica here shows may be: everything that was acknowledged so long ago is in
     // it. Zero while can_read_now(); Duration::max() when nothing is known.
     [[nodiscard]] virtual Duration staleness() const = 0;
 
-    // Waits until shard() shows `revision`, or a later one.
+    // Waits until the replica here shows `revision`, or a later one.
     // Errors: kUnavailable (not applied within the group's patience, stopping), kDeadlineExceeded,
     //         kOverloaded, kFutureRevision (the shard has no such revision anywhere), kCorruption
     //         (quarantined).
@@ -98,22 +115,34 @@ public:
     // How far that is ahead of the wall clock (strong/shard_clock.h); usually 0.
     [[nodiscard]] virtual std::int64_t ahead_ms() const = 0;
 
-    // The replica on this node. Reads of it without a barrier are `eventual`.
-    // Requires: has_replica().
-    [[nodiscard]] virtual mvcc::Shard& shard() = 0;
+    // ---- the replica on this node; without a barrier, reads of it are `eventual` ----
 
-    // Entered by whoever uses the shard across a suspension; while somebody is inside, the shard
-    // does not go away. Keep the reference until leave(): another replica has another gate. Without
-    // a replica it is closed.
-    [[nodiscard]] virtual async::Gate& gate() = 0;
+    // Both are zero without a replica. revision() is the cheap one.
+    [[nodiscard]] virtual ReplicaFacts facts() = 0;
+    [[nodiscard]] virtual Revision revision() = 0;
 
-    // A read of the replica here found it damaged. Where others have what it had, it shows nothing
-    // from now on.
-    virtual void note_damage(const Status& /*why*/) {}
+    // Whether all records are in memory. False without a replica.
+    [[nodiscard]] virtual bool is_resident() = 0;
+    // Announces a find() of `key`, so that memory can fetch the record meanwhile.
+    virtual void hint(ByteView key) = 0;
+    // As mvcc::Shard::find(). Answers kMustWait also when the replica is closing or gone.
+    virtual storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) = 0;
+
+    // Reads a record for which find() answered kMustWait. The record views `*stored`.
+    // Suspends: until it is read. The replica stays until then, and can go right after.
+    // Errors:   kUnavailable (the replica is closing or gone), kIoError, kCorruption (which also
+    //           marks the replica as damaged).
+    virtual async::Task<Result<LoadedRecord>> load(Bytes key,
+                                                   std::uint64_t now_ms,
+                                                   Bytes* stored) = 0;
+    // Runs `work` over the newest state. Suspends and fails as load(), or with the error of `work`.
+    virtual async::Task<Status> read(ViewWork work) = 0;
+    // Runs `work` within the call. Errors: kUnavailable where read() would wait; those of `work`.
+    virtual Status read_at_once(ViewWork work) = 0;
 
     // Why the replica here takes no part any more; ok while it does, and without one.
     [[nodiscard]] virtual const Status& health() const = 0;
-    // Whether what shard() shows may be shown, as old as it may be: also while a replica takes no
+    // Whether what the replica here shows may be shown, as old as it may be: also while a replica takes no
     // part for reasons of its log alone.
     [[nodiscard]] virtual bool has_sound_state() const { return health().ok(); }
 };

@@ -685,14 +685,15 @@ async::Task<Status> NodeHost::stop() {
     co_return first;
 }
 
-async::Task<Result<std::unique_ptr<Host>>> Host::open(env::Env* env, HostOptions options) {
+async::Task<Result<std::unique_ptr<LocalHost>>> LocalHost::open(env::Env* env,
+                                                                HostOptions options) {
     auto host = std::make_unique<NodeHost>(*env, std::move(options));
     const Status recovered = co_await host->recover();
     if (!recovered.ok()) {
         (void)co_await host->stop();
         co_return recovered;
     }
-    co_return std::unique_ptr<Host>(std::move(host));
+    co_return std::unique_ptr<LocalHost>(std::move(host));
 }
 
 }  // namespace kvstore::replication

@@ -15,6 +15,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -33,8 +34,6 @@
 #include "storage/wal/wal.h"
 
 namespace kvstore::replication {
-
-class RaftGroup;
 
 enum class EngineKind : std::uint8_t { kLsm = 1, kMemory = 2 };
 
@@ -132,18 +131,25 @@ struct ShardStatistics {
     std::uint64_t elections_won = 0;  // by the replica here, since the start
 };
 
+struct ReplicaStanding {
+    bool is_here = false;  // also while it is being made; not when it is fenced
+    bool is_leader = false;
+    bool is_paused = false;
+};
+
+struct MemberProgress {
+    bool is_leader = false;
+    Index held;  // the member has acknowledged the log up to here
+};
+
+// The replicas as modules above see them: copies of facts, and actions that may wait. LocalHost
+// (local_host.h) opens them.
+//
 // Lifetime  Owned by the node. stop() before destruction.
 // Runs on   One core.
 class Host {
 public:
     virtual ~Host() = default;
-
-    // Opens every shard folder, recovers the log into them, and is ready.
-    // With HostSettings::has_others, a replica whose files or log are damaged or gone is fenced
-    // (damaged()), and a log that cannot be read is moved aside, to wal-damaged-<n>/.
-    // Errors: kCorruption with the place and the command that helps, also where there are shards
-    //         and no log; kIoError, kDiskFull, ...
-    static async::Task<Result<std::unique_ptr<Host>>> open(env::Env* env, HostOptions options);
 
     // The way to a shard, whether or not it has a replica here: made when it is first asked for,
     // and the same until forget_route() or stop(). Proposals through it are forwarded where this
@@ -156,9 +162,13 @@ public:
     [[nodiscard]] virtual Group* find_group(ShardId shard) = 0;
     // Who answers what other nodes ask; null: they are told kUnavailable.
     virtual void set_ask_server(AskServer* server) = 0;
-    // The replica itself, for whoever moves members and leaders (strong/raft_group.h); null when
-    // there is none.
-    [[nodiscard]] virtual RaftGroup* find_raft_group(ShardId shard) = 0;
+    [[nodiscard]] virtual ReplicaStanding standing(ShardId shard) = 0;
+    // Asks the leader here how far the members are, itself included.
+    // Returns: nullopt when this node does not lead; no members for a group without a log.
+    virtual async::Task<std::optional<std::vector<MemberProgress>>> progress(ShardId shard) = 0;
+    // A paused replica promises nothing from the return on. Does nothing without a replica.
+    virtual async::Task<void> pause(ShardId shard) = 0;
+    virtual async::Task<void> resume(ShardId shard) = 0;
     [[nodiscard]] virtual std::vector<ShardDescription> shards() const = 0;
 
     // Replicas that take no part, by shard: the fenced, and those of a shard that is nowhere else,

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "cluster/shard_actor.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 
 namespace kvstore::replication {
 
@@ -12,7 +12,7 @@ namespace kvstore::replication {
 // Runs on   One core.
 class HostShardActor final : public cluster::ShardActor {
 public:
-    explicit HostShardActor(Host& host) : host_(host) {}
+    explicit HostShardActor(LocalHost& host) : host_(host) {}
 
     [[nodiscard]] std::vector<cluster::LedShard> led_shards() const override;
     [[nodiscard]] std::vector<ShardId> damaged_shards() const override;
@@ -24,7 +24,7 @@ public:
                             async::Deadline deadline) override;
 
 private:
-    Host& host_;
+    LocalHost& host_;
 };
 
 }  // namespace kvstore::replication

@@ -14,7 +14,7 @@
 
 #include "async/sync.h"
 #include "replication/fenced_replicas.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "replication/strong/clock_exchange.h"
 #include "replication/strong/commit_notices.h"
 #include "replication/strong/digest_checks.h"
@@ -38,7 +38,7 @@ struct Replica {
 
 // Lifetime  As Host.
 // Runs on   One core.
-class NodeHost final : public Host,
+class NodeHost final : public LocalHost,
                        private RaftLink,
                        private MessageSink,
                        private StateOwner,
@@ -51,9 +51,9 @@ public:
     // As recover(); see open_as_survivor().
     async::Task<Status> recover_as_survivor();
 
-    Group& route(ShardId shard) override { return routes_.route(shard); }
+    LocalGroup& route(ShardId shard) override { return routes_.route(shard); }
     void forget_route(ShardId shard) override { routes_.forget(shard); }
-    Group* find_group(ShardId shard) override { return routes_.find_with_replica(shard); }
+    LocalGroup* find_group(ShardId shard) override { return routes_.find_with_replica(shard); }
     void set_ask_server(AskServer* server) override { routes_.set_ask_server(server); }
     RaftGroup* find_raft_group(ShardId shard) override {
         const auto found = replicas_.find(shard);

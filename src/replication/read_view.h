@@ -10,7 +10,7 @@
 #include "base/callback.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "replication/group.h"
+#include "replication/local_group.h"
 #include "storage/engine.h"
 
 namespace kvstore::replication {
@@ -23,7 +23,7 @@ namespace kvstore::replication {
 // Errors:   kUnavailable when the shard is closing; those of `work`, of which kCorruption is told
 //           to the group.
 template <typename T, typename Work>
-async::Task<Result<T>> read_view(env::Env* env, Group* group, Work work) {
+async::Task<Result<T>> read_view(env::Env* env, LocalGroup* group, Work work) {
     async::Gate& gate = group->gate();
     if (!gate.try_enter()) {
         co_return Status(Code::kUnavailable, "the shard is closing");

@@ -40,17 +40,18 @@ async::Task<Status> NodeHost::recover_as_survivor() {
     co_return recovered;
 }
 
-async::Task<Result<std::unique_ptr<Host>>> open_as_survivor(env::Env* env, HostOptions options) {
+async::Task<Result<std::unique_ptr<LocalHost>>> open_as_survivor(env::Env* env,
+                                                                 HostOptions options) {
     auto host = std::make_unique<NodeHost>(*env, std::move(options));
     const Status recovered = co_await host->recover_as_survivor();
     if (!recovered.ok()) {
         (void)co_await host->stop();
         co_return recovered;
     }
-    co_return std::unique_ptr<Host>(std::move(host));
+    co_return std::unique_ptr<LocalHost>(std::move(host));
 }
 
-async::Task<Result<std::vector<HeldReplica>>> list_held_replicas(env::Env* env, Host* host) {
+async::Task<Result<std::vector<HeldReplica>>> list_held_replicas(env::Env* env, LocalHost* host) {
     std::vector<HeldReplica> held;
     for (const ShardDescription& description : host->shards()) {
         RaftGroup* const group = host->find_raft_group(description.id);

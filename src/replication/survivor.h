@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 
 namespace kvstore::replication {
 
@@ -16,7 +16,8 @@ namespace kvstore::replication {
 // log applied. Replicas that are damaged or were never sent a state stay as they are.
 // Requires: the former members can never talk to this node again.
 // Errors:   as Host::open(). Some replicas may be changed; the call can be repeated.
-async::Task<Result<std::unique_ptr<Host>>> open_as_survivor(env::Env* env, HostOptions options);
+async::Task<Result<std::unique_ptr<LocalHost>>> open_as_survivor(env::Env* env,
+                                                                 HostOptions options);
 
 // A replica that holds a usable state.
 struct HeldReplica {
@@ -29,6 +30,6 @@ struct HeldReplica {
 
 // Lists them by id. Requires: the host has no peers and no clients.
 // Errors: kCorruption, kIoError.
-async::Task<Result<std::vector<HeldReplica>>> list_held_replicas(env::Env* env, Host* host);
+async::Task<Result<std::vector<HeldReplica>>> list_held_replicas(env::Env* env, LocalHost* host);
 
 }  // namespace kvstore::replication

@@ -467,7 +467,7 @@ async::Task<Status> ClusterNode::begin(replication::Host* host) {
     co_return co_await save_identity(&env_.disk, &data_);
 }
 
-void ClusterNode::start(replication::Host& host, kv::Kv& kv, cluster::NodeFacts addresses) {
+void ClusterNode::start(replication::LocalHost& host, kv::Kv& kv, cluster::NodeFacts addresses) {
     host_ = &host;
     kv_ = &kv;
     cluster::NodeFacts mine = facts();

@@ -158,7 +158,7 @@ async::Task<Status> Node::open_storage() {
         };
     }
     door_.set_doing("it reads its data");
-    auto host = co_await replication::Host::open(&env_, std::move(options));
+    auto host = co_await replication::LocalHost::open(&env_, std::move(options));
     KVSTORE_CO_TRY(host_, std::move(host));
     kv::Kv::Options store_options = kv_options(config_);
     store_options.cluster.self = directory_.number;
@@ -343,7 +343,7 @@ Status Node::fenced_replicas() {
     std::size_t count = 0;
     std::string shown;
     for (const replication::DamagedReplica& damaged : host_->damaged()) {
-        if (host_->find_raft_group(damaged.shard) != nullptr) {
+        if (host_->standing(damaged.shard).is_here) {
             continue;  // it is nowhere else: a matter of `shards`
         }
         if (++count <= kShownMax) {

@@ -18,7 +18,7 @@
 #include "kv/administration.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "server/cluster_node.h"
 #include "server/config.h"
 #include "server/data_directory.h"
@@ -96,7 +96,7 @@ private:
     metrics::Registry registry_;
     DataDirectory directory_;
     std::unique_ptr<ClusterNode> cluster_;  // null: alone
-    std::unique_ptr<replication::Host> host_;
+    std::unique_ptr<replication::LocalHost> host_;
     std::unique_ptr<kv::Kv> kv_;
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
     env::ClientBudget budget_;

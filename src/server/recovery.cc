@@ -10,6 +10,7 @@
 #include "kv/keyspace_record.h"
 #include "kv/shard_records.h"
 #include "kv/system_store.h"
+#include "replication/local_host.h"
 #include "replication/shard_folder.h"
 #include "replication/strong/awaited_proposal.h"
 #include "rpc/transport.h"
@@ -22,7 +23,7 @@ namespace {
 
 using cluster::ClusterView;
 using cluster::NodeRecord;
-using replication::Host;
+using replication::LocalHost;
 // A row without a value is deleted.
 using RowChanges = std::vector<std::pair<Bytes, std::optional<Bytes>>>;
 
@@ -35,10 +36,10 @@ replication::HostOptions offline_options(const DataDirectory& directory) {
     return options;
 }
 
-Result<std::shared_ptr<const ClusterView>> read_records(Host& host) {
+Result<std::shared_ptr<const ClusterView>> read_records(LocalHost& host) {
     cluster::SystemRows rows;
     if (replication::Group* const system = host.find_group(kv::kSystemShard)) {
-        KVSTORE_TRY(rows, kv::read_system_rows(system->shard()));
+        KVSTORE_TRY(rows, kv::read_system_rows(*system));
     }
     return ClusterView::build(std::move(rows));
 }
@@ -84,7 +85,7 @@ async::Task<bool> is_cluster_of_one(env::Disk* disk, const DataDirectory* direct
 
 async::Task<Result<RecoverySurvey>> survey_host(env::Env* env,
                                                 const DataDirectory* directory,
-                                                Host* host) {
+                                                LocalHost* host) {
     RecoverySurvey survey;
     survey.is_needed = true;
     KVSTORE_CO_TRY(survey.held, co_await replication::list_held_replicas(env, host));
@@ -146,7 +147,7 @@ async::Task<Status> set_engine_aside(env::Disk* disk, ShardId shard, std::string
     co_return co_await disk->sync_directory("");
 }
 
-async::Task<Status> make_missing_shards(Host* host, const RecoverySurvey* survey) {
+async::Task<Status> make_missing_shards(LocalHost* host, const RecoverySurvey* survey) {
     for (const cluster::ShardRecord& shard : survey->plan.shards) {
         if (survey->find_held(shard.id) != nullptr) {
             continue;
@@ -160,7 +161,7 @@ async::Task<Status> make_missing_shards(Host* host, const RecoverySurvey* survey
     co_return Status();
 }
 
-async::Task<Status> write_rows(env::Env* env, Host* host, RowChanges rows) {
+async::Task<Status> write_rows(env::Env* env, LocalHost* host, RowChanges rows) {
     mvcc::Command command;
     for (const auto& [key, value] : rows) {
         mvcc::Operation& operation = command.operations.emplace_back();
@@ -175,7 +176,7 @@ async::Task<Status> write_rows(env::Env* env, Host* host, RowChanges rows) {
 
 // Takes two revisions: a start reads the file `members` as version 1 of the records, and even a new
 // system shard must be ahead of that.
-async::Task<Status> write_records(env::Env* env, Host* host, const RecoveryPlan* plan) {
+async::Task<Status> write_records(env::Env* env, LocalHost* host, const RecoveryPlan* plan) {
     KVSTORE_CO_TRY(const auto before, read_records(*host));
     RowChanges members;
     members.emplace_back(cluster::kClusterKey, cluster::encode_cluster(plan->cluster));
@@ -198,7 +199,7 @@ async::Task<Status> write_records(env::Env* env, Host* host, const RecoveryPlan*
 
 async::Task<Result<RecoverySurvey>> take_cluster_over(env::Env* env,
                                                       const DataDirectory* directory,
-                                                      Host* host) {
+                                                      LocalHost* host) {
     KVSTORE_CO_TRY(RecoverySurvey survey, co_await survey_host(env, directory, host));
     for (const replication::DamagedReplica& damaged : survey.damaged) {
         KVSTORE_CO_TRY_OK(
@@ -230,7 +231,7 @@ async::Task<Result<RecoverySurvey>> survey_recovery(env::Env* env, const DataDir
         co_return RecoverySurvey();
     }
     KVSTORE_CO_TRY_OK(co_await check_log_is_readable(env));
-    KVSTORE_CO_TRY(const auto host, co_await Host::open(env, offline_options(*directory)));
+    KVSTORE_CO_TRY(const auto host, co_await LocalHost::open(env, offline_options(*directory)));
     auto survey = co_await survey_host(env, directory, host.get());
     KVSTORE_CO_TRY_OK(co_await host->stop());
     KVSTORE_CO_TRY_OK(survey.status());

@@ -101,7 +101,8 @@ protected:
     std::size_t leader() {
         const ShardId shard = kv(1).find_keyspace("t")->info().shard;
         for (std::size_t number = 1; number <= kNodes; ++number) {
-            const replication::RaftGroup* const group = kv(number).host().find_raft_group(shard);
+            const replication::RaftGroup* const group =
+                dynamic_cast<replication::LocalHost&>(kv(number).host()).find_raft_group(shard);
             if (group != nullptr && group->is_leader()) {
                 return number;
             }
@@ -163,7 +164,7 @@ TEST_F(KeyspaceDrop, IsFinishedByOthersWhereTheNodeDiesThatBeganIt) {
     const ShardId shard = kv(1).find_keyspace("t")->info().shard;
     const auto is_closed = [&](std::size_t number) {
         replication::Group* const group = kv(number).host().find_group(shard);
-        return group != nullptr && group->shard().state().is_closed();
+        return group != nullptr && group->facts().is_closed();
     };
     member(1).host->spawn([](kv::Kv* store) -> async::Task<void> {
         (void)co_await store->drop_keyspace(kv::CallContext(), "t");

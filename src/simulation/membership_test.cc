@@ -218,7 +218,8 @@ TEST_F(WholeMembers, ANodeThatWasCutOffLearnsThatTheSystemShardHasMoved) {
 TEST_F(WholeMembers, ANodeOfALaterTermThanTheGroupItLeftFindsItsLeader) {
     const std::size_t without = begin_six().to;
     const auto group = [&](std::size_t number) {
-        return kv(number).host().find_raft_group(kv::kSystemShard);
+        return dynamic_cast<replication::LocalHost&>(kv(number).host())
+            .find_raft_group(kv::kSystemShard);
     };
     std::size_t leader = 0;
     std::size_t victim = 0;
@@ -338,7 +339,8 @@ TEST_F(WholeMembers, AStateIsSentNoFasterThanItMayBe) {
         ASSERT_TRUE(run(1, kv(1).execute({}, kv(1).find_keyspace("large"), &command)).ok());
     }
     const ShardId shard = kv(1).find_keyspace("large")->shards().front()->id();
-    const bool is_on_first = kv(1).host().find_raft_group(shard) != nullptr;
+    const bool is_on_first =
+        dynamic_cast<replication::LocalHost&>(kv(1).host()).find_raft_group(shard) != nullptr;
     const MonotonicTime began = world().now();
 
     move_shard(1, shard, is_on_first ? "n1" : "n2", is_on_first ? "n2" : "n1");

@@ -10,7 +10,7 @@
 #include "base/random.h"
 #include "client_model.h"
 #include "kv/kv.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "sim/world.h"
 
 namespace kvstore::storm {
@@ -28,7 +28,7 @@ mvcc::Operation operation_on(mvcc::OperationKind kind, const Bytes& key) {
 
 // One life of the node: opened over what the disk holds, until it crashes or stops.
 struct Life {
-    replication::Host* host = nullptr;
+    replication::LocalHost* host = nullptr;
     kv::Kv* kv = nullptr;
 };
 
@@ -85,7 +85,7 @@ private:
         host_options.wal.recycled_segments_max = 2;
         host_options.wal.disk_reserve_bytes = 1U << 20U;
         host_options.snapshot_interval = snapshot_interval_;
-        auto host = co_await replication::Host::open(&node_->env(), std::move(host_options));
+        auto host = co_await replication::LocalHost::open(&node_->env(), std::move(host_options));
         if (!host.ok()) {
             co_return host.status();
         }
@@ -483,7 +483,7 @@ private:
 
     void verify_shards() {
         for (const replication::ShardDescription& shard : life_.host->shards()) {
-            replication::Group* group = life_.host->find_group(shard.id);
+            replication::LocalGroup* group = life_.host->find_group(shard.id);
             const auto view = group->shard().engine().view();
             const Status checked = mvcc::Shard::verify(view.get());
             if (!checked.ok()) {

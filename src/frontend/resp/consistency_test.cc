@@ -32,9 +32,7 @@ protected:
         group_->barrier = Status(Code::kUnavailable, "no majority has confirmed the read");
         *this->kv_->default_keyspace() = kv::Keyspace(info_, group_.get());
     }
-    [[nodiscard]] Revision revision() {
-        return this->kv_->default_keyspace()->group().shard().state().revision;
-    }
+    [[nodiscard]] Revision revision() { return this->kv_->default_keyspace()->group().revision(); }
     // A session that has seen this revision of `default`.
     [[nodiscard]] std::string session_at(Revision seen) {
         kv::SessionToken token;

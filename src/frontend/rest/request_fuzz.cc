@@ -16,6 +16,7 @@
 #include "http/server.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
+#include "replication/local_host.h"
 #include "sim/world.h"
 
 namespace {
@@ -80,7 +81,8 @@ public:
         host_options.wal.durability = kvstore::storage::Durability::kMemory;
         host_options.wal.segment_bytes = 1U << 20U;
         auto host = world_.block_on(
-            machine_, kvstore::replication::Host::open(&machine_.env(), std::move(host_options)));
+            machine_,
+            kvstore::replication::LocalHost::open(&machine_.env(), std::move(host_options)));
         KVSTORE_ASSERT(host.ok());
         host_ = *std::move(host);
         kvstore::kv::Kv::Options kv_options;
@@ -150,7 +152,7 @@ private:
     kvstore::sim::World world_{1};
     kvstore::sim::Host& machine_ = world_.add_host("n1");
     kvstore::metrics::Registry registry_;
-    std::unique_ptr<kvstore::replication::Host> host_;
+    std::unique_ptr<kvstore::replication::LocalHost> host_;
     std::unique_ptr<kvstore::kv::Kv> kv_;
     std::unique_ptr<kvstore::kv::Administration> administration_;
     std::unique_ptr<kvstore::rest::RestService> service_;

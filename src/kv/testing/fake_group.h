@@ -40,8 +40,26 @@ public:
     void end_wait(const Status& status) { told_.set(status); }
     [[nodiscard]] std::uint64_t now_ms() const override { return real_.now_ms() - behind_ms; }
     [[nodiscard]] std::int64_t ahead_ms() const override { return real_.ahead_ms(); }
-    [[nodiscard]] mvcc::Shard& shard() override { return real_.shard(); }
-    [[nodiscard]] async::Gate& gate() override { return real_.gate(); }
+    [[nodiscard]] replication::ReplicaFacts facts() override { return real_.facts(); }
+    [[nodiscard]] Revision revision() override { return real_.revision(); }
+    [[nodiscard]] bool is_resident() override { return !while_reading; }
+    void hint(ByteView key) override { real_.hint(key); }
+    storage::Lookup find(ByteView key, std::uint64_t now, mvcc::Record* record) override {
+        return while_reading ? storage::Lookup::kMustWait : real_.find(key, now, record);
+    }
+    async::Task<Result<replication::LoadedRecord>> load(Bytes key,
+                                                        std::uint64_t now,
+                                                        Bytes* stored) override {
+        wait_for_disk();
+        return real_.load(std::move(key), now, stored);
+    }
+    async::Task<Status> read(replication::ViewWork work) override {
+        wait_for_disk();
+        return real_.read(std::move(work));
+    }
+    Status read_at_once(replication::ViewWork work) override {
+        return real_.read_at_once(std::move(work));
+    }
     [[nodiscard]] const Status& health() const override { return failure; }
 
     Status barrier;
@@ -53,8 +71,16 @@ public:
     Revision waited_for;
     async::Deadline waited_until;
     Status failure;
+    Callback<void()>
+        while_reading;  // if set, every read goes to the disk, and this happens meanwhile
 
 private:
+    void wait_for_disk() {
+        if (while_reading) {
+            while_reading();
+        }
+    }
+
     replication::Group& real_;
     async::OneShot<Status> told_;
 };

@@ -45,7 +45,7 @@ KvFixture::~KvFixture() {
 Status KvFixture::open() {
     auto host = world_.try_block_on(
         machine_,
-        replication::Host::open(&machine_.env(), replication::HostOptions{host_options_}));
+        replication::LocalHost::open(&machine_.env(), replication::HostOptions{host_options_}));
     if (!host.has_value()) {
         return {Code::kUnavailable, "the machine went down"};
     }

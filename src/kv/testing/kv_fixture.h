@@ -12,7 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/kv.h"
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "sim/world.h"
 
 namespace kvstore::kv::testing {
@@ -66,14 +66,14 @@ protected:
     Result<mvcc::ScanPage> scan(const mvcc::ScanRequest& request);
     // "a b c". Requires: the scan is answered.
     std::string keys(const mvcc::ScanRequest& request);
-    [[nodiscard]] Revision revision() { return keyspace()->group().shard().state().revision; }
+    [[nodiscard]] Revision revision() { return keyspace()->group().revision(); }
     [[nodiscard]] std::uint64_t now_ms() { return kv_->now_ms(); }
 
     sim::World world_{1};
     sim::Host& machine_ = world_.add_host("n1");
     replication::HostSettings host_options_;
     Kv::Options options_;
-    std::unique_ptr<replication::Host> host_;
+    std::unique_ptr<replication::LocalHost> host_;
     std::unique_ptr<Kv> kv_;
     KeyspaceHandle keyspace_;
 

@@ -25,7 +25,7 @@
 #include "metrics/histogram.h"
 #include "mvcc/shard.h"
 #include "raft/node.h"
-#include "replication/group.h"
+#include "replication/local_group.h"
 #include "replication/node_clock.h"
 #include "replication/raft_timing.h"
 #include "replication/strong/apply_loop.h"
@@ -70,7 +70,7 @@ protected:
 //   nothing is promised before it is durable (ready_writer.h)
 //   a proposal is told its outcome once, after its entry is committed and applied
 //   health() is ok as long as the standing is above kWithoutLog
-class RaftGroup final : public Group,
+class RaftGroup final : public LocalGroup,
                         private storage::WalClient,
                         private async::TurnEndHook,
                         private ApplyOwner {

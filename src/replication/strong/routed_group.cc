@@ -75,7 +75,8 @@ private:
 };
 
 RoutedGroup::RoutedGroup(RouteShared& shared, ShardId shard)
-    : shared_(shared),
+    : LocalGroup(shared.env),
+      shared_(shared),
       shard_(shard),
       finder_(shared, shard, [this] { on_leader_change(); }),
       progress_(shared.env.scheduler),
@@ -126,6 +127,18 @@ mvcc::Shard& RoutedGroup::shard() {
 
 async::Gate& RoutedGroup::gate() {
     return replica_ != nullptr ? replica_->gate() : no_replica_gate_;
+}
+
+async::Task<Result<LoadedRecord>> RoutedGroup::load(Bytes key,
+                                                    std::uint64_t now_ms,
+                                                    Bytes* stored) {
+    return replica_ != nullptr ? replica_->load(std::move(key), now_ms, stored)
+                               : LocalGroup::load(std::move(key), now_ms, stored);
+}
+
+async::Task<Status> RoutedGroup::read(ViewWork work) {
+    return replica_ != nullptr ? replica_->read(std::move(work))
+                               : LocalGroup::read(std::move(work));
 }
 
 void RoutedGroup::note_damage(const Status& why) {

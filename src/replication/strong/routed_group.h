@@ -25,7 +25,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
-#include "replication/group.h"
+#include "replication/local_group.h"
 #include "replication/strong/leader_finder.h"
 #include "replication/strong/raft_group.h"
 #include "rpc/transport.h"
@@ -36,7 +36,7 @@ namespace kvstore::replication {
 // Runs on     One core.
 // Invariants  commands that wait, or may be tried again, are in the order in which they were
 //             proposed, and nothing overtakes them
-class RoutedGroup final : public Group, private LeaderWatcher, private async::TurnEndHook {
+class RoutedGroup final : public LocalGroup, private LeaderWatcher, private async::TurnEndHook {
 public:
     RoutedGroup(RouteShared& shared, ShardId shard);
     RoutedGroup(const RoutedGroup&) = delete;
@@ -65,6 +65,9 @@ public:
     }
     [[nodiscard]] mvcc::Shard& shard() override;
     [[nodiscard]] async::Gate& gate() override;
+    // A route can end while a read waits, so the replica itself serves these.
+    async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
+    async::Task<Status> read(ViewWork work) override;
     void note_damage(const Status& why) override;
     [[nodiscard]] const Status& health() const override;
     [[nodiscard]] bool has_sound_state() const override {

@@ -444,7 +444,7 @@ TEST_F(Routing, AForwardedOutcomeIsTheLocalOne) {
 // ---- the replica comes and goes ----
 
 TEST_F(Routing, WithoutAReplicaNothingIsReadHere) {
-    Group& route = cluster_.route(kOutside);
+    LocalGroup& route = cluster_.route(kOutside);
     EXPECT_FALSE(route.has_replica());
     EXPECT_FALSE(route.can_read_now());
     EXPECT_TRUE(route.health().ok());
@@ -457,7 +457,7 @@ TEST_F(Routing, WithoutAReplicaNothingIsReadHere) {
 
 TEST_F(Routing, AFollowerConfirmsReadsThroughItsRoute) {
     ASSERT_TRUE(write(kOutside, put_of("k", "v")).is_done());
-    Group& route = cluster_.route(follower());
+    LocalGroup& route = cluster_.route(follower());
     EXPECT_TRUE(route.has_replica());
     EXPECT_EQ(cluster_.host(follower()).find_group(HostCluster::kShard), &route);
     EXPECT_TRUE(cluster_.run(follower(), route.read_barrier(async::Deadline::never())).ok());

@@ -91,7 +91,7 @@ void HostCluster::start(std::uint64_t id) {
     host_options.locate = [this](ShardId shard) {
         return shard == kShard ? located : std::vector<NodeId>();
     };
-    auto opened = run(id, Host::open(&node.machine->env(), std::move(host_options)));
+    auto opened = run(id, LocalHost::open(&node.machine->env(), std::move(host_options)));
     ASSERT_TRUE(opened.ok()) << opened.status().to_string();
     node.host = *std::move(opened);
     node.server = std::make_unique<EchoServer>(id);

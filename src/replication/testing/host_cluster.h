@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "replication/strong/raft_group.h"
 #include "replication/testing/told.h"
 #include "rpc/transport.h"
@@ -50,14 +50,14 @@ public:
 
     [[nodiscard]] std::size_t size() const { return nodes_.size(); }
     [[nodiscard]] bool is_up(std::uint64_t node) const { return at(node).host != nullptr; }
-    [[nodiscard]] Host& host(std::uint64_t node) { return *at(node).host; }
+    [[nodiscard]] LocalHost& host(std::uint64_t node) { return *at(node).host; }
     [[nodiscard]] rpc::Transport& transport(std::uint64_t node) { return *at(node).transport; }
     [[nodiscard]] sim::Host& machine(std::uint64_t node) { return *at(node).machine; }
     [[nodiscard]] sim::World& world() { return world_; }
     [[nodiscard]] EchoServer& asked(std::uint64_t node) { return *at(node).server; }
     // Null when the node is down, or has no replica.
     [[nodiscard]] RaftGroup* group(std::uint64_t node);
-    [[nodiscard]] Group& route(std::uint64_t node) { return host(node).route(kShard); }
+    [[nodiscard]] LocalGroup& route(std::uint64_t node) { return host(node).route(kShard); }
     // As the shard was founded.
     [[nodiscard]] ShardDescription description() const;
     // Founds another shard where the first one is.
@@ -101,7 +101,7 @@ private:
         sim::Host* machine = nullptr;
         std::unique_ptr<rpc::Transport> transport;
         std::unique_ptr<EchoServer> server;
-        std::unique_ptr<Host> host;
+        std::unique_ptr<LocalHost> host;
     };
 
     static async::Task<bool> call(Callback<void()>* work) {

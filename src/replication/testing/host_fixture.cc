@@ -25,7 +25,8 @@ HostFixture::~HostFixture() {
 
 Status HostFixture::open() {
     KVSTORE_ASSERT(host_ == nullptr);
-    auto opened = world_.try_block_on(machine_, Host::open(&machine_.env(), HostOptions{options_}));
+    auto opened =
+        world_.try_block_on(machine_, LocalHost::open(&machine_.env(), HostOptions{options_}));
     if (!opened.has_value()) {
         return {Code::kUnavailable, "the machine went down"};
     }
@@ -66,14 +67,14 @@ ShardDescription HostFixture::describe(std::uint64_t shard, std::uint64_t histor
             .keyspace = "test"};
 }
 
-Group& HostFixture::create(std::uint64_t shard, std::uint64_t history_ms) {
+LocalGroup& HostFixture::create(std::uint64_t shard, std::uint64_t history_ms) {
     const auto created = run(host_->create_shard(describe(shard, history_ms)));
     KVSTORE_ASSERT(created.ok());
-    return **created;
+    return group(shard);
 }
 
-Group& HostFixture::group(std::uint64_t shard) {
-    Group* const found = host_->find_group(ShardId(shard));
+LocalGroup& HostFixture::group(std::uint64_t shard) {
+    LocalGroup* const found = host_->find_group(ShardId(shard));
     KVSTORE_ASSERT(found != nullptr);
     return *found;
 }

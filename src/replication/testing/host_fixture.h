@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-#include "replication/host.h"
+#include "replication/local_host.h"
 #include "replication/testing/told.h"
 #include "sim/world.h"
 
@@ -36,8 +36,8 @@ protected:
 
     // ---- shards ----
     static ShardDescription describe(std::uint64_t shard, std::uint64_t history_ms = 0);
-    Group& create(std::uint64_t shard, std::uint64_t history_ms = 0);
-    [[nodiscard]] Group& group(std::uint64_t shard);
+    LocalGroup& create(std::uint64_t shard, std::uint64_t history_ms = 0);
+    [[nodiscard]] LocalGroup& group(std::uint64_t shard);
     Status drop(std::uint64_t shard) { return run(host_->drop_shard(ShardId(shard))); }
 
     // ---- writes and reads ----
@@ -54,7 +54,7 @@ protected:
     sim::World world_{1};
     sim::Host& machine_ = world_.add_host("n1");
     HostSettings options_;
-    std::unique_ptr<Host> host_;
+    std::unique_ptr<LocalHost> host_;
     std::deque<Told> told_;  // outlives every group
 
 private:

@@ -146,9 +146,12 @@ std::string ReplicaWatch::verify(Fleet& fleet) {
             if (group == nullptr || !group->health().ok()) {
                 continue;
             }
-            const auto view = group->shard().engine().view();
-            const Status checked = mvcc::Shard::verify(view.get());
-            if (!checked.ok()) {
+            const Status checked =
+                group->read_at_once([](storage::View* view, const auto& /*facts*/) {
+                    return mvcc::Shard::verify(view);
+                });
+            // Unavailable: the replica is being removed or replaced.
+            if (!checked.ok() && checked.code() != Code::kUnavailable) {
                 return "shard " + std::to_string(shard.id.value()) + " on " + member->name + ": " +
                        checked.to_string();
             }

@@ -114,7 +114,7 @@ std::uint64_t count_expired(Hub& hub) {
             continue;
         }
         for (const kv::ShardHandle& shard : keyspace->shards()) {
-            count += shard->group().has_replica() ? shard->group().shard().expired_count() : 0;
+            count += shard->group().facts().expired_count;
         }
     }
     return count;
@@ -138,7 +138,7 @@ void add_stats(Hub& hub, Lines& lines) {
 // How much of the log of its first shard is applied here.
 std::uint64_t replicated(const kv::Keyspace& keyspace) {
     replication::Group& group = keyspace.shards().front()->group();
-    return group.has_replica() ? group.shard().applied_index().value() : 0;
+    return group.facts().applied.value();
 }
 
 void add_replication(Hub& hub, Lines& lines) {
@@ -211,8 +211,8 @@ void add_keyspace(Hub& hub, Lines& lines) {
         std::uint64_t expiring = 0;
         for (const kv::ShardHandle& shard : keyspace->shards()) {
             if (shard->group().has_replica()) {
-                keys += shard->group().shard().state().key_count;
-                expiring += shard->group().shard().state().expiring_key_count;
+                keys += shard->group().facts().key_count;
+                expiring += shard->group().facts().expiring_key_count;
             }
         }
         if (keys > 0) {

@@ -214,7 +214,7 @@ Outcome dbsize_command(Call& call) {
         if (!shard->group().can_read_now()) {
             return call.await(count_keys);
         }
-        keys += shard->group().shard().state().key_count;
+        keys += shard->group().facts().key_count;
     }
     return call.integer(static_cast<std::int64_t>(keys));
 }

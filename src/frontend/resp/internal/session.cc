@@ -53,7 +53,7 @@ bool reads_in_order(const kv::Keyspace& keyspace) {
         return false;
     }
     replication::Group& group = keyspace.group();
-    return group.can_read_now() && group.shard().engine().is_resident();
+    return group.can_read_now() && group.is_resident();
 }
 
 void move_reply(Bytes& reply, Bytes& output) {
@@ -174,7 +174,7 @@ void Session::use_consistency(kv::Consistency level, Duration max_staleness) {
     }
     for (const kv::ShardHandle& shard : keyspace_->shards()) {
         if (shard->group().has_replica()) {
-            reads_.session->note(shard->id(), shard->group().shard().state().revision);
+            reads_.session->note(shard->id(), shard->group().revision());
         }
     }
 }
@@ -297,10 +297,7 @@ void Session::hint_at_key(const Gathered& request) {
     }
     const auto at = static_cast<std::size_t>(request.spec->first_key);
     const ByteView key = gathered_arguments_[request.first + at];
-    replication::Group& group = keyspace_->shard_of(key)->group();
-    if (group.has_replica()) {
-        group.shard().engine().hint(storage::Table::kCurrent, key);
-    }
+    keyspace_->shard_of(key)->group().hint(key);
 }
 
 // Returns: how many were taken; `taken` is behind the last of them. Fewer than were gathered: the

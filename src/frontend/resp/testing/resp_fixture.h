@@ -14,6 +14,7 @@
 #include "frontend/resp/server.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
+#include "replication/local_host.h"
 #include "sim/world.h"
 
 namespace kvstore::resp {
@@ -69,7 +70,7 @@ protected:
     sim::World world_{1};
     sim::Host& machine_ = world_.add_host("n1");
     metrics::Registry registry_;
-    std::unique_ptr<replication::Host> host_;
+    std::unique_ptr<replication::LocalHost> host_;
     std::unique_ptr<kv::Kv> kv_;
     Options options_;
     std::optional<env::ClientBudget> budget_{std::in_place};

@@ -1,0 +1,45 @@
+// A group whose replica, if this node has one, lives on the caller's core.
+#pragma once
+
+#include <cstdint>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "base/status.h"
+#include "env/env.h"
+#include "mvcc/shard.h"
+#include "replication/group.h"
+
+namespace kvstore::replication {
+
+// Serves the reads of Group straight from the shard. Modules above replication see only Group.
+class LocalGroup : public Group {
+public:
+    // Requires: has_replica().
+    [[nodiscard]] virtual mvcc::Shard& shard() = 0;
+
+    // Code that uses the shard across a suspension enters this gate, which keeps the shard alive.
+    // Keep the reference until leave(): another replica has another gate. Without a replica it is
+    // closed.
+    [[nodiscard]] virtual async::Gate& gate() = 0;
+
+    // Reports that a read found the replica damaged. If other nodes hold its data, it stops serving.
+    virtual void note_damage(const Status& why) = 0;
+
+    [[nodiscard]] ReplicaFacts facts() override;
+    [[nodiscard]] Revision revision() override;
+    [[nodiscard]] bool is_resident() override;
+    void hint(ByteView key) override;
+    storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) override;
+    async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
+    async::Task<Status> read(ViewWork work) override;
+    Status read_at_once(ViewWork work) override;
+
+protected:
+    explicit LocalGroup(env::Env& env) : env_(env) {}
+
+private:
+    env::Env& env_;
+};
+
+}  // namespace kvstore::replication
