@@ -1,9 +1,10 @@
-// The world of one core: four doors and the run queue. Everything above sees the world through
+// The world of one core: four doors, the run queue and the other cores. Everything above sees the world through
 // this.
 #pragma once
 
 #include "async/scheduler.h"
 #include "env/clock.h"
+#include "env/cores.h"
 #include "env/disk.h"
 #include "env/entropy.h"
 #include "env/network.h"
@@ -17,6 +18,7 @@ struct Env {
     Disk& disk;
     Network& network;
     Entropy& entropy;
+    Cores& cores;
 };
 
 }  // namespace kvstore::env

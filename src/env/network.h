@@ -54,6 +54,15 @@ public:
     virtual void on_closed(Connection& connection, const Status& reason) = 0;
 };
 
+// A connection on its way to another core. The peer's bytes wait in the operating system meanwhile.
+//
+// Lifetime  Ends before the runtime does. Destroying it closes the stream.
+// Runs on   Any core, one at a time.
+class DetachedConnection {
+public:
+    virtual ~DetachedConnection() = default;
+};
+
 // One byte stream.
 //
 // Lifetime  Owned by its network; lives until on_closed() has returned. close() only asks for it.
@@ -90,6 +99,12 @@ public:
     enum class CloseMode : std::uint8_t { kAfterFlush, kNow };
     virtual void close(CloseMode mode) = 0;
 
+    // Takes the stream out of this core, for Network::attach(). The peer notices nothing. This object
+    // ends as after close(), and an AcceptHandler that has detached its connection returns null.
+    // Returns: null, with nothing changed, when there is input() or output_size(), or when the
+    //          input or the connection has ended.
+    [[nodiscard]] virtual std::unique_ptr<DetachedConnection> detach() = 0;
+
     [[nodiscard]] virtual const Address& peer() const = 0;
     [[nodiscard]] virtual const Address& local() const = 0;
 };
@@ -116,6 +131,11 @@ public:
     //         that is no local address), kIoError; the message names the address.
     virtual Result<std::unique_ptr<Listener>> listen(const Address& address,
                                                      AcceptHandler accept) = 0;
+
+    // Takes over a stream that a core of this process has detached, and calls `accept` within the
+    // call, as a listener does. The input is not paused.
+    // Errors: kUnavailable: the stream cannot be watched. It is closed, and `accept` is not called.
+    virtual Status attach(std::unique_ptr<DetachedConnection> detached, AcceptHandler accept) = 0;
 
     // Connects and gives the stream to `handler`.
     // Returns:  the connection, owned by this network.

@@ -1,10 +1,13 @@
 // Linux keeps the contracts of env, with io_uring and without.
+#include <cstdint>
+#include <future>
 #include <string>
 #include <utility>
 
 #include <gtest/gtest.h>
 
 #include "env/testing/clock_suite.h"
+#include "env/testing/cores_suite.h"
 #include "env/testing/disk_suite.h"
 #include "env/testing/network_suite.h"
 #include "posix/runtime.h"
@@ -13,7 +16,7 @@
 namespace kvstore::env {
 namespace {
 
-template <bool kUsesIoUring>
+template <bool UsesIoUring, std::uint32_t CoreCount = 1>
 class PosixEnv {
 public:
     [[nodiscard]] Env& env() { return runtime_.env(); }
@@ -25,15 +28,58 @@ public:
 
 private:
     posix::TemporaryFolder folder_;
-    posix::Runtime runtime_{{.root_directory = folder_.path(), .use_io_uring = kUsesIoUring}};
+    posix::Runtime runtime_{
+        {.root_directory = folder_.path(), .use_io_uring = UsesIoUring, .cores = CoreCount}};
 };
 
-using Both = testing::Types<PosixEnv<true>, PosixEnv<false>>;
-using One = testing::Types<PosixEnv<true>>;
+// The suites touch the env between two tasks, so the core's thread is parked then.
+class PosixSecondCore {
+public:
+    PosixSecondCore() { park(); }
+    PosixSecondCore(const PosixSecondCore&) = delete;
+    PosixSecondCore& operator=(const PosixSecondCore&) = delete;
+    ~PosixSecondCore() { release_.set_value(); }
 
-INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvDiskSuite, Both);
-INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvClockSuite, One);
-INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvNetworkSuite, One);
+    [[nodiscard]] Env& env() { return home_.env().cores.env_of(CoreId(1)); }
+    [[nodiscard]] static std::string host() { return "127.0.0.1"; }
+    template <typename T>
+    T block_on(async::Task<T> task) {
+        release_.set_value();
+        if constexpr (std::is_void_v<T>) {
+            block_on_core(home_, CoreId(1), std::move(task));
+            park();
+        } else {
+            T result = block_on_core(home_, CoreId(1), std::move(task));
+            park();
+            return result;
+        }
+    }
+
+private:
+    void park() {
+        release_ = {};
+        std::promise<void> parked;
+        const std::future<void> is_parked = parked.get_future();
+        home_.env().cores.post(
+            CoreId(1), [parked = std::move(parked), released = release_.get_future()]() mutable {
+                parked.set_value();
+                released.wait();
+            });
+        is_parked.wait();
+    }
+
+    PosixEnv<true, 2> home_;
+    std::promise<void> release_;
+};
+
+using Disks = testing::Types<PosixEnv<true>, PosixEnv<false>, PosixSecondCore>;
+using Loops = testing::Types<PosixEnv<true>, PosixSecondCore>;
+using SeveralCores = testing::Types<PosixEnv<true, 8>>;
+
+INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvDiskSuite, Disks);
+INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvClockSuite, Loops);
+INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvNetworkSuite, Loops);
+INSTANTIATE_TYPED_TEST_SUITE_P(Posix, EnvCoresSuite, SeveralCores);
 
 }  // namespace
 }  // namespace kvstore::env

@@ -1,4 +1,4 @@
-// One core on Linux: its event loop, and the env::Env that everything on the core sees.
+// The cores of a node on Linux: an event loop and an env::Env for each.
 #pragma once
 
 #include <chrono>
@@ -30,9 +30,12 @@ struct RuntimeOptions {
     // How often connections are looked at: the idle give memory back, and those that are closing
     // and make no progress are cut off after a few looks.
     Duration sweep_interval = std::chrono::seconds(2);
+    // At least 1. All cores share the root folder and the blocking threads.
+    std::uint32_t cores = 1;
 };
 
-// The loop of one core.
+// Its functions are those of the home core. Each other core runs on a thread of its own for as long
+// as the runtime lives, and is reached through env().cores.
 //
 // Lifetime  Owned by the thread that runs it; outlives everything built on env(). Destroying it
 //           ends every connection that is left with kUnavailable, and waits for blocking work.
@@ -70,14 +73,14 @@ public:
     [[nodiscard]] bool uses_io_uring() const;
 
 private:
-    struct Core;
+    struct State;
 
     template <typename T>
     static async::Task<void> run_into(async::Task<T> task, std::optional<T>* result, bool* is_done);
     static async::Task<void> run_into(async::Task<void> task, bool* is_done);
     void run_until_done(async::Task<void> work, const bool* is_done);
 
-    std::unique_ptr<Core> core_;
+    std::unique_ptr<State> state_;
 };
 
 template <typename T>

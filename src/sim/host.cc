@@ -16,23 +16,33 @@ bool changes_something(DiskCall call) {
 Host::Host(World& world, std::string name, std::uint64_t index)
     : world_(world), name_(std::move(name)), index_(index) {}
 
-Host::~Host() = default;
-
-env::Env& Host::env() {
-    KVSTORE_ASSERT(is_up());
-    return process_->env();
+// The home core ends first: it owns the components, which may use the other cores.
+Host::~Host() {
+    for (std::shared_ptr<internal::Process>& process : processes_) {
+        process.reset();
+    }
 }
 
-void Host::spawn(async::Task<void> task) {
+env::Env& Host::env(env::CoreId core) {
     KVSTORE_ASSERT(is_up());
-    process_->scheduler().post(
+    return processes_[core.value()]->env();
+}
+
+void Host::spawn(async::Task<void> task, env::CoreId core) {
+    KVSTORE_ASSERT(is_up());
+    processes_[core.value()]->scheduler().post(
         [task = std::move(task)]() mutable { async::spawn(std::move(task)); });
-    process_->schedule_turn_if_needed();
+    processes_[core.value()]->schedule_turn_if_needed();
+}
+
+void Host::stall(env::CoreId core, Duration span) {
+    KVSTORE_ASSERT(is_up());
+    processes_[core.value()]->stall_until(world_.now() + span);
 }
 
 void Host::own_shared(std::shared_ptr<void> component) {
     KVSTORE_ASSERT(is_up());
-    process_->own(std::move(component));
+    processes_.front()->own(std::move(component));
 }
 
 std::uint64_t Host::disk_changes() const {

@@ -43,15 +43,20 @@ public:
     [[nodiscard]] const std::string& name() const { return name_; }
     [[nodiscard]] std::uint64_t index() const { return index_; }
     [[nodiscard]] World& world() { return world_; }
-    [[nodiscard]] bool is_up() const { return process_ != nullptr; }
+    [[nodiscard]] bool is_up() const { return !processes_.empty(); }
     // Raised by every restart.
     [[nodiscard]] std::uint64_t life() const { return life_; }
 
+    // Takes effect at the next restart. Requires: at least 1.
+    void set_core_count(std::uint32_t count) { core_count_ = count; }
+
     // The world as this host's program sees it; another one after each restart.
     // Requires: is_up().
-    [[nodiscard]] env::Env& env();
-    // Starts `task` in the host's next turn. Requires: is_up().
-    void spawn(async::Task<void> task);
+    [[nodiscard]] env::Env& env(env::CoreId core = env::kHomeCore);
+    // Starts `task` in the core's next turn. Requires: is_up().
+    void spawn(async::Task<void> task, env::CoreId core = env::kHomeCore);
+    // The core takes no turn for `span`, as when it is busy or has no CPU. Requires: is_up().
+    void stall(env::CoreId core, Duration span);
     // Keeps `component` as long as the process: destroyed with the world when all was stopped,
     // buried by a crash. Requires: is_up().
     template <typename T>
@@ -121,11 +126,14 @@ private:
     DiskFaults disk_faults_;
     DiskOptions disk_options_;
     DurationRange turn_;
+    DurationRange between_cores_;
     Duration wall_skew_{};
     std::array<std::uint64_t, kDiskCallKinds> disk_calls_{};
     std::uint64_t failed_disk_calls_ = 0;
     std::uint64_t crash_at_change_ = 0;
-    std::shared_ptr<internal::Process> process_;
+    std::uint32_t core_count_ = 1;
+    std::vector<std::shared_ptr<internal::Process>>
+        processes_;  // one for each core; none while down
 };
 
 }  // namespace kvstore::sim

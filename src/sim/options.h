@@ -119,6 +119,8 @@ struct WorldOptions {
     DurationRange turn{std::chrono::microseconds(1), std::chrono::microseconds(5)};
     // Wall clocks of new hosts are apart by at most this, either way.
     Duration clock_skew_max = std::chrono::milliseconds(5);
+    // How long work takes from one core of a host to another.
+    DurationRange between_cores{Duration(), std::chrono::microseconds(20)};
 };
 
 }  // namespace kvstore::sim

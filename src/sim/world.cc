@@ -1,5 +1,7 @@
 #include "sim/world.h"
 
+#include <algorithm>
+
 #include "sim/internal/process.h"
 
 namespace kvstore::sim {
@@ -14,18 +16,20 @@ World::World(std::uint64_t seed, WorldOptions options)
 
 World::~World() {
     for (const std::unique_ptr<Host>& host : hosts_) {
-        if (host->process_ != nullptr && !host->process_->is_idle()) {
+        if (!std::ranges::all_of(host->processes_, &Process::is_idle)) {
             crash(*host);
         }
     }
 }
 
-Host& World::add_host(std::string name) {
+Host& World::add_host(std::string name, std::uint32_t cores) {
     KVSTORE_ASSERT(find_host(name) == nullptr);
     hosts_.push_back(std::make_unique<Host>(*this, std::move(name), hosts_.size()));
     Host& host = *hosts_.back();
     host.disk_options_ = options_.disk;
     host.turn_ = options_.turn;
+    host.between_cores_ = options_.between_cores;
+    host.core_count_ = cores;
     const Duration skew_max = options_.clock_skew_max;
     host.wall_skew_ = timeline_.pick({Duration{}, 2 * skew_max}) - skew_max;
     start_process(host);
@@ -44,14 +48,21 @@ Host* World::find_host(std::string_view name) {
 void World::start_process(Host& host) {
     ++host.life_;
     host.is_powered_ = true;
-    host.process_ = std::make_shared<Process>(host, timeline_, wires_, timeline_.random().next());
+    KVSTORE_ASSERT(host.core_count_ > 0);
+    for (std::uint32_t core = 0; core < host.core_count_; ++core) {
+        host.processes_.push_back(
+            std::make_shared<Process>(host, timeline_, wires_, timeline_.random().next()));
+    }
+    for (const auto& process : host.processes_) {
+        process->meet(host.processes_);
+    }
 }
 
 // Work may have been posted from outside a turn, or by one host to another.
 void World::schedule_turns() {
     for (const std::unique_ptr<Host>& host : hosts_) {
-        if (host->process_ != nullptr) {
-            host->process_->schedule_turn_if_needed();
+        for (const auto& process : host->processes_) {
+            process->schedule_turn_if_needed();
         }
     }
 }
@@ -104,7 +115,9 @@ void World::end_streams(Host& host, CrashKind kind) {
 void World::crash(Host& host, CrashKind kind) {
     KVSTORE_ASSERT(host.is_up());
     timeline_.trace(TraceKind::kCrash, host.index(), static_cast<std::uint64_t>(kind));
-    host.process_->die();
+    for (const auto& process : host.processes_) {
+        process->die();
+    }
     end_streams(host, kind);
     if (kind == CrashKind::kPowerLoss) {
         host.names_.crash(timeline_.random(), host.disk_options_.tear_size);
@@ -112,7 +125,9 @@ void World::crash(Host& host, CrashKind kind) {
     } else {
         host.names_.end_all();
     }
-    internal::bury(std::exchange(host.process_, nullptr));
+    for (auto& process : std::exchange(host.processes_, {})) {
+        internal::bury(std::move(process));
+    }
 }
 
 void World::restart(Host& host) {
@@ -136,12 +151,16 @@ void World::restart(Host& host) {
 
 void World::pause(Host& host) {
     KVSTORE_ASSERT(host.is_up());
-    host.process_->pause();
+    for (const auto& process : host.processes_) {
+        process->pause();
+    }
 }
 
 void World::resume(Host& host) {
     KVSTORE_ASSERT(host.is_up());
-    host.process_->resume();
+    for (const auto& process : host.processes_) {
+        process->resume();
+    }
 }
 
 void World::partition(const Host& one, const Host& other) {

@@ -50,7 +50,7 @@ public:
     ~World();
 
     // The name is also the host's network address. Requires: no host has it yet.
-    Host& add_host(std::string name);
+    Host& add_host(std::string name, std::uint32_t cores = 1);
     [[nodiscard]] Host* find_host(std::string_view name);
 
     [[nodiscard]] MonotonicTime now() const { return timeline_.now(); }

@@ -13,7 +13,9 @@
 // The fixture is made anew for each test.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include <gtest/gtest.h>
@@ -34,6 +36,22 @@ inline async::Task<bool> wait_until(Clock* clock, Callback<bool()> is_done) {
         co_await clock->sleep(std::chrono::microseconds(200));
     }
     co_return true;
+}
+
+// Runs `task` on another core of the fixture `home`.
+template <typename Fixture, typename T>
+T block_on_core(Fixture& home, CoreId core, async::Task<T> task) {
+    if constexpr (std::is_void_v<T>) {
+        home.block_on(
+            run_on_core(&home.env(), core, [&task](Env* /*env*/) { return std::move(task); }));
+    } else {
+        const auto keep = [](async::Task<T> work, std::optional<T>* to) -> async::Task<void> {
+            to->emplace(co_await std::move(work));
+        };
+        std::optional<T> result;
+        block_on_core(home, core, keep(std::move(task), &result));
+        return *std::move(result);
+    }
 }
 
 template <typename Fixture>

@@ -7,10 +7,9 @@
 
 namespace kvstore::posix {
 
-BlockingPool::BlockingPool(async::Scheduler& scheduler, unsigned threads_max)
-    : scheduler_(scheduler), threads_max_(std::max(threads_max, 1U)) {}
+BlockingThreads::BlockingThreads(unsigned threads_max) : threads_max_(std::max(threads_max, 1U)) {}
 
-BlockingPool::~BlockingPool() {
+void BlockingThreads::finish() {
     {
         const std::lock_guard lock(mutex_);
         is_stopping_ = true;
@@ -19,18 +18,19 @@ BlockingPool::~BlockingPool() {
     for (std::thread& thread : threads_) {
         thread.join();
     }
+    threads_.clear();
 }
 
 async::Task<void> BlockingPool::run(Callback<void()> work) {
     async::OneShot<bool> done(scheduler_);
-    submit([this, &work, &done] {
+    threads_.submit([this, &work, &done] {
         work();
         scheduler_.post_from_any_thread([&done] { done.set(true); });
     });
     co_await done;
 }
 
-void BlockingPool::submit(Callback<void()> work) {
+void BlockingThreads::submit(Callback<void()> work) {
     {
         const std::lock_guard lock(mutex_);
         queue_.push_back(std::move(work));
@@ -41,7 +41,7 @@ void BlockingPool::submit(Callback<void()> work) {
     changed_.notify_one();
 }
 
-void BlockingPool::run_thread() {
+void BlockingThreads::run_thread() {
     std::unique_lock lock(mutex_);
     while (true) {
         ++idle_count_;

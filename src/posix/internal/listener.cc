@@ -142,12 +142,7 @@ bool Listener::accept_one() {
     }
     PosixConnection& connection = **adopted;
     const std::shared_ptr<env::AcceptHandler> accept = accept_;
-    std::unique_ptr<env::ConnectionHandler> handler = (*accept)(connection);
-    if (handler == nullptr) {
-        connection.close(env::Connection::CloseMode::kNow);
-    } else {
-        connection.set_handler(std::move(handler));
-    }
+    connection.set_handler((*accept)(connection));
     return true;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "env/duplex_handler.h"
+#include "posix/internal/detached_socket.h"
 #include "posix/internal/endpoint.h"
 #include "posix/internal/errors.h"
 #include "posix/internal/posix_network.h"
@@ -48,6 +49,9 @@ PosixConnection::~PosixConnection() {
 
 void PosixConnection::set_handler(std::unique_ptr<env::ConnectionHandler> handler) {
     handler_ = std::move(handler);
+    if (handler_ == nullptr) {
+        close(CloseMode::kNow);
+    }
 }
 
 const env::Address& PosixConnection::local() const {
@@ -109,6 +113,17 @@ void PosixConnection::close(CloseMode mode) {
     }
     clear_output(output_);
     flush_later();
+}
+
+std::unique_ptr<env::DetachedConnection> PosixConnection::detach() {
+    if (state_ != State::kOpen || input_has_ended_ || !input_.empty() || output_size() > 0) {
+        return nullptr;
+    }
+    network_.reactor().remove(descriptor_, *this);
+    auto detached = std::make_unique<DetachedSocket>(
+        std::exchange(descriptor_, -1), peer_, network_.connection_count());
+    end(Status());
+    return detached;
 }
 
 void PosixConnection::on_ready(std::uint32_t events) {

@@ -41,6 +41,7 @@ public:
     PosixConnection& operator=(const PosixConnection&) = delete;
     ~PosixConnection() override;
 
+    // Null refuses the connection.
     void set_handler(std::unique_ptr<env::ConnectionHandler> handler);
     [[nodiscard]] int descriptor() const { return descriptor_; }
 
@@ -53,6 +54,7 @@ public:
     void pause_input() override { is_paused_ = true; }
     void resume_input() override;
     void close(CloseMode mode) override;
+    [[nodiscard]] std::unique_ptr<env::DetachedConnection> detach() override;
     [[nodiscard]] const env::Address& peer() const override { return peer_; }
     [[nodiscard]] const env::Address& local() const override;
 

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "posix/internal/asio_services.h"
 #include "posix/internal/connect_attempt.h"
+#include "posix/internal/detached_socket.h"
 #include "posix/internal/errors.h"
 #include "posix/internal/listener.h"
 #include "posix/internal/socket_options.h"
@@ -75,6 +76,7 @@ Result<PosixConnection*> PosixNetwork::adopt(int descriptor, env::Address peer) 
     KVSTORE_TRY_OK(world_.reactor.add(descriptor, kConnectionEvents, *connection));
     connection->position = connections_.size();
     connections_.push_back(std::move(connection));
+    ++world_.connection_count;
     if (sweep_timer_ == env::TimerId()) {
         sweep_timer_ = world_.clock.start_timer(world_.clock.now() + limits_.sweep_interval,
                                                 [this] { sweep(); });
@@ -82,10 +84,22 @@ Result<PosixConnection*> PosixNetwork::adopt(int descriptor, env::Address peer) 
     return connections_.back().get();
 }
 
+Status PosixNetwork::attach(std::unique_ptr<env::DetachedConnection> detached,
+                            env::AcceptHandler accept) {
+    if (is_stopped_) {
+        return {Code::kUnavailable, "the network has stopped"};
+    }
+    // epoll reports a socket that is ready when it is added, so bytes that came on the way are read.
+    auto& socket = dynamic_cast<DetachedSocket&>(*detached);
+    KVSTORE_TRY(PosixConnection* const connection, adopt(socket.release(), socket.peer()));
+    connection->set_handler(accept(*connection));
+    return {};
+}
+
 bool PosixNetwork::has_descriptors_to_spare(bool is_preferred) const {
     rlimit limit = {};
     return ::getrlimit(RLIMIT_NOFILE, &limit) != 0 ||
-           connections_.size() <
+           world_.connection_count <
                limit.rlim_cur - limit.rlim_cur / (is_preferred ? 2 * kShareOfFiles : kShareOfFiles);
 }
 
@@ -230,6 +244,7 @@ void PosixNetwork::destroy(PosixConnection& connection) {
         connections_[position]->position = position;
     }
     connections_.pop_back();
+    --world_.connection_count;
 }
 
 void PosixNetwork::sweep() {

@@ -1,6 +1,7 @@
 // Streams on Linux: the connections and listeners of one core.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <vector>
@@ -25,6 +26,7 @@ public:
         Reactor& reactor;
         PosixClock& clock;
         AsioServices& services;
+        std::atomic<std::size_t>& connection_count;  // of all cores
     };
     struct Limits {
         std::size_t input_bytes_max = 0;
@@ -38,6 +40,8 @@ public:
 
     Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
                                                   env::AcceptHandler accept) override;
+    Status attach(std::unique_ptr<env::DetachedConnection> detached,
+                  env::AcceptHandler accept) override;
     async::Task<Result<env::Connection*>> connect(env::Address address,
                                                   std::unique_ptr<env::ConnectionHandler> handler,
                                                   async::Deadline deadline) override;
@@ -61,6 +65,9 @@ public:
     [[nodiscard]] async::Scheduler& scheduler() const { return world_.scheduler; }
     [[nodiscard]] Reactor& reactor() const { return world_.reactor; }
     [[nodiscard]] std::size_t input_bytes_max() const { return limits_.input_bytes_max; }
+    [[nodiscard]] std::atomic<std::size_t>& connection_count() const {
+        return world_.connection_count;
+    }
     void read_later(PosixConnection& connection);
     void retire(PosixConnection& connection);
 

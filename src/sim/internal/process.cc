@@ -60,13 +60,34 @@ Process::Process(Host& host, Timeline& timeline, Wires& wires, std::uint64_t see
            .clock = clock_,
            .disk = disk_,
            .network = network_,
-           .entropy = entropy_} {}
+           .entropy = entropy_,
+           .cores = *this} {}
 
 Process::~Process() {
     // Later components stand on earlier ones.
     while (!owned_.empty()) {
         owned_.pop_back();
     }
+}
+
+void Process::meet(const std::vector<std::shared_ptr<Process>>& all) {
+    for (const auto& process : all) {
+        if (process.get() == this) {
+            id_ = env::CoreId(count());
+        }
+        siblings_.push_back(process.get());
+    }
+    last_arrivals_.resize(all.size());
+}
+
+void Process::stall_until(MonotonicTime end) {
+    stalled_until_ = std::max(stalled_until_, end);
+}
+
+void Process::post(env::CoreId core, Callback<void()> work) {
+    MonotonicTime& arrival = last_arrivals_[core.value()];
+    arrival = std::max(arrival, timeline_.now() + timeline_.pick(host_.between_cores_));
+    siblings_[core.value()]->at(arrival, std::move(work));
 }
 
 Timeline::Key Process::at(MonotonicTime when, Callback<void()> action) {
@@ -91,15 +112,17 @@ void Process::schedule_turn_if_needed() {
     }
     is_turn_scheduled_ = true;
     // Owned by nobody, so that a pause does not hold the turn itself back as an event.
-    timeline_.add(std::max(timeline_.now(), busy_until_), nullptr, [this] { run_turn(); });
+    timeline_.add(std::max({timeline_.now(), busy_until_, stalled_until_}),
+                  /*owner=*/nullptr,
+                  [this] { run_turn(); });
 }
 
 void Process::run_turn() {
     is_turn_scheduled_ = false;
-    if (!is_alive_ || is_paused_) {
+    if (!is_alive_ || is_paused_ || timeline_.now() < stalled_until_) {
         return;
     }
-    timeline_.trace(TraceKind::kTurn, host_.index());
+    timeline_.trace(TraceKind::kTurn, host_.index(), id_.value());
     scheduler_.run_turn();
     busy_until_ = timeline_.now() + timeline_.pick(host_.turn_);
 }

@@ -1,5 +1,5 @@
-// One run of a host's program, from its start to its end or to a crash: a core's scheduler and its
-// four doors.
+// One core of a host's program, from its start to its end or to a crash: a scheduler and its four
+// doors. The cores of a host share its disk and ports, and die together.
 #pragma once
 
 #include <coroutine>
@@ -56,18 +56,21 @@ private:
 // Lifetime  Owned by its host while it runs; in the morgue after a crash.
 // Never     Runs anything once it is dead. Calls on its doors then end in nothing: they do not
 //           return, and the world does not see them.
-class Process {
+class Process final : private env::Cores {
 public:
     Process(Host& host, Timeline& timeline, Wires& wires, std::uint64_t seed);
     Process(const Process&) = delete;
     Process& operator=(const Process&) = delete;
-    ~Process();
+    ~Process() override;
 
     [[nodiscard]] Host& host() { return host_; }
     [[nodiscard]] Timeline& timeline() { return timeline_; }
     [[nodiscard]] env::Env& env() { return env_; }
     [[nodiscard]] async::Scheduler& scheduler() { return scheduler_; }
     [[nodiscard]] SimNetwork& network() { return network_; }
+    [[nodiscard]] SimDisk& disk() { return disk_; }
+    // All cores of this run, home first.
+    [[nodiscard]] const std::vector<Process*>& siblings() const { return siblings_; }
     [[nodiscard]] bool is_alive() const { return is_alive_; }
     [[nodiscard]] bool is_paused() const { return is_paused_; }
 
@@ -90,6 +93,8 @@ public:
     [[nodiscard]] DelayAwaiter delay(Duration span) { return DelayAwaiter{*this, span}; }
 
     // For the world.
+    void meet(const std::vector<std::shared_ptr<Process>>& all);
+    void stall_until(MonotonicTime end);
     void take_event(Callback<void()> action);
     void schedule_turn_if_needed();
     void pause() { is_paused_ = true; }
@@ -101,6 +106,14 @@ public:
     void own(std::shared_ptr<void> component) { owned_.push_back(std::move(component)); }
 
 private:
+    [[nodiscard]] std::uint32_t count() const override {
+        return static_cast<std::uint32_t>(siblings_.size());
+    }
+    [[nodiscard]] env::CoreId self() const override { return id_; }
+    [[nodiscard]] env::Env& env_of(env::CoreId core) const override {
+        return siblings_[core.value()]->env_;
+    }
+    void post(env::CoreId core, Callback<void()> work) override;
     void run_turn();
 
     Host& host_;
@@ -111,6 +124,10 @@ private:
     SimNetwork network_;
     SimEntropy entropy_;
     env::Env env_;
+    env::CoreId id_;
+    std::vector<Process*> siblings_;
+    std::vector<MonotonicTime> last_arrivals_;  // of the posts to each sibling
+    MonotonicTime stalled_until_;
     bool is_alive_ = true;
     bool is_paused_ = false;
     bool is_turn_scheduled_ = false;

@@ -33,8 +33,26 @@ void SimConnection::start(std::unique_ptr<env::ConnectionHandler> handler) {
 }
 
 void SimConnection::refuse() {
+    if (!std::exchange(is_finished_, true)) {
+        stream_->close(side_);
+    }
+}
+
+std::unique_ptr<env::DetachedConnection> SimConnection::detach() {
+    if (is_closing_ || is_finished_ || has_told_end_ || !input().empty() || output_size() > 0) {
+        return nullptr;
+    }
+    auto detached = std::make_unique<DetachedStream>();
+    detached->stream = stream_;
+    detached->side = side_;
+    detached->local = local_;
+    detached->peer = peer_;
+    is_closing_ = true;
+    if (handler_ != nullptr) {
+        finish(Status());
+    }
     is_finished_ = true;
-    stream_->close(side_);
+    return detached;
 }
 
 void SimConnection::consume(std::size_t size) {
@@ -51,12 +69,9 @@ void SimConnection::flush_later() {
 }
 
 void SimConnection::resume_input() {
-    if (!is_paused_) {
-        return;
+    if (std::exchange(is_paused_, false) && !is_finished_) {
+        stream_->attach(side_, &network_.process(), this);
     }
-    is_paused_ = false;
-    stream_->attach(
-        side_, is_finished_ ? nullptr : &network_.process(), is_finished_ ? nullptr : this);
 }
 
 bool SimConnection::can_read() const {

@@ -13,6 +13,22 @@ namespace kvstore::sim::internal {
 
 class SimNetwork;
 
+struct DetachedStream final : env::DetachedConnection {
+    DetachedStream() = default;
+    DetachedStream(const DetachedStream&) = delete;
+    DetachedStream& operator=(const DetachedStream&) = delete;
+    ~DetachedStream() override {
+        if (stream != nullptr) {
+            stream->close(side);
+        }
+    }
+
+    std::shared_ptr<Stream> stream;  // null once it is attached
+    Side side = Side::kServer;
+    env::Address local;
+    env::Address peer;
+};
+
 // Lifetime    Owned by its network until on_closed() has returned.
 // Invariants  the handler is called in turns of the core only, never from inside a call on the
 //             connection.
@@ -47,6 +63,7 @@ public:
     void pause_input() override { is_paused_ = true; }
     void resume_input() override;
     void close(CloseMode mode) override;
+    [[nodiscard]] std::unique_ptr<env::DetachedConnection> detach() override;
     [[nodiscard]] const env::Address& peer() const override { return peer_; }
     [[nodiscard]] const env::Address& local() const override { return local_; }
 

@@ -270,16 +270,20 @@ async::Task<Status> SimDisk::sync_directory(std::string path) {
     co_return Status();
 }
 
+std::set<std::string>& SimDisk::locks() {
+    return process_.siblings().front()->disk().locks_;
+}
+
 Result<std::unique_ptr<env::FileLock>> SimDisk::lock_now(const std::string& path) {
     KVSTORE_TRY(const Place place, names_.place(path));
-    if (locks_.contains(path)) {
+    if (locks().contains(path)) {
         return Status(Code::kConflict,
                       path + ": is locked by this process of host " + process_.host().name());
     }
     if (names_.find(path) == nullptr) {
         names_.create(place, false);
     }
-    locks_.insert(path);
+    locks().insert(path);
     return std::unique_ptr<env::FileLock>(std::make_unique<SimFileLock>(*this, path));
 }
 

@@ -51,9 +51,11 @@ public:
     void note_failure();
     // What a call gets that would change a read-only disk.
     Status read_only(const std::string& path);
-    void unlock(const std::string& path) { locks_.erase(path); }
+    void unlock(const std::string& path) { locks().erase(path); }
 
 private:
+    // The home core keeps the locks of all cores.
+    [[nodiscard]] std::set<std::string>& locks();
     Result<std::unique_ptr<env::File>> open_now(const std::string& path, env::OpenOptions options);
     Status create_directories_now(const std::string& path);
     Status rename_now(const std::string& from, const std::string& to);

@@ -1,5 +1,6 @@
 #include "sim/internal/sim_network.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -53,12 +54,18 @@ bool SimNetwork::is_local(const std::string& host) const {
            host == "localhost" || host.starts_with("127.");
 }
 
+bool SimNetwork::is_taken(std::uint16_t port) const {
+    return std::ranges::any_of(process_.siblings(), [port](Process* core) {
+        return core->network().listeners_.contains(port);
+    });
+}
+
 std::uint16_t SimNetwork::take_free_port() {
+    std::uint16_t& port = process_.siblings().front()->network().last_port_;
     do {
-        last_port_ = last_port_ == 65'535 ? std::uint16_t{49'152}
-                                          : static_cast<std::uint16_t>(last_port_ + 1);
-    } while (listeners_.contains(last_port_));
-    return last_port_;
+        port = port == 65'535 ? std::uint16_t{49'152} : static_cast<std::uint16_t>(port + 1);
+    } while (is_taken(port));
+    return port;
 }
 
 Result<std::unique_ptr<env::Listener>> SimNetwork::listen(const env::Address& address,
@@ -70,7 +77,7 @@ Result<std::unique_ptr<env::Listener>> SimNetwork::listen(const env::Address& ad
     if (local.port == 0) {
         local.port = take_free_port();
     }
-    if (listeners_.contains(local.port)) {
+    if (is_taken(local.port)) {
         return Status(Code::kAlreadyExists, local.to_string() + ": the port is taken");
     }
     listeners_.emplace(local.port,
@@ -117,9 +124,21 @@ void SimNetwork::accept(std::uint64_t listener,
         stream->reset(Side::kServer);
         return;
     }
-    SimConnection& connection =
-        add_connection(stream, Side::kServer, std::move(local), std::move(peer));
-    std::unique_ptr<env::ConnectionHandler> handler = at->second.accept(connection);
+    offer(add_connection(stream, Side::kServer, std::move(local), std::move(peer)),
+          at->second.accept);
+}
+
+Status SimNetwork::attach(std::unique_ptr<env::DetachedConnection> detached,
+                          env::AcceptHandler accept) {
+    auto& end = dynamic_cast<DetachedStream&>(*detached);
+    const std::shared_ptr<Stream> stream = std::exchange(end.stream, nullptr);
+    offer(add_connection(stream, end.side, end.local, end.peer), accept);
+    stream->tell_if_broken(end.side);
+    return {};
+}
+
+void SimNetwork::offer(SimConnection& connection, env::AcceptHandler& accept) {
+    std::unique_ptr<env::ConnectionHandler> handler = accept(connection);
     if (handler == nullptr) {
         connection.refuse();
         forget(connection.id());
@@ -139,10 +158,10 @@ void SimNetwork::answer_handshake(const std::shared_ptr<Handshake>& handshake) {
         return;
     }
     auto stream = wires_.open(here, peer);
-    Process* process = peer.process_.get();
-    const bool is_taken =
-        process != nullptr &&
-        process->network().take_handshake(handshake->address.port, stream, handshake->local_port);
+    const bool is_taken = std::ranges::any_of(peer.processes_, [&](const auto& core) {
+        return core->network().take_handshake(
+            handshake->address.port, stream, handshake->local_port);
+    });
     if (is_taken) {
         handshake->stream = std::move(stream);
     }

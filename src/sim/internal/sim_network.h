@@ -19,6 +19,8 @@ public:
 
     Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
                                                   env::AcceptHandler accept) override;
+    Status attach(std::unique_ptr<env::DetachedConnection> detached,
+                  env::AcceptHandler accept) override;
     async::Task<Result<env::Connection*>> connect(env::Address address,
                                                   std::unique_ptr<env::ConnectionHandler> handler,
                                                   async::Deadline deadline) override;
@@ -47,6 +49,8 @@ private:
                 const std::shared_ptr<Stream>& stream,
                 env::Address local,
                 env::Address peer);
+    void offer(SimConnection& connection, env::AcceptHandler& accept);
+    [[nodiscard]] bool is_taken(std::uint16_t port) const;
     SimConnection& add_connection(const std::shared_ptr<Stream>& stream,
                                   Side side,
                                   env::Address local,

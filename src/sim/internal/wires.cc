@@ -29,8 +29,9 @@ void Stream::tell(Side side, Tell tell_user) {
     if (process == nullptr || !process->is_alive()) {
         return;
     }
-    process->after(Duration{}, [stream = shared_from_this(), side, tell_user] {
-        if (StreamUser* user = stream->end(side).user; user != nullptr) {
+    process->after(Duration{}, [stream = shared_from_this(), side, process, tell_user] {
+        StreamUser* const user = stream->end(side).user;
+        if (user != nullptr && stream->end(side).process == process) {
             tell_user(*user);
         }
     });
@@ -234,6 +235,14 @@ void Stream::break_end(Side side, const Status& reason) {
     broken.is_stalled = false;
     if (was_open) {
         tell(side, [reason](StreamUser& user) { user.on_broken(reason); });
+    }
+}
+
+void Stream::tell_if_broken(Side side) {
+    if (end(side).is_closed) {
+        tell(side, [](StreamUser& user) {
+            user.on_broken(Status(Code::kUnavailable, "connection reset by peer"));
+        });
     }
 }
 

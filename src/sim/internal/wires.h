@@ -70,6 +70,8 @@ public:
     void fall_silent(Side side);
     // This end learns that the connection is over.
     void break_end(Side side, const Status& reason);
+    // Tells a new user of the end about a break that came before it.
+    void tell_if_broken(Side side);
 
     [[nodiscard]] Host& host(Side side) const { return *end(side).host; }
     [[nodiscard]] bool is_silent(Side side) const { return end(side).is_silent; }

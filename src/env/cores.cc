@@ -1,0 +1,40 @@
+#include "env/cores.h"
+
+#include "async/sync.h"
+#include "env/env.h"
+
+namespace kvstore::env {
+namespace {
+
+async::Task<void> work_and_report(Env* env,
+                                  CoreWork* work,
+                                  CoreId caller,
+                                  async::OneShot<bool>* done) {
+    co_await (*work)(env);
+    env->cores.post(caller, [done] { done->set(/*value=*/true); });
+}
+
+async::Task<void> visit_core(Env* env, CoreId core, CoreWork* work) {
+    async::OneShot<bool> done(env->scheduler);
+    env->cores.post(core,
+                    [there = &env->cores.env_of(core), work, caller = env->cores.self(), &done] {
+                        async::spawn(work_and_report(there, work, caller, &done));
+                    });
+    co_await done;
+}
+
+}  // namespace
+
+async::Task<void> run_on_core(Env* env, CoreId core, CoreWork work) {
+    co_await visit_core(env, core, &work);
+}
+
+async::Task<void> run_on_all_cores(Env* env, CoreWork work) {
+    async::Gate visits(env->scheduler);
+    for (std::uint32_t core = 0; core < env->cores.count(); ++core) {
+        visits.spawn(visit_core(env, CoreId(core), &work));
+    }
+    co_await visits.close();
+}
+
+}  // namespace kvstore::env

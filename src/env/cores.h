@@ -1,0 +1,46 @@
+// The cores of one node, as one of them sees them.
+#pragma once
+
+#include <cstdint>
+
+#include "async/task.h"
+#include "base/callback.h"
+#include "base/id.h"
+
+namespace kvstore::env {
+
+struct Env;
+
+// Cores are numbered from 0. The numbers mean nothing outside the process.
+using CoreId = StrongId<struct CoreIdTag, std::uint32_t>;
+// The home core starts and stops the node.
+inline constexpr CoreId kHomeCore{0};
+
+// Runs on  One core; each core has its own.
+class Cores {
+public:
+    virtual ~Cores() = default;
+
+    // Does not change while the process lives.
+    [[nodiscard]] virtual std::uint32_t count() const = 0;
+    [[nodiscard]] virtual CoreId self() const = 0;
+    // Any core may pass the reference on, but only `core` may call into it.
+    [[nodiscard]] virtual Env& env_of(CoreId core) const = 0;
+
+    // Runs `work` in a later turn of `core`, after the work that this core posted there before.
+    // The work sees everything that this core wrote before the call. Never waits and has no bound:
+    // requests of clients go through a CoreLink (core_link.h).
+    virtual void post(CoreId core, Callback<void()> work) = 0;
+};
+
+// Makes the task for a core, on that core. The callback outlives its tasks.
+using CoreWork = Callback<async::Task<void>(Env* env)>;
+
+// Suspends: until the task of `work` has ended on `core`, which may be the caller's own.
+async::Task<void> run_on_core(Env* env, CoreId core, CoreWork work);
+
+// Runs `work` on all cores at the same time, so it must not change its own captures.
+// Suspends: until it has ended on all of them.
+async::Task<void> run_on_all_cores(Env* env, CoreWork work);
+
+}  // namespace kvstore::env

@@ -1,0 +1,103 @@
+#include "posix/internal/core_loop.h"
+
+#include <utility>
+
+#include "base/assert.h"
+
+namespace kvstore::posix {
+namespace {
+
+// Bounds the work that on_closed() and ended waits may still do when a loop ends.
+constexpr int kFarewellTurnsMax = 1000;
+
+}  // namespace
+
+CoreLoop::CoreLoop(const RuntimeOptions& options, SharedByCores& shared, env::CoreId id)
+    : shared_(shared),
+      id_(id),
+      scheduler_([this] { reactor_.wake(); }),
+      pool_(scheduler_, shared.blocking),
+      io_pool_(scheduler_, shared.file_io),
+      pool_io_(io_pool_),
+      uring_io_(options.use_io_uring ? UringFileIo::try_open(scheduler_, reactor_) : nullptr),
+      services_(scheduler_),
+      disk_(options.root_directory,
+            pool_,
+            uring_io_ != nullptr ? static_cast<FileIo&>(*uring_io_) : pool_io_),
+      network_(
+          {.scheduler = scheduler_,
+           .reactor = reactor_,
+           .clock = clock_,
+           .services = services_,
+           .connection_count = shared.connection_count},
+          {.input_bytes_max = options.input_bytes_max, .sweep_interval = options.sweep_interval}),
+      env_{.scheduler = scheduler_,
+           .clock = clock_,
+           .disk = disk_,
+           .network = network_,
+           .entropy = entropy_,
+           .cores = *this} {}
+
+void CoreLoop::run_until(const bool* is_done) {
+    KVSTORE_ASSERT(!is_running_);
+    is_running_ = true;
+    clock_.refresh();
+    while (!*is_done) {
+        run_turn();
+    }
+    is_running_ = false;
+}
+
+void CoreLoop::run() {
+    is_stopped_ = false;
+    run_until(&is_stopped_);
+}
+
+void CoreLoop::end() {
+    KVSTORE_ASSERT(!is_running_);
+    network_.stop();
+    for (int i = 0; i < kFarewellTurnsMax && scheduler_.has_work(); ++i) {
+        scheduler_.run_turn();
+    }
+}
+
+void CoreLoop::post(env::CoreId core, Callback<void()> work) {
+    shared_.loops[core.value()]->scheduler_.post_from_any_thread(std::move(work));
+}
+
+void CoreLoop::run_turn() {
+    // Announced before looking for work: what other threads post from here on wakes us, and what
+    // they posted before is seen.
+    reactor_.prepare_to_sleep();
+    Duration timeout = Duration::zero();
+    if (scheduler_.has_work() || network_.has_unread()) {
+        reactor_.woke_up();
+    } else {
+        // As of now rather than of the turn's beginning, which may be a while ago.
+        clock_.refresh();
+        timeout = clock_.until_next_timer().value_or(Duration(-1));
+    }
+    const bool has_events = reactor_.wait(timeout);
+    reactor_.woke_up();
+    clock_.refresh();
+    // The kernel may have ended the wait to hand over completions, without an event: it makes one
+    // afterwards, which would cost a turn of its own.
+    const bool has_completions = uring_io_ != nullptr && uring_io_->has_completions();
+    // Inside the turn, so that whatever events cause is seen by its end.
+    if (has_events || has_completions || clock_.has_due_timer() || network_.has_unread()) {
+        scheduler_.post([this] { take_in_events(); });
+    }
+    scheduler_.run_turn();
+}
+
+void CoreLoop::take_in_events() {
+    // What is left of the last turn comes first; what this turn leaves waits for the next one.
+    network_.read_unread();
+    reactor_.dispatch();
+    if (uring_io_ != nullptr) {
+        uring_io_->take_completions();
+    }
+    clock_.fire_due_timers();
+}
+
+}  // namespace kvstore::posix

@@ -1,0 +1,88 @@
+// The event loop of one core, and the env::Env that everything on the core sees.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "env/env.h"
+#include "posix/internal/asio_services.h"
+#include "posix/internal/blocking_pool.h"
+#include "posix/internal/pool_file_io.h"
+#include "posix/internal/posix_clock.h"
+#include "posix/internal/posix_disk.h"
+#include "posix/internal/posix_entropy.h"
+#include "posix/internal/posix_network.h"
+#include "posix/internal/reactor.h"
+#include "posix/internal/uring_file_io.h"
+#include "posix/runtime.h"
+
+namespace kvstore::posix {
+
+class CoreLoop;
+
+// The parts that exist once for all cores of a runtime.
+struct SharedByCores {
+    explicit SharedByCores(unsigned threads_max) : blocking(threads_max), file_io(threads_max) {}
+
+    BlockingThreads blocking;
+    // A write of the log waits for no engine that has a table to write.
+    BlockingThreads file_io;
+    std::atomic<std::size_t> connection_count{0};
+    // Complete before any loop runs.
+    std::vector<std::unique_ptr<CoreLoop>> loops;
+};
+
+// Lifetime  Outlives every thread that can post to it.
+// Runs on   One thread at a time.
+class CoreLoop final : private env::Cores {
+public:
+    CoreLoop(const RuntimeOptions& options, SharedByCores& shared, env::CoreId id);
+
+    [[nodiscard]] env::Env& env() { return env_; }
+    [[nodiscard]] AsioServices& services() { return services_; }
+    [[nodiscard]] bool uses_io_uring() const { return uring_io_ != nullptr; }
+
+    // Runs turns until one of them sets `*is_done`.
+    void run_until(const bool* is_done);
+    // Runs turns until one of them calls stop().
+    void run();
+    void stop() { is_stopped_ = true; }
+    // Ends all connections, and runs the work that follows from that.
+    void end();
+
+private:
+    [[nodiscard]] std::uint32_t count() const override {
+        return static_cast<std::uint32_t>(shared_.loops.size());
+    }
+    [[nodiscard]] env::CoreId self() const override { return id_; }
+    [[nodiscard]] env::Env& env_of(env::CoreId core) const override {
+        return shared_.loops[core.value()]->env_;
+    }
+    void post(env::CoreId core, Callback<void()> work) override;
+
+    // Waits for events, unless there is work at hand, and runs one turn.
+    void run_turn();
+    void take_in_events();
+
+    SharedByCores& shared_;
+    env::CoreId id_;
+    Reactor reactor_;
+    PosixClock clock_;
+    async::Scheduler scheduler_;
+    BlockingPool pool_;
+    BlockingPool io_pool_;
+    PoolFileIo pool_io_;
+    std::unique_ptr<UringFileIo> uring_io_;  // null where the kernel has none
+    AsioServices services_;                  // its thread posts to the scheduler, so it ends first
+    PosixEntropy entropy_;
+    PosixDisk disk_;
+    PosixNetwork network_;
+    env::Env env_;
+    bool is_running_ = false;
+    bool is_stopped_ = false;
+};
+
+}  // namespace kvstore::posix
