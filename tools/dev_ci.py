@@ -19,7 +19,7 @@ FAULT_SETTINGS = {"KVSTORE_CHAOS_SECONDS": "300", "KVSTORE_LONG": "1"}
 # Those that stage_dev() leaves out, for want of KVSTORE_LONG.
 LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader"}
 # Where threads meet: the modules that the thread sanitizer is about.
-TSAN_MODULES = ("async", "metrics")
+TSAN_MODULES = ("async", "metrics", "posix")
 SEEDS = 300
 CLUSTER_SEEDS = 500
 FUZZ_SECONDS = 15

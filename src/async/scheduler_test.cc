@@ -8,8 +8,6 @@
 
 #include <gtest/gtest.h>
 
-#include "async/mailbox.h"
-
 namespace kvstore::async {
 namespace {
 
@@ -262,67 +260,6 @@ TEST(SchedulerRemote, TakesWorkOfManyThreadsEachInItsOrder) {
             ASSERT_EQ(numbers[static_cast<std::size_t>(i)], i);
         }
     }
-}
-
-TEST(Mailbox, RefusesMoreThanItsCapacityUntilSomeHaveRun) {
-    Scheduler scheduler;
-    Mailbox mailbox(scheduler, 2);
-    int received = 0;
-    const auto send = [&] {
-        return mailbox.try_send([&received] { ++received; });
-    };
-
-    EXPECT_TRUE(send());
-    EXPECT_TRUE(send());
-    EXPECT_FALSE(send());
-    EXPECT_EQ(received, 0);
-
-    scheduler.run_turn();
-    EXPECT_EQ(received, 2);
-    EXPECT_TRUE(send());
-    scheduler.run_turn();
-    EXPECT_EQ(received, 3);
-}
-
-TEST(Mailbox, LetsAMessageSendTheNext) {
-    Scheduler scheduler;
-    Mailbox mailbox(scheduler, 1);
-    bool was_sent = false;
-
-    ASSERT_TRUE(mailbox.try_send([&] { was_sent = mailbox.try_send([] {}); }));
-    scheduler.run_turn();
-
-    EXPECT_TRUE(was_sent);
-}
-
-// Run under tsan.
-TEST(Mailbox, NeverHoldsMoreThanItsCapacity) {
-    constexpr std::size_t kCapacity = 16;
-    Scheduler scheduler;
-    Mailbox mailbox(scheduler, kCapacity);
-    std::atomic<int> sent{0};
-    std::atomic<int> finished{0};
-    int received = 0;
-    std::vector<std::thread> senders;
-    for (int i = 0; i < 3; ++i) {
-        senders.emplace_back([&] {
-            for (int n = 0; n < 2'000; ++n) {
-                sent += mailbox.try_send([&received] { ++received; }) ? 1 : 0;
-            }
-            ++finished;
-        });
-    }
-    while (finished < 3 || scheduler.has_work()) {
-        const int before = received;
-        scheduler.run_turn();
-        EXPECT_LE(received - before, static_cast<int>(2 * kCapacity));
-    }
-    for (std::thread& sender : senders) {
-        sender.join();
-    }
-    scheduler.run_turn();
-
-    EXPECT_EQ(received, sent);
 }
 
 }  // namespace

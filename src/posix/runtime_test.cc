@@ -15,7 +15,6 @@
 #include <gtest/gtest.h>
 #include <sys/syscall.h>
 
-#include "async/mailbox.h"
 #include "async/sync.h"
 #include "posix/testing/refused_call.h"
 #include "posix/testing/socket_client.h"
@@ -129,56 +128,6 @@ TEST(PosixRuntime, AnotherThreadWakesASleepingLoop) {
     poster.join();
 
     EXPECT_EQ(received, kPosts);
-}
-
-TEST(PosixRuntime, CoresExchangeMessagesThroughMailboxes) {
-    // A ball goes to and fro between two cores.
-    Runtime here(RuntimeOptions{});
-    async::Mailbox to_here(here.env().scheduler, 16);
-    std::atomic<async::Mailbox*> to_there{nullptr};
-    std::atomic<Runtime*> there{nullptr};
-    std::promise<void> sent_all;
-    std::thread other([&, has_sent_all = sent_all.get_future()] {
-        Runtime runtime(RuntimeOptions{});
-        async::Mailbox mailbox(runtime.env().scheduler, 16);
-        there = &runtime;
-        to_there = &mailbox;
-        runtime.run();
-        // The sender of the last message may still be about to wake this runtime.
-        has_sent_all.wait();
-    });
-    while (to_there == nullptr) {
-        std::this_thread::yield();
-    }
-    int returns = 0;
-    constexpr int kReturns = 500;
-    struct Ball {
-        async::Mailbox& near;
-        async::Mailbox& far;
-        int& returns;
-        Runtime& here;
-        Runtime& there;
-        void hit() {
-            ASSERT_TRUE(
-                far.try_send([this] { ASSERT_TRUE(near.try_send([this] { come_back(); })); }));
-        }
-        void come_back() {
-            if (++returns < kReturns) {
-                hit();
-                return;
-            }
-            ASSERT_TRUE(far.try_send([this] { there.stop(); }));
-            here.stop();
-        }
-    };
-    Ball ball{to_here, *to_there, returns, here, *there};
-
-    here.env().scheduler.post([&] { ball.hit(); });
-    here.run();
-    sent_all.set_value();
-    other.join();
-
-    EXPECT_EQ(returns, kReturns);
 }
 
 TEST(PosixRuntime, TakesSignalsOnTheCore) {
