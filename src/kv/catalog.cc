@@ -464,7 +464,9 @@ async::Task<Result<KeyspaceInfo>> Kv::Catalog::change_once(std::string name,
                                                            KeyspaceChange change) {
     KVSTORE_CO_TRY_OK(co_await refresh());
     const KeyspaceHandle handle = find(name);
-    if (handle == nullptr) {
+    // Read with the options, so that the write fails if another node changes or replaces them.
+    const std::optional<Bytes> stored = view().rows.find(keyspace_key(name));
+    if (handle == nullptr || !stored.has_value()) {
         co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
     }
     KeyspaceInfo info = handle->info();
@@ -476,10 +478,6 @@ async::Task<Result<KeyspaceInfo>> Kv::Catalog::change_once(std::string name,
         // The shard first: it is what acts on it, and doing it twice does no harm.
         KVSTORE_CO_TRY_OK(co_await configure(handle, info.options.history));
         follow(view());
-    }
-    const std::optional<Bytes> stored = view().rows.find(keyspace_key(name));
-    if (!stored.has_value()) {
-        co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
     }
     KVSTORE_CO_TRY(Bytes changed_record, change_keyspace_record(*stored, info));
     if (planted_bug(PlantedBug::kKvForgetsLaterFields)) {

@@ -147,6 +147,31 @@ TEST_F(DividedKeyspace, IsWholeOrNotThereWhereverItsCreationIsCutShort) {
     EXPECT_GT(cut_short, 10);
 }
 
+TEST_F(DividedKeyspace, ARangeDeleteDoesNotClearAPartOfTheNextKeyspaceOfItsName) {
+    // The delete begins on a stand-in for an earlier keyspace "t", which is dropped under it.
+    const KeyspaceHandle earlier = create_divided("earlier", {"b", "m", "t"});
+    KeyspaceInfo info = earlier->info();
+    info.name = "t";
+    std::vector<Keyspace::Part> parts;
+    for (const ShardHandle& shard : earlier->shards()) {
+        parts.push_back({.id = shard->id(),
+                         .range_start = shard->range_start(),
+                         .range_end = shard->range_end(),
+                         .group = &shard->group()});
+    }
+    const auto dropped = std::make_shared<Keyspace>(info);
+    dropped->update(info, parts);
+    put("a", "1");
+    put("z", "1");
+    world_.after(std::chrono::microseconds(20), [&] { dropped->drop(); });
+
+    const auto deleted = run(kv_->delete_range({}, dropped, "", ""));
+
+    EXPECT_EQ(deleted.status().code(), Code::kNotFound);
+    EXPECT_EQ(keys({}), "a z");
+    EXPECT_EQ(kv_->age_ms(*dropped, "a", Version()), now_ms());
+}
+
 TEST_F(DividedKeyspace, ADropTakesEveryShardAway) {
     const KeyspaceHandle kept = std::exchange(keyspace_, nullptr);
     const ShardHandle shard = kept->shards().front();

@@ -207,7 +207,8 @@ async::Task<Status> Kv::drop_keyspace(CallContext /*context*/, std::string name)
 // ---- plain calls ----
 
 std::uint64_t Kv::age_ms(const Keyspace& keyspace, ByteView key, Version stamp) {
-    const std::uint64_t now = keyspace.shard_of(key)->group().now_ms();
+    const std::uint64_t now =
+        keyspace.is_dropped() ? now_ms() : keyspace.shard_of(key)->group().now_ms();
     return now - std::min(now, stamp.milliseconds());
 }
 

@@ -153,7 +153,7 @@ public:
     // Milliseconds since 1970, by which records show their ends; may jump.
     [[nodiscard]] std::uint64_t now_ms() { return host_.clock().wall_ms(); }
 
-    // How long ago the shard of `key` gave this stamp.
+    // How long ago the shard of `key` gave this stamp. For a dropped keyspace, by the wall clock.
     [[nodiscard]] std::uint64_t age_ms(const Keyspace& keyspace, ByteView key, Version stamp);
 
     // Reads the newest record. Views last until the next call into kv or the end of the turn.
@@ -314,6 +314,10 @@ private:
         const CallContext* context,
         KeyspaceHandle keyspace,
         const std::vector<mvcc::Operation>* operations);
+    async::Task<Result<std::uint64_t>> delete_range_in(const CallContext* context,
+                                                       KeyspaceHandle keyspace,
+                                                       Bytes from,
+                                                       Bytes to);
     async::Task<Result<mvcc::ScanPage>> scan_all(const CallContext* context,
                                                  KeyspaceHandle keyspace,
                                                  mvcc::ScanRequest request);

@@ -435,25 +435,36 @@ async::Task<Result<std::uint64_t>> Kv::delete_range(CallContext context,
                                                     KeyspaceHandle keyspace,
                                                     Bytes from,
                                                     Bytes to) {
-    if (keyspace->is_dropped()) {
-        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, keyspace->check_not_dropped()));
+    const Inside inside(gate_, exclusion_);
+    KVSTORE_CO_TRY_OK(inside.status());
+    for (;;) {
+        const auto deleted = co_await delete_range_in(&context, keyspace, from, to);
+        if (deleted.ok()) {
+            co_return deleted;
+        }
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, deleted.status()));
     }
+}
+
+// It never goes on in a new keyspace of the same name, whose first keys it would have skipped.
+async::Task<Result<std::uint64_t>> Kv::delete_range_in(const CallContext* context,
+                                                       KeyspaceHandle keyspace,
+                                                       Bytes from,
+                                                       Bytes to) {
+    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
     std::uint64_t deleted = 0;
     bool has_begun = false;
     for (const ShardHandle& shard : keyspace->overlapping(from, to)) {
-        mvcc::Command command;
-        mvcc::Operation& operation = command.operations.emplace_back();
-        operation.kind = mvcc::OperationKind::kDeleteRange;
         const Bytes first(first_in(*shard, from));
         const Bytes end(end_in(*shard, to));
-        operation.key = first;
-        operation.argument = end;
-        const auto outcome = co_await execute(context, keyspace, &command);
+        const std::vector<mvcc::Operation> operations{
+            {.kind = mvcc::OperationKind::kDeleteRange, .key = first, .argument = end}};
+        const auto outcome = co_await execute_batch_in(context, keyspace, &operations);
         if (!outcome.ok()) {
             co_return has_begun ? outcome.status().with_unknown_effect() : outcome.status();
         }
         has_begun = true;
-        deleted += static_cast<std::uint64_t>(outcome->operations.front().number);
+        deleted += static_cast<std::uint64_t>(outcome->operations.front()->number);
     }
     co_return deleted;
 }

@@ -140,6 +140,37 @@ TEST_F(KeyspaceDrop, AWriteBehindItGoesToTheKeyspaceThatWasMadeAnew) {
     EXPECT_EQ(fleet().failure(), "");
 }
 
+TEST_F(KeyspaceDrop, AChangeUnderWayLeavesTheOtherOptionsOfTheNextKeyspace) {
+    ASSERT_EQ(ask(1,
+                  http::Method::kPost,
+                  "/v1/keyspaces",
+                  R"({"name":"t","engine":"memory","split_at":["b","c","d"]})"),
+              201U);
+    settle();
+    member(3).host->spawn([](kv::Kv* store) -> async::Task<void> {
+        kv::Kv::KeyspaceChange change;
+        change.history = seconds(77);
+        (void)co_await store->change_keyspace(kv::CallContext(), "t", change);
+    }(&kv(3)));
+    until([&] {
+        return kv(3).find_keyspace("t")->shards().front()->group().facts().history_ms == 77'000;
+    });
+    world().pause(*member(3).host);
+    world().run_for(seconds(3));
+    ASSERT_EQ(drop(1), 204U) << body_;
+    ASSERT_EQ(ask(1,
+                  http::Method::kPost,
+                  "/v1/keyspaces",
+                  R"({"name":"t","engine":"memory","replication_factor":1})"),
+              201U)
+        << body_;
+
+    world().resume(*member(3).host);
+    world().run_for(seconds(10));
+
+    EXPECT_EQ(kv(1).find_keyspace("t")->info().options.replication_factor, 1U);
+}
+
 TEST_F(KeyspaceDrop, NoNodeAnswersForAKeyspaceThatIsGone) {
     for (std::size_t asked = 1; asked <= kNodes; ++asked) {
         ASSERT_EQ(make(asked), 201U) << body_;

@@ -36,6 +36,14 @@ class DroppedAndMadeAnew(ClusterTestCase):
                 self.assertEqual(found.status, 200, (number, node.name, found.data))
                 self.assertEqual(node.http("GET", "/v1/keys/old?keyspace=t").status, 404)
 
+    def test_commands_on_a_dropped_database_say_so(self) -> None:
+        node = self.started()
+        with node.redis() as client:
+            client("SELECT", "9")
+            self.assertEqual(node.http("DELETE", "/v1/keyspaces/redis%2F9").status, 204)
+            for command in (("DEL", *range(100_001)), ("DBSIZE",), ("OBJECT", "IDLETIME", "k"), ("FLUSHDB",)):
+                self.assertIn("dropped", str(client.pipeline([command])), command[0])
+
     def test_a_redis_connection_goes_on_with_its_database(self):
         nodes = self.cluster(3)
         with nodes[1].redis() as client:

@@ -74,7 +74,7 @@ Operation operation_on(OperationKind kind, ByteView key, ByteView argument = {})
 // ---- DEL of very many keys ----
 
 bool are_in_one_shard(const kv::Keyspace& keyspace, Arguments keys) {
-    return std::ranges::all_of(keys, [&](ByteView key) {
+    return !keyspace.is_dropped() && std::ranges::all_of(keys, [&](ByteView key) {
         return keyspace.shard_of(key) == keyspace.shard_of(keys.front());
     });
 }

@@ -209,6 +209,9 @@ Outcome dbsize_command(Call& call) {
     if (call.session().has_slots() && !call.is_in_transaction()) {
         return Outcome::kNotNow;
     }
+    if (call.keyspace()->is_dropped()) {
+        return call.await(count_keys);
+    }
     std::uint64_t keys = 0;
     for (const kv::ShardHandle& shard : call.keyspace()->shards()) {
         if (!shard->group().can_read_now()) {
