@@ -67,6 +67,7 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
                           .bytes_max = options_.proposal_bytes_max}),
       fenced_(env.disk),
       gate_(env.scheduler),
+      compacting_(env.scheduler, 1),
       tick_gate_(env.scheduler) {
     if (options_.transport != nullptr) {
         StateOwner& owner = *this;
@@ -591,13 +592,29 @@ async::Task<Status> NodeHost::compact_all() {
     if (!guard.is_inside()) {
         co_return stopping_status();
     }
-    co_return co_await compact_every();
+    co_await compacting_.acquire();
+    Status compacted = stopping_status();
+    if (may_compact_) {
+        compacted = co_await compact_every();
+    }
+    compacting_.release();
+    co_return compacted;
+}
+
+void NodeHost::cancel_compactions() {
+    may_compact_ = false;
+    for (auto& [id, replica] : replicas_) {
+        replica.group->engine().cancel_compaction();
+    }
 }
 
 async::Task<Status> NodeHost::compact_every() {
     KVSTORE_CO_TRY_OK(co_await persist_every());
     Status first;
     for (const ShardId id : shard_ids()) {
+        if (!may_compact_) {
+            co_return stopping_status();
+        }
         const auto found = replicas_.find(id);
         if (found == replicas_.end() || found->second.group->gate().is_closing()) {
             continue;
@@ -605,6 +622,9 @@ async::Task<Status> NodeHost::compact_every() {
         // Outside the group's gate, which would hold up a drop or a newer state. An engine that
         // closes cancels its compaction and waits for it.
         const Status compacted = co_await found->second.group->engine().compact();
+        if (compacted.code() == Code::kDiskFull) {
+            co_return compacted;  // each further try could hold a thread until there is room
+        }
         if (!compacted.ok() && first.ok()) {
             first = compacted;
         }
@@ -644,6 +664,7 @@ std::vector<ShardStatistics> NodeHost::statistics() {
 
 async::Task<Status> NodeHost::stop() {
     is_stopping_ = true;
+    cancel_compactions();
     routes_.refuse();
     for (auto& [id, replica] : replicas_) {
         replica.group->refuse_proposals();

@@ -215,8 +215,10 @@ public:
     // Errors: the first shard's: kDiskFull, kIoError (the log is still needed); kCorruption
     //         (quarantined); kUnavailable (stopping).
     virtual async::Task<Status> persist_all() = 0;
-    // Also compacts the engines' files.
+    // Also compacts the engines' files. Calls take turns, since each holds a blocking thread.
     virtual async::Task<Status> compact_all() = 0;
+    // Fails every compact_all() with kUnavailable from now on, so that a stop need not wait for it.
+    virtual void cancel_compactions() = 0;
 
     [[nodiscard]] virtual const Thresholds& thresholds() const = 0;
     // What time it is, as this node knows it. Whether a key has run out its shard says

@@ -74,6 +74,7 @@ public:
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;
+    void cancel_compactions() override;
     [[nodiscard]] const Thresholds& thresholds() const override { return options_; }
     NodeClock& clock() override { return clock_; }
     [[nodiscard]] storage::WalStatistics wal_statistics() const override {
@@ -173,6 +174,8 @@ private:
     bool has_lost_log_ = false;
     // Around everything that changes replicas_ or walks over it with suspensions.
     async::Gate gate_;
+    async::Semaphore compacting_;
+    bool may_compact_ = true;
     std::optional<StateExchange> exchange_;  // none without peers
     std::optional<DigestChecks> digests_;    // the same
     std::optional<NodeWatch> watch_;         // the same

@@ -544,6 +544,9 @@ async::Task<Status> Node::stop() {
         co_await env_.clock.sleep(notice);
     }
     is_closing_ = true;
+    if (host_) {
+        host_->cancel_compactions();
+    }
     if (cluster_) {
         co_await cluster_->give_leaders_away();
     }

@@ -193,7 +193,10 @@ public:
     // Reads everything stored and checks it. Errors: kCorruption with the place.
     virtual async::Task<Status> verify() = 0;
     // Gives back space that deleted data holds.
+    // Errors: kDiskFull, kCorruption, kIoError; kUnavailable: it was cancelled.
     virtual async::Task<Status> compact() = 0;
+    // Ends a compact() under way soon. close() does so too.
+    virtual void cancel_compaction() {}
 
     [[nodiscard]] virtual EngineStatistics statistics() const = 0;
     // Cheap, and allowed after close(). Zero for an engine without such a bound.

@@ -105,6 +105,26 @@ TEST_F(LsmFailureTest, GoesOnWhenThereAreFilesToOpenAgain) {
     EXPECT_EQ(find(Table::kCurrent, "b"), "2");
 }
 
+TEST_F(LsmFailureTest, ACompactionWhoseFlushFindsNoRoomFailsAndHoldsNothingUp) {
+    if (!mount_small_disk()) {
+        GTEST_SKIP() << "mounting a small file system needs root";
+    }
+    open();
+    const auto compact_without_room = [this](std::uint64_t applied) {
+        engine().put(Table::kCurrent, "a", incompressible().substr(0, 20'000));
+        commit(applied);
+        fill_disk();
+        EXPECT_EQ(run(engine().compact()).code(), Code::kDiskFull);
+    };
+
+    compact_without_room(1);
+    free_disk();
+    EXPECT_TRUE(run(engine().compact()).ok());
+    EXPECT_EQ(engine().durable_index(), Index(1));
+    compact_without_room(2);
+    close();
+}
+
 // A table and a compaction lack the same thing at the same time, and are asked for again and again.
 TEST_F(LsmFailureTest, GoesOnHoweverOftenItFoundNoRoom) {
     open();

@@ -354,7 +354,11 @@ Status Database::compact(std::atomic<bool>* is_cancelled) {
     options.exclusive_manual_compaction = false;
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
     options.canceled = is_cancelled;
-    return report(db_->CompactRange(options, nullptr, nullptr));
+    const rocksdb::Status compacted = db_->CompactRange(options, nullptr, nullptr);
+    if (compacted.IsShutdownInProgress() || compacted.IsManualCompactionPaused()) {
+        return {Code::kUnavailable, "the compaction was cancelled"};
+    }
+    return report(compacted);
 }
 
 Result<bool> Database::purge(std::uint8_t prefix, std::string* next) {
@@ -382,6 +386,10 @@ Result<bool> Database::purge(std::uint8_t prefix, std::string* next) {
         KVSTORE_TRY_OK(write(&batch, Stall::kWait));
     }
     return is_all_gone;
+}
+
+void Database::begin_shutdown() {
+    rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/false);
 }
 
 Status Database::close() {

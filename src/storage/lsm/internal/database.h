@@ -144,6 +144,9 @@ public:
     Result<bool> purge(std::uint8_t prefix, std::string* next);
     Status close();
 
+    // Ends RocksDB's own waits, and does not wait itself. Only close() may follow.
+    void begin_shutdown();
+
     // How reads are done everywhere. See stored_state.h for ignoring range deletions.
     [[nodiscard]] static rocksdb::ReadOptions read_options();
 

@@ -34,6 +34,7 @@ LsmEngine::LsmEngine(env::Env* env,
       shared_(std::move(shared)),
       database_(std::move(database)),
       gate_(env->scheduler),
+      compaction_(*env, *database_),
       state_(database_->opened_state()),
       applied_(state_.applied),
       committed_prefixes_(state_.prefixes),
@@ -441,11 +442,7 @@ async::Task<Status> LsmEngine::compact() {
     if (!inside.is_inside()) {
         co_return closing_status();
     }
-    Callback<Status()> work([database = database_.get(), cancelled = &is_closing_] {
-        return database->compact(cancelled);
-    });
-    Status status = co_await run_on_pool(std::move(work));
-    co_return status;
+    co_return co_await compaction_.run();
 }
 
 EngineStatistics LsmEngine::statistics() const {
@@ -511,7 +508,9 @@ async::Task<Status> LsmEngine::run_on_pool(Callback<Status()> work) {
 async::Task<Status> LsmEngine::close() {
     KVSTORE_ASSERT(!is_closed_);
     is_closing_.store(true);
+    compaction_.cancel();
     co_await gate_.close();
+    co_await compaction_.stop();
     pinned_.Reset();
     Callback<Status()> work([database = database_.get()] { return database->close(); });
     Status status = co_await run_on_pool(std::move(work));

@@ -29,6 +29,7 @@
 #include "storage/lsm/internal/database.h"
 #include "storage/lsm/internal/durability.h"
 #include "storage/lsm/internal/lsm_view.h"
+#include "storage/lsm/internal/manual_compaction.h"
 #include "storage/lsm/internal/open_batch.h"
 #include "storage/lsm/internal/record_cache.h"
 #include "storage/lsm/internal/stored_state.h"
@@ -68,6 +69,7 @@ public:
     [[nodiscard]] std::unique_ptr<SnapshotSource> snapshot_source() override;
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
+    void cancel_compaction() override { compaction_.cancel(); }
     [[nodiscard]] EngineStatistics statistics() const override;
     async::Task<Status> close() override;
 
@@ -109,6 +111,7 @@ private:
     std::shared_ptr<LsmShared> shared_;
     std::unique_ptr<Database> database_;
     async::Gate gate_;
+    ManualCompaction compaction_;
     std::atomic<bool> is_closing_{false};
     bool is_closed_ = false;
 
