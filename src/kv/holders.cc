@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/directory.h"
+#include "kv/catalog.h"
 #include "kv/inside.h"
 #include "kv/kv.h"
 #include "kv/remote_read.h"
@@ -72,6 +73,15 @@ async::Task<Result<Holders>> Kv::count_holders_here(ShardHandle shard, HoldersQu
         }
         co_await env_.clock.sleep(std::min(kLook, end - now));
     }
+}
+
+async::Task<Status> Kv::check_has_leader(ShardId shard) {
+    ShardHandle handle = catalog_->find_shard(shard);
+    if (handle == nullptr) {
+        co_return Status();
+    }
+    const auto counted = co_await count_holders(std::move(handle), HoldersQuestion());
+    co_return counted.status();
 }
 
 // The group may be one voter ahead of its record, either way.

@@ -657,7 +657,8 @@ std::vector<ShardStatistics> NodeHost::statistics() {
                        .leader = replica.group->leader(),
                        .voters = replica.group->configuration().voters,
                        .learners = replica.group->configuration().learners,
-                       .elections_won = raft ? raft->counters.elections_won : 0});
+                       .elections_won = raft ? raft->counters.elections_won : 0,
+                       .is_stuck = replica.group->is_stuck()});
     }
     return all;
 }

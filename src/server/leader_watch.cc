@@ -17,12 +17,21 @@ constexpr std::size_t kShownMax = 3;
 void LeaderWatch::look(MonotonicTime now,
                        const std::vector<replication::ShardStatistics>& shards,
                        IsReachable is_reachable) {
+    const auto missing_since = [&](ShardId shard) {
+        if (const auto before = missing_.find(shard); before != missing_.end()) {
+            return before->second.since;
+        }
+        return has_looked_ ? now : now - kPatience;
+    };
     std::map<ShardId, Missing> missing;
+    if (unanswered_ != ShardId()) {
+        missing[unanswered_].since = missing_since(unanswered_);
+    }
     for (const replication::ShardStatistics& shard : shards) {
         if (!shard.health.ok() || shard.voters.empty()) {
             continue;  // it takes no part, which is told elsewhere
         }
-        Missing found{.since = has_looked_ ? now : now - kPatience,
+        Missing found{.since = missing_since(shard.description.id),
                       .keyspace = shard.description.keyspace,
                       .voters = shard.voters.size(),
                       .unreachable = {}};
@@ -31,11 +40,9 @@ void LeaderWatch::look(MonotonicTime now,
                              [&](NodeId voter) { return !is_reachable(voter); });
         const bool has_majority =
             shard.voters.size() - found.unreachable.size() > shard.voters.size() / 2;
-        if (has_majority && shard.leader != NodeId() && is_reachable(shard.leader)) {
+        if (has_majority && shard.leader != NodeId() && is_reachable(shard.leader) &&
+            !shard.is_stuck) {
             continue;
-        }
-        if (const auto before = missing_.find(shard.description.id); before != missing_.end()) {
-            found.since = before->second.since;
         }
         missing.emplace(shard.description.id, std::move(found));
     }
@@ -53,9 +60,12 @@ Status LeaderWatch::status(MonotonicTime now, NameOf name_of) const {
         }
         unreachable.insert(shard.unreachable.begin(), shard.unreachable.end());
         if (++count <= kShownMax) {
-            shown += "; shard " + std::to_string(id.value()) + " (" + shard.keyspace +
-                     "): " + std::to_string(shard.voters - shard.unreachable.size()) + " of " +
-                     std::to_string(shard.voters) + " voters can be reached";
+            shown += "; shard " + std::to_string(id.value());
+            shown += shard.voters == 0
+                         ? ": damaged here, and no leader answers"
+                         : " (" + shard.keyspace +
+                               "): " + std::to_string(shard.voters - shard.unreachable.size()) +
+                               " of " + std::to_string(shard.voters) + " voters can be reached";
         }
     }
     if (count == 0) {
@@ -65,9 +75,13 @@ Status LeaderWatch::status(MonotonicTime now, NameOf name_of) const {
     for (const NodeId node : unreachable) {
         names += (names.empty() ? "; not reached: " : ", ") + name_of(node);
     }
-    if (!names.empty()) {
-        names += ". Start them; if their data are lost for good, see `kvstore recover --help`";
-    }
+    names +=
+        names.empty()
+            ? ". If this lasts, /readyz on the other nodes tells of full disks and damaged replicas"
+            : ". Start them. If they run, this node's log tells why they are not reached: give new "
+              "addresses with --join, and after a removal or a recovery start this node with an "
+              "empty data directory and --join";
+    names += ". If most nodes have lost their data for good, see `kvstore recover --help`";
     return {Code::kUnavailable,
             std::to_string(count) +
                 " shards without a leader take no writes, and are read with consistency=eventual "

@@ -25,6 +25,9 @@ public:
     using IsReachable = Callback<bool(NodeId node)>;
     using NameOf = Callback<std::string(NodeId node)>;
 
+    // Names a shard whose replica here is fenced and whose leader has not answered; 0: none.
+    void set_unanswered(ShardId shard) { unanswered_ = shard; }
+
     // Requires: called every now and then, and before status().
     void look(MonotonicTime now,
               const std::vector<replication::ShardStatistics>& shards,
@@ -40,11 +43,12 @@ private:
     struct Missing {
         MonotonicTime since;
         std::string keyspace;
-        std::size_t voters = 0;
+        std::size_t voters = 0;  // 0: the replica here is fenced
         std::vector<NodeId> unreachable;
     };
 
     std::map<ShardId, Missing> missing_;
+    ShardId unanswered_;
     bool has_looked_ = false;
 };
 

@@ -88,6 +88,7 @@ async::Task<Status> Node::open(Callback<void()> on_shutdown) {
         cluster_->start(*host_, *kv_, std::move(facts));
         door_.set_doing("it waits until the cluster can be seen");
         co_await cluster_->wait_founded();
+        co_await ask_leaders_of_fenced();
         look_at_leaders();
         gate_.spawn(watch_leaders());
     }
@@ -408,11 +409,28 @@ void Node::look_at_leaders() {
     });
 }
 
+// A fenced replica hears nothing from its group. One silent leader is enough to be not ready.
+async::Task<void> Node::ask_leaders_of_fenced() {
+    const std::vector<replication::DamagedReplica> damaged = host_->damaged();
+    for (const replication::DamagedReplica& replica : damaged) {
+        if (is_closing_ || host_->standing(replica.shard).is_here) {
+            continue;
+        }
+        const Status led = co_await kv_->check_has_leader(replica.shard);
+        if (!led.ok()) {
+            leaders_.set_unanswered(replica.shard);
+            co_return;
+        }
+    }
+    leaders_.set_unanswered(ShardId());
+}
+
 async::Task<void> Node::watch_leaders() {
     constexpr Duration kNap = std::chrono::milliseconds(100);
     constexpr int kNapsBetweenLooks = 5;
     for (int nap = 1; !is_closing_; ++nap) {
         if (nap % kNapsBetweenLooks == 0) {
+            co_await ask_leaders_of_fenced();
             look_at_leaders();
         }
         co_await env_.clock.sleep(kNap);

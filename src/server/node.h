@@ -89,6 +89,7 @@ private:
     async::Task<void> performance_loop();
     async::Task<void> watch_leaders();
     void look_at_leaders();
+    async::Task<void> ask_leaders_of_fenced();
     [[nodiscard]] std::string name_of(NodeId node);
 
     env::Env& env_;

@@ -78,6 +78,20 @@ class Recovery(ClusterTestCase):
         self.assertEqual(self.ask(two, "GET", "k"), b"last")
         self.write_everywhere([two, three], "k", b"new")
 
+    def test_no_node_is_ready_when_a_majority_has_lost_its_log(self) -> None:
+        nodes = self.cluster(3)
+        self.write_everywhere(nodes, "k", b"v")
+        self.kill_all(nodes)
+        for node in nodes[1:]:
+            shutil.rmtree(node.data_dir / "wal")
+
+        self.start_all(nodes)
+
+        for node in nodes:
+            answer = node.http("GET", "/readyz")
+            self.assertEqual(answer.status, 503)
+            self.assertIn(b"kvstore recover", answer.data)
+
     def test_shards_that_the_survivor_lacks_are_named_and_begin_empty(self):
         one, *_ = nodes = self.cluster(3)
         self.wait_replicas(one)

@@ -109,6 +109,22 @@ class FullDisks(ClusterTestCase):
         with node.start().redis() as client:
             self.assertEqual(client("STRLEN", number - 1), len(value))
 
+    def test_only_the_followers_of_a_cluster(self) -> None:
+        self.add_disks("n1", "n2", "n3")
+        leader, *_ = self.cluster(3, *FLAGS, place=self.place)
+        self.wait_replicas(leader)
+        self.cli(leader, "move-leader", "n1")
+        del self.disks["n1"]
+
+        keys = self.fill(leader)
+
+        self.eventually(lambda: "disk" in str(self.write(leader, "refused")))
+        self.eventually(lambda: leader.http("GET", "/readyz").status == 503)
+        for disk in self.disks.values():
+            disk.empty()
+        self.eventually(lambda: self.write(leader, "after") == "OK")
+        self.expect_values(leader, keys)
+
     def test_all_nodes_of_a_cluster(self):
         self.add_disks("n1", "n2", "n3")
         self.play(self.cluster(3, *FLAGS, place=self.place))

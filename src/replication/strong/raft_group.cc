@@ -105,9 +105,16 @@ Status RaftGroup::admit(std::size_t command_size) {
         return {Code::kDiskFull, "the disk has no space for what the shard was given already"};
     }
     if (shared_.wal != nullptr) {
-        return shared_.wal->check_append(kEntryChecksumSize + command_size, shared_.gathered_bytes);
+        KVSTORE_TRY_OK(
+            shared_.wal->check_append(kEntryChecksumSize + command_size, shared_.gathered_bytes));
     }
-    return {};
+    return is_stuck() ? stuck_status() : Status();
+}
+
+Status RaftGroup::stuck_status() {
+    return {Code::kUnavailable,
+            "no majority of the shard's nodes stores writes; their disks may be full or hung, "
+            "which /readyz on each node tells"};
 }
 
 Status RaftGroup::not_leader() const {
@@ -347,6 +354,7 @@ void RaftGroup::tick() {
         return;
     }
     consider_handing_over();
+    watch_commits();
     if (is_asleep() && reads_.empty() && !lost_at_ && !writer_.is_waiting() &&
         !apply_.is_out_of_room()) {
         return;
@@ -366,6 +374,16 @@ void RaftGroup::tick() {
     }
     write_ready();
     pump();
+}
+
+void RaftGroup::watch_commits() {
+    const Index commit = node_->commit_index();
+    commits_.tick(shared_.timing.tick,
+                  commit,
+                  !is_alone_ && node_->is_leader() && commit < log_.last_index());
+    if (is_stuck() && has_waiting_callers()) {
+        fail_pending(stuck_status());
+    }
 }
 
 bool RaftGroup::note_stall(MonotonicTime now) {

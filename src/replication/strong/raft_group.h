@@ -29,6 +29,7 @@
 #include "replication/node_clock.h"
 #include "replication/raft_timing.h"
 #include "replication/strong/apply_loop.h"
+#include "replication/strong/commit_watch.h"
 #include "replication/strong/entry_payload.h"
 #include "replication/strong/group_meta.h"
 #include "replication/strong/group_shared.h"
@@ -224,6 +225,8 @@ public:
     async::Task<Status> sweep(std::size_t count_max);
     // Lets the log go up to what the engine has made durable.
     void release_log();
+    // Whether it leads, and no majority has stored its entries for seconds. It refuses writes then.
+    [[nodiscard]] bool is_stuck() const { return commits_.is_stuck(); }
     [[nodiscard]] ShardClock& clock() { return clock_; }
     [[nodiscard]] GroupId id() const { return id_; }
     [[nodiscard]] Index last_index() const;
@@ -282,6 +285,8 @@ private:
     // Whether what was appended waits for room on a full disk. Proposals that wait for longer than
     // their patience, for the log or the engine, are told that nothing is known.
     bool note_stall(MonotonicTime now);
+    void watch_commits();
+    [[nodiscard]] static Status stuck_status();
     void persisted_through(std::uint64_t write);
     void on_durable(Index last) override;
     void on_log_failed(const Status& why) override;
@@ -336,6 +341,7 @@ private:
     std::size_t reserved_bytes_ = 0;
     ReadRounds reads_;
     HandOver hand_over_;
+    CommitWatch commits_;
     HistoryMark mark_;
     RevisionWaiters waiters_;               // for revisions that sessions have seen elsewhere
     PendingChanges changes_;                // of membership
