@@ -55,7 +55,7 @@ std::string shards_text(const server::RecoverySurvey& survey) {
 std::string plan_text(const server::RecoverySurvey& survey) {
     std::string text = "Node " + survey.plan.node.name + " would become a cluster of its own.\n";
     for (const cluster::NodeRecord& other : survey.others) {
-        text += "  " + other.name + " does not answer at " + other.peer_address +
+        text += "  " + other.name + " does not answer as a member at " + other.peer_address +
                 ", and would be shut out for good\n";
     }
     return text + "\n" + shards_text(survey) +
@@ -65,11 +65,21 @@ std::string plan_text(const server::RecoverySurvey& survey) {
 }
 
 async::Task<Result<ExitCode>> recover_directory(env::Env* env, bool is_confirmed) {
-    KVSTORE_CO_TRY(auto directory, co_await server::lock_data_directory(&env->disk));
+    KVSTORE_CO_TRY_OK(posix::check_is_owner(env->disk.native_path("kvstore")));
+    auto locked = co_await server::lock_data_directory(&env->disk);
+    if (locked.status().code() == Code::kConflict) {
+        co_return locked.status().with_context("stop the node first");
+    }
+    KVSTORE_CO_TRY(auto directory, std::move(locked));
     KVSTORE_CO_TRY(const auto survey, co_await server::survey_recovery(env, &directory));
     if (!survey.is_needed) {
         write_output("Node " + directory.node_id + " is a cluster of its own already.\n");
         co_return ExitCode::kOk;
+    }
+    for (const std::string& name : survey.refusing) {
+        write_output("WARNING: another cluster runs at the address of " + name +
+                     ". If that node was recovered already, start this one with an empty data "
+                     "directory and --join instead. A second recovery makes a second cluster.\n");
     }
     if (!is_confirmed) {
         write_output(plan_text(survey));
@@ -110,6 +120,9 @@ ExitCode run_recover(const std::vector<std::string>& arguments) {
     if (!done.ok()) {
         write_error("kvstore recover: " + options.root_directory + ": " +
                     std::string(done.status().message()) + "\n");
+        if (done.status().code() == Code::kDiskFull) {
+            write_error("Make room on the disk and run the command again; the data are kept.\n");
+        }
         return server_exit_code(done.status());
     }
     return *done;

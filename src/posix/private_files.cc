@@ -5,6 +5,7 @@
 #include <system_error>
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "posix/internal/errors.h"
 
@@ -43,6 +44,18 @@ Status make_private(const std::string& path) {
         at.increment(error);
     }
     return outcome;
+}
+
+Status check_is_owner(const std::string& path) {
+    struct stat entry = {};
+    if (::stat(path.c_str(), &entry) != 0 || entry.st_uid == ::geteuid()) {
+        return {};
+    }
+    return {Code::kPermissionDenied,
+            path +
+                " belongs to another account, which could not read the files that this command "
+                "writes; run it with sudo -u '#" +
+                std::to_string(entry.st_uid) + "'"};
 }
 
 }  // namespace kvstore::posix

@@ -15,4 +15,8 @@ void make_new_files_private();
 // Errors: kIoError: others may still open the file that the message names; the rest is done.
 [[nodiscard]] Status make_private(const std::string& path);
 
+// Checks that this process runs as the owner of `path`, who could not read its files otherwise.
+// A missing file passes. Errors: kPermissionDenied.
+[[nodiscard]] Status check_is_owner(const std::string& path);
+
 }  // namespace kvstore::posix

@@ -106,13 +106,13 @@ async::Task<Result<RecoverySurvey>> survey_host(env::Env* env,
 // Calls as a node without a number, which every member lets in. Nodes of other clusters refuse.
 async::Task<Status> check_none_answers(env::Env* env,
                                        std::uint64_t cluster_id,
-                                       std::vector<NodeRecord> members) {
+                                       RecoverySurvey* survey) {
     rpc::Options options;
     options.self.cluster = cluster_id;
     options.self.name = "recover";
     const auto transport = rpc::Transport::make(*env, std::move(options), rpc::AdmitPeer());
     std::string running;
-    for (const NodeRecord& member : members) {
+    for (const NodeRecord& member : survey->others) {
         const Result<env::Address> address = env::Address::parse(member.peer_address);
         if (!address.ok()) {
             continue;
@@ -122,6 +122,8 @@ async::Task<Status> check_none_answers(env::Env* env,
             co_await transport->call_address(*address, cluster::kMeetingTopic, Bytes(), deadline);
         if (answer.ok()) {
             running += (running.empty() ? "" : ", ") + member.name + " at " + member.peer_address;
+        } else if (answer.status().code() == Code::kInvalidArgument) {
+            survey->refusing.push_back(member.name);
         }
     }
     co_await transport->stop();
@@ -241,7 +243,7 @@ async::Task<Result<RecoverySurvey>> survey_recovery(env::Env* env, const DataDir
                          "data directory");
     }
     KVSTORE_CO_TRY_OK(
-        co_await check_none_answers(env, cluster_id_of(directory->cluster_id), survey->others));
+        co_await check_none_answers(env, cluster_id_of(directory->cluster_id), &*survey));
     co_return survey;
 }
 

@@ -26,6 +26,7 @@ struct RecoverySurvey {
     bool is_needed = false;                   // false: the node is a cluster of its own already
     bool has_records = false;                 // false: it has no usable copy of the system shard
     std::vector<cluster::NodeRecord> others;  // the other members, none of which answers
+    std::vector<std::string> refusing;  // the names of those at whose address another cluster runs
     std::vector<replication::HeldReplica> held;
     std::vector<replication::DamagedReplica> damaged;
     RecoveryPlan plan;

@@ -1,5 +1,6 @@
 """The ways back of docs/operate/recovery.md: a lost disk, a lost majority, restored copies."""
 
+import os
 import shutil
 import unittest
 
@@ -69,6 +70,7 @@ class Recovery(ClusterTestCase):
         self.eventually(lambda: "empty data directory and --join" in two.log())
         self.assertEqual(two.http("GET", "/readyz").status, 503)
         two.kill()
+        self.assertRegex(self.recover(two, expect=ERROR), r"WARNING: .* of n1.* --join")
         for node in (two, three):
             shutil.rmtree(node.data_dir)
         three.flags = ["--id", "n3", "--join", one.peer_address]
@@ -91,6 +93,14 @@ class Recovery(ClusterTestCase):
             answer = node.http("GET", "/readyz")
             self.assertEqual(answer.status, 503)
             self.assertIn(b"kvstore recover", answer.data)
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    def test_root_does_not_recover_the_directory_of_another_account(self) -> None:
+        node = self.started()
+        node.kill()
+        os.chown(node.data_dir / "kvstore", 4242, 4242)
+
+        self.assertIn("sudo -u '#4242'", self.recover(node, "--yes", expect=ERROR))
 
     def test_shards_that_the_survivor_lacks_are_named_and_begin_empty(self):
         one, *_ = nodes = self.cluster(3)

@@ -205,9 +205,10 @@ Result<Admission> judge_announcement(const ClusterView& view, NodeId id, const N
                       "there is no node " + std::to_string(id.value()) + " in this cluster");
     }
     if (has_left(record->state)) {
-        return Status(Code::kConflict,
-                      called(*record) + " was " + std::string(node_state_name(record->state)) +
-                          " and cannot come back; start it with an empty data directory");
+        return Status(
+            Code::kConflict,
+            called(*record) + " was " + std::string(node_state_name(record->state)) +
+                " and cannot come back; start it with an empty data directory and --join");
     }
     if (record->store != facts.store) {
         return Status(Code::kConflict,
