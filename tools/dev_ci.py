@@ -1,10 +1,14 @@
 """./dev ci: every gate, cheapest first; stops at the first that is red."""
 
+import concurrent.futures
+import threading
 import time
+from collections.abc import Callable, Iterable
 
 import dev_lint
 import dev_raft
 import dev_sim
+import dev_tidy
 from dev_build import build
 from dev_common import ROOT, Counts, Failure, say, seed_of_tree
 from dev_setup import setup
@@ -23,12 +27,32 @@ TSAN_MODULES = ("async", "metrics", "posix")
 SEEDS = 300
 CLUSTER_SEEDS = 500
 FUZZ_SECONDS = 15
+TIDY_MINUTES = 75
 
 
 def ci():
-    """Runs the stages; returns the summed Counts."""
-    total, begin = Counts(), time.monotonic()
-    for name, stage in STAGES:
+    """Runs the stages; returns the summed Counts.
+
+    clang-tidy runs beside them, in the CPU time that tests of real processes leave idle.
+    """
+    begin = time.monotonic()
+    total = run_stages(FIRST_STAGES)
+    if not total.failures:
+        stopped = threading.Event()
+        new_code = dev_tidy.new_code(dev_lint.RELEASED, None)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            tidy = pool.submit(dev_tidy.tidy, new_code, TIDY_MINUTES, idle_until=stopped)
+            try:
+                total.add(run_stages([*STAGES, ("clang-tidy", tidy.result)]))
+            finally:
+                stopped.set()
+    say(f"\nci took {(time.monotonic() - begin) / 60:.1f} min")
+    return total
+
+
+def run_stages(stages: Iterable[tuple[str, Callable[[], Counts]]]) -> Counts:
+    total = Counts()
+    for name, stage in stages:
         say(f"\n==== {name}")
         start = time.monotonic()
         try:
@@ -41,20 +65,12 @@ def ci():
         if counts.failures:
             say(f"stopped at the first red stage: {name}")
             break
-    say(f"\nci took {(time.monotonic() - begin) / 60:.1f} min")
     return total
 
 
 def stage_setup():
     setup()
     return Counts()
-
-
-def stage_lint():
-    counts = dev_lint.lint()
-    if not counts.failures:
-        counts.add(dev_lint.tidy())
-    return counts
 
 
 def stage_dev():
@@ -109,9 +125,8 @@ def stage_faults():
     return counts
 
 
+FIRST_STAGES = (("setup", stage_setup), ("lint", dev_lint.lint))
 STAGES = (
-    ("setup", stage_setup),
-    ("lint", stage_lint),
     ("dev build, proofs and tests", stage_dev),
     ("consensus core: etcd/raft's corpus, lock-step, planted bugs, small worlds", dev_raft.gates),
     ("simulation seeds of this commit", stage_seeds),

@@ -8,6 +8,7 @@ import concurrent.futures
 import json
 import re
 import shlex
+import threading
 import time
 from collections.abc import Iterable, Sequence
 
@@ -16,6 +17,8 @@ from dev_common import BUILD, CLANG_TIDY, ROOT, Counts, added_since, git_lines, 
 
 FOLDER = BUILD / "tidy"
 RECENT_COMMITS = 10
+# Linux may share the CPUs among sessions first, so the command's own session steps back as well.
+IN_IDLE_TIME = ("sh", "-c", '(echo 19 >/proc/self/autogroup) 2>/dev/null; exec chrt --idle 0 "$@"', "sh")
 # The first and last line of each part to check, by file. No part means the whole file.
 Lines = dict[str, list[tuple[int, int]]]
 
@@ -61,8 +64,11 @@ def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batc
     return made
 
 
-def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
-    """Checks `lines` for at most `minutes`, and names the files that were left out."""
+def tidy(lines: Lines, minutes: int, alone: bool = False, idle_until: threading.Event | None = None) -> Counts:
+    """Checks `lines` for at most `minutes`, and names the files that were left out.
+
+    With `idle_until` it takes only idle CPU time, and begins no more files once the event is set.
+    """
     wanted = json.dumps([{"name": name, **({"lines": parts} if parts else {})} for name, parts in lines.items()])
     work = groups(lines, alone)
     end = time.monotonic() + 60 * minutes
@@ -73,6 +79,10 @@ def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
         together.write_text("".join(f'#include "{source.path}"\n' for source in group))
         target = [str(group[0].path)] if alone else ["--checks=-clang-analyzer-*", str(together)]
         command = [CLANG_TIDY, "--quiet", f"--line-filter={wanted}", *target, "--", *flags]
+        if idle_until is not None:
+            if idle_until.is_set():
+                return Counts(skips=[(name, "the run was stopped")])
+            command = [*IN_IDLE_TIME, *command]
         code, output = run_captured(command, max(end - time.monotonic(), 0))
         if code is None:
             return Counts(skips=[(name, f"the {minutes} minutes were over")])
