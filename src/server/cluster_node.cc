@@ -194,7 +194,11 @@ async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
             break;
         }
         if (round % 10 == 0) {
-            log_info("waiting to join the cluster", {{"reason", joined.status().message()}});
+            log_info("waiting to join the cluster",
+                     {{"reason", joined.status().message()},
+                      {"help",
+                       "joining needs a majority of the members; /readyz on one of them tells what "
+                       "is missing"}});
         }
         // One that never answers must not be all that is asked.
         if (!addresses.empty()) {
