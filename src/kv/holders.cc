@@ -77,7 +77,9 @@ async::Task<Result<Holders>> Kv::count_holders_here(ShardHandle shard, HoldersQu
 
 async::Task<Status> Kv::check_has_leader(ShardId shard) {
     ShardHandle handle = catalog_->find_shard(shard);
-    if (handle == nullptr) {
+    const cluster::ShardRecord* const record = directory().view()->map->find(shard);
+    const bool has_one_voter = record != nullptr && record->voters.size() == 1;
+    if (handle == nullptr || has_one_voter) {
         co_return Status();
     }
     const auto counted = co_await count_holders(std::move(handle), HoldersQuestion());

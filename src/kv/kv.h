@@ -241,7 +241,7 @@ public:
     // Suspends: until so many do as are wanted, or the wait is over.
     // Errors: kUnavailable, kDeadlineExceeded, kOverloaded: whoever leads could not be asked.
     async::Task<Result<Holders>> count_holders(ShardHandle shard, HoldersQuestion question);
-    // Asks the shard's leader to confirm its majority. A shard that this node does not know passes.
+    // Asks the shard's leader to confirm its majority. Unknown shards and those of one voter pass.
     // Errors: as count_holders().
     async::Task<Status> check_has_leader(ShardId shard);
     // How many, besides one, certainly hold what was acknowledged, without asking: of a majority.

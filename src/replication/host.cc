@@ -625,7 +625,9 @@ async::Task<Status> NodeHost::compact_every() {
         if (compacted.code() == Code::kDiskFull) {
             co_return compacted;  // each further try could hold a thread until there is room
         }
-        if (!compacted.ok() && first.ok()) {
+        // A replica that is dropped or replaced meanwhile has nothing left to compact.
+        const bool has_closed = may_compact_ && compacted.code() == Code::kUnavailable;
+        if (!compacted.ok() && !has_closed && first.ok()) {
             first = compacted;
         }
     }
@@ -658,7 +660,7 @@ std::vector<ShardStatistics> NodeHost::statistics() {
                        .voters = replica.group->configuration().voters,
                        .learners = replica.group->configuration().learners,
                        .elections_won = raft ? raft->counters.elections_won : 0,
-                       .is_stuck = replica.group->is_stuck()});
+                       .commits = replica.group->check_commits()});
     }
     return all;
 }

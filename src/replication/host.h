@@ -129,7 +129,7 @@ struct ShardStatistics {
     std::vector<NodeId> voters;
     std::vector<NodeId> learners;
     std::uint64_t elections_won = 0;  // by the replica here, since the start
-    bool is_stuck = false;            // the replica here leads, and no majority stores its entries
+    Status commits{};  // not ok: the replica here leads, and no majority stores its entries
 };
 
 struct ReplicaStanding {

@@ -40,8 +40,7 @@ void LeaderWatch::look(MonotonicTime now,
                              [&](NodeId voter) { return !is_reachable(voter); });
         const bool has_majority =
             shard.voters.size() - found.unreachable.size() > shard.voters.size() / 2;
-        if (has_majority && shard.leader != NodeId() && is_reachable(shard.leader) &&
-            !shard.is_stuck) {
+        if (has_majority && shard.leader != NodeId() && is_reachable(shard.leader)) {
             continue;
         }
         missing.emplace(shard.description.id, std::move(found));

@@ -374,9 +374,9 @@ Status Node::clock_status() {
 std::vector<rest::ReadyCheck> Node::ready_checks() {
     Status shards;
     for (const replication::ShardStatistics& shard : host_->statistics()) {
-        if (!shard.health.ok()) {
-            shards =
-                shard.health.with_context("shard " + std::to_string(shard.description.id.value()));
+        const Status& trouble = shard.health.ok() ? shard.commits : shard.health;
+        if (!trouble.ok()) {
+            shards = trouble.with_context("shard " + std::to_string(shard.description.id.value()));
         }
     }
     const Status serving =

@@ -111,15 +111,15 @@ class FullDisks(ClusterTestCase):
 
     def test_only_the_followers_of_a_cluster(self) -> None:
         self.add_disks("n1", "n2", "n3")
-        leader, *_ = self.cluster(3, *FLAGS, place=self.place)
+        leader, follower, _ = self.cluster(3, *FLAGS, place=self.place)
         self.wait_replicas(leader)
         self.cli(leader, "move-leader", "n1")
         del self.disks["n1"]
 
         keys = self.fill(leader)
 
-        self.eventually(lambda: "disk" in str(self.write(leader, "refused")))
-        self.eventually(lambda: leader.http("GET", "/readyz").status == 503)
+        self.eventually(lambda: all("disk" in str(self.write(node, "refused")) for node in (leader, follower)))
+        self.eventually(lambda: b"full or hung" in leader.http("GET", "/readyz").data)
         for disk in self.disks.values():
             disk.empty()
         self.eventually(lambda: self.write(leader, "after") == "OK")

@@ -108,11 +108,11 @@ Status RaftGroup::admit(std::size_t command_size) {
         KVSTORE_TRY_OK(
             shared_.wal->check_append(kEntryChecksumSize + command_size, shared_.gathered_bytes));
     }
-    return is_stuck() ? stuck_status() : Status();
+    return check_commits();
 }
 
-Status RaftGroup::stuck_status() {
-    return {Code::kUnavailable,
+Status RaftGroup::stuck_status(Code code) {
+    return {code,
             "no majority of the shard's nodes stores writes; their disks may be full or hung, "
             "which /readyz on each node tells"};
 }
@@ -381,8 +381,8 @@ void RaftGroup::watch_commits() {
     commits_.tick(shared_.timing.tick,
                   commit,
                   !is_alone_ && node_->is_leader() && commit < log_.last_index());
-    if (is_stuck() && has_waiting_callers()) {
-        fail_pending(stuck_status());
+    if (commits_.is_stuck() && has_waiting_callers()) {
+        fail_pending(stuck_status(Code::kUnavailable));
     }
 }
 

@@ -225,8 +225,11 @@ public:
     async::Task<Status> sweep(std::size_t count_max);
     // Lets the log go up to what the engine has made durable.
     void release_log();
-    // Whether it leads, and no majority has stored its entries for seconds. It refuses writes then.
-    [[nodiscard]] bool is_stuck() const { return commits_.is_stuck(); }
+    // Errors: kOverloaded: it leads, and no majority has stored its entries for seconds. On
+    //         kUnavailable, a node that forwards would look for another leader.
+    [[nodiscard]] Status check_commits() const {
+        return commits_.is_stuck() ? stuck_status(Code::kOverloaded) : Status();
+    }
     [[nodiscard]] ShardClock& clock() { return clock_; }
     [[nodiscard]] GroupId id() const { return id_; }
     [[nodiscard]] Index last_index() const;
@@ -286,7 +289,7 @@ private:
     // their patience, for the log or the engine, are told that nothing is known.
     bool note_stall(MonotonicTime now);
     void watch_commits();
-    [[nodiscard]] static Status stuck_status();
+    [[nodiscard]] static Status stuck_status(Code code);
     void persisted_through(std::uint64_t write);
     void on_durable(Index last) override;
     void on_log_failed(const Status& why) override;
