@@ -15,8 +15,11 @@
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 3> kRecoverFlags{{
+constexpr std::array<FlagSpec, 4> kRecoverFlags{{
     {.name = "yes", .value = "", .help = "recover; without it the command only shows its plan"},
+    {.name = "second-cluster",
+     .value = "",
+     .help = "recover although another survivor runs as a cluster already"},
     {.name = "help", .value = "", .help = "this text"},
     {.name = "h", .value = "", .help = "this text"},
 }};
@@ -64,7 +67,7 @@ std::string plan_text(const server::RecoverySurvey& survey) {
            "Then copy the directory, and run the command again with --yes.\n";
 }
 
-async::Task<Result<ExitCode>> recover_directory(env::Env* env, bool is_confirmed) {
+async::Task<Result<ExitCode>> recover_directory(env::Env* env, const Arguments* flags) {
     KVSTORE_CO_TRY_OK(posix::check_is_owner(env->disk.native_path("kvstore")));
     auto locked = co_await server::lock_data_directory(&env->disk);
     if (locked.status().code() == Code::kConflict) {
@@ -81,8 +84,13 @@ async::Task<Result<ExitCode>> recover_directory(env::Env* env, bool is_confirmed
                      ". If that node was recovered already, start this one with an empty data "
                      "directory and --join instead. A second recovery makes a second cluster.\n");
     }
-    if (!is_confirmed) {
+    if (!flags->has("yes")) {
         write_output(plan_text(survey));
+        co_return ExitCode::kError;
+    }
+    if (!survey.refusing.empty() && !flags->has("second-cluster")) {
+        write_output(
+            "Nothing was recovered. If you want a second cluster, add --second-cluster.\n");
         co_return ExitCode::kError;
     }
     KVSTORE_CO_TRY(const auto recovered, co_await server::recover_alone(env, &directory));
@@ -115,8 +123,7 @@ ExitCode run_recover(const std::vector<std::string>& arguments) {
     posix::RuntimeOptions options;
     options.root_directory = parsed->words().front();
     posix::Runtime runtime(options);
-    const Result<ExitCode> done =
-        runtime.block_on(recover_directory(&runtime.env(), parsed->has("yes")));
+    const Result<ExitCode> done = runtime.block_on(recover_directory(&runtime.env(), &*parsed));
     if (!done.ok()) {
         write_error("kvstore recover: " + options.root_directory + ": " +
                     std::string(done.status().message()) + "\n");

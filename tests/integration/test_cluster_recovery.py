@@ -70,7 +70,8 @@ class Recovery(ClusterTestCase):
         self.eventually(lambda: "empty data directory and --join" in two.log())
         self.assertEqual(two.http("GET", "/readyz").status, 503)
         two.kill()
-        self.assertRegex(self.recover(two, expect=ERROR), r"WARNING: .* of n1.* --join")
+        self.assertRegex(self.recover(two, "--yes", expect=ERROR), r"WARNING: .* of n1.* --join")
+        self.recover(two, "--yes", "--second-cluster")
         for node in (two, three):
             shutil.rmtree(node.data_dir)
         three.flags = ["--id", "n3", "--join", one.peer_address]
