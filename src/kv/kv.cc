@@ -81,6 +81,7 @@ async::Task<Result<std::unique_ptr<Kv>>> Kv::open(env::Env* env,
     if (!opened.ok()) {
         co_return opened;
     }
+    kv->is_open_ = true;
     co_return kv;
 }
 

@@ -372,6 +372,7 @@ private:
     std::unique_ptr<Catalog> catalog_;
     KeyspaceHandle default_;
     const std::uint64_t memory_bytes_at_start_;
+    bool is_open_ = false;  // other nodes are answered before that
     bool is_memory_full_ = false;
     env::TimerId memory_timer_;
     Status exclusion_;  // ok: none

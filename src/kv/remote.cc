@@ -125,6 +125,12 @@ async::Task<Result<RemoteAnswer>> Kv::answer(ShardId shard, Bytes request) {
     if (read.consistency != Consistency::kLinearizable) {
         // Whoever asked goes on to the next; two that have nothing would ask each other for ever.
         KVSTORE_CO_TRY_OK(check_replica(handle->group()));
+        const bool awaits_clocks =
+            is_open_ ? host_.clock().is_unsure() : !host_.clock().knows_date();
+        if (awaits_clocks && handle->group().facts().expiring_key_count > 0) {
+            co_return Status(Code::kUnavailable,
+                             "this node is starting and cannot tell yet which keys have expired");
+        }
     }
     CallContext context;
     context.consistency = read.consistency;
