@@ -26,7 +26,7 @@ constexpr Duration kTwinPatience = std::chrono::seconds(10);
 // How long whoever is at an address that was given has to answer. A stop waits for it.
 constexpr Duration kAskPatience = std::chrono::milliseconds(500);
 // Between two rounds of questions to addresses that were given and do not answer.
-constexpr Duration kAskingPauseMax = std::chrono::seconds(10);
+constexpr Duration kAskingPauseMax = std::chrono::seconds(1);
 // Between two tries to save the list of members.
 constexpr Duration kSavePause = std::chrono::seconds(1);
 // How long a node that stops waits for others to take its leaderships over.

@@ -145,8 +145,13 @@ simulation::Options workload(std::string_view name) {
 
 // A change of the program can send these seeds another way. Most have a directed test as well.
 TEST_F(SimulatedCluster, SeedsThatOnceFailedHold) {
-    for (const std::uint64_t seed :
-         {813'000'010U, 813'000'602U, 815'000'974U, 816'002'031U, 817'009'915U, 819'001'062U}) {
+    for (const std::uint64_t seed : {813'000'010U,
+                                     813'000'602U,
+                                     815'000'974U,
+                                     816'002'031U,
+                                     817'009'915U,
+                                     819'001'062U,
+                                     820'009'395U}) {
         EXPECT_EQ(simulation::run(seed, workload("short")).violation, "") << seed;
     }
     EXPECT_EQ(simulation::run(811'001'279, workload("ci")).violation, "");
