@@ -76,7 +76,7 @@ Status LeaderWatch::status(MonotonicTime now, NameOf name_of) const {
     }
     names +=
         names.empty()
-            ? ". If this lasts, /readyz on the other nodes tells of full disks and damaged replicas"
+            ? ". If this lasts, /readyz on the other nodes tells of full disks and missing replicas"
             : ". Start them. If they run, this node's log tells why they are not reached: give new "
               "addresses with --join, and after a removal or a recovery start this node with an "
               "empty data directory and --join";

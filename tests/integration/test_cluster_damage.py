@@ -195,7 +195,7 @@ class ClusterDamage(ClusterTestCase):
     def test_a_shard_folder_that_is_gone(self):
         self.hurt_and_heal(self.filled(), lambda _, folder: shutil.rmtree(folder))
 
-    def test_a_damaged_replica_is_shown_while_it_is_missed_by_nobody(self):
+    def test_a_damaged_replica_is_shown_while_its_shard_has_no_majority(self):
         nodes = self.filled()
         folder = self.shard_folder(nodes[2])
         self.stop_gently(nodes[2])
@@ -203,14 +203,14 @@ class ClusterDamage(ClusterTestCase):
         flip_both(folder)
         hurt = nodes[2].start()
 
-        self.wait_healthy(hurt)
         ready = hurt.http("GET", "/readyz")
-        self.assertEqual(ready.status, 200)
+        self.assertEqual(ready.status, 503)
+        self.assertIn("no leader answers", ready.data.decode())
         self.assertIn("[!]replicas", ready.data.decode())
         shard = int(folder.name)
         self.assertEqual([d["shard"] for d in hurt.http("GET", "/v1/status").json()["damaged"]], [shard])
         self.assertEqual(metric(hurt, "kvstore_replication_damaged_replicas"), 1)
-        health = self.cli(hurt, "endpoint", "health")
+        health = self.cli(hurt, "endpoint", "health", expect=1)
         self.assertIn("1 damaged, to be made anew from other nodes", health)
         self.assertIn(f"shard {shard}: ", self.cli(hurt, "status"))
         self.eventually(lambda: "1 replica damaged" in self.cli(nodes[0], "node", "status", "n3"))
