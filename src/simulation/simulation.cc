@@ -109,6 +109,7 @@ public:
         if (goes_on) {
             keyspaces_.start();
             clients_.start();
+            first_leader_due_ = world_.now() + std::chrono::milliseconds(500);
             faults_.start();
             service_.start();
             plan_growth();
@@ -138,10 +139,28 @@ private:
     }
 
     // For the length of the run.
+    // Clients begin when the nodes are up, which can be before `default` has its first leader.
+    bool is_default_still_electing() {
+        if (first_leader_due_ == MonotonicTime::max()) {
+            return false;
+        }
+        const auto is_led = [](const replication::ShardStatistics& shard) {
+            return shard.description.keyspace == "default" && shard.leader != NodeId();
+        };
+        for (const auto& member : fleet_.members()) {
+            if (member->is_up() &&
+                std::ranges::any_of(member->node->kv().host().statistics(), is_led)) {
+                first_leader_due_ = MonotonicTime::max();
+            }
+        }
+        return world_.now() >= first_leader_due_;
+    }
+
     void look() {
         fleet_.look();
         // The first election of a new shard takes seconds when its votes are split.
-        disturbances_.look(keyspaces_.are_made() ? "" : "a keyspace is being made");
+        const bool are_made = !is_default_still_electing() && keyspaces_.are_made();
+        disturbances_.look(are_made ? "" : "a keyspace is being made");
         for (const std::string& found : {watch_.look(fleet_), service_.look(), look_at_errors()}) {
             if (!found.empty()) {
                 fail(found);
@@ -398,6 +417,7 @@ private:
     internal::ReplicaWatch watch_;
     std::array<std::uint64_t, kLandmarks> reached_before_{};
     MonotonicTime begin_;
+    MonotonicTime first_leader_due_ = MonotonicTime::max();  // max: not awaited
     MonotonicTime told_;
     std::uint64_t probe_count_ = 0;
     std::uint32_t served_ = 0;

@@ -155,6 +155,7 @@ TEST_F(SimulatedCluster, SeedsThatOnceFailedHold) {
         EXPECT_EQ(simulation::run(seed, workload("short")).violation, "") << seed;
     }
     EXPECT_EQ(simulation::run(811'001'279, workload("ci")).violation, "");
+    EXPECT_EQ(simulation::run(331'768'229'751, workload("ci")).violation, "");
 }
 
 class PlantedInACluster : public testing::TestWithParam<Planted> {
