@@ -345,6 +345,8 @@ TEST_F(Configuration, TakesADotenvFileInEveryUsualSpelling) {
                                        "NODE_ADDRESS='a:1'"s,
                                        "NODE_ADDRESS=\"a:1\"  # the first node"s,
                                        "NODE_ADDRESS=a:1 # the first node"s,
+                                       "A=b\rNODE_ADDRESS=a:1\rC=d"s,
+                                       "A=b\r\nC=d\rNODE_ADDRESS=a:1\rE=f\n"s,
                                        "NODE_ADDRESS: a:1"s}) {
         config_ = Config();
         ASSERT_TRUE(apply_dotenv(config_, content, ".env").ok()) << content;

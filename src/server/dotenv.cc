@@ -1,4 +1,5 @@
 // The `.env` file, of which one line is ours.
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,12 +12,20 @@ namespace kvstore::server {
 namespace {
 
 constexpr std::string_view kName = "NODE_ADDRESS";
-constexpr std::string_view kBlanks = " \t\r";
+constexpr std::string_view kBlanks = " \t";
 
 std::string_view trimmed(std::string_view text) {
     const std::size_t begin = std::min(text.find_first_not_of(kBlanks), text.size());
     text.remove_prefix(begin);
     return text.substr(0, text.find_last_not_of(kBlanks) + 1);
+}
+
+// A line ends with a newline, a return, or both. Files that several editors changed mix them.
+std::string_view take_line(std::string_view& text) {
+    const std::string_view line = text.substr(0, text.find_first_of("\r\n"));
+    text.remove_prefix(line.size());
+    text.remove_prefix(text.starts_with("\r\n") ? 2 : std::min<std::size_t>(1, text.size()));
+    return line;
 }
 
 // The text between quotes, or up to a comment.
@@ -80,11 +89,9 @@ Status apply_dotenv(Config& config, std::string_view content, std::string_view f
     }
     std::string_view rest = *text;
     for (std::size_t line_number = 1; !rest.empty(); ++line_number) {
-        const std::size_t end = std::min(rest.find('\n'), rest.size());
-        const auto value = find_value(rest.substr(0, end), kName);
-        warn_of_settings(rest.substr(0, end), file);
-        rest.remove_prefix(std::min(end + 1, rest.size()));
-        if (value) {
+        const std::string_view line = take_line(rest);
+        warn_of_settings(line, file);
+        if (const auto value = find_value(line, kName)) {
             const std::string place = std::string(file) + ":" + std::to_string(line_number);
             KVSTORE_TRY_OK(find_setting("grpc.addr")->set(config, *value).with_context(place));
         }

@@ -5,11 +5,13 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/log.h"
 #include "server/config.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): libFuzzer's bytes are unsigned
     const kvstore::ByteView input(reinterpret_cast<const char*>(data), size);
+    kvstore::set_log_level(kvstore::LogLevel::kError);
     kvstore::server::Config config;
     const kvstore::Status status = kvstore::server::apply_dotenv(config, input, ".env");
     KVSTORE_ASSERT(status.ok() || status.message().starts_with(".env:"));
