@@ -121,8 +121,9 @@ public:
     [[nodiscard]] virtual ReplicaFacts facts() = 0;
     [[nodiscard]] virtual Revision revision() = 0;
 
-    // Whether all records are in memory. False without a replica.
-    [[nodiscard]] virtual bool is_resident() = 0;
+    // Whether can_read_now() will hold, and find() will answer at once, inside the outcome of each
+    // command that has been proposed so far.
+    [[nodiscard]] virtual bool can_read_in_outcomes() const = 0;
     // Announces a find() of `key`, so that memory can fetch the record meanwhile.
     virtual void hint(ByteView key) = 0;
     // As mvcc::Shard::find(). Answers kMustWait also when the replica is closing or gone.

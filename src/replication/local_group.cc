@@ -18,10 +18,6 @@ Revision LocalGroup::revision() {
     return has_replica() ? shard().state().revision : Revision();
 }
 
-bool LocalGroup::is_resident() {
-    return has_replica() && shard().engine().is_resident();
-}
-
 void LocalGroup::hint(ByteView key) {
     if (has_replica()) {
         shard().engine().hint(storage::Table::kCurrent, key);

@@ -28,7 +28,6 @@ public:
 
     [[nodiscard]] ReplicaFacts facts() override;
     [[nodiscard]] Revision revision() override;
-    [[nodiscard]] bool is_resident() override;
     void hint(ByteView key) override;
     storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) override;
     async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;

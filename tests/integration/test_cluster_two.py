@@ -1,10 +1,11 @@
 """Two nodes: what either of them holds when the other is lost, and how the cluster goes on."""
 
 import shutil
+import time
 import unittest
 
-from cluster_support import ClusterTestCase, shard_records, status
-from support import key_path
+from cluster_support import HEAL_SECONDS, ClusterTestCase, shard_records, status
+from support import encode_command, key_path
 
 KEYS = [f"key-{number}" for number in range(20)]
 
@@ -33,6 +34,28 @@ class TwoNodes(ClusterTestCase):
     def lose(self, node):
         node.kill()
         shutil.rmtree(node.data_dir)
+
+    def test_a_pipeline_keeps_its_order_while_the_second_node_joins(self):
+        one = self.node("n1", "--default-engine", "memory").start()
+        clients = [self.enterContext(one.redis()) for _ in range(8)]
+        for database, client in enumerate(clients):
+            client("SELECT", database)
+            self.eventually(lambda client=client: client("SET", "a", "first"))
+        commands = [("SET", "a", "before"), ("GET", "a"), ("SET", "a", "after")]
+        request = b"".join(encode_command(*words) for words in commands)
+
+        def asks_until_two_copies():
+            for _ in range(100):
+                for client in clients:
+                    client.send_raw(request)
+                for client in clients:
+                    self.assertEqual([client.read() for _ in commands], ["OK", b"before", "OK"])
+            return set(copies(one).values()) == {2}
+
+        self.node("n2", "--join", one.peer_address).spawn()
+        end = time.monotonic() + 2 * HEAL_SECONDS
+        while not asks_until_two_copies():
+            self.assertLess(time.monotonic(), end)
 
     def test_either_disk_may_be_lost_and_no_key_is(self):
         one, two = self.cluster(2)

@@ -42,7 +42,7 @@ public:
     [[nodiscard]] std::int64_t ahead_ms() const override { return real_.ahead_ms(); }
     [[nodiscard]] replication::ReplicaFacts facts() override { return real_.facts(); }
     [[nodiscard]] Revision revision() override { return real_.revision(); }
-    [[nodiscard]] bool is_resident() override { return !while_reading; }
+    [[nodiscard]] bool can_read_in_outcomes() const override { return false; }
     void hint(ByteView key) override { real_.hint(key); }
     storage::Lookup find(ByteView key, std::uint64_t now, mvcc::Record* record) override {
         return while_reading ? storage::Lookup::kMustWait : real_.find(key, now, record);

@@ -570,6 +570,11 @@ bool RaftGroup::can_read_now() const {
            !shard_->state().is_closed();
 }
 
+// A change of membership that is applied before a command may end can_read_now().
+bool RaftGroup::can_read_in_outcomes() const {
+    return can_read_now() && engine_->is_resident() && apply_.applied() >= last_change_;
+}
+
 async::Task<Status> RaftGroup::read_barrier(async::Deadline deadline) {
     if (is_quarantined()) {
         co_return health_;

@@ -102,6 +102,7 @@ public:
     Status propose(const mvcc::Operation& operation, Proposal* proposal) override;
     Status propose(const mvcc::Command& command, Proposal* proposal) override;
     [[nodiscard]] bool can_read_now() const override;
+    [[nodiscard]] bool can_read_in_outcomes() const override;
     async::Task<Status> read_barrier(async::Deadline deadline) override;
     // Counts from when the newest read round began that was confirmed and is applied, by this
     // node's clock alone. What a leader's messages say is no proof: they may be from before a pause
@@ -351,7 +352,8 @@ private:
     std::optional<MonotonicTime> lost_at_;  // when leadership with proposals under way was lost
     std::optional<MonotonicTime> stalled_at_;
     MonotonicTime batch_began_;
-    Term served_term_;  // of the newest leader of which an entry is applied
+    Index last_change_;  // of the last change of membership that was proposed here
+    Term served_term_;   // of the newest leader of which an entry is applied
 
     raft::HardState recovered_;     // the newest that the log has shown
     Index sure_commit_;             // of the states before it

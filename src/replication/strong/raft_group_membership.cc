@@ -39,6 +39,7 @@ async::Task<Status> RaftGroup::change_membership(raft::ConfChange change) {
     propose_gathered();
     PendingChanges::Change pending(shared_.env.scheduler);
     KVSTORE_CO_TRY(pending.place, node_->propose_conf_change(change));
+    last_change_ = pending.place.first;
     changes_.add(&pending);
     run_soon();
     co_return co_await pending.told;

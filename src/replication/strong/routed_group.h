@@ -52,6 +52,9 @@ public:
     [[nodiscard]] bool can_read_now() const override {
         return replica_ != nullptr && replica_->can_read_now();
     }
+    [[nodiscard]] bool can_read_in_outcomes() const override {
+        return leads_here() && replica_->can_read_in_outcomes();
+    }
     async::Task<Status> read_barrier(async::Deadline deadline) override;
     [[nodiscard]] Duration staleness() const override {
         return replica_ != nullptr ? replica_->staleness() : Duration::max();

@@ -52,8 +52,7 @@ bool reads_in_order(const kv::Keyspace& keyspace) {
     if (keyspace.shards().size() != 1) {
         return false;
     }
-    replication::Group& group = keyspace.group();
-    return group.can_read_now() && group.is_resident();
+    return keyspace.group().can_read_in_outcomes();
 }
 
 void move_reply(Bytes& reply, Bytes& output) {
