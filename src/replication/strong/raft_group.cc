@@ -495,9 +495,7 @@ void RaftGroup::on_log_failed(const Status& why) {
         node_->quarantine("the log has failed");
     }
     writer_.clear();
-    if (!is_alone_) {
-        fail_reads(health_);
-    }
+    fail_reads(health_);
     fail_pending(why);
     caught_up_.set();
 }
@@ -563,10 +561,12 @@ void RaftGroup::note_idle() {
 // ---- reads ----
 
 bool RaftGroup::can_read_now() const {
-    // The only member has applied everything that was ever acknowledged.
+    // The only member has applied everything that was ever acknowledged. A learner may apply an
+    // entry sooner and show it, unless a failed log has silenced this member.
+    const bool is_ahead_of_all = is_alone_ && (!apply_.meta().has_others() || !health_.ok());
     const bool is_trusting =
         planted_bug(PlantedBug::kGroupTrustsItsLeadership) && node_ && node_->is_leader();
-    return !is_quarantined() && (is_alone_ || is_trusting) && is_caught_up_ &&
+    return !is_quarantined() && (is_ahead_of_all || is_trusting) && is_caught_up_ &&
            !shard_->state().is_closed();
 }
 

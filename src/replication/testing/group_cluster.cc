@@ -78,10 +78,15 @@ GroupCluster::~GroupCluster() {
 
 async::Task<Status> GroupCluster::open(Member* member) {
     env::Env& env = member->machine->env();
-    storage::MemoryEngineOptions engine_options;
-    engine_options.shard = ShardId(kGroup.value());
-    auto engine = co_await storage::open_memory_engine(&env, "engine", engine_options);
-    KVSTORE_CO_TRY(std::unique_ptr<storage::Engine> opened, std::move(engine));
+    std::unique_ptr<storage::Engine> opened;
+    if (const auto slow = slow_engines.find(member->id); slow != slow_engines.end()) {
+        opened = std::make_unique<SlowEngine>(env.clock, slow->second);
+    } else {
+        storage::MemoryEngineOptions engine_options;
+        engine_options.shard = ShardId(kGroup.value());
+        auto engine = co_await storage::open_memory_engine(&env, "engine", engine_options);
+        KVSTORE_CO_TRY(opened, std::move(engine));
+    }
     std::vector<NodeId> founders;
     for (const auto& each : members_) {
         founders.emplace_back(each->id);
@@ -110,12 +115,13 @@ void GroupCluster::start(std::uint64_t id) {
     }
     env::Env& env = member.machine->env();
     member.clock = std::make_unique<NodeClock>(env.clock);
-    member.shared = std::make_unique<GroupShared>(GroupShared{.env = env,
-                                                              .clock = *member.clock,
-                                                              .self = NodeId(id),
-                                                              .link = member.link.get(),
-                                                              .durability = durability,
-                                                              .proposal_bytes_max = 64U << 20U});
+    member.shared =
+        std::make_unique<GroupShared>(GroupShared{.env = env,
+                                                  .clock = *member.clock,
+                                                  .self = NodeId(id),
+                                                  .link = member.link.get(),
+                                                  .durability = durability,
+                                                  .proposal_bytes_max = proposal_bytes_max});
     const Status opened = run(id, open(&member));
     KVSTORE_ASSERT(opened.ok());
     member.is_ticking = std::make_shared<bool>(true);

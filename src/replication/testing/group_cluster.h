@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -14,6 +15,7 @@
 #include <gtest/gtest.h>
 
 #include "replication/strong/raft_group.h"
+#include "replication/testing/slow_engine.h"
 #include "replication/testing/told.h"
 #include "sim/world.h"
 
@@ -30,6 +32,9 @@ public:
     // Of members that are started from now on.
     std::uint64_t segment_bytes = 1U << 20U;
     storage::Durability durability = storage::Durability::kAlways;
+    std::size_t proposal_bytes_max = 64U << 20U;
+    // These members get a SlowEngine, which is empty at each start.
+    std::map<std::uint64_t, SlowEngineFaults> slow_engines;
 
     // Members are numbered from 1, as their node ids.
     void start(std::uint64_t member);

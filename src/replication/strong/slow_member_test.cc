@@ -1,0 +1,66 @@
+// Groups in which one member applies entries much later than the others.
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+
+#include <gtest/gtest.h>
+
+#include "base/log.h"
+#include "replication/testing/group_cluster.h"
+
+namespace kvstore::replication {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using testing::GroupCluster;
+using testing::put_of;
+
+class SlowMember : public ::testing::Test {
+protected:
+    explicit SlowMember(std::size_t size) : cluster_(1, size) {
+        set_log_level(LogLevel::kOff);
+        cluster_.proposal_bytes_max = 1U << 20U;
+        for (std::uint64_t member = 1; member <= size; ++member) {
+            cluster_.slow_engines[member] = {};
+        }
+        cluster_.start_all();
+        leader_ = cluster_.wait_for_leader();
+        other_ = leader_ == 1 ? 2 : 1;
+        EXPECT_TRUE(cluster_.put(leader_, "k", "old").is_done());
+    }
+    ~SlowMember() override { set_log_level(LogLevel::kInfo); }
+
+    void set_delay(std::uint64_t member, Duration delay) {
+        cluster_.slow_engines.at(member).delay = delay;
+    }
+
+    GroupCluster cluster_;
+    std::uint64_t leader_ = 0;
+    std::uint64_t other_ = 0;
+};
+
+class OnlyVoterWithALearner : public SlowMember {
+protected:
+    OnlyVoterWithALearner() : SlowMember(2) {
+        raft::ConfChange change;
+        change.steps.push_back(
+            {.operation = raft::ConfOperation::kAddLearner, .node = NodeId(other_)});
+        EXPECT_TRUE(cluster_.run(leader_, cluster_.group(leader_).change_membership(change)).ok());
+    }
+};
+
+TEST_F(OnlyVoterWithALearner, ShowsNothingOlderThanTheLearnerHasShown) {
+    set_delay(leader_, milliseconds(500));
+    cluster_.propose(leader_, put_of("k", "new"));
+    cluster_.world().run_for(milliseconds(100));
+    ASSERT_TRUE(cluster_.read_barrier(other_).ok());
+    const Revision shown = cluster_.group(other_).revision();
+
+    ASSERT_TRUE(cluster_.read_barrier(leader_).ok());
+
+    EXPECT_EQ(cluster_.group(leader_).revision().value(), shown.value());
+}
+
+}  // namespace
+}  // namespace kvstore::replication
