@@ -78,6 +78,12 @@ void RaftGroup::step(raft::Message message) {
         bytes += entry.data.size();
         largest = std::max(largest, entry.data.size());
     }
+    // Entries stay in memory until they are applied. The leader sends these again.
+    const bool is_backed_up = apply_.applied() < node_->commit_index() &&
+                              log_.bytes() > shared_.log_bytes_max + shared_.proposal_bytes_max;
+    if (!message.entries.empty() && is_backed_up) {
+        return;
+    }
     // What cannot be written is not taken, be it ever so small: the leader goes on without this
     // member, and tries again.
     const bool takes_empty = planted_bug(PlantedBug::kGroupCommitsBeforeEntries) ||

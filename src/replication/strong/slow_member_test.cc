@@ -62,5 +62,25 @@ TEST_F(OnlyVoterWithALearner, ShowsNothingOlderThanTheLearnerHasShown) {
     EXPECT_EQ(cluster_.group(leader_).revision().value(), shown.value());
 }
 
+class SlowFollower : public SlowMember {
+protected:
+    SlowFollower() : SlowMember(3) {}
+};
+
+TEST_F(SlowFollower, HoldsABoundedPartOfTheLogAndCatchesUpLater) {
+    const Bytes value(256U << 10U, 'x');
+    set_delay(other_, seconds(5));
+
+    for (int i = 0; i < 60; ++i) {
+        ASSERT_TRUE(cluster_.put(leader_, "k", value).is_done());
+    }
+
+    // 8 MiB of log and 1 MiB of proposals are 36 of them.
+    RaftGroup& slow = cluster_.group(other_);
+    EXPECT_LE(slow.last_index().value() - slow.shard().applied_index().value(), 40U);
+    set_delay(other_, Duration());
+    EXPECT_TRUE(cluster_.agree());
+}
+
 }  // namespace
 }  // namespace kvstore::replication
