@@ -62,8 +62,12 @@ public:
     // What to apply to. Again when the replica's state is replaced. Requires: is_quiet().
     void attach(storage::Engine* engine, mvcc::Shard* shard, GroupMeta meta);
 
-    // Adds a committed entry, and applies what can be applied with run().
-    void push(raft::Entry entry) { queue_.push_back(std::move(entry)); }
+    // Adds a committed entry for run() to apply. Does nothing after halt().
+    void push(raft::Entry entry) {
+        if (!is_halted_) {
+            queue_.push_back(std::move(entry));
+        }
+    }
     void run();
     // Applies one entry of a recovered log, and commits now and then.
     // Errors: kCorruption, kIoError.

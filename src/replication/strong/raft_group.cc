@@ -455,6 +455,11 @@ void RaftGroup::on_applied(Index index) {
         }
     }
     pump();
+    // A busy leader would keep this member from stopping. The next start applies the rest.
+    if (life_ >= Life::kEnding && !is_alone_ && !has_waiting_callers() &&
+        apply_.last_pushed() > index) {
+        apply_.halt();
+    }
 }
 
 void RaftGroup::trim_log() {

@@ -82,5 +82,28 @@ TEST_F(SlowFollower, HoldsABoundedPartOfTheLogAndCatchesUpLater) {
     EXPECT_TRUE(cluster_.agree());
 }
 
+async::Task<void> stop_and_tell(RaftGroup* group, std::optional<Status>* stopped) {
+    *stopped = co_await group->stop();
+}
+
+TEST_F(SlowFollower, StopsWhileItsLeaderGoesOnWriting) {
+    set_delay(other_, milliseconds(50));
+    ASSERT_TRUE(cluster_.put(leader_, "k", "v").is_done());
+    cluster_.world().run_for(milliseconds(20));
+    std::optional<Status> stopped;
+
+    cluster_.machine(other_).spawn(stop_and_tell(&cluster_.group(other_), &stopped));
+    const MonotonicTime end = cluster_.world().now() + seconds(5);
+    while (!stopped && cluster_.world().now() < end) {
+        ASSERT_TRUE(cluster_.put(leader_, "k", "v").is_done());
+    }
+
+    EXPECT_TRUE(stopped && stopped->ok());
+    cluster_.crash(other_);
+    set_delay(other_, Duration());
+    cluster_.start(other_);
+    EXPECT_TRUE(cluster_.agree());
+}
+
 }  // namespace
 }  // namespace kvstore::replication
