@@ -76,16 +76,22 @@ public:
         for (;;) {
             Status failed = co_await look();
             if (failed.ok()) {
-                KVSTORE_CO_TRY(std::vector<MetadataChange> changes, judge(state_));
-                if (changes.empty()) {
+                Result<std::vector<MetadataChange>> changes = judge(state_);
+                if (!changes.ok()) {
+                    co_return Status(
+                        changes.status().code(), effect, std::string(changes.status().message()));
+                }
+                if (changes->empty()) {
                     co_return Status();
                 }
                 const async::Deadline deadline = in(kWritePatience);
-                failed = co_await parts_.store.write(std::move(changes), deadline);
+                failed = co_await parts_.store.write(*std::move(changes), deadline);
+                if (failed.ok() || failed.effect() == Effect::kUnknown) {
+                    effect = Effect::kUnknown;
+                }
                 if (failed.ok()) {
                     continue;  // the state after it is what the caller goes on with
                 }
-                effect = failed.effect() == Effect::kUnknown ? Effect::kUnknown : effect;
             }
             if (!may_pass(failed)) {
                 co_return Status(

@@ -325,6 +325,18 @@ protected:
     MemberWorld cluster{1};
 };
 
+TEST_F(Administrating, DoesNotDenyAChangeThatItCannotReadBack) {
+    grow(2, 3);
+    cluster.truth.on_step = [this] {
+        cluster.truth.faults.read_fails = 1;
+    };
+
+    const Status told = change(1, "n3", MemberChange::kDrain).status();
+
+    ASSERT_EQ(state_of(3), NodeState::kDraining);
+    EXPECT_EQ(told.effect(), Effect::kUnknown) << told.to_string();
+}
+
 TEST_F(Administrating, ListsMembersAndShards) {
     grow(2, 3);
     cluster.crash(3);

@@ -152,6 +152,20 @@ TEST_F(ClusterUpgrade, EndsOnlyWhenEveryMemberRunsTheNewVersion) {
     EXPECT_TRUE(end().ok()) << "asked again, it is so";
 }
 
+TEST_F(ClusterUpgrade, DoesNotDenyAnEndThatItCannotReadBack) {
+    for (const std::uint64_t number : {1U, 2U, 3U}) {
+        run_newer(number);
+    }
+    world_.truth.on_step = [this] {
+        world_.truth.faults.read_fails = level() == kNewestLevel ? 1 : 0;
+    };
+
+    const Status told = end().status();
+
+    ASSERT_EQ(level(), kNewestLevel);
+    EXPECT_EQ(told.effect(), Effect::kUnknown) << told.to_string();
+}
+
 TEST_F(ClusterUpgrade, WaitsForAMemberThatDoesNotAnswer) {
     for (const std::uint64_t number : {1U, 2U, 3U}) {
         run_newer(number);

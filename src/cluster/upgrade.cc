@@ -172,14 +172,18 @@ async::Task<Result<Upgrade>> ClusterAdministration::upgrade() {
 
 async::Task<Result<Upgrade>> ClusterAdministration::end_upgrade(Duration wait) {
     const MonotonicTime begun = parts_.env.clock.now();
+    bool may_have_risen = false;
+    const auto with_effect = [&may_have_risen](const Status& failed) {
+        return may_have_risen && !failed.ok() ? failed.with_unknown_effect() : failed;
+    };
     for (;;) {
         Look look(parts_);
         const Status looked = co_await look.look();
-        KVSTORE_CO_TRY_OK(looked);
+        KVSTORE_CO_TRY_OK(with_effect(looked));
         const Upgrade& found = look.found();
         if (!found.hindrances.empty()) {
-            co_return Status(Code::kConflict,
-                             "the upgrade cannot be ended yet: " + joined(found.hindrances));
+            co_return with_effect(
+                {Code::kConflict, "the upgrade cannot be ended yet: " + joined(found.hindrances)});
         }
         const Duration spent = parts_.env.clock.now() - begun;
         if (found.is_ended() || (found.level == found.next && (spent >= wait || !is_waiting_))) {
@@ -187,13 +191,14 @@ async::Task<Result<Upgrade>> ClusterAdministration::end_upgrade(Duration wait) {
         }
         if (found.level < found.next) {
             const Status marked = co_await look.mark_directories();
-            KVSTORE_CO_TRY_OK(marked);
+            KVSTORE_CO_TRY_OK(with_effect(marked));
             const Status raised = co_await look.raise();
+            may_have_risen = may_have_risen || raised.ok() || raised.effect() == Effect::kUnknown;
             if (raised.ok()) {
                 log_info("the cluster has risen to a new level",
                          {{"level", found.next.value()}, {"help", "older programs are refused"}});
             } else if (!is_passing(raised) || spent > kPatience) {
-                co_return raised;
+                co_return with_effect(raised);
             }
         }
         co_await parts_.env.clock.sleep(kPause);
