@@ -110,10 +110,9 @@ public:
         progress.left = left(state_);
         while (!progress.is_done() && owner_.is_waiting_ && parts_.env.clock.now() < end) {
             co_await parts_.env.clock.sleep(2 * kPause);
-            const Status looked = co_await look();
-            if (looked.ok()) {
-                progress.left = left(state_);
-            }
+            // A failed look keeps the state, but `left` may depend on more than that.
+            (void)co_await look();
+            progress.left = left(state_);
         }
         co_return progress;
     }
@@ -252,6 +251,26 @@ std::vector<std::string> join_addresses(const ClusterState& state) {
     return addresses;
 }
 
+// Whether `called` is this node, and the cluster has removed it. A removed node cannot read the
+// records any more: it learns of its removal when the others refuse it.
+bool is_removed_self(const Members& members, NodeId self, std::string_view called) {
+    const auto view = members.view();
+    const NodeRecord* const record = view->metadata.find_node(self);
+    if (record == nullptr || members.standing().ok()) {
+        return false;
+    }
+    const NodeRecord* const named = view->metadata.find_named(called);
+    const bool is_self = named != nullptr
+                             ? named->id == self
+                             : called == record->name || called == std::to_string(self.value());
+    // A node that was replaced may still hold the last copy of a shard.
+    NodeRecord removed = *record;
+    removed.state = NodeState::kRemoved;
+    const Status refusal = departed_status(removed);
+    return is_self && (record->state == NodeState::kRemoved ||
+                       members.standing().message().ends_with(refusal.message()));
+}
+
 }  // namespace
 
 async::Task<Result<std::vector<MemberInfo>>> ClusterAdministration::members() {
@@ -332,11 +351,23 @@ async::Task<Result<Progress>> ClusterAdministration::change_member(std::string n
         }
         return change_of(state, internal::changed_member(state, id, change));
     };
-    const Status written = co_await request.write(std::move(judge));
+    const auto has_gone = [&] {
+        return change == MemberChange::kDecommission &&
+               is_removed_self(parts_.members, parts_.self, node);
+    };
+    Status written;
+    if (!has_gone()) {
+        written = co_await request.write(std::move(judge));
+    }
+    if (has_gone()) {
+        Progress done;
+        done.node = parts_.self;
+        co_return done;
+    }
     KVSTORE_CO_TRY_OK(written);
     log_info("member change asked", {{"change", member_change_name(change)}, {"node", id.value()}});
     Request::Left left = [&](const ClusterState& state) {
-        return internal::left_of(state, id, change);
+        return has_gone() ? std::vector<std::string>() : internal::left_of(state, id, change);
     };
     Progress progress = co_await request.wait(std::move(left), wait);
     progress.node = id;

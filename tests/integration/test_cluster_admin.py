@@ -202,6 +202,16 @@ class Administrating(ClusterTestCase):
         self.eventually(lambda: "does not belong to the cluster any more" in leaving.log())
         self.assertEqual(leaving.terminate(), 0)
 
+    def test_a_node_is_decommissioned_through_itself(self):
+        nodes = self.cluster(3)
+        self.fourth(nodes)
+        self.wait_alive(nodes[0], "n4")
+        for _ in range(2):
+            self.assertEqual(self.cli(nodes[0], "node", "decommission", "n1"), "OK\n")
+            self.eventually(lambda: b"membership" in nodes[0].http("GET", "/readyz").data)
+        self.assertNotIn("n1", self.members(nodes[1]))
+        self.cli(nodes[0], "node", "decommission", "n2", expect=UNAVAILABLE)
+
     def test_what_would_leave_too_few_nodes_is_refused(self):
         nodes = self.cluster(3)
         said = self.cli(nodes[0], "node", "decommission", "n2", expect=CONFLICT)
