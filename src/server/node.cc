@@ -392,7 +392,11 @@ std::vector<rest::ReadyCheck> Node::ready_checks() {
             return name_of(node);
         };
         checks.push_back({.name = "membership", .status = cluster_->standing()});
-        checks.push_back({.name = "leaders", .status = leaders_.status(env_.clock.now(), name)});
+        // The advice for missing leaders, up to a recovery, is wrong for a node that is shut out.
+        if (checks.back().status.ok()) {
+            checks.push_back(
+                {.name = "leaders", .status = leaders_.status(env_.clock.now(), name)});
+        }
     }
     return checks;
 }

@@ -211,6 +211,7 @@ class Administrating(ClusterTestCase):
             self.eventually(lambda: b"membership" in nodes[0].http("GET", "/readyz").data)
         self.assertNotIn("n1", self.members(nodes[1]))
         self.cli(nodes[0], "node", "decommission", "n2", expect=UNAVAILABLE)
+        self.assertNotIn(b"kvstore recover", nodes[0].http("GET", "/readyz").data)
 
     def test_what_would_leave_too_few_nodes_is_refused(self):
         nodes = self.cluster(3)
