@@ -97,34 +97,64 @@ bool is_placeholder(std::string_view name) {
     return name == ".gitkeep" || name == ".keep" || name == ".DS_Store" || name == ".snapshot";
 }
 
+bool is_foreign_leftover(const env::DirectoryEntry& entry) {
+    return entry.name == "lost+found" || is_placeholder(entry.name);
+}
+
+bool is_data_folder(const env::DirectoryEntry& entry) {
+    return entry.is_directory && (entry.name == "wal" || entry.name == "shards");
+}
+
+// Whether a first start may find it.
+async::Task<bool> is_fresh(env::Disk* disk, env::DirectoryEntry entry) {
+    // An operator may mount a volume of its own there.
+    if (is_data_folder(entry)) {
+        auto listed = co_await disk->list(entry.name);
+        co_return listed.ok() && std::ranges::all_of(*listed, is_foreign_leftover);
+    }
+    // As env::write_twin_file() leaves it when the power fails.
+    const std::string half_written = std::string(kMarkerFile) + ".new";
+    const std::string half_copied = env::twin_name(std::string(kMarkerFile)) + ".new";
+    co_return entry.name == kLockFile || entry.name == half_written || entry.name == half_copied ||
+        is_foreign_leftover(entry);
+}
+
 // Errors: kInvalidArgument: there is something that a first start cannot have left. kCorruption:
 //         there are data of ours.
 async::Task<Status> check_is_fresh(env::Disk* disk, std::string node_id) {
     auto listed = co_await disk->list("");
     KVSTORE_CO_TRY(const std::vector<env::DirectoryEntry> entries, std::move(listed));
-    // As env::write_twin_file() leaves it when the power fails.
-    const std::string half_written = std::string(kMarkerFile) + ".new";
-    const std::string half_copied = env::twin_name(std::string(kMarkerFile)) + ".new";
-    const bool has_data = std::ranges::any_of(entries, [](const env::DirectoryEntry& entry) {
-        return entry.is_directory && (entry.name == "wal" || entry.name == "shards");
-    });
-    if (has_data) {
+    std::string found;
+    for (const env::DirectoryEntry& entry : entries) {
+        const bool may_be_there = co_await is_fresh(disk, entry);
+        if (!may_be_there) {
+            found = entry.name;
+            break;
+        }
+    }
+    if (found.empty()) {
+        co_return Status();
+    }
+    if (std::ranges::any_of(entries, is_data_folder)) {
         const std::string help = co_await explain_rejoining(disk, node_id);
         co_return Status(Code::kCorruption,
                          "the data directory has lost the file 'kvstore', which says whose it is, "
                          "and its copy. Of node '" +
                              node_id + "': " + help);
     }
-    for (const env::DirectoryEntry& entry : entries) {
-        if (entry.name != kLockFile && entry.name != "lost+found" && entry.name != half_written &&
-            entry.name != half_copied && !is_placeholder(entry.name)) {
-            co_return Status(Code::kInvalidArgument,
-                             "the data directory is not empty ('" + entry.name +
-                                 "') and has no file '" + std::string(kMarkerFile) +
-                                 "', so it was not made by kvstore; use an empty one");
-        }
+    // `cp -r copy data` puts the copy into `data` if that exists.
+    const std::string nested = found + "/" + env::twin_name(std::string(kMarkerFile));
+    const auto is_nested = co_await disk->exists(nested);
+    if (is_nested.ok() && *is_nested) {
+        co_return Status(Code::kInvalidArgument,
+                         "the data directory has no file 'kvstore', but its folder '" + found +
+                             "' is a data directory; name that with --data-dir, or move its "
+                             "contents up");
     }
-    co_return Status();
+    co_return Status(Code::kInvalidArgument,
+                     "the data directory is not empty ('" + found + "') and has no file '" +
+                         std::string(kMarkerFile) +
+                         "', so it was not made by kvstore; use an empty one");
 }
 
 async::Task<Result<DataDirectory>> make_marker(env::Disk* disk,

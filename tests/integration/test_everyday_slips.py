@@ -82,6 +82,17 @@ class Servers(ClusterTestCase):
         node = self.started("--config", str(self.folder / "kv.yaml"), data_dir=self.folder / "volume")
         self.eventually(lambda: "only NODE_ADDRESS is read" in node.log())
 
+    def test_new_volumes_may_be_mounted_for_the_log_and_the_shards(self) -> None:
+        node = self.server()
+        for name in ("wal", "shards"):
+            (node.data_dir / name / "lost+found").mkdir(parents=True)
+        self.assertEqual(node.start().http("PUT", "/v1/keys/k", {"value": "v"}).status, 201)
+        self.assertEqual(node.restart_after_kill().http("GET", "/v1/keys/k").status, 200)
+
+    def test_a_copy_that_was_restored_one_level_too_deep_is_named(self) -> None:
+        self.started(data_dir=self.folder / "data/copy").terminate()
+        self.assert_refuses_to_start(self.server(), 1, "its folder 'copy' is a data directory")
+
     def test_a_path_that_no_shell_expanded_is_told(self) -> None:
         node = self.started(data_dir=self.folder / "${HOME}")
         self.eventually(lambda: "is not expanded" in node.log(), seconds=10)
