@@ -2,6 +2,7 @@
 // its nodes.
 #include <algorithm>
 #include <array>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -526,9 +527,11 @@ struct Said {
 };
 
 // Each endpoint by itself, in their order.
-async::Task<std::vector<Said>> ask_endpoints(ClientSession* session, std::string path) {
+async::Task<std::vector<Said>> ask_endpoints(ClientSession* session,
+                                             std::vector<env::Address> endpoints,
+                                             std::string path) {
     std::vector<Said> said;
-    for (const env::Address& endpoint : session->api.options().endpoints) {
+    for (const env::Address& endpoint : endpoints) {
         http::Client client(session->env, endpoint);
         http::ClientRequest request;
         request.target = path;
@@ -589,8 +592,43 @@ std::string milliseconds_text(Duration span) {
            "ms";
 }
 
+json::object status_of(const Said& said) {
+    boost::system::error_code error;
+    const json::value body = is_well(said) ? json::parse(said.answer->body, error) : json::value();
+    return body.is_object() ? body.as_object() : json::object();
+}
+
+// Nodes of two clusters are each healthy, and show different data.
+void warn_of_several_clusters(const std::vector<Said>& statuses) {
+    std::map<std::string, std::vector<std::string>> clusters;
+    for (const Said& said : statuses) {
+        if (const std::string id = text_of(status_of(said), "cluster_id"); !id.empty()) {
+            clusters[id].push_back(said.endpoint);
+        }
+    }
+    if (clusters.size() < 2) {
+        return;
+    }
+    std::string text = "kvstore: the endpoints belong to different clusters, and share no data:\n";
+    for (const auto& [id, endpoints] : clusters) {
+        text += "  " + id + ": " + joined(endpoints, ",") + "\n";
+    }
+    write_error(text + "  a node enters a cluster with an empty data directory and --join\n");
+}
+
 async::Task<ExitCode> show_health(ClientSession* session) {
-    const std::vector<Said> all = co_await ask_endpoints(session, "/readyz");
+    const std::vector<env::Address>& endpoints = session->api.options().endpoints;
+    const std::vector<Said> all = co_await ask_endpoints(session, endpoints, "/readyz");
+    std::vector<env::Address> well;
+    for (std::size_t i = 0; i < all.size(); ++i) {
+        if (is_well(all[i])) {
+            well.push_back(endpoints[i]);
+        }
+    }
+    if (well.size() > 1) {
+        const std::vector<Said> statuses = co_await ask_endpoints(session, well, "/v1/status");
+        warn_of_several_clusters(statuses);
+    }
     TextTable table({"ENDPOINT", "HEALTHY", "TOOK", "ERROR", "WARNING"});
     json::array list;
     for (const Said& said : all) {
@@ -610,14 +648,10 @@ async::Task<ExitCode> show_health(ClientSession* session) {
     co_return exit_code_of(all);
 }
 
-json::object status_of(const Said& said) {
-    boost::system::error_code error;
-    const json::value body = is_well(said) ? json::parse(said.answer->body, error) : json::value();
-    return body.is_object() ? body.as_object() : json::object();
-}
-
 async::Task<ExitCode> show_endpoints(ClientSession* session) {
-    const std::vector<Said> all = co_await ask_endpoints(session, "/v1/status");
+    const std::vector<env::Address>& endpoints = session->api.options().endpoints;
+    const std::vector<Said> all = co_await ask_endpoints(session, endpoints, "/v1/status");
+    warn_of_several_clusters(all);
     TextTable table({"ENDPOINT", "ID", "NAME", "VERSION", "UPTIME", "SHARDS", "LEADERS", "ERROR"});
     json::array list;
     for (const Said& said : all) {

@@ -3,6 +3,7 @@
 import json
 import re
 import resource
+import shutil
 import signal
 import socket
 import subprocess
@@ -92,6 +93,22 @@ class Servers(ClusterTestCase):
     def test_a_copy_that_was_restored_one_level_too_deep_is_named(self) -> None:
         self.started(data_dir=self.folder / "data/copy").terminate()
         self.assert_refuses_to_start(self.server(), 1, "its folder 'copy' is a data directory")
+
+    def test_a_founder_that_lost_its_disk_is_told_of_its_old_cluster(self) -> None:
+        founder = self.node("n1").start()
+        other = self.node("n2", "--join", founder.peer_address).start()
+        self.wait_connected(other)
+        founder.kill()
+        shutil.rmtree(founder.data_dir)
+        founder.start()
+        self.eventually(lambda: "another cluster expects" in founder.log())
+        self.assertIn("different clusters", client([founder, other], "endpoint", "status").stderr)
+
+    def test_healthy_nodes_of_two_clusters_are_told_apart(self) -> None:
+        nodes = [self.node(name).start() for name in ("a", "b")]
+        self.wait_healthy(*nodes)
+        self.assertIn("different clusters", self.cli(nodes, "endpoint", "health"))
+        self.assertNotIn("different clusters", self.cli(nodes[:1] * 2, "endpoint", "health"))
 
     def test_a_path_that_no_shell_expanded_is_told(self) -> None:
         node = self.started(data_dir=self.folder / "${HOME}")

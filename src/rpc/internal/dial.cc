@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "async/sync.h"
+#include "base/log.h"
 #include "wire/status.h"
 
 namespace kvstore::rpc::internal {
@@ -19,12 +20,34 @@ std::string called(const wire::Hello& hello) {
     return "node " + number(hello.node) + (hello.name.empty() ? "" : " (" + hello.name + ")");
 }
 
+bool is_of_other_cluster(const wire::Hello& mine, const wire::Hello& theirs) {
+    return mine.cluster != 0 && theirs.cluster != 0 && theirs.cluster != mine.cluster;
+}
+
+// A founder that lost its disk and starts with its usual flags founds a second cluster, and serves
+// it. The calls of its former peers are the only sign of that.
+void warn_of_stranger(Hub& hub, const wire::Hello& theirs) {
+    constexpr Duration kPause = std::chrono::minutes(1);
+    if (!is_of_other_cluster(hub.options.self, theirs) || theirs.target == NodeId() ||
+        hub.now() < hub.next_stranger_warning) {
+        return;
+    }
+    hub.next_stranger_warning = hub.now() + kPause;
+    log_warning("another cluster expects one of its members at this node's address",
+                {{"caller", called(theirs)},
+                 {"address", theirs.address},
+                 {"help",
+                  "if this node lost its data and belongs there, export what it has taken since, "
+                  "and start it with an empty data directory and --join; after a recovery, do "
+                  "that to the caller instead"}});
+}
+
 Status judge_identity(const wire::Hello& mine, const wire::Hello& theirs, NodeId expected) {
     if (mine.store != 0 && theirs.store == mine.store) {
         return {Code::kInvalidArgument,
                 "the address given for a peer is that of " + called(mine) + " itself"};
     }
-    if (mine.cluster != 0 && theirs.cluster != 0 && theirs.cluster != mine.cluster) {
+    if (is_of_other_cluster(mine, theirs)) {
         return {Code::kInvalidArgument,
                 called(theirs) + " and " + called(mine) +
                     " belong to different clusters; a node enters another cluster, also a "
@@ -95,6 +118,7 @@ void say_hello(Hub& hub, Link& link, const Destination& to) {
 
 Status judge_hello(Hub& hub, const wire::Hello& hello, NodeId expected) {
     KVSTORE_TRY_OK(wire::agree_on_version(hub.options.self, hello).status());
+    warn_of_stranger(hub, hello);
     KVSTORE_TRY_OK(judge_identity(hub.options.self, hello, expected));
     return hub.admit ? hub.admit(hello) : Status();
 }

@@ -86,6 +86,7 @@ struct Hub {
     // Every connection that has not ended, in the order in which they were made.
     std::map<std::uint64_t, Link*> links;
     std::map<NodeId, MonotonicTime> bulk_until;  // see PeerStatus::has_bulk_traffic
+    MonotonicTime next_stranger_warning;         // strangers call again every second
     std::uint64_t last_link = 0;
     std::size_t incoming_connections = 0;
     // A peer has refused this node, on a connection that the peer made.
