@@ -186,6 +186,7 @@ async::Task<void> ApiClient::connect_to_live_endpoint() {
 async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request) {
     const auto deadline = async::Deadline::after(env_.clock.now(), options_.timeout);
     Status failure;
+    bool is_answered = false;
     for (std::size_t tried = 0; tried < options_.endpoints.size(); ++tried) {
         if (client_ == nullptr) {
             co_await connect_to_live_endpoint();
@@ -195,6 +196,7 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request)
         if (answer.ok() && (answer->status < 300 || answer->status == 304)) {
             co_return std::move(answer);
         }
+        is_answered = is_answered || answer.ok();
         failure = answer.ok() ? status_of_answer(*answer)
                               : answer.status().with_context(client_->server().to_string());
         if (request.method == http::Method::kGet) {
@@ -209,7 +211,13 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request)
         client_.reset();
         current_ = (current_ + 1) % options_.endpoints.size();
     }
-    co_return failure;
+    if (is_answered) {
+        co_return failure;
+    }
+    co_return Status(failure.code(),
+                     std::string(failure.message()) +
+                         "; start a server with `kvstore server`, or name the HTTP address of one "
+                         "with --endpoints");
 }
 
 async::Task<Result<json::object>> ApiClient::call_json(http::ClientRequest request) {

@@ -41,7 +41,7 @@ Status unknown_flag(std::span<const FlagSpec> flags, const std::string& name) {
     const std::string_view near = nearest_spelling(name, names);
     return invalid(
         "unknown flag " + spelled(name) +
-        (near.empty() ? "; --help lists the flags" : "; did you mean " + spelled(near) + "?") +
+        (near.empty() ? "; --help lists the flags." : "; did you mean " + spelled(near) + "?") +
         " A word that begins with - stands behind --");
 }
 

@@ -59,13 +59,16 @@ ExitCode usage_error(const ClientCommand& command, const Status& why) {
     return ExitCode::kUsage;
 }
 
-std::string_view repair_of(const Status& why) {
+std::string_view repair_of(const ClientSession& session, const Status& why) {
+    // The server advises a parameter of the URL, which only some commands can give.
+    if (why.message().find("?consistency=eventual") != std::string_view::npos) {
+        return session.command == "get" || session.command == "scan" || session.command == "export"
+                   ? "\n  --consistency eventual reads what this node holds"
+                   : "\n  `kvstore endpoint health` tells which nodes are missing, and what to do";
+    }
     switch (why.code()) {
         case Code::kUnavailable:
-            return why.effect() == Effect::kNone
-                       ? "\n  nothing was changed; start a server with `kvstore server`, or name "
-                         "others with --endpoints"
-                       : "";
+            return why.effect() == Effect::kNone ? "\n  nothing was changed" : "";
         case Code::kDeadlineExceeded: return "\n  --command-timeout allows more time";
         default: return "";
     }
@@ -132,7 +135,7 @@ ExitCode report_failure(const ClientSession& session, const Status& why) {
     if (why.effect() == Effect::kUnknown) {
         text += "\n  it may yet take effect: look before you repeat it";
     }
-    text += repair_of(why);
+    text += repair_of(session, why);
     write_error(text + "\n");
     return client_exit_code(why);
 }

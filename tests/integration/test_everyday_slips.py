@@ -69,6 +69,15 @@ class Clients(ClusterTestCase):
         done = client([node], "import", "-", "--parallel", "64", stdin=rows)
         self.assertEqual(re.findall(r"lines from (\d+) may be missing", done.stderr), ["1"])
 
+    def test_a_node_that_answers_is_not_called_missing(self) -> None:
+        node, other = self.cluster(2)
+        self.wait_replicas(node)
+        other.kill()
+        self.eventually(lambda: node.http("GET", "/readyz").status == 503)
+        said = client([node], "export").stderr
+        self.assertIn("--consistency eventual", said)
+        self.assertNotIn("start a server", said + client([node], "put", "k", "v").stderr)
+
     def test_the_shell_deletes_no_word_of_a_comment(self) -> None:
         done = client([self.started()], "shell", stdin="PUT z kept\nDEL x # keep z\nGET z\n")
         self.assertEqual(done.stdout, "OK\nkept\n")
