@@ -170,11 +170,32 @@ ExitCode unknown_command(const std::string& name) {
     return ExitCode::kUsage;
 }
 
+// `kvstore --endpoints A get k`, as other stores' clients take it, is `kvstore get --endpoints A k`.
+void move_command_to_front(Words& words) {
+    const std::span<const FlagSpec> flags = common_flags();
+    std::size_t at = 0;
+    while (at < words.size() && words[at].starts_with('-')) {
+        const std::string_view word = words[at];
+        const std::string_view flag = word.substr(word.starts_with("--") ? 2 : 1);
+        const std::size_t equals = flag.find('=');
+        const auto known = std::ranges::find(flags, flag.substr(0, equals), &FlagSpec::name);
+        if (known == flags.end() || known->value.empty()) {
+            return;
+        }
+        at += equals == std::string_view::npos ? 2U : 1U;
+    }
+    if (at < words.size()) {
+        const auto command = words.begin() + static_cast<std::ptrdiff_t>(at);
+        std::rotate(words.begin(), command, command + 1);
+    }
+}
+
 ExitCode run_command(Words words) {
     // `kvstore cli put` is `kvstore put`.
     if (!words.empty() && words.front() == "cli") {
         words.erase(words.begin());
     }
+    move_command_to_front(words);
     if (words.empty() || words.front() == "--help" || words.front() == "-h" ||
         words.front() == "help") {
         write_output(help_text());

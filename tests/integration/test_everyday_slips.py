@@ -69,6 +69,11 @@ class Clients(ClusterTestCase):
         done = client([node], "import", "-", "--parallel", "64", stdin=rows)
         self.assertEqual(re.findall(r"lines from (\d+) may be missing", done.stderr), ["1"])
 
+    def test_flags_may_stand_before_the_command(self) -> None:
+        words = [BINARY, "--endpoints", f"127.0.0.1:{self.started().http_port}", "-o=json", "delete", "k"]
+        done = subprocess.run(words, text=True, capture_output=True, env=clean_environment(), timeout=60, check=False)
+        self.assertEqual(done.stdout + done.stderr, '{"deleted":0}\n')
+
     def test_a_node_that_answers_is_not_called_missing(self) -> None:
         node, other = self.cluster(2)
         self.wait_replicas(node)
