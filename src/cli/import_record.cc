@@ -33,6 +33,20 @@ constexpr std::array<FieldName, 5> kFields{{
     {.name = "ttl_seconds", .letters = "ttlseconds", .field = ImportField::kTtlSeconds},
 }};
 
+// Passing over one of these would make its key live for ever.
+constexpr auto kLifetimes = std::to_array<std::string_view>({"ttls",
+                                                             "ttlsec",
+                                                             "ttlsecs",
+                                                             "ttlsecond",
+                                                             "ttlms",
+                                                             "pttl",
+                                                             "expiresin",
+                                                             "expire",
+                                                             "expires",
+                                                             "expiry",
+                                                             "expiration",
+                                                             "lifetime"});
+
 std::string letters_of(std::string_view name) {
     std::string letters;
     for (const char c : name) {
@@ -63,6 +77,15 @@ Status check_size(std::string_view what, std::size_t size, std::size_t size_max)
     return {Code::kTooLarge,
             "the " + std::string(what) + " has " + std::to_string(size) + " bytes, and " +
                 std::to_string(size_max) + " are the most"};
+}
+
+// Our own listings have revisions too, but their "version" is a string.
+bool is_of_etcd(const json::object& record) {
+    const json::value* const version = record.if_contains("version");
+    const json::value* const key = record.if_contains("key");
+    return version != nullptr && version->is_number() && record.contains("mod_revision") &&
+           key != nullptr && key->is_string() &&
+           base64_decode(std::string_view(key->as_string())).has_value();
 }
 
 void append_bytes(std::string& to, std::string_view name, ByteView bytes) {
@@ -98,11 +121,8 @@ Result<std::optional<ImportField>> import_field(std::string_view name) {
     if (letters == "ttl") {
         return invalid("'" + std::string(name) + "' has no unit; write 'ttl_seconds'");
     }
-    for (const std::string_view lifetime :
-         {"ttls", "ttlsec", "ttlsecs", "ttlsecond", "ttlms", "pttl", "expiresin"}) {
-        if (letters == lifetime) {
-            return invalid("'" + std::string(name) + "' is not known; write 'ttl_seconds'");
-        }
+    if (std::ranges::find(kLifetimes, letters) != kLifetimes.end()) {
+        return invalid("'" + std::string(name) + "' is not known; write 'ttl_seconds'");
     }
     return std::optional<ImportField>();
 }
@@ -141,9 +161,18 @@ Result<ImportRecord> ImportRecordBuilder::finish() {
 }
 
 Result<ImportRecord> import_record_of(const json::object& from) {
+    if (is_of_etcd(from)) {
+        return invalid(
+            "this looks like a record of etcd, whose keys and values are base64: rename 'key' and "
+            "'value' to 'key_base64' and 'value_base64'");
+    }
     ImportRecordBuilder builder;
     for (const json::key_value_pair& member : from) {
-        KVSTORE_TRY(const auto field, import_field(member.key()));
+        auto named = import_field(member.key());
+        if (!named.ok() && from.contains("ttl_seconds")) {
+            continue;
+        }
+        KVSTORE_TRY(const auto field, std::move(named));
         if (!field) {
             continue;
         }

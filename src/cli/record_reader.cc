@@ -10,6 +10,7 @@
 #include <boost/json/stream_parser.hpp>
 
 #include "base/json_escape.h"
+#include "base/parse.h"
 
 namespace kvstore::cli {
 namespace {
@@ -31,8 +32,27 @@ Status no_json(std::string_view text, const boost::system::error_code& error) {
     return invalid("no JSON object" + (error ? ": " + error.message() : std::string()));
 }
 
+// Consul lists its keys in an array, each with a number in "flags" and its value in base64.
+bool is_of_consul(const json::object& record) {
+    const auto has = [&record](std::string_view flags_name, std::string_view value_name) {
+        const json::value* const flags = record.if_contains(flags_name);
+        const json::value* const value = record.if_contains(value_name);
+        return flags != nullptr && flags->is_number() && value != nullptr && value->is_string() &&
+               base64_decode(std::string_view(value->as_string())).has_value();
+    };
+    return has("flags", "value") || has("Flags", "Value");
+}
+
 Result<ImportRecord> record_of(const json::value& value) {
-    return value.is_object() ? import_record_of(value.as_object()) : no_json("", {});
+    if (!value.is_object()) {
+        return no_json("", {});
+    }
+    if (is_of_consul(value.as_object())) {
+        return invalid(
+            "this looks like a record of Consul, whose values are base64: rename 'value' to "
+            "'value_base64'. If it is plain text, remove 'flags'");
+    }
+    return import_record_of(value.as_object());
 }
 
 // One JSON object a line: a bad line costs itself alone. As long as there was no object, a line may

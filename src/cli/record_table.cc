@@ -211,7 +211,9 @@ Result<std::unique_ptr<RecordFormat>> open_table(std::string_view header) {
         }
         if (std::ranges::any_of(columns, is_key_field) &&
             std::ranges::any_of(columns, is_value_field)) {
-            KVSTORE_TRY_OK(unclear.with_context("the first line"));
+            if (std::ranges::find(columns, ImportField::kTtlSeconds) == columns.end()) {
+                KVSTORE_TRY_OK(unclear.with_context("the first line"));
+            }
             return std::unique_ptr<RecordFormat>(
                 std::make_unique<Table>(separator, blanks, std::move(columns)));
         }

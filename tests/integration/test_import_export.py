@@ -95,6 +95,25 @@ class Import(ServerTestCase):
             self.assertIn(f"line {line}: ", messages)
         self.assertIn("imported 97 keys, 3 lines were not taken", messages)
 
+    def test_exports_of_other_stores_are_named_and_not_misread(self):
+        files = {
+            "Consul": '[{"key": "a", "flags": 0, "value": "NQ=="}]',
+            "etcd": '{"key": "Zm9v", "mod_revision": 6, "version": 2, "value": "YmFy"}',
+            "RDB": "REDIS0011",
+            "ttl_seconds": '{"key": "a", "value": "1", "expire": 5}',
+        }
+        for cause, text in files.items():
+            with self.subTest(cause):
+                self.assertIn(cause, self.cli("import", "-", stdin=text.encode(), code=1)[1])
+        self.assertEqual(self.cli("scan")[0], b"")
+        for text in (
+            '[{"key": "a", "flags": 0, "value_base64": "NQ=="}]',
+            '{"key": "b", "value": "5", "ttl_seconds": 600, "expires": "soon"}',
+            "key,value,expires,ttl_seconds\nc,5,soon,600",
+        ):
+            self.cli("import", "-", stdin=text.encode())
+        self.assertEqual(self.cli("scan")[0], b"a\t5\nb\t5\nc\t5\n")
+
     def test_files_are_taken_as_people_save_them(self):
         table = 'Key;Value;TTL seconds\r\nstraße;"a;""b""";3600\r\n'
         objects = [{"key": "straße", "value": 'a;"b"', "ttl_seconds": 3600}]
