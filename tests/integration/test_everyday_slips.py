@@ -74,6 +74,11 @@ class Clients(ClusterTestCase):
         done = subprocess.run(words, text=True, capture_output=True, env=clean_environment(), timeout=60, check=False)
         self.assertEqual(done.stdout + done.stderr, '{"deleted":0}\n')
 
+    def test_a_plain_value_or_a_form_is_told_how_to_send_a_value(self) -> None:
+        node = self.started()
+        for body in (b"hello", b"value=a+b", b"5", b""):
+            self.assertIn("application/octet-stream", node.http("PUT", "/v1/keys/k", body).json()["detail"])
+
     def test_a_node_that_answers_is_not_called_missing(self) -> None:
         node, other = self.cluster(2)
         self.wait_replicas(node)

@@ -60,6 +60,18 @@ struct KeyWrite {
     bool wants_previous = false;
 };
 
+// Other stores take a plain value or a form, and curl sends both without a type of their own.
+Result<json::object> parse_put_body(const http::Request& request) {
+    auto body = parse_keys_body(request);
+    const std::size_t first = request.body.find_first_not_of(" \t\r\n");
+    const bool is_meant_as_json = first != Bytes::npos && request.body[first] == '{';
+    if (body.status().code() != Code::kInvalidArgument || is_meant_as_json) {
+        return body;
+    }
+    return body.status().with_context(
+        R"(send {"value":"..."}, or the value alone with Content-Type: application/octet-stream)");
+}
+
 Result<KeyWrite> read_put(const http::Request& request) {
     KeyWrite write;
     KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
@@ -72,7 +84,7 @@ Result<KeyWrite> read_put(const http::Request& request) {
         write.condition = header;
         return write;
     }
-    KVSTORE_TRY(const json::object body, parse_keys_body(request));
+    KVSTORE_TRY(const json::object body, parse_put_body(request));
     KVSTORE_TRY_OK(check_members(body, kMembersOfPut));
     KVSTORE_TRY(auto value, bytes_member(body, "value"));
     if (!value) {
