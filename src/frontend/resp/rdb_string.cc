@@ -219,10 +219,8 @@ bool dump_is_sound(ByteView dump) {
     if (dump.size() < kFooterSize) {
         return false;
     }
-    Decoder footer(dump.substr(dump.size() - kFooterSize));
-    const auto version = footer.fixed<std::uint16_t>();
-    const auto crc = footer.fixed<std::uint64_t>();
-    return version <= kVersion && crc == crc64(dump.substr(0, dump.size() - 8));
+    Decoder footer(dump.substr(dump.size() - 8));
+    return footer.fixed<std::uint64_t>() == crc64(dump.substr(0, dump.size() - 8));
 }
 
 Result<Bytes> restore_string(ByteView dump) {

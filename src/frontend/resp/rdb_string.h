@@ -16,7 +16,8 @@ namespace kvstore::resp {
 
 [[nodiscard]] Bytes dump_string(ByteView value);
 
-// Whether version and checksum are right.
+// Whether the checksum is right. Any version will do: later versions of Redis and Valkey write
+// strings in the same way, and restore_string() refuses types and encodings that it does not know.
 [[nodiscard]] bool dump_is_sound(ByteView dump);
 
 // Requires: dump_is_sound(dump).

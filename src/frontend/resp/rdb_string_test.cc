@@ -37,6 +37,16 @@ TEST(RdbString, ReadsWhatRedisDumps) {
               Bytes(100, 'a'));
 }
 
+// "ABC" in versions 11 (Redis 7.2), 12 (Redis 7.4) and 80 (Valkey 9).
+TEST(RdbString, ReadsStringsOfLaterVersions) {
+    const Bytes value = "\x00\x03"s + "ABC";
+    for (const Bytes& footer : {"\x0b\x00(<\xc1\xb9\x1dGy\x8f"s,
+                                "\x0c\x00\x8a\x95H\n\x1a\xf2\x0eO"s,
+                                "P\x00\x8e\xc9\xb5[~\x8a\xf7\xf2"s}) {
+        EXPECT_EQ(restored(value + footer), "ABC");
+    }
+}
+
 // The checksum of Redis too, so that it can restore what is dumped here.
 TEST(RdbString, DumpsShortTextAsRedisDoes) {
     EXPECT_EQ(dump_string("foo"),
