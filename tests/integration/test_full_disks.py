@@ -85,6 +85,18 @@ class FullDisks(ClusterTestCase):
         self.cli(node, "keyspace", "create", "parts", "--split-at", "g,n,t")
         self.play([node])
 
+    def test_a_shard_that_nobody_writes_to_persists_when_there_is_room_again(self):
+        self.add_disks("n1")
+        node = self.started(*FLAGS, data_dir=self.place("n1"))
+        time.sleep(2)  # a new shard writes its level within a second
+        self.assertEqual(self.write(node, "only"), "OK")
+        self.disks["n1"].fill()
+        self.assertEqual(node.http("POST", "/v1/admin/save").status, 507)
+
+        self.disks["n1"].empty()
+
+        self.eventually(lambda: node.http("POST", "/v1/admin/save").status == 200)
+
     def test_a_command_longer_than_the_free_space_holds_up_no_other(self):
         self.add_disks("n1", size=100 << 20)
         node = self.started(data_dir=self.place("n1"))

@@ -687,33 +687,33 @@ Index RaftGroup::last_index() const {
     return log_.last_index();
 }
 
+// An engine that met a full disk refuses batches until it has persisted, since only that tells it
+// of room. The batch that it refused needs a second round.
 async::Task<Status> RaftGroup::persist() {
-    if (is_quarantined()) {
-        co_return health_;
-    }
-    if (engine_state_ != EngineState::kOpen) {
-        co_return being_replaced();
-    }
-    if (!has_begun()) {
-        co_return Status();  // a new replica holds no write yet, and begin() is using its engine
-    }
-    // An open batch would put rows under an index that does not cover them. An engine that is not
-    // resident makes durable only what was committed, so its open batch may stay open.
-    if (!apply_.is_in_batch()) {
-        const Status committed = shard_->finish_batch();
-        if (committed.code() == Code::kDiskFull) {
-            co_return committed;
+    for (bool is_first_round = true;; is_first_round = false) {
+        if (is_quarantined()) {
+            co_return health_;
         }
-        if (!committed.ok() && committed.code() != Code::kUnavailable) {
+        if (engine_state_ != EngineState::kOpen) {
+            co_return being_replaced();
+        }
+        if (!has_begun()) {
+            co_return Status();  // a new replica holds no write yet, and begin() uses its engine
+        }
+        // An open batch would put rows under an index that does not cover them. An engine that is
+        // not resident makes durable only what was committed, so its open batch may stay open.
+        const Status committed = apply_.is_in_batch() ? Status() : shard_->finish_batch();
+        const bool is_refused = committed.code() == Code::kDiskFull;
+        if (!committed.ok() && !is_refused && committed.code() != Code::kUnavailable) {
             quarantine(committed);
             co_return committed;
         }
-    }
-    const Status persisted = co_await engine_->persist();
-    if (persisted.ok()) {
+        KVSTORE_CO_TRY_OK(co_await engine_->persist());
         release_log();
+        if (!is_refused || !is_first_round) {
+            co_return is_refused ? committed : Status();
+        }
     }
-    co_return persisted;
 }
 
 void RaftGroup::release_log() {
