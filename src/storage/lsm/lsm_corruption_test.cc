@@ -1,6 +1,8 @@
 // A flipped bit is told, or has no effect: it is never served, and never looks like absence.
 #include <cstdint>
 #include <filesystem>
+#include <fstream>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <utility>
@@ -8,6 +10,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/coding.h"
 #include "base/random.h"
 #include "storage/lsm/testing/lsm_fixture.h"
 
@@ -234,7 +237,70 @@ TEST_F(LsmCorruptionTest, ATableCutShortIsToldAtOpen) {
     EXPECT_EQ(opened.code(), Code::kCorruption) << opened.to_string();
 }
 
-// All 1,314 bytes of such a manifest were tried once; a sample keeps it so.
+// RocksDB takes some damaged headers for the manifest's end, opens an older state, and removes the
+// tables of the newer one.
+TEST_F(LsmCorruptionTest, ADamagedHeaderInTheManifestIsToldAndCostsNoTable) {
+    open();
+    for (std::uint64_t applied = 1; applied <= 2; ++applied) {
+        engine().put(Table::kCurrent, key_of(applied), "value");
+        commit(applied);
+        persist();
+    }
+    close();
+    std::filesystem::copy(directory(), spare_);
+    const auto manifest = files("MANIFEST").back();
+    std::ifstream whole(spare_ / manifest.filename(), std::ios::binary);
+    const Bytes bytes(std::istreambuf_iterator<char>(whole), {});
+
+    // Checksum (4 bytes), length (2), type (1), payload.
+    for (std::size_t at = 0; at < bytes.size() && !HasFailure();
+         at += 7U + load_fixed<std::uint16_t>(bytes.data() + at + 4)) {
+        for (unsigned bit = 4 * 8; bit < 7 * 8 && !HasFailure(); ++bit) {
+            SCOPED_TRACE("record at " + std::to_string(at) + ", bit " + std::to_string(bit));
+            damage(manifest, at + (bit / 8), bit % 8);
+            EXPECT_FALSE(open_damaged());
+            EXPECT_EQ(files(".sst").size(), 2U);
+        }
+    }
+}
+
+TEST_F(LsmCorruptionTest, AManifestWhoseLastWriteWasTornOpens) {
+    open();
+    engine().put(Table::kCurrent, "a", "1");
+    commit(1);
+    persist();
+    const auto manifest = files("MANIFEST").back();
+    const std::uint64_t before = std::filesystem::file_size(manifest);
+    engine().put(Table::kCurrent, "a", "2");
+    commit(2);
+    persist();
+    close();
+    std::filesystem::copy(directory(), spare_);
+
+    for (const std::uint64_t written : {3U, 7U, 40U}) {
+        restore();
+        std::filesystem::resize_file(manifest, before + written);
+        ASSERT_TRUE(open_damaged()) << written;
+        EXPECT_EQ(find(Table::kCurrent, "a"), "1");
+        close();
+    }
+}
+
+// A manifest has blocks of 32 KiB, and long keys make records that span several.
+TEST_F(LsmCorruptionTest, AManifestOfSeveralBlocksOpens) {
+    open();
+    for (std::uint64_t applied = 1; applied <= 3; ++applied) {
+        engine().put(Table::kCurrent, Bytes(70'000, 'k') + key_of(applied), "value");
+        commit(applied);
+        persist();
+    }
+    ASSERT_GT(std::filesystem::file_size(files("MANIFEST").back()), 200'000U);
+
+    reopen();
+
+    EXPECT_EQ(engine().applied_index(), Index(3));
+}
+
 TEST_F(LsmCorruptionTest, AFlippedBitInTheManifestIsTold) {
     make_table();
     const auto manifest = files("MANIFEST").back();

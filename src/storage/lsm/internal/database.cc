@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "storage/lsm/internal/database_options.h"
+#include "storage/lsm/internal/manifest.h"
 #include "storage/lsm/internal/rocks_status.h"
 
 namespace kvstore::storage::lsm {
@@ -118,6 +119,7 @@ void DatabaseEvents::raise_flushed_sequence(std::uint64_t sequence) {
 
 Result<std::unique_ptr<Database>> Database::open(std::string path,
                                                  const LsmEngineOptions& options) {
+    KVSTORE_TRY_OK(check_manifest(path));
     auto events = std::make_shared<DatabaseEvents>(path);
     auto database = std::make_unique<Database>(path, events);
     rocksdb::DB* opened = nullptr;
