@@ -1,4 +1,6 @@
 // Disks that fail or are full, engines that are behind, and durable indexes in between.
+#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <cstdlib>
 #include <filesystem>
@@ -9,6 +11,7 @@
 #include <utility>
 
 #include <gtest/gtest.h>
+#include <rocksdb/env.h>
 
 #include "async/task.h"
 #include "base/coding.h"
@@ -18,6 +21,33 @@
 
 namespace kvstore::storage::lsm {
 namespace {
+
+// Keeps the one thread of a pool of RocksDB busy, as the job of another engine does.
+class BusyPool {
+public:
+    // After this the pool goes on by itself, so that a test fails and does not hang.
+    static constexpr std::chrono::milliseconds kHoldMax{20'000};
+
+    explicit BusyPool(rocksdb::Env::Priority pool) {
+        rocksdb::Env::Default()->SetBackgroundThreads(1, pool);
+        rocksdb::Env::Default()->Schedule(&hold, std::make_unique<Flag>(is_over_).release(), pool);
+    }
+    BusyPool(const BusyPool&) = delete;
+    BusyPool& operator=(const BusyPool&) = delete;
+    ~BusyPool() { is_over_->store(true); }
+
+private:
+    using Flag = std::shared_ptr<std::atomic<bool>>;
+
+    static void hold(void* flag) {
+        const std::unique_ptr<Flag> is_over(static_cast<Flag*>(flag));
+        for (int held_ms = 0; held_ms < kHoldMax.count() && !(*is_over)->load(); ++held_ms) {
+            rocksdb::Env::Default()->SleepForMicroseconds(1000);
+        }
+    }
+
+    Flag is_over_ = std::make_shared<std::atomic<bool>>(false);
+};
 
 class LsmFailureTest : public LsmFixture {
 protected:
@@ -125,6 +155,36 @@ TEST_F(LsmFailureTest, ACompactionWhoseFlushFindsNoRoomFailsAndHoldsNothingUp) {
     close();
 }
 
+// All engines share one thread for flushes, and RocksDB lets it sleep a second after each failure.
+TEST_F(LsmFailureTest, AFlushThatFindsNoRoomHoldsUpNoOther) {
+    open();
+    engine().put(Table::kCurrent, "a", "1");
+    commit(1);
+    const posix::FewOpenFiles none(3);
+    const MonotonicTime begun = runtime_->env().clock.now();
+
+    for (int i = 0; i <= 20; ++i) {
+        EXPECT_EQ(run(engine().persist()).code(), Code::kDiskFull);
+    }
+
+    EXPECT_LT(runtime_->env().clock.now() - begun, std::chrono::seconds(20));
+}
+
+TEST_F(LsmFailureTest, ClosesWhileItsCompactionWaitsBehindThatOfAnotherEngine) {
+    open();
+    const MonotonicTime begun = runtime_->env().clock.now();
+    const BusyPool busy(rocksdb::Env::LOW);
+    for (std::uint64_t applied = 1; applied <= 5; ++applied) {
+        engine().put(Table::kCurrent, "a", "1");
+        commit(applied);
+        persist();
+    }
+
+    close();
+
+    EXPECT_LT(runtime_->env().clock.now() - begun, BusyPool::kHoldMax);
+}
+
 // A table and a compaction lack the same thing at the same time, and are asked for again and again.
 TEST_F(LsmFailureTest, GoesOnHoweverOftenItFoundNoRoom) {
     open();
@@ -173,9 +233,11 @@ async::Task<void> persist_into(Engine* engine, std::optional<Status>* persisted)
 // Commits while the engine tries to write a table. Returns: what became of the commit.
 async::Task<Status> commit_meanwhile(env::Env* env, Engine* engine, Index applied) {
     std::optional<Status> persisted;
+    std::optional<BusyPool> busy(std::in_place, rocksdb::Env::HIGH);
     async::spawn(persist_into(engine, &persisted));
     co_await env->clock.sleep(std::chrono::milliseconds(50));
     const Status committed = engine->commit(applied);
+    busy.reset();
     while (!persisted.has_value()) {
         co_await env->clock.sleep(std::chrono::milliseconds(1));
     }

@@ -50,10 +50,12 @@ void DatabaseEvents::OnMemTableSealed(const rocksdb::MemTableInfo& /*table*/) {
 }
 
 void DatabaseEvents::OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*job*/) {
+    RocksEnv::note_flush_thread();
     has_files.store(true, std::memory_order_release);
 }
 
 void DatabaseEvents::OnFlushCompleted(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& job) {
+    has_logged_full_disk_.store(false);
     raise_flushed_sequence(job.largest_seqno);
     count_event();
 }
@@ -75,7 +77,8 @@ void DatabaseEvents::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
             reason == rocksdb::BackgroundErrorReason::kManifestWriteNoWAL) {
             kept_files_count.fetch_add(1, std::memory_order_acq_rel);
         }
-        if (!is_disk_full.exchange(true, std::memory_order_acq_rel)) {
+        is_disk_full.store(true, std::memory_order_release);
+        if (!has_logged_full_disk_.exchange(true)) {
             log_error("no disk space for the engine",
                       {{"directory", directory_}, {"reason", error->ToString()}});
         }
@@ -123,8 +126,9 @@ Result<std::unique_ptr<Database>> Database::open(std::string path,
     auto events = std::make_shared<DatabaseEvents>(path);
     auto database = std::make_unique<Database>(path, events);
     rocksdb::DB* opened = nullptr;
-    const rocksdb::Status status =
-        rocksdb::DB::Open(make_database_options(path, options, events), path, &opened);
+    rocksdb::Options settings = make_database_options(path, options, events);
+    settings.env = &database->env_;
+    const rocksdb::Status status = rocksdb::DB::Open(settings, path, &opened);
     database->db_.reset(opened);
     if (!status.ok()) {
         const Status why = to_status(status, path);
@@ -392,10 +396,12 @@ Result<bool> Database::purge(std::uint8_t prefix, std::string* next) {
 
 void Database::begin_shutdown() {
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/false);
+    env_.end_pauses();
 }
 
 Status Database::close() {
-    rocksdb::CancelAllBackgroundWork(db_.get(), true);
+    // Close() takes its jobs out of the queues; a wait here would be one for other engines' jobs.
+    begin_shutdown();
     Status status = to_status(db_->Close(), path_);
     db_.reset();
     return status;

@@ -16,6 +16,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "storage/engines.h"
+#include "storage/lsm/internal/rocks_env.h"
 #include "storage/lsm/internal/stored_state.h"
 
 namespace kvstore::storage::lsm {
@@ -78,6 +79,7 @@ private:
 
     std::string directory_;
     std::atomic<std::uint64_t> count_{0};
+    std::atomic<bool> has_logged_full_disk_{false};  // since the last flush that succeeded
 };
 
 // Lifetime  Owned by the engine; every user is inside the engine's gate.
@@ -164,6 +166,7 @@ private:
 
     std::string path_;
     std::shared_ptr<DatabaseEvents> events_;
+    RocksEnv env_;
     std::unique_ptr<rocksdb::DB> db_;
     rocksdb::ColumnFamilyHandle* family_ = nullptr;  // of db_
     rocksdb::ReadOptions cache_options_;

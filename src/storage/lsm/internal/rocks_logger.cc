@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/log.h"
+#include "storage/lsm/internal/rocks_status.h"
 
 namespace kvstore::storage::lsm {
 namespace {
@@ -31,6 +32,9 @@ void RocksLogger::Logv(rocksdb::InfoLogLevel level, const char* format, std::va_
     std::string_view text(line.data(), size);
     while (text.ends_with('\n')) {
         text.remove_suffix(1);
+    }
+    if (mentions_shortage(text)) {
+        return;  // it would come with each try; DatabaseEvents says it once
     }
     const LogLevel ours =
         level == rocksdb::InfoLogLevel::WARN_LEVEL ? LogLevel::kWarning : LogLevel::kError;

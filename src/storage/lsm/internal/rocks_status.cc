@@ -41,6 +41,13 @@ bool is_shortage(const rocksdb::Status& status) {
     });
 }
 
+bool mentions_shortage(std::string_view text) {
+    const auto mentions = [text](int error) {
+        return text.find(std::generic_category().message(error)) != std::string_view::npos;
+    };
+    return mentions(ENOSPC) || std::ranges::any_of(kShortages, mentions);
+}
+
 Status to_status(const rocksdb::Status& status, std::string_view directory) {
     if (status.ok()) {
         return {};

@@ -20,6 +20,8 @@ namespace kvstore::storage::lsm {
 
 // A lack of something that may come back: space, a quota, numbers for open files.
 [[nodiscard]] bool is_shortage(const rocksdb::Status& status);
+// The same for a line of RocksDB's log.
+[[nodiscard]] bool mentions_shortage(std::string_view text);
 
 // RocksDB's words with the directory before them. The effect is none; a caller that wrote adds
 // what it knows.
