@@ -461,6 +461,31 @@ TEST_F(LsmFailureTest, ATableErasedAsAWholeIsPurgedAndItsDataGivenBack) {
     EXPECT_EQ(rows_by_view(), expected);
 }
 
+TEST_F(LsmFailureTest, APurgeThatFoundNoRoomGoesOnWithTheNextCommit) {
+    open();
+    for (int number = 0; number < 60'000; ++number) {
+        engine().put(Table::kLog, std::to_string(number), std::to_string(number * 7919));
+    }
+    commit(1);
+    persist();
+    const std::uint64_t before = engine().statistics().disk_bytes;
+    {
+        const posix::FewOpenFiles none(3);
+        engine().erase_range(Table::kLog, {}, {});
+        commit(2);
+        for (int step = 0; step < 3; ++step) {
+            EXPECT_EQ(run(engine().persist()).code(), Code::kDiskFull);
+        }
+    }
+
+    for (std::uint64_t i = 0; i < 100 && engine().statistics().disk_bytes >= before / 10; ++i) {
+        static_cast<void>(run(engine().commit_when_ready(Index(3 + i))));
+        static_cast<void>(run(engine().compact()));
+    }
+
+    EXPECT_LT(engine().statistics().disk_bytes, before / 10);
+}
+
 TEST_F(LsmFailureTest, KeepsValuesOfEverySize) {
     open();
     std::uint64_t applied = 0;

@@ -277,7 +277,7 @@ void LsmEngine::erase_table(Table table, std::uint8_t fresh_prefix) {
     std::uint8_t& prefix = state_.prefixes[static_cast<std::size_t>(table)];
     state_.dead.push_back(prefix);
     prefix = fresh_prefix;
-    has_changed_tables_ = true;
+    has_purges_due_ = true;
     if (table == Table::kCurrent) {
         loaded_.clear();
         cache_.clear();
@@ -369,8 +369,8 @@ void LsmEngine::finish_commit(Index applied) {
     } else {
         batch_->clear();
     }
-    if (has_changed_tables_) {
-        has_changed_tables_ = false;
+    if (has_purges_due_) {
+        has_purges_due_ = false;
         resume_purges();
     }
 }
@@ -478,7 +478,7 @@ void LsmEngine::start_purge(std::uint8_t prefix) {
     }
 }
 
-// A purge that is cut short is begun again when the engine is opened.
+// A purge that is cut short is begun again after the next commit, or when the engine is opened.
 async::Task<void> LsmEngine::run_purge(std::uint8_t prefix) {
     bool is_all_gone = false;
     std::string next;
@@ -491,6 +491,7 @@ async::Task<void> LsmEngine::run_purge(std::uint8_t prefix) {
             });
         status = co_await run_on_pool(std::move(work));
     }
+    has_purges_due_ = has_purges_due_ || !status.ok();
     if (is_all_gone) {
         // Stored with the next commit; after a crash before it, the purge finds nothing.
         std::erase(state_.dead, prefix);

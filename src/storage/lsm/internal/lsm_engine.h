@@ -120,8 +120,9 @@ private:
     Prefixes committed_prefixes_;
     mutable Durability durability_;
     std::shared_ptr<OpenBatch> batch_;
-    bool is_committing_ = false;       // the pool writes batch_: it must stay as it is
-    bool has_changed_tables_ = false;  // the open batch gave a table a fresh prefix
+    bool is_committing_ = false;  // the pool writes batch_: it must stay as it is
+    // With the next commit: the open batch gave a table a fresh prefix, or a purge failed.
+    bool has_purges_due_ = false;
     std::vector<std::uint8_t> purging_;
 
     Loaded loaded_;
