@@ -120,6 +120,42 @@ TEST(WalDamage, SaysFileOffsetAndWhatCanHelp) {
     EXPECT_EQ(log.verify().status().code(), Code::kCorruption);
 }
 
+void cut_first_segment(WalFixture& log, std::uint64_t size) {
+    const std::string path = WalFixture::path("wal-0000000000000001");
+    auto opened = log.world.block_on(log.host, log.host.env().disk.open(path, {}));
+    ASSERT_TRUE(opened.ok());
+    ASSERT_TRUE(log.world.block_on(log.host, (*opened)->truncate(size)).ok());
+    ASSERT_TRUE(log.world.block_on(log.host, (*opened)->sync()).ok());
+}
+
+// A segment has its size before its first record, so no crash makes it shorter.
+TEST(WalDamage, ASegmentThatWasCutShortIsNoTornTail) {
+    // Behind the header, between two records, in a record's header, and in its payload.
+    for (const std::uint64_t size : {4096U, 4 * 4096U, (4 * 4096U) + 10, 5 * 4096U}) {
+        WalFixture log;
+        write_some_records(log);
+        ASSERT_TRUE(log.stop().ok());
+        cut_first_segment(log, size);
+
+        const Status refused = log.open();
+
+        EXPECT_EQ(refused.code(), Code::kCorruption) << size;
+        EXPECT_NE(refused.message().find("cut short"), std::string_view::npos) << size;
+    }
+}
+
+TEST(WalDamage, ASegmentMayLoseSpaceBehindItsRecords) {
+    WalFixture log;
+    write_some_records(log);
+    const LogModel all = log.driver->model();
+    ASSERT_TRUE(log.stop().ok());
+    cut_first_segment(log, 10 * env::kSectorSize);
+
+    ASSERT_TRUE(log.open().ok());
+
+    EXPECT_TRUE(log.recovered == all);
+}
+
 TEST(WalDamage, ABitThatFlipsOnItsWayFromTheDiskIsReadAgain) {
     WalFixture log;
     write_some_records(log);

@@ -308,6 +308,7 @@ async::Task<Status> LogReader::judge_end(std::size_t slot) {
 }
 
 // Counts the bytes of a record that was begun at `offset` and is not whole.
+// Errors: kCorruption: the file ends there, before the size that it had.
 async::Task<Status> LogReader::measure_torn(std::size_t slot, std::uint64_t offset) {
     const SegmentHeader header = segments_[slot].header;
     auto opened = co_await env_->disk.open(path_of(header.number), open_options());
@@ -319,6 +320,14 @@ async::Task<Status> LogReader::measure_torn(std::size_t slot, std::uint64_t offs
     const RecordPlace place{.salt = header.salt, .segment = header.number, .offset = offset};
     const auto torn =
         find_record_header(ByteView(bytes).substr(std::min(skipped, bytes.size())), place);
+    const std::uint64_t end = offset + (torn ? torn->size() : kRecordHeaderSize);
+    if (torn || begin + bytes.size() < end) {
+        // A segment has its size before its first record, so no crash takes its end away.
+        KVSTORE_CO_TRY(const std::uint64_t size, co_await file->size());
+        if (size < end && size < header.size) {
+            co_return damaged(header.number, size, "the file was cut short, and records with it");
+        }
+    }
     content_.torn_bytes += torn ? torn->size() : 0;
     co_return Status();
 }

@@ -224,7 +224,9 @@ async::Task<Result<OpenSegment>> SegmentPool::make_of_free(Wanted wanted,
     const SegmentHeader header = header_for(wanted);
     RecordBuffer piece = header_piece(header, kSegmentHeaderSize);
     const ByteView bytes(piece.data(), kSegmentHeaderSize);
-    KVSTORE_CO_TRY_OK(co_await file->write_durable(0, bytes));
+    // All of the file is synced: the header names its size, and it may have grown without a sync.
+    KVSTORE_CO_TRY_OK(co_await file->write(0, bytes));
+    KVSTORE_CO_TRY_OK(co_await file->sync());
     KVSTORE_CO_TRY_OK(co_await give_name(freed(free_number), wanted.number));
     reused_count_ += 1;
     // The header has made a file longer that was cut short.
