@@ -4,6 +4,13 @@
 #include "mvcc/shard.h"
 
 namespace kvstore::mvcc {
+namespace {
+
+// Of the records in one answer. The command that is made of it holds them in memory on every
+// replica, copies them to the history, and is applied again at a start.
+constexpr std::size_t kFoundBytesMax = 4U << 20U;
+
+}  // namespace
 
 using storage::Table;
 
@@ -26,7 +33,9 @@ Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
                                                std::size_t count_max) {
     std::vector<ExpiredKey> expired;
     const auto cursor = view->cursor(Table::kExpiry);
-    for (cursor->seek({}); cursor->valid() && expired.size() < count_max; cursor->next()) {
+    std::size_t bytes = 0;
+    for (cursor->seek({}); cursor->valid() && expired.size() < count_max && bytes < kFoundBytesMax;
+         cursor->next()) {
         const auto entry = internal::parse_expiry_key(cursor->key());
         if (!entry) {
             return internal::corruption("unreadable expiry entry", cursor->key());
@@ -40,6 +49,7 @@ Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
         if (!record || record->expires_at_ms != entry->expires_at_ms) {
             return internal::corruption("expiry entry without its record, of key", entry->key);
         }
+        bytes += stored.size();
         expired.push_back({.key = Bytes(entry->key), .mod_revision = record->mod_revision});
     }
     KVSTORE_TRY_OK(cursor->status());
@@ -50,8 +60,9 @@ Result<DatedKeys> Shard::dated(storage::View* view, ByteView from, std::size_t c
     DatedKeys dated;
     const auto cursor = view->cursor(Table::kExpiry);
     std::size_t count = 0;
+    std::size_t bytes = 0;
     for (cursor->seek(from); cursor->valid(); cursor->next()) {
-        if (++count > count_max) {
+        if (++count > count_max || bytes >= kFoundBytesMax) {
             dated.next = cursor->key();
             break;
         }
@@ -65,6 +76,7 @@ Result<DatedKeys> Shard::dated(storage::View* view, ByteView from, std::size_t c
         if (!record) {
             return internal::corruption("expiry entry without its record, of key", entry->key);
         }
+        bytes += stored.size();
         if (const std::uint64_t wall_ms = wall_time_of(record->lease); wall_ms != 0) {
             dated.keys.push_back({.key = Bytes(entry->key),
                                   .mod_revision = record->mod_revision,

@@ -224,7 +224,7 @@ public:
     // When the first record expires; nullopt: none will. A hint: it may have been deleted
     // meanwhile.
     static Result<std::optional<std::uint64_t>> next_expiry_ms(storage::View* view);
-    // Up to `count_max` records that have expired at `now_ms`, oldest first.
+    // Up to `count_max` records that have expired at `now_ms`, oldest first; fewer of large ones.
     static Result<std::vector<ExpiredKey>> expired(storage::View* view,
                                                    std::uint64_t now_ms,
                                                    std::size_t count_max);

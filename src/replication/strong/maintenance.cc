@@ -115,21 +115,29 @@ async::Task<bool> Maintenance::expire_some() {
     auto find = [now](storage::View* view) {
         return mvcc::Shard::expired(view, now, kExpireBatch);
     };
-    auto found = co_await read_view<std::vector<mvcc::ExpiredKey>>(&env_, &group_, find);
-    if (!found.ok()) {
-        if (!is_stopping_) {
-            log_warning("looking for expired keys failed",
-                        {{"shard", group_.id().value()}, {"reason", found.status().to_string()}});
+    // Large records come a few at a time, so only an empty answer says that there are no more.
+    while (!is_stopping_) {
+        auto found = co_await read_view<std::vector<mvcc::ExpiredKey>>(&env_, &group_, find);
+        if (!found.ok()) {
+            if (!is_stopping_) {
+                log_warning(
+                    "looking for expired keys failed",
+                    {{"shard", group_.id().value()}, {"reason", found.status().to_string()}});
+            }
+            co_await pause(&expiry_nap_, kAfterFailure);
+            co_return false;
         }
-        co_await pause(&expiry_nap_, kAfterFailure);
-        co_return false;
+        if (found->empty()) {
+            co_return false;
+        }
+        const bool is_full = found->size() == kExpireBatch;
+        const Revision before = group_.shard().state().revision;
+        const Status done = co_await propose_expiry(*std::move(found));
+        if (!done.ok() || is_full || group_.shard().state().revision == before) {
+            co_return done.ok() && is_full;
+        }
     }
-    if (found->empty()) {
-        co_return false;
-    }
-    const bool may_be_more = found->size() == kExpireBatch;
-    const Status done = co_await propose_expiry(*std::move(found));
-    co_return done.ok() && may_be_more;
+    co_return false;
 }
 
 async::Task<Status> Maintenance::propose_expiry(std::vector<mvcc::ExpiredKey> expired) {

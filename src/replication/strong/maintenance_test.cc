@@ -23,8 +23,8 @@ constexpr std::uint64_t kA = 16;
 class ReplicationMaintenance : public HostFixture {
 protected:
     std::uint64_t wall_ms() { return to_unix_ms(machine_.env().clock.wall_now()); }
-    Told& put_until(ByteView key, std::uint64_t expires_at_ms) {
-        mvcc::Operation operation = put_of(key, "v");
+    Told& put_until(ByteView key, std::uint64_t expires_at_ms, ByteView content = "v") {
+        mvcc::Operation operation = put_of(key, content);
         operation.expiry_mode = mvcc::ExpiryMode::kAt;
         operation.expires_at_ms = expires_at_ms;
         return propose(kA, operation);
@@ -55,6 +55,7 @@ protected:
     }
     // Also of records that have expired and are still there.
     std::uint64_t key_count() { return group(kA).shard().state().key_count; }
+    std::uint64_t revision() { return group(kA).shard().state().revision.value(); }
     // Every change that is still in the history.
     std::size_t change_count() {
         std::size_t count = 0;
@@ -133,7 +134,38 @@ TEST_F(ReplicationMaintenance, ExpiresManyOfTheLongestKeys) {
     EXPECT_EQ(key_count(), 0U);
 }
 
+// A command holds the records that it changes in memory, and each command has one revision.
+TEST_F(ReplicationMaintenance, ExpiresLargeRecordsAFewAtATime) {
+    must_open();
+    create(kA);
+    const std::uint64_t at = wall_ms() + 5'000;
+    for (int i = 0; i < 16; ++i) {
+        wait(put_until(std::to_string(i), at, Bytes(1U << 20U, 'x')));
+    }
+    const std::uint64_t before = revision();
+
+    world_.run_for(milliseconds(at - wall_ms() + 1'000));
+
+    EXPECT_EQ(key_count(), 0U);
+    EXPECT_EQ(revision() - before, 4U);
+}
+
 // ---- wall clocks that are wrong ----
+
+TEST_F(ReplicationMaintenance, MovesTheDatesOfLargeRecordsAFewAtATime) {
+    machine_.jump_wall_clock(-seconds(3'600));
+    must_open();
+    create(kA);
+    for (int i = 0; i < 16; ++i) {
+        wait(put_until(std::to_string(i), wall_ms() + 7'200'000, Bytes(1U << 20U, 'x')));
+    }
+    const std::uint64_t before = revision();
+
+    machine_.jump_wall_clock(seconds(3'600));
+    world_.run_for(NodeClock::kDoubt + seconds(10));
+
+    EXPECT_EQ(revision() - before, 4U);
+}
 
 TEST_F(ReplicationMaintenance, ASpanLastsAsLongAsItSaysWhereverTheWallClockJumps) {
     must_open();
