@@ -35,7 +35,7 @@ std::size_t ClientBudget::default_bytes(std::uint64_t memory_bytes) {
 ClientBudget::~ClientBudget() {
     KVSTORE_ASSERT(accounts_.empty());
     KVSTORE_ASSERT(total() == 0);
-    KVSTORE_ASSERT(lent_bytes_ == 0);
+    KVSTORE_ASSERT(own_lent_bytes_ == 0);
 }
 
 std::size_t ClientBudget::measure() {
@@ -45,17 +45,34 @@ std::size_t ClientBudget::measure() {
     return total();
 }
 
-bool ClientBudget::evict_largest_above(std::size_t bytes) {
+std::size_t ClientBudget::report(std::size_t bytes) {
+    if (others_ == nullptr) {
+        return bytes_max_;
+    }
+    return others_->report({.bytes = held_.bytes + bytes, .pinned_bytes = held_.pinned_bytes});
+}
+
+ClientAccount* ClientBudget::find_largest() const {
     ClientAccount* largest = nullptr;
     for (const auto& [number, account] : accounts_) {
-        if (account->held_.bytes > bytes) {
-            bytes = account->held_.bytes;
+        if (largest == nullptr || account->held_.bytes > largest->held_.bytes) {
             largest = account;
         }
     }
-    if (largest == nullptr) {
+    return largest;
+}
+
+std::size_t ClientBudget::largest_bytes() const {
+    const ClientAccount* const largest = find_largest();
+    return largest != nullptr ? largest->held_.bytes : 0;
+}
+
+bool ClientBudget::evict_largest_above(std::size_t bytes) {
+    ClientAccount* const largest = find_largest();
+    if (largest == nullptr || largest->held_.bytes <= bytes) {
         return false;
     }
+    bytes = largest->held_.bytes;
     ++statistics_.evictions;
     log_warning("the memory for clients is full; the connection that holds the most is closed",
                 {{"client", largest->holder_->describe()},
@@ -93,6 +110,7 @@ void ClientAccount::close() {
         has_ended_ = true;
         record({});
         budget_.accounts_.erase(number_);
+        budget_.report();
     }
 }
 
@@ -113,29 +131,33 @@ void ClientAccount::measure() {
 // Pinned bytes are left out: they passed make_room(), and no eviction would free them.
 void ClientAccount::update() {
     measure();
-    if (held_.bytes <= ClientBudget::kExemptBytes || budget_.held_.bytes <= budget_.bytes_max_) {
+    const std::size_t room = budget_.report();
+    if (held_.bytes <= ClientBudget::kExemptBytes || budget_.held_.bytes <= room) {
         return;
     }
     budget_.measure();
-    while (budget_.held_.bytes > budget_.bytes_max_ &&
-           budget_.evict_largest_above(ClientBudget::kExemptBytes)) {
+    while (budget_.held_.bytes > room && budget_.evict_largest_above(ClientBudget::kExemptBytes)) {
     }
 }
 
 Status ClientAccount::make_room(std::size_t bytes) {
     measure();
     const std::size_t wanted = held_.bytes + held_.pinned_bytes + bytes;
-    if (wanted <= ClientBudget::kExemptBytes || budget_.total() + bytes <= budget_.bytes_max_) {
+    if (wanted <= ClientBudget::kExemptBytes) {
         return {};
     }
-    budget_.measure();
-    while (budget_.total() + bytes > budget_.bytes_max_) {
+    const std::size_t room = budget_.report();
+    if (budget_.total() + bytes > room) {
+        budget_.measure();
+    }
+    while (budget_.total() + bytes > room) {
         // Among equals the newcomer is refused. Otherwise each would cut off the reply before it.
         if (!budget_.evict_largest_above(wanted + (wanted / 4))) {
             ++budget_.statistics_.refusals;
             return budget_.refusal(held_.pinned_bytes + bytes);
         }
     }
+    budget_.report(bytes);
     return {};
 }
 

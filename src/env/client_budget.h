@@ -37,6 +37,18 @@ protected:
 
 class ClientAccount;
 
+// Joins the budget of one core with those of the others (shared_budget.h).
+class OtherBudgets {
+public:
+    // Tells what this core holds, or is about to. Returns: how much it may hold now.
+    virtual std::size_t report(Holding holding) = 0;
+    // Counts the loans of all cores. Any thread may use it.
+    [[nodiscard]] virtual std::atomic<std::size_t>& lent_bytes() = 0;
+
+protected:
+    ~OtherBudgets() = default;
+};
+
 // Lifetime  Owned by the node; outlives its accounts.
 // Runs on   One core. With several cores, each has a budget for its own connections.
 class ClientBudget {
@@ -46,14 +58,19 @@ public:
     static constexpr std::size_t kExemptBytes = 16U << 10U;
 
     struct Statistics {
-        std::uint64_t evictions = 0;
-        std::uint64_t refusals = 0;
+        // Any core may read both.
+        std::atomic<std::uint64_t> evictions = 0;
+        std::atomic<std::uint64_t> refusals = 0;
     };
 
     // The size for a process that may use `memory_bytes`; 0: that limit is not known.
     [[nodiscard]] static std::size_t default_bytes(std::uint64_t memory_bytes);
 
-    explicit ClientBudget(std::size_t bytes_max = default_bytes(0)) : bytes_max_(bytes_max) {}
+    // `others` outlives the budget; null: there is no other core.
+    explicit ClientBudget(std::size_t bytes_max = default_bytes(0), OtherBudgets* others = nullptr)
+        : bytes_max_(bytes_max),
+          others_(others),
+          lent_bytes_(others != nullptr ? others->lent_bytes() : own_lent_bytes_) {}
     ClientBudget(const ClientBudget&) = delete;
     ClientBudget& operator=(const ClientBudget&) = delete;
     ~ClientBudget();
@@ -62,19 +79,27 @@ public:
     [[nodiscard]] const Statistics& statistics() const { return statistics_; }
     // Measures every holder. Returns: their sum.
     std::size_t measure();
+    // Both are as last measured.
+    [[nodiscard]] Holding held() const { return held_; }
+    [[nodiscard]] std::size_t largest_bytes() const;
+    // Returns: false when no holder has more than `bytes`.
+    bool evict_largest_above(std::size_t bytes);
 
 private:
     friend class ClientAccount;
     friend class ReadLoan;
 
     [[nodiscard]] std::size_t total() const { return held_.bytes + held_.pinned_bytes; }
-    // Returns: false when no holder has more than `bytes`.
-    bool evict_largest_above(std::size_t bytes);
+    // Tells the other cores what this one holds with `bytes` more. Returns: how much it may hold.
+    std::size_t report(std::size_t bytes = 0);
+    [[nodiscard]] ClientAccount* find_largest() const;
     [[nodiscard]] Status refusal(std::size_t wanted) const;
 
     const std::size_t bytes_max_;
+    OtherBudgets* const others_;
     Holding held_;  // the sum over accounts_
-    std::atomic<std::size_t> lent_bytes_ = 0;
+    std::atomic<std::size_t> own_lent_bytes_ = 0;
+    std::atomic<std::size_t>& lent_bytes_;
     // Ordered by age, not by address, so that a simulated run can be replayed.
     std::map<std::uint64_t, ClientAccount*> accounts_;
     std::uint64_t last_number_ = 0;

@@ -23,6 +23,11 @@ async::Task<void> visit_core(Env* env, CoreId core, CoreWork* work) {
     co_await done;
 }
 
+async::Task<void> call(Callback<void(CoreId core)>* work, CoreId core) {
+    (*work)(core);
+    co_return;
+}
+
 }  // namespace
 
 async::Task<void> run_on_core(Env* env, CoreId core, CoreWork work) {
@@ -35,6 +40,17 @@ async::Task<void> run_on_all_cores(Env* env, CoreWork work) {
         visits.spawn(visit_core(env, CoreId(core), &work));
     }
     co_await visits.close();
+}
+
+async::Task<void> call_on_all_cores(Env* env, Callback<void(CoreId core)> work) {
+    const auto call_there = [&work](Env* there) {
+        return call(&work, there->cores.self());
+    };
+    co_await run_on_all_cores(env, call_there);
+}
+
+async::Task<void> wait_for_all_cores(Env* env) {
+    return call_on_all_cores(env, [](CoreId /*core*/) {});
 }
 
 }  // namespace kvstore::env

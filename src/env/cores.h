@@ -6,6 +6,7 @@
 #include "async/task.h"
 #include "base/callback.h"
 #include "base/id.h"
+#include "base/time.h"
 
 namespace kvstore::env {
 
@@ -27,6 +28,9 @@ public:
     // Any core may pass the reference on, but only `core` may call into it.
     [[nodiscard]] virtual Env& env_of(CoreId core) const = 0;
 
+    // How long `core` has spent inside turns since the start. Does not wake it.
+    [[nodiscard]] virtual Duration busy_time(CoreId core) const = 0;
+
     // Runs `work` in a later turn of `core`, after the work that this core posted there before.
     // The work sees everything that this core wrote before the call. Never waits and has no bound:
     // requests of clients go through a CoreLink (core_link.h).
@@ -42,5 +46,11 @@ async::Task<void> run_on_core(Env* env, CoreId core, CoreWork work);
 // Runs `work` on all cores at the same time, so it must not change its own captures.
 // Suspends: until it has ended on all of them.
 async::Task<void> run_on_all_cores(Env* env, CoreWork work);
+// The same for a plain function.
+async::Task<void> call_on_all_cores(Env* env, Callback<void(CoreId core)> work);
+
+// Suspends: until every core has run what this core has posted to it, and has left the function
+//           that it was in at the call.
+async::Task<void> wait_for_all_cores(Env* env);
 
 }  // namespace kvstore::env

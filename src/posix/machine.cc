@@ -14,6 +14,7 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <sched.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -105,6 +106,17 @@ std::uint64_t usable_memory_bytes() {
     }
     bytes = std::min(bytes, find_group_memory_limit("/proc/self").value_or(bytes));
     return bytes == std::numeric_limits<std::uint64_t>::max() ? 0 : bytes;
+}
+
+std::uint32_t usable_cpu_count() {
+    cpu_set_t allowed;
+    // The call fails on a machine with more CPUs than the set holds.
+    const long count = ::sched_getaffinity(0, sizeof(allowed), &allowed) == 0
+                           ? CPU_COUNT(&allowed)
+                           : ::sysconf(_SC_NPROCESSORS_ONLN);
+    auto cpus = static_cast<double>(count);
+    cpus = std::min(cpus, find_group_cpu_limit("/proc/self").value_or(cpus));
+    return static_cast<std::uint32_t>(std::max(cpus, 1.0));
 }
 
 env::ProcessUsage process_usage() {

@@ -13,6 +13,10 @@ namespace kvstore::posix {
 // container that it runs in is held to less. 0: not known.
 [[nodiscard]] std::uint64_t usable_memory_bytes();
 
+// How many CPUs this process can keep busy: those that it may run on, or its quota of CPU time where
+// that is less. A part of a CPU is left out. At least 1.
+[[nodiscard]] std::uint32_t usable_cpu_count();
+
 // What this process uses. What the system does not tell is 0.
 [[nodiscard]] env::ProcessUsage process_usage();
 

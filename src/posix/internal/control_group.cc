@@ -30,7 +30,7 @@ bool has_word(std::string_view list, std::string_view word) {
 }
 
 // A line of `mountinfo`: "36 35 98:0 /root /point options [tags] - type source options".
-std::optional<Mount> parse_mount(const std::string& line) {
+std::optional<Mount> parse_mount(const std::string& line, std::string_view controller) {
     std::istringstream words(line);
     std::string skipped;
     Mount mount;
@@ -42,17 +42,17 @@ std::optional<Mount> parse_mount(const std::string& line) {
     std::string options;
     words >> type >> source >> options;
     mount.is_second_version = type == "cgroup2";
-    if (mount.is_second_version || (type == "cgroup" && has_word(options, "memory"))) {
+    if (mount.is_second_version || (type == "cgroup" && has_word(options, controller))) {
         return mount;
     }
     return std::nullopt;
 }
 
-std::vector<Mount> read_mounts(const std::string& process_folder) {
+std::vector<Mount> read_mounts(const std::string& process_folder, std::string_view controller) {
     std::vector<Mount> mounts;
     std::ifstream file(process_folder + "/mountinfo");
     for (std::string line; std::getline(file, line);) {
-        if (auto mount = parse_mount(line)) {
+        if (auto mount = parse_mount(line, controller)) {
             mounts.push_back(*std::move(mount));
         }
     }
@@ -61,7 +61,9 @@ std::vector<Mount> read_mounts(const std::string& process_folder) {
 
 // The group of the process in a hierarchy, from lines such as "0::/system.slice/kvstore.service"
 // and "7:memory:/docker/4f2a".
-std::string read_group(const std::string& process_folder, bool is_second_version) {
+std::string read_group(const std::string& process_folder,
+                       const Mount& mount,
+                       std::string_view controller) {
     std::ifstream file(process_folder + "/cgroup");
     for (std::string line; std::getline(file, line);) {
         const std::size_t first = line.find(':');
@@ -71,7 +73,7 @@ std::string read_group(const std::string& process_folder, bool is_second_version
         }
         const std::string_view controllers =
             std::string_view(line).substr(first + 1, second - first - 1);
-        if (is_second_version ? line.starts_with("0::") : has_word(controllers, "memory")) {
+        if (mount.is_second_version ? line.starts_with("0::") : has_word(controllers, controller)) {
             return line.substr(second + 1);
         }
     }
@@ -93,16 +95,16 @@ std::string path_below(const Mount& mount, const std::string& group) {
     return is_below && group != "/" ? group.substr(root.size()) : "";
 }
 
-}  // namespace
-
-std::optional<std::uint64_t> find_group_memory_limit(const std::string& process_folder) {
-    std::optional<std::uint64_t> least;
-    for (const Mount& mount : read_mounts(process_folder)) {
-        const std::string name = mount.is_second_version ? "/memory.max" : "/memory.limit_in_bytes";
-        std::string below = path_below(mount, read_group(process_folder, mount.is_second_version));
+// The least that `read` finds in the folder of the process's group and in those around it.
+template <typename T>
+std::optional<T> find_least(const std::string& process_folder,
+                            std::string_view controller,
+                            std::optional<T> (*read)(const Mount&, const std::string& folder)) {
+    std::optional<T> least;
+    for (const Mount& mount : read_mounts(process_folder, controller)) {
+        std::string below = path_below(mount, read_group(process_folder, mount, controller));
         for (;;) {
-            const auto limit = read_limit((mount.point + below).append(name));
-            if (limit) {
+            if (const std::optional<T> limit = read(mount, mount.point + below)) {
                 least = std::min(least.value_or(*limit), *limit);
             }
             if (below.empty()) {
@@ -112,6 +114,39 @@ std::optional<std::uint64_t> find_group_memory_limit(const std::string& process_
         }
     }
     return least;
+}
+
+std::optional<std::uint64_t> read_memory_limit(const Mount& mount, const std::string& folder) {
+    return read_limit(folder +
+                      (mount.is_second_version ? "/memory.max" : "/memory.limit_in_bytes"));
+}
+
+// A quota and its period, both in microseconds. Without a limit the quota is "max" or -1.
+std::optional<double> read_cpu_limit(const Mount& mount, const std::string& folder) {
+    std::string quota;
+    std::string period;
+    if (mount.is_second_version) {
+        std::ifstream(folder + "/cpu.max") >> quota >> period;
+    } else {
+        std::ifstream(folder + "/cpu.cfs_quota_us") >> quota;
+        std::ifstream(folder + "/cpu.cfs_period_us") >> period;
+    }
+    const std::uint64_t quota_us = parse_uint64(quota).value_or(0);
+    const std::uint64_t period_us = parse_uint64(period).value_or(0);
+    if (quota_us == 0 || period_us == 0) {
+        return std::nullopt;
+    }
+    return static_cast<double>(quota_us) / static_cast<double>(period_us);
+}
+
+}  // namespace
+
+std::optional<std::uint64_t> find_group_memory_limit(const std::string& process_folder) {
+    return find_least(process_folder, "memory", read_memory_limit);
+}
+
+std::optional<double> find_group_cpu_limit(const std::string& process_folder) {
+    return find_least(process_folder, "cpu", read_cpu_limit);
 }
 
 }  // namespace kvstore::posix

@@ -1,4 +1,4 @@
-// How much memory the process's own control group leaves it.
+// How much memory and CPU time the process's own control group leaves it.
 #pragma once
 
 #include <cstdint>
@@ -13,5 +13,8 @@ namespace kvstore::posix {
 // Returns: nullopt where there is no limit.
 [[nodiscard]] std::optional<std::uint64_t> find_group_memory_limit(
     const std::string& process_folder);
+
+// The same for the quota of CPU time, in CPUs: 0.5 is half of one.
+[[nodiscard]] std::optional<double> find_group_cpu_limit(const std::string& process_folder);
 
 }  // namespace kvstore::posix

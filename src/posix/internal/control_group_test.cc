@@ -28,6 +28,7 @@ protected:
     [[nodiscard]] std::optional<std::uint64_t> limit() {
         return find_group_memory_limit(folder_.path());
     }
+    [[nodiscard]] std::optional<double> cpus() { return find_group_cpu_limit(folder_.path()); }
 
 private:
     TemporaryFolder folder_;
@@ -67,6 +68,30 @@ TEST_F(ControlGroup, AContainerMaySeeTheNamesOfItsHost) {
     write("fs/memory/memory.limit_in_bytes", "4000000\n");
 
     EXPECT_EQ(limit(), 4000000U);
+}
+
+TEST_F(ControlGroup, CpuQuotaIsTheSmallestOfTheGroupsAroundIt) {
+    mount("/", "fs", "cgroup2 cgroup2 rw");
+    write("cgroup", "0::/pod/container\n");
+    write("fs/pod/container/cpu.max", "max 100000\n");
+    EXPECT_EQ(cpus(), std::nullopt);
+
+    write("fs/pod/cpu.max", "50000 100000\n");
+
+    EXPECT_EQ(cpus(), 0.5);
+}
+
+TEST_F(ControlGroup, CpuQuotaOfTheFirstVersionStandsInTwoFiles) {
+    mount("/docker/4f2a", "fs/cpuset", "cgroup cgroup rw,cpuset");
+    mount("/docker/4f2a", "fs/cpu", "cgroup cgroup rw,cpu,cpuacct");
+    write("cgroup", "8:cpuset:/elsewhere\n7:cpu,cpuacct:/docker/4f2a\n");
+    write("fs/cpu/cpu.cfs_period_us", "100000\n");
+    write("fs/cpu/cpu.cfs_quota_us", "-1\n");
+    EXPECT_EQ(cpus(), std::nullopt);
+
+    write("fs/cpu/cpu.cfs_quota_us", "250000\n");
+
+    EXPECT_EQ(cpus(), 2.5);
 }
 
 TEST_F(ControlGroup, WithoutALimitThereIsNone) {

@@ -61,6 +61,20 @@ void CoreLoop::end() {
     }
 }
 
+Duration CoreLoop::busy_time(env::CoreId core) const {
+    const Duration word(shared_.loops[core.value()]->busy_.load(std::memory_order_relaxed));
+    return word >= Duration::zero() ? word : clock_.now().time_since_epoch() + word;
+}
+
+void CoreLoop::note_sleep() {
+    busy_.store(busy_time(id_).count(), std::memory_order_relaxed);
+}
+
+void CoreLoop::note_waking() {
+    busy_.store((busy_time(id_) - clock_.now().time_since_epoch()).count(),
+                std::memory_order_relaxed);
+}
+
 void CoreLoop::post(env::CoreId core, Callback<void()> work) {
     shared_.loops[core.value()]->scheduler_.post_from_any_thread(std::move(work));
 }
@@ -76,10 +90,12 @@ void CoreLoop::run_turn() {
         // As of now rather than of the turn's beginning, which may be a while ago.
         clock_.refresh();
         timeout = clock_.until_next_timer().value_or(Duration(-1));
+        note_sleep();
     }
     const bool has_events = reactor_.wait(timeout);
     reactor_.woke_up();
     clock_.refresh();
+    note_waking();
     // The kernel may have ended the wait to hand over completions, without an event: it makes one
     // afterwards, which would cost a turn of its own.
     const bool has_completions = uring_io_ != nullptr && uring_io_->has_completions();

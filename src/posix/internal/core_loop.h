@@ -61,11 +61,14 @@ private:
     [[nodiscard]] env::Env& env_of(env::CoreId core) const override {
         return shared_.loops[core.value()]->env_;
     }
+    [[nodiscard]] Duration busy_time(env::CoreId core) const override;
     void post(env::CoreId core, Callback<void()> work) override;
 
     // Waits for events, unless there is work at hand, and runs one turn.
     void run_turn();
     void take_in_events();
+    void note_sleep();
+    void note_waking();
 
     SharedByCores& shared_;
     env::CoreId id_;
@@ -81,6 +84,10 @@ private:
     PosixDisk disk_;
     PosixNetwork network_;
     env::Env env_;
+    // One word, so that other cores read it whole. While the core sleeps, it is the nanoseconds that
+    // it was busy. While it is awake, it is minus the moment from which that time would count had
+    // it never slept.
+    std::atomic<Duration::rep> busy_ = 0;
     bool is_running_ = false;
     bool is_stopped_ = false;
 };

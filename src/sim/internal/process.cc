@@ -81,7 +81,13 @@ void Process::meet(const std::vector<std::shared_ptr<Process>>& all) {
 }
 
 void Process::stall_until(MonotonicTime end) {
+    busy_time_ += std::max(end - std::max(stalled_until_, timeline_.now()), Duration::zero());
     stalled_until_ = std::max(stalled_until_, end);
+}
+
+Duration Process::busy_time(env::CoreId core) const {
+    const Process& other = *siblings_[core.value()];
+    return other.busy_time_ - std::max(other.stalled_until_ - timeline_.now(), Duration::zero());
 }
 
 void Process::post(env::CoreId core, Callback<void()> work) {
@@ -125,6 +131,7 @@ void Process::run_turn() {
     timeline_.trace(TraceKind::kTurn, host_.index(), id_.value());
     scheduler_.run_turn();
     busy_until_ = timeline_.now() + timeline_.pick(host_.turn_);
+    busy_time_ += busy_until_ - timeline_.now();
 }
 
 void Process::resume() {

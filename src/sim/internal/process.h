@@ -113,6 +113,7 @@ private:
     [[nodiscard]] env::Env& env_of(env::CoreId core) const override {
         return siblings_[core.value()]->env_;
     }
+    [[nodiscard]] Duration busy_time(env::CoreId core) const override;
     void post(env::CoreId core, Callback<void()> work) override;
     void run_turn();
 
@@ -132,6 +133,7 @@ private:
     bool is_paused_ = false;
     bool is_turn_scheduled_ = false;
     MonotonicTime busy_until_{};
+    Duration busy_time_{};                // of its turns and stalls, each counted when it begins
     std::vector<Callback<void()>> held_;  // while paused
     std::vector<Callback<void()>> never_run_;
     std::vector<std::shared_ptr<void>> owned_;
