@@ -85,6 +85,7 @@ void Applier::end_command(bool conditions_held, ApplySink* sink) {
     if (planted_bug(PlantedBug::kMvccRevisionSkipsOnNoop) && !writer_.has_changed()) {
         state_.revision = state_.revision.next();
     }
+    writer_.publish();
     if (sink != nullptr) {
         sink->on_command({.conditions_held = conditions_held,
                           .revision = state_.revision,
@@ -105,6 +106,9 @@ Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
 }
 
 Status Applier::apply_operations(const std::vector<Operation>& operations, ApplySink* sink) {
+    if (operations.size() > 1) {
+        writer_.hide_rows();
+    }
     std::size_t at = 0;
     for (const Operation& operation : operations) {
         result_ = OperationResult();
@@ -127,6 +131,8 @@ Status Applier::apply_operation(const Operation& operation) {
         if (operation.wants_previous && found_.present) {
             keep_previous();
         }
+    } else {
+        writer_.hide_rows();
     }
     return (this->*kind.handler)(operation);
 }

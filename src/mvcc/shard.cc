@@ -84,6 +84,13 @@ Status Shard::apply(Index index, Version stamp, const Operation& operation, Appl
     return note_applied(index, applier_->apply(stamp, operation, sink));
 }
 
+void Shard::publish_to(PublishedState* published) {
+    applier_->writer().publish_to(published);
+    if (failure_.ok()) {
+        applier_->writer().publish();
+    }
+}
+
 std::uint64_t Shard::expired_count() const {
     return applier_->writer().expired_count();
 }

@@ -35,6 +35,7 @@ namespace internal {
 class Applier;
 }  // namespace internal
 
+class PublishedState;
 struct SweepSlice;
 
 // kConfigure with this history closes the shard for good: its keyspace was dropped. It is longer
@@ -189,6 +190,10 @@ public:
     [[nodiscard]] storage::Engine& engine() { return engine_; }
     // The last index given to apply() or apply_nothing().
     [[nodiscard]] Index applied_index() const { return applied_; }
+
+    // Keeps `published` up to date from now on; null: none any more.
+    // Requires: no command is being applied.
+    void publish_to(PublishedState* published);
 
     // Records that have expired and went, here and since this object was made.
     [[nodiscard]] std::uint64_t expired_count() const;

@@ -104,6 +104,21 @@ public:
     virtual async::Task<Result<std::vector<Row>>> next(std::size_t bytes_max) = 0;
 };
 
+// Reads single rows of kCurrent on another core than the engine's, without a lock. It sees what was
+// put, committed or not.
+//
+// Lifetime  Made on the engine's core; ends before the engine is closed.
+// Runs on   One core at a time, any.
+class PointReader {
+public:
+    virtual ~PointReader() = default;
+
+    // Returns: whether `key` exists; `*value` is a copy of its value then.
+    virtual bool find(ByteView key, Bytes* value) = 0;
+    // As Engine::hint().
+    virtual void hint(ByteView key) = 0;
+};
+
 struct EngineStatistics {
     std::uint64_t key_count = 0;     // of kCurrent; an estimate for lsm
     std::uint64_t memory_bytes = 0;  // held in memory for this shard
@@ -154,6 +169,9 @@ public:
     // when a prefetched record was dropped again.
     // Errors: kCorruption, kIoError.
     virtual Result<bool> find_blocking(Table table, ByteView key, ByteView* value) = 0;
+
+    // Null where only the engine's own core can read it.
+    [[nodiscard]] virtual std::unique_ptr<PointReader> add_reader() { return nullptr; }
 
     // A view of everything committed and put so far.
     [[nodiscard]] virtual std::unique_ptr<View> view() = 0;

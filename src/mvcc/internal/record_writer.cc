@@ -39,6 +39,14 @@ void RecordWriter::begin_command(Version stamp) {
     number_ = 0;
 }
 
+void RecordWriter::publish_to(PublishedState* published) {
+    hide_rows();
+    published_ = published;
+    if (published != nullptr) {
+        published->set_revision(state_.revision);
+    }
+}
+
 Status RecordWriter::look_up(ByteView key, Found& found) {
     found.exists = false;
     found.present = false;
@@ -214,6 +222,9 @@ void RecordWriter::begin_change() {
     }
     changed_ = true;
     state_.revision = state_.revision.next();
+    if (published_ != nullptr && !planted_bug(PlantedBug::kCoreForgetsRevision)) {
+        published_->set_revision(state_.revision);
+    }
     if (!keeps_history()) {
         state_.compacted_revision = state_.revision;
     }

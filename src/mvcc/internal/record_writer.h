@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "mvcc/internal/clearing.h"
 #include "mvcc/internal/sweep_slice.h"
+#include "mvcc/published_state.h"
 #include "mvcc/record.h"
 #include "mvcc/shard.h"
 #include "storage/engine.h"
@@ -61,6 +62,24 @@ public:
     // Requires: there are records. With history, none is of the command's own revision.
     void erase_all();
 
+    // ---- readers on other cores ----
+    void publish_to(PublishedState* published);
+    // Keeps them away until the next publish().
+    void hide_rows() {
+        if (published_ != nullptr) {
+            published_->hide_rows();
+        }
+    }
+    // Shows them the state between two commands.
+    void publish() {
+        if (published_ != nullptr) {
+            published_->set_key_count(state_.key_count);
+            if (!state_.is_closed()) {
+                published_->show_rows(clearings_.cleared_below());
+            }
+        }
+    }
+
     [[nodiscard]] Clearings& clearings() { return clearings_; }
     // Removes cleared records that the sweep has read, except those that commands removed since.
     // Errors: kCorruption.
@@ -95,6 +114,7 @@ private:
 
     storage::Engine& engine_;
     ShardState& state_;
+    PublishedState* published_ = nullptr;
     std::uint64_t now_ms_ = 0;
     bool changed_ = false;
     std::uint64_t expired_count_ = 0;

@@ -125,12 +125,22 @@ void HashIndex::prefetch_entries(std::uint64_t hash) const {
     }
 }
 
+void HashIndex::prefetch_entries_from_any_core(std::uint64_t hash) const {
+    const Bucket* bucket = bucket_from_any_core(hash);
+    MatchingSlots slots(
+        load_acquire(bucket->tags_low), load_acquire(bucket->tags_high), tag_of(hash));
+    while (!slots.empty()) {
+        if (const Ref ref = load_acquire(bucket->refs[slots.take_first()]); ref != kNullRef) {
+            arena_->prefetch(ref);
+        }
+    }
+}
+
 Ref HashIndex::find_from_any_core(std::uint64_t hash, ByteView key) const {
     const std::uint8_t tag = tag_of(hash);
     for (;;) {
         const std::uint64_t version = version_.load(std::memory_order_acquire);
-        const std::uint32_t count = published_count_.load(std::memory_order_acquire);
-        const Bucket* bucket = buckets_.at(bucket_of(hash, count));
+        const Bucket* bucket = bucket_from_any_core(hash);
         while (bucket != nullptr) {
             MatchingSlots slots(
                 load_acquire(bucket->tags_low), load_acquire(bucket->tags_high), tag);

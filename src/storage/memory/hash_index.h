@@ -26,7 +26,7 @@
 namespace kvstore::storage::memory {
 
 // Lifetime    Owned by its table; the arena holds the entries that the refs name.
-// Runs on     The writer's core, but for find_from_any_core().
+// Runs on     The writer's core, but for the functions "from any core".
 // Invariants  a key is in the chain of its bucket, once
 //             a chain has no empty overflow bucket
 class HashIndex {
@@ -64,6 +64,10 @@ public:
     }
     // Fetches the entries that a lookup of `hash` would compare with; after prefetch().
     void prefetch_entries(std::uint64_t hash) const;
+    void prefetch_entries_from_any_core(std::uint64_t hash) const;
+    [[nodiscard]] const Bucket* bucket_from_any_core(std::uint64_t hash) const {
+        return buckets_.at(bucket_of(hash, published_count_.load(std::memory_order_acquire)));
+    }
 
     [[nodiscard]] std::uint64_t key_count() const { return key_count_; }
     [[nodiscard]] std::uint64_t memory_bytes() const {

@@ -34,9 +34,9 @@ public:
     // Errors: kCorruption with file and offset; kIoError.
     async::Task<Status> recover();
 
-    // For point reads of kCurrent on another core, without a lock and without a message to this
-    // one.
-    [[nodiscard]] std::unique_ptr<memory::RowReader> add_reader() { return tables_.add_reader(); }
+    [[nodiscard]] std::unique_ptr<PointReader> add_reader() override {
+        return tables_.add_reader();
+    }
 
     Lookup find(Table table, ByteView key, ByteView* value) override;
     void hint(Table table, ByteView key) override;

@@ -115,6 +115,21 @@ bool MemoryTable::find_from_any_core(ByteView key, Bytes* value) const {
     return true;
 }
 
+void MemoryTable::hint_from_any_core(ByteView key, HintRing& hinted) const {
+    const std::uint64_t hash = hash_->hash(key);
+    __builtin_prefetch(hash_->bucket_from_any_core(hash));
+    hinted.push(hash);
+    if (hinted.full()) {
+        advance_hints_from_any_core(hinted);
+    }
+}
+
+void MemoryTable::advance_hints_from_any_core(HintRing& hinted) const {
+    if (!hinted.empty()) {
+        hash_->prefetch_entries_from_any_core(hinted.take());
+    }
+}
+
 void MemoryTable::hint(ByteView key) {
     if (!hash_.has_value()) {
         return;

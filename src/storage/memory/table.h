@@ -25,7 +25,7 @@ namespace kvstore::storage::memory {
 
 // Lifetime    Shared by the engine and by snapshots that still read it; ends before the
 //             EpochDomain, and after the last reader inside it has left.
-// Runs on     One core, but for find_from_any_core().
+// Runs on     One core, but for the functions "from any core".
 // Invariants  tree and hash hold the same refs
 class MemoryTable {
 public:
@@ -70,6 +70,9 @@ public:
     bool find(ByteView key, ByteView* value);
     // Copies the value out. Requires: the core's EpochDomain::Reader is inside; a hashed table.
     bool find_from_any_core(ByteView key, Bytes* value) const;
+    // As hint(), with the reader's own ring, and its step for each find. Both require the same.
+    void hint_from_any_core(ByteView key, HintRing& hinted) const;
+    void advance_hints_from_any_core(HintRing& hinted) const;
     // Fetches what finding or putting `key` will touch. Each hint, find and put takes the oldest
     // hint one step further, so that a batch's hints overlap.
     void hint(ByteView key);

@@ -31,9 +31,17 @@ std::shared_ptr<MemoryTable> make_table(EpochDomain* epochs, Table table, std::u
 
 bool RowReader::find(ByteView key, Bytes* value) {
     reader_->enter();
-    const bool found = current_->load(std::memory_order_acquire)->find_from_any_core(key, value);
+    const MemoryTable* const table = current_->load(std::memory_order_acquire);
+    table->advance_hints_from_any_core(hinted_);
+    const bool found = table->find_from_any_core(key, value);
     reader_->leave();
     return found;
+}
+
+void RowReader::hint(ByteView key) {
+    reader_->enter();
+    current_->load(std::memory_order_acquire)->hint_from_any_core(key, hinted_);
+    reader_->leave();
 }
 
 TableSet::TableSet(std::uint64_t hash_seed) : hash_seed_(hash_seed) {

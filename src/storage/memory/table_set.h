@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "storage/engine.h"
+#include "storage/hint_ring.h"
 #include "storage/memory/epoch.h"
 #include "storage/memory/table.h"
 
@@ -28,25 +29,22 @@ public:
     virtual void before_clear(Table table, std::shared_ptr<const MemoryTable> rows) = 0;
 };
 
-// Reads point rows of kCurrent on one core that is not the writer's, without a lock. It sees what
-// was put, committed or not, one key at a time.
-//
 // Lifetime  Made by add_reader() on the writer's core; ends before the TableSet.
-// Runs on   One core at a time, any.
-class RowReader {
+class alignas(64) RowReader final : public PointReader {
 public:
     RowReader(const std::atomic<const MemoryTable*>* current, EpochDomain::Reader* reader)
         : current_(current), reader_(reader) {}
     RowReader(const RowReader&) = delete;
     RowReader& operator=(const RowReader&) = delete;
-    ~RowReader() { reader_->retire(); }
+    ~RowReader() override { reader_->retire(); }
 
-    // Returns: whether `key` exists; `*value` is a copy of its value then.
-    bool find(ByteView key, Bytes* value);
+    bool find(ByteView key, Bytes* value) override;
+    void hint(ByteView key) override;
 
 private:
     const std::atomic<const MemoryTable*>* current_;
     EpochDomain::Reader* reader_;
+    HintRing hinted_;
 };
 
 // Lifetime    Owned by its engine. Observers and readers end before it does.

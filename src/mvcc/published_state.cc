@@ -1,0 +1,45 @@
+#include "mvcc/published_state.h"
+
+#include "base/planted_bug.h"
+
+namespace kvstore::mvcc {
+
+storage::Lookup PublishedState::find(storage::PointReader& rows,
+                                     ByteView key,
+                                     Bytes* stored,
+                                     Record* record) const {
+    const std::uint64_t word = word_.load(std::memory_order_acquire);
+    const Revision cleared_below(cleared_below_.load(std::memory_order_acquire));
+    const bool exists = rows.find(key, stored);
+    // The reader's loads acquire, so one that saw a row of a command sees its odd word here.
+    const bool is_whole = word % 2 == 0 && word_.load(std::memory_order_acquire) == word;
+    if (!is_whole && !planted_bug(PlantedBug::kCoreIgnoresOddWord)) {
+        return storage::Lookup::kMustWait;
+    }
+    if (!exists) {
+        return storage::Lookup::kAbsent;
+    }
+    const std::optional<Record> decoded = decode_record(*stored);
+    if (!decoded) {
+        return storage::Lookup::kMustWait;
+    }
+    if (decoded->mod_revision < cleared_below) {
+        return storage::Lookup::kAbsent;
+    }
+    *record = *decoded;
+    return storage::Lookup::kFound;
+}
+
+void PublishedState::hide_rows() {
+    word_.fetch_or(1);
+}
+
+// The bound falls again when the sweep is done. The higher one then hides no row.
+void PublishedState::show_rows(Revision cleared_below) {
+    if (word_.load(std::memory_order_relaxed) % 2 != 0) {
+        cleared_below_.store(cleared_below.value(), std::memory_order_release);
+        word_.fetch_add(1);
+    }
+}
+
+}  // namespace kvstore::mvcc

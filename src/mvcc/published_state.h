@@ -1,0 +1,60 @@
+// The part of a shard's state that readers on other cores need beside its rows.
+//
+// A command that changes one row is atomic by itself. Any other command makes a word odd while it
+// is applied. A reader looks at the word before and after its row, and gives up if it was odd or
+// has changed. The second look keeps it from a value that the same command overwrites.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+#include "base/bytes.h"
+#include "base/id.h"
+#include "mvcc/record.h"
+#include "storage/engine.h"
+
+namespace kvstore::mvcc {
+
+// Runs on     The shard's core writes; any core reads.
+// Invariants  revision() is at least that of every row that a reader has seen
+//             the word stays odd after a command that failed half way, or closed the shard
+class PublishedState {
+public:
+    // ---- for readers ----
+
+    // As Shard::find(), but shows records that have expired. The record views `*stored`.
+    // Returns: kMustWait also while a command of several rows is applied.
+    storage::Lookup find(storage::PointReader& rows,
+                         ByteView key,
+                         Bytes* stored,
+                         Record* record) const;
+
+    [[nodiscard]] Revision revision() const {
+        return Revision(revision_.load(std::memory_order_acquire));
+    }
+    // As of the last whole command.
+    [[nodiscard]] std::uint64_t key_count() const {
+        return key_count_.load(std::memory_order_relaxed);
+    }
+
+    // ---- for the shard ----
+
+    // Before the first row of the revision changes.
+    void set_revision(Revision revision) {
+        revision_.store(revision.value(), std::memory_order_release);
+    }
+    void set_key_count(std::uint64_t count) { key_count_.store(count, std::memory_order_relaxed); }
+    // Either may be called twice in a row.
+    void hide_rows();
+    void show_rows(Revision cleared_below);
+
+private:
+    // Single writes leave this cache line alone.
+    alignas(64) std::atomic<std::uint64_t> word_ = 1;
+    std::atomic<std::uint64_t> cleared_below_ = 0;
+
+    alignas(64) std::atomic<std::uint64_t> revision_ = 0;
+    std::atomic<std::uint64_t> key_count_ = 0;
+};
+
+}  // namespace kvstore::mvcc
