@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "kv/catalog.h"
+#include "kv/guests.h"
 #include "kv/keyspace_record.h"
 #include "kv/shard_records.h"
 
@@ -60,6 +61,9 @@ Status Kv::Catalog::show(const ClusterView& newest) {
         stop_showing(name);
     }
     kv_.default_ = find("default");
+    if (kv_.guests_ != nullptr) {
+        kv_.guests_->follow();
+    }
     return first;
 }
 

@@ -5,6 +5,7 @@
 
 #include "cluster/directory.h"
 #include "kv/catalog.h"
+#include "kv/guest.h"
 #include "kv/inside.h"
 #include "kv/kv.h"
 #include "kv/remote_read.h"
@@ -31,6 +32,9 @@ async::Task<Result<Holders>> Kv::count_holders(ShardHandle shard, HoldersQuestio
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (!is_home()) {
+        co_return co_await guest_->count_holders(shard->id(), question);
+    }
     question.wait = std::clamp(question.wait, Duration(0), kHoldersWaitMax);
     if (host_.standing(shard->id()).is_leader) {
         co_return co_await count_holders_here(std::move(shard), question);
@@ -88,12 +92,12 @@ async::Task<Status> Kv::check_has_leader(ShardId shard) {
 
 // The group may be one voter ahead of its record, either way.
 std::uint64_t Kv::certain_holders(ShardId shard) {
-    const cluster::ShardRecord* const record = directory().view()->map->find(shard);
+    const cluster::ShardRecord* const record = view()->map->find(shard);
     return record == nullptr || record->voters.empty() ? 0 : (record->voters.size() - 1) / 2;
 }
 
 std::vector<std::string> Kv::other_replicas(ShardId shard) {
-    const std::shared_ptr<const cluster::ClusterView> view = directory().view();
+    const std::shared_ptr<const cluster::ClusterView> view = this->view();
     const cluster::ShardRecord* const record = view->map->find(shard);
     std::vector<std::string> addresses;
     if (record == nullptr) {

@@ -6,8 +6,10 @@
 #include "async/sync.h"
 #include "base/log.h"
 #include "kv/catalog.h"
+#include "kv/guest.h"
+#include "kv/guests.h"
 #include "kv/inside.h"
-#include "kv/readable.h"
+#include "replication/shown_end.h"
 
 namespace kvstore::kv {
 namespace {
@@ -63,9 +65,19 @@ OwnedRecord OwnedRecord::copy_of(const mvcc::Record& record) {
 
 Kv::Kv(OpenKey /*key*/, env::Env& env, replication::Host& host, Options options)
     : env_(env),
+      home_(*this),
       host_(host),
       options_(std::move(options)),
       memory_bytes_at_start_(options_.limits.memory_bytes_max),
+      gate_(env.scheduler) {}
+
+Kv::Kv(OpenKey /*key*/, env::Env& env, Kv& home, Guest& guest)
+    : env_(env),
+      home_(home),
+      guest_(&guest),
+      host_(home.host_),
+      options_(home.options_),
+      memory_bytes_at_start_(home.memory_bytes_at_start_),
       gate_(env.scheduler) {}
 
 Kv::~Kv() {
@@ -105,7 +117,10 @@ async::Task<Status> Kv::open_catalog() {
 
 void Kv::exclude(Status why) {
     exclusion_ = std::move(why);
-    host_.retire(exclusion_);
+    host().retire(exclusion_);
+    if (guests_ != nullptr) {
+        guests_->follow();
+    }
 }
 
 async::Task<void> Kv::stop() {
@@ -134,15 +149,23 @@ async::Task<Status> Kv::found_cluster(std::vector<cluster::NodeRecord> nodes,
 }
 
 KeyspaceHandle Kv::find_keyspace(std::string_view name) const {
-    return catalog_->find(name);
+    return is_home() ? catalog_->find(name) : guest_->find(name);
+}
+
+const std::shared_ptr<const cluster::ClusterView>& Kv::view() {
+    return is_home() ? directory().view() : guest_->view();
 }
 
 async::Task<Result<KeyspaceHandle>> Kv::find_newest_keyspace(CallContext context,
                                                              std::string name) {
-    co_return co_await catalog_->find_newest(std::move(name), context.deadline);
+    return is_home() ? catalog_->find_newest(std::move(name), context.deadline)
+                     : guest_->find_newest(std::move(name), context.deadline);
 }
 
 async::Task<Status> Kv::refresh_keyspaces(async::Deadline deadline) {
+    if (!is_home()) {
+        co_return co_await guest_->at_home(home_.refresh_keyspaces(deadline));
+    }
     if (is_alone()) {
         co_return Status();
     }
@@ -158,7 +181,7 @@ async::Task<Status> Kv::renew(const CallContext* context, KeyspaceHandle* keyspa
         co_return why;
     }
     const std::string name = (*keyspace)->info().name;
-    const auto newest = co_await catalog_->find_newest(name, context->deadline);
+    const auto newest = co_await find_newest_keyspace(*context, name);
     if (newest.ok() && (*newest)->info().shard != shard) {
         *keyspace = *newest;
         co_return Status();
@@ -168,20 +191,28 @@ async::Task<Status> Kv::renew(const CallContext* context, KeyspaceHandle* keyspa
 }
 
 std::vector<KeyspaceInfo> Kv::keyspaces() const {
-    return catalog_->list();
+    return is_home() ? catalog_->list() : guest_->list();
 }
 
 async::Task<Result<KeyspaceHandle>> Kv::create_keyspace(CallContext /*context*/,
                                                         std::string name,
                                                         KeyspaceOptions options,
                                                         std::vector<Bytes> split_at) {
-    co_return co_await catalog_->create(std::move(name), options, std::move(split_at));
+    KVSTORE_ASSERT(is_home());
+    auto created = co_await catalog_->create(std::move(name), options, std::move(split_at));
+    if (guests_ != nullptr) {
+        co_await guests_->wait_until_followed();
+    }
+    co_return created;
 }
 
 async::Task<Result<KeyspaceHandle>> Kv::ensure_keyspace(CallContext /*context*/, std::string name) {
-    KeyspaceHandle found = catalog_->find(name);
+    KeyspaceHandle found = find_keyspace(name);
     if (found != nullptr) {
         co_return found;
+    }
+    if (!is_home()) {
+        co_return co_await guest_->ensure(std::move(name));
     }
     std::vector<Bytes> unsplit;
     auto created = co_await catalog_->create(name, options_.defaults, std::move(unsplit));
@@ -198,14 +229,24 @@ async::Task<Result<KeyspaceHandle>> Kv::ensure_keyspace(CallContext /*context*/,
 async::Task<Result<KeyspaceInfo>> Kv::change_keyspace(CallContext /*context*/,
                                                       std::string name,
                                                       KeyspaceChange change) {
+    KVSTORE_ASSERT(is_home());
     co_return co_await catalog_->change(std::move(name), change);
 }
 
 async::Task<Status> Kv::drop_keyspace(CallContext /*context*/, std::string name) {
-    co_return co_await catalog_->drop(std::move(name));
+    KVSTORE_ASSERT(is_home());
+    Status dropped = co_await catalog_->drop(std::move(name));
+    if (guests_ != nullptr) {
+        co_await guests_->wait_until_followed();
+    }
+    co_return dropped;
 }
 
 // ---- plain calls ----
+
+std::uint64_t Kv::now_ms() {
+    return is_home() ? host_.clock().wall_ms() : guest_->caller().wall_ms();
+}
 
 std::uint64_t Kv::age_ms(const Keyspace& keyspace, ByteView key, Version stamp) {
     const std::uint64_t now =
@@ -224,16 +265,47 @@ storage::Lookup Kv::find(Keyspace& keyspace, ByteView key, mvcc::Record* record)
     }
     const storage::Lookup found = group.find(key, group.now_ms(), record);
     if (found == storage::Lookup::kFound) {
-        show_end(*record, group);
+        replication::show_end(*record, group);
     }
     return found;
 }
 
+bool Kv::send_read(const Keyspace& keyspace,
+                   std::span<const ByteView> keys,
+                   replication::ReadOrder order,
+                   replication::KeysRead* read) {
+    if (keys.empty() || keyspace.is_dropped() || gate_.is_closing() || !exclusion_.ok()) {
+        return false;
+    }
+    const KeyspaceShard& shard = *keyspace.shard_of(keys.front());
+    const auto is_inside = [&shard](ByteView key) {
+        return shard.contains(key);
+    };
+    return std::ranges::all_of(keys.subspan(1), is_inside) &&
+           shard.group().send_read(keys, order, read);
+}
+
+// A count that another core reads by itself can lag behind a row that it has read.
+std::optional<std::uint64_t> Kv::find_key_count(const Keyspace& keyspace) {
+    if (keyspace.is_dropped() || (!is_home() && !guest_->caller().is_telling_command())) {
+        return std::nullopt;
+    }
+    std::uint64_t count = 0;
+    for (const ShardHandle& shard : keyspace.shards()) {
+        if (!shard->group().can_read_now()) {
+            return std::nullopt;
+        }
+        count += shard->group().facts().key_count;
+    }
+    return count;
+}
+
 void Kv::limit_memory(std::uint64_t bytes) {
+    KVSTORE_ASSERT(is_home());
     env_.clock.cancel_timer(std::exchange(memory_timer_, env::TimerId()));
     options_.limits.memory_bytes_max = bytes != 0 ? bytes : memory_bytes_at_start_;
     if (options_.limits.memory_bytes_max == 0) {
-        is_memory_full_ = false;
+        memory_.is_full = false;
     } else {
         check_memory();
     }
@@ -242,8 +314,10 @@ void Kv::limit_memory(std::uint64_t bytes) {
 void Kv::check_memory() {
     const std::uint64_t bytes = host_.memory_bytes();
     const bool is_full = bytes >= options_.limits.memory_bytes_max;
-    if (is_full != is_memory_full_) {
-        is_memory_full_ = is_full;
+    memory_.bytes = bytes;
+    memory_.bytes_max = options_.limits.memory_bytes_max;
+    if (is_full != memory_.is_full) {
+        memory_.is_full = is_full;
         log_warning(
             is_full ? "memory is full: writes that add data are refused" : "memory has room again",
             {{"bytes", bytes}, {"limits.memory_bytes_max", options_.limits.memory_bytes_max}});

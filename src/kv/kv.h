@@ -7,9 +7,11 @@
 //   - coroutines that own their data, for everything else.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +30,7 @@
 #include "kv/holders.h"
 #include "kv/keyspace.h"
 #include "kv/limits.h"
+#include "kv/options.h"
 #include "kv/outcome.h"
 #include "kv/session_token.h"
 #include "mvcc/command.h"
@@ -43,47 +46,18 @@ struct KeyspaceStatistics {
     replication::ShardStatistics shard;
 };
 
+class Guest;
+class Guests;
 struct RemoteRead;
 struct RemoteAnswer;
 
-// Who knows how the nodes of the cluster are.
-class NodeJudge {
-public:
-    // Whether a node may be given replicas now.
-    [[nodiscard]] virtual bool is_usable(NodeId node) const = 0;
-    // Whether a start of this node without a replica of the system shard would find those who have
-    // one: the members of the newest view are noted, durably.
-    [[nodiscard]] virtual bool has_noted_members() const = 0;
-
-protected:
-    ~NodeJudge() = default;
-};
-
 // Lifetime  Owned by the node. stop() before destruction.
-// Runs on   One core.
+// Runs on   One core. Every core has one (guests.h); some functions are for the home core alone.
 class Kv final : private replication::AskServer {
 public:
     static constexpr Duration kMemoryCheckInterval = std::chrono::milliseconds(100);
 
-    // A node of a cluster. Both outlive kv; nothing is told to the directory after stop().
-    struct ClusterParts {
-        cluster::Directory* directory = nullptr;
-        const NodeJudge* judge = nullptr;
-        NodeId self{1};
-    };
-
-    struct Options {
-        Limits limits;
-        KeyspaceOptions defaults;  // of keyspaces made without saying more, and of `default`
-        // Without a directory this node is alone: it founds the cluster of itself.
-        ClusterParts cluster;
-        // Of the cluster that this node founds.
-        std::uint64_t cluster_id = 1;
-        // Nothing was ever stored here: where the system shard is missing it is made.
-        bool is_new = true;
-        std::chrono::milliseconds replace_after = std::chrono::minutes(5);
-        Level level = kFirstLevel;
-    };
+    using Options = kv::Options;
 
     // Opens the catalogue over `host` (which outlives it) and removes shards that no keyspace
     // refers to. A node that is alone makes `default` where it does not exist; in a cluster that
@@ -93,17 +67,22 @@ public:
     static async::Task<Result<std::unique_ptr<Kv>>> open(env::Env* env,
                                                          replication::Host* host,
                                                          Options options);
-    // For open() alone.
     class OpenKey {
         friend class Kv;
+        friend class Guest;
         OpenKey() = default;
     };
     Kv(OpenKey key, env::Env& env, replication::Host& host, Options options);
+    Kv(OpenKey key, env::Env& env, Kv& home, Guest& guest);
     Kv(const Kv&) = delete;
     Kv& operator=(const Kv&) = delete;
     virtual ~Kv();
 
-    // ---- keyspaces ----
+    [[nodiscard]] bool is_home() const { return guest_ == nullptr; }
+    // Only the home core may call into it.
+    [[nodiscard]] Kv& home() { return home_; }
+
+    // ---- keyspaces; only the home core founds, creates, changes and drops ----
 
     // For whoever runs the cluster: the system shard's rows, also where it has no replica.
     [[nodiscard]] cluster::MetadataStore& metadata();
@@ -151,7 +130,7 @@ public:
     // ---- plain calls ----
 
     // Milliseconds since 1970, by which records show their ends; may jump.
-    [[nodiscard]] std::uint64_t now_ms() { return host_.clock().wall_ms(); }
+    [[nodiscard]] std::uint64_t now_ms();
 
     // How long ago the shard of `key` gave this stamp. For a dropped keyspace, by the wall clock.
     [[nodiscard]] std::uint64_t age_ms(const Keyspace& keyspace, ByteView key, Version stamp);
@@ -165,6 +144,16 @@ public:
                          Keyspace& keyspace,
                          ByteView key,
                          mvcc::Record* record);
+
+    // On another core than the shard's, two finds may see different moments, and only a replica in
+    // memory answers them. This sends a linearizable read there instead (Group::send_read()).
+    // Returns: false, and `read` is not called, when it was not sent: use get_many().
+    bool send_read(const Keyspace& keyspace,
+                   std::span<const ByteView> keys,
+                   replication::ReadOrder order,
+                   replication::KeysRead* read);
+    // As count_keys(); nullopt where that has to wait.
+    [[nodiscard]] std::optional<std::uint64_t> find_key_count(const Keyspace& keyspace);
 
     // Checks limits and proposes. See Group::propose() for the outcome and the errors; and
     // kMemoryFull: the keyspace is on the memory engine, the operation may add data, and
@@ -250,13 +239,16 @@ public:
     // The addresses for Redis clients of the other nodes that have a replica of the shard.
     [[nodiscard]] std::vector<std::string> other_replicas(ShardId shard);
 
-    // ---- administration ----
+    // ---- administration; statistics, host, memory and exclusion are for the home core ----
 
     // What every member of the cluster understands, so that it may be used.
-    [[nodiscard]] Level level() { return directory().view()->level(); }
+    [[nodiscard]] Level level() { return view()->level(); }
     [[nodiscard]] NodeId self() const { return options_.cluster.self; }
     [[nodiscard]] std::vector<KeyspaceStatistics> statistics();
-    [[nodiscard]] replication::Host& host() { return host_; }
+    [[nodiscard]] replication::Host& host() {
+        KVSTORE_ASSERT(is_home());
+        return host_;
+    }
     [[nodiscard]] const Limits& limits() const { return options_.limits; }
     [[nodiscard]] const Options& options() const { return options_; }
     [[nodiscard]] env::Env& env() { return env_; }
@@ -273,7 +265,16 @@ public:
 
 private:
     class Catalog;
+    friend class Guest;
+    friend class Guests;
     friend class SystemStore;
+
+    // Any core may read the home core's.
+    struct alignas(64) Memory {
+        std::atomic<bool> is_full = false;
+        std::atomic<std::uint64_t> bytes = 0;
+        std::atomic<std::uint64_t> bytes_max = 0;
+    };
 
     Status check_limits(const mvcc::Operation& operation) const;
     Status check_limits(const mvcc::Command& command) const;
@@ -361,11 +362,15 @@ private:
     async::Task<Result<RemoteAnswer>> answer(ShardId shard, Bytes request);
 
     [[nodiscard]] bool is_alone() const { return options_.cluster.directory == nullptr; }
+    [[nodiscard]] const std::shared_ptr<const cluster::ClusterView>& view();
     cluster::Directory& directory() {
         return is_alone() ? own_directory_ : *options_.cluster.directory;
     }
 
     env::Env& env_;
+    Kv& home_;
+    Guest* const guest_ = nullptr;  // null on the home core
+    Guests* guests_ = nullptr;      // on the home core, while there are others
     replication::Host& host_;
     Options options_;
     cluster::Directory own_directory_;  // of a node that is alone
@@ -373,7 +378,7 @@ private:
     KeyspaceHandle default_;
     const std::uint64_t memory_bytes_at_start_;
     bool is_open_ = false;  // other nodes are answered before that
-    bool is_memory_full_ = false;
+    Memory memory_;
     env::TimerId memory_timer_;
     Status exclusion_;  // ok: none
     async::Gate gate_;

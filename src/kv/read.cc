@@ -4,10 +4,12 @@
 #include <utility>
 
 #include "base/planted_bug.h"
+#include "kv/guest.h"
 #include "kv/inside.h"
 #include "kv/kv.h"
 #include "kv/readable.h"
 #include "kv/shard_records.h"
+#include "replication/shown_end.h"
 
 namespace kvstore::kv {
 namespace {
@@ -215,17 +217,17 @@ storage::Lookup Kv::find(const CallContext& context,
     if (!group.has_replica()) {
         return storage::Lookup::kMustWait;
     }
-    const Revision revision = group.revision();
-    if (!suits_level(context, id, group) || seen_by(context, id) > revision ||
+    if (!suits_level(context, id, group) || seen_by(context, id) > group.revision() ||
         !check_replica(group).ok()) {
         return storage::Lookup::kMustWait;
     }
     const storage::Lookup found = group.find(key, group.now_ms(), record);
     if (found != storage::Lookup::kMustWait) {
-        note_seen(context, id, revision);
+        // After the row: the shard's core may have gone on meanwhile.
+        note_seen(context, id, group.revision());
     }
     if (found == storage::Lookup::kFound) {
-        show_end(*record, group);
+        replication::show_end(*record, group);
     }
     return found;
 }
@@ -269,7 +271,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
     const std::uint64_t now = hiding_time(env_, shard->group(), began);
     const storage::Lookup lookup = shard->group().find(*key, now, &record);
     if (lookup != storage::Lookup::kMustWait) {
-        show_end(record, shard->group());
+        replication::show_end(record, shard->group());
         note_seen(*context, id, shard->group().revision());
         co_return lookup == storage::Lookup::kFound ? MaybeRecord(OwnedRecord::copy_of(record))
                                                     : MaybeRecord();
@@ -282,7 +284,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
     if (!loaded.record.has_value()) {
         co_return MaybeRecord();
     }
-    show_end(*loaded.record, shard->group());
+    replication::show_end(*loaded.record, shard->group());
     co_return MaybeRecord(OwnedRecord::copy_of(*loaded.record));
 }
 
@@ -338,7 +340,7 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
     note_seen(*context, shard->id(), revision);
     for (MaybeRecord& record : records) {
         if (record.has_value()) {
-            show_end(record->record, shard->group());
+            replication::show_end(record->record, shard->group());
         }
     }
     co_return records;
@@ -374,7 +376,7 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
     KVSTORE_CO_TRY_OK(read);
     note_seen(*context, shard->id(), page.revision);
     for (mvcc::ScanRow& row : page.rows) {
-        show_end(row.record, shard->group());
+        replication::show_end(row.record, shard->group());
     }
     co_return page;
 }
@@ -387,6 +389,10 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
                                                         Revision as_of) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
+    if (!is_home()) {
+        co_return co_await guest_->read_at_home(
+            &Kv::get, std::move(context), keyspace, std::move(key), as_of);
+    }
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok()) {
@@ -441,6 +447,10 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Kv::get_many(
     std::size_t values_bytes_max) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
+    if (!is_home()) {
+        co_return co_await guest_->read_at_home(
+            &Kv::get_many, std::move(context), keyspace, std::move(keys), values_bytes_max);
+    }
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok()) {
@@ -511,6 +521,10 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan(CallContext context,
                                              mvcc::ScanRequest request) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
+    if (!is_home()) {
+        co_return co_await guest_->read_at_home(
+            &Kv::scan, std::move(context), keyspace, std::move(request));
+    }
     for (;;) {
         auto page = co_await scan_all(&context, keyspace, request);
         if (page.ok()) {
@@ -568,6 +582,9 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
 async::Task<Result<std::uint64_t>> Kv::count_keys(CallContext context, KeyspaceHandle keyspace) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
+    if (!is_home()) {
+        co_return co_await guest_->read_at_home(&Kv::count_keys, std::move(context), keyspace);
+    }
     for (;;) {
         const auto count = co_await count_all(&context, keyspace);
         if (count.ok()) {
@@ -599,7 +616,7 @@ async::Task<Result<std::uint64_t>> Kv::count_all(const CallContext* context,
 }
 
 std::vector<KeyspaceStatistics> Kv::statistics() {
-    std::vector<replication::ShardStatistics> shards = host_.statistics();
+    std::vector<replication::ShardStatistics> shards = host().statistics();
     std::vector<KeyspaceStatistics> all;
     for (const KeyspaceInfo& info : keyspaces()) {
         for (const ShardHandle& part : find_keyspace(info.name)->shards()) {

@@ -1,34 +1,11 @@
 // Whether a replica has anything to show.
 #pragma once
 
-#include <algorithm>
-#include <cstdint>
-
 #include "base/status.h"
 #include "replication/group.h"
 #include "replication/host.h"
-#include "replication/strong/expiry_times.h"
 
 namespace kvstore::kv {
-
-// Readers are shown the end of a key as a date: the one that was named, or else when it will be.
-inline void show_end(mvcc::Record& record, replication::Group& group) {
-    if (record.expires_at_ms == 0) {
-        return;
-    }
-    const std::uint64_t named = mvcc::wall_time_of(record.lease);
-    const std::int64_t ahead = group.ahead_ms();
-    // When the clock was just set, the keys are yet to follow.
-    const std::int64_t noted =
-        named != 0 && group.has_replica() ? group.facts().clock_ahead_ms : ahead;
-    if (named != 0 && (replication::ends_at(named, record.expires_at_ms, ahead) ||
-                       replication::ends_at(named, record.expires_at_ms, noted))) {
-        record.expires_at_ms = named;
-        return;
-    }
-    const auto date = static_cast<std::int64_t>(record.expires_at_ms) - ahead;
-    record.expires_at_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(date, 1));
-}
 
 // Whether the shard's leader is the replica on this node: no other node knows more. One that is
 // paused confirms nothing.

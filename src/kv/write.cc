@@ -218,8 +218,8 @@ Status Kv::check_room(const Keyspace& keyspace) const {
     }
     return {Code::kMemoryFull,
             "memory is full: keyspaces on the memory engine hold " +
-                std::to_string(host_.memory_bytes()) + " bytes of " +
-                std::to_string(options_.limits.memory_bytes_max) +
+                std::to_string(home_.memory_.bytes) + " bytes of " +
+                std::to_string(home_.memory_.bytes_max) +
                 " (limits.memory_bytes_max); delete keys or raise the limit"};
 }
 
@@ -277,7 +277,7 @@ Status Kv::submit_in(const Keyspace& keyspace,
                      const mvcc::Operation& operation,
                      replication::Proposal* proposal) {
     KVSTORE_TRY_OK(check_limits(operation));
-    if (is_memory_full_ && adds_data(operation)) {
+    if (home_.memory_.is_full && adds_data(operation)) {
         KVSTORE_TRY_OK(check_room(keyspace));
     }
     if (!grows(operation)) {
@@ -298,8 +298,8 @@ Status Kv::submit_in(const Keyspace& keyspace,
         return shard.group().propose(mvcc::Operation{.kind = mvcc::OperationKind::kDeleteRange},
                                      proposal);
     }
-    if (is_memory_full_ && (std::ranges::any_of(command.operations, adds_data) ||
-                            std::ranges::any_of(command.else_operations, adds_data))) {
+    if (home_.memory_.is_full && (std::ranges::any_of(command.operations, adds_data) ||
+                                  std::ranges::any_of(command.else_operations, adds_data))) {
         KVSTORE_TRY_OK(check_room(keyspace));
     }
     if (!std::ranges::any_of(command.operations, grows) &&

@@ -7,7 +7,9 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <span>
 
 #include "async/deadline.h"
 #include "async/task.h"
@@ -58,6 +60,30 @@ struct LoadedRecord {
     std::optional<mvcc::Record> record;
     Revision revision;  // of the replica; not older than the record
 };
+
+// One read of some keys on its way to the shard's core, and where its result is told.
+//
+// Lifetime  Owned by the reader, and must live until exactly one of its functions has been called.
+// Runs on   The core that sent it.
+class KeysRead {
+public:
+    // One for each key, all of one moment; nullopt: absent. Ends are dates. Views end with the call.
+    virtual void on_records(std::span<const std::optional<mvcc::Record>> records) = 0;
+    // They cannot be read without a wait: use a coroutine.
+    virtual void on_must_wait() = 0;
+    virtual void on_read_failed(const Status& why) = 0;
+
+protected:
+    ~KeysRead() = default;
+};
+
+enum class ReadOrder : std::uint8_t {
+    kAtOnce,
+    // After all commands that this core has proposed to the shard, and before those it proposes later.
+    kInTurn,
+};
+
+struct Window;
 
 // Lifetime  Owned by the host of its core.
 // Runs on   One core.
@@ -140,6 +166,19 @@ public:
     virtual async::Task<Status> read(ViewWork work) = 0;
     // Runs `work` within the call. Errors: kUnavailable where read() would wait; those of `work`.
     virtual Status read_at_once(ViewWork work) = 0;
+
+    // ---- between cores (cores/foreign_group.h) ----
+
+    // Lets other cores see this node's replica through `window`; null: not any more.
+    virtual void show_in(const std::shared_ptr<Window>& /*window*/) {}
+    // Sends a linearizable read to the shard's core. Keys are copied before the call returns.
+    // Returns: false, and `read` is not called, when it was not sent: the shard is on this core,
+    //          or cannot be read now, or too much is on its way.
+    virtual bool send_read(std::span<const ByteView> /*keys*/,
+                           ReadOrder /*order*/,
+                           KeysRead* /*read*/) {
+        return false;
+    }
 
     // Why the replica here takes no part any more; ok while it does, and without one.
     [[nodiscard]] virtual const Status& health() const = 0;

@@ -80,6 +80,14 @@ void NodeClock::look() {
     if (knows_date()) {
         earliest_.look(earliest_offset(at), at);
     }
+    publish_to(shared_);
+}
+
+void NodeClock::publish_to(SharedClock* shared) {
+    shared_ = shared;
+    if (shared != nullptr) {
+        shared->set_date(wall_ms(), counted());
+    }
 }
 
 std::int64_t NodeClock::distance_ms() const {

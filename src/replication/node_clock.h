@@ -25,6 +25,7 @@
 #include "base/id.h"
 #include "base/time.h"
 #include "env/clock.h"
+#include "replication/cores/shared_clock.h"
 
 namespace kvstore::replication {
 
@@ -60,7 +61,15 @@ public:
     // Takes a date for certain that has stood for kDoubt. To be called several times a second.
     void look();
     // Counts time, also while the machine sleeps, and never jumps. Says nothing of dates.
-    [[nodiscard]] MonotonicTime counted() const { return clock_.boot_now(); }
+    [[nodiscard]] MonotonicTime counted() const {
+        const MonotonicTime now = clock_.boot_now();
+        if (shared_ != nullptr) {
+            shared_->mark(now);
+        }
+        return now;
+    }
+    // Keeps `shared` up to date from now on; null: none any more.
+    void publish_to(SharedClock* shared);
 
     // The wall clock of `peer` showed `wall_ms` at the moment that counted() calls `at`, or by
     // `error` earlier or later. What is known more exactly stays.
@@ -134,6 +143,7 @@ private:
 
     const env::Clock& clock_;
     const MonotonicTime began_;
+    SharedClock* shared_ = nullptr;
     std::map<NodeId, Peer> peers_;  // that were heard
     bool has_others_ = false;
     SlowOffset wall_;

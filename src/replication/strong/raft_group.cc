@@ -45,6 +45,7 @@ RaftGroup::RaftGroup(GroupShared& shared,
       engine_(std::move(engine)),
       shard_(std::move(shard)),
       clock_(shared.clock),
+      window_(shared.env, clock_),
       apply_(shared.env, *this),
       writer_(id, log_),
       pending_(shared.proposal_bytes),
@@ -301,6 +302,7 @@ void RaftGroup::note_role(const raft::SoftState& soft) {
     }
     clock_.follow();
     is_caught_up_ = false;
+    update_window();
     if (!lost_at_ && has_waiting_callers()) {
         lost_at_ = shared_.env.clock.now();
     }
@@ -350,6 +352,8 @@ void RaftGroup::on_durable(Index last) {
 // ---- time and peers ----
 
 void RaftGroup::tick() {
+    update_window();
+    window_.update_time();
     if (!takes_part()) {
         return;
     }
@@ -444,6 +448,7 @@ void RaftGroup::on_applied(Index index) {
             caught_up_.set();
         }
     }
+    update_window();
     release_reads(index);
     waiters_.on_applied(shard_->state().revision);
     if (apply_.meta().term > served_term_) {
@@ -493,6 +498,7 @@ void RaftGroup::on_log_failed(const Status& why) {
     if (health_.ok()) {
         health_ = why;
     }
+    update_window();
     ++shared_.withdrawals;
     log_error("the log has failed; this replica takes no more writes",
               {{"shard", id_.value()}, {"reason", why.to_string()}});
@@ -578,6 +584,12 @@ bool RaftGroup::can_read_now() const {
 // A change of membership that is applied before a command may end can_read_now().
 bool RaftGroup::can_read_in_outcomes() const {
     return can_read_now() && engine_->is_resident() && apply_.applied() >= last_change_;
+}
+
+void RaftGroup::show_in(const std::shared_ptr<Window>& window) {
+    const bool has_state = engine_state_ == EngineState::kOpen && life_ < Life::kEnding;
+    window_.show(window, has_state ? shard_.get() : nullptr);
+    update_window();
 }
 
 async::Task<Status> RaftGroup::read_barrier(async::Deadline deadline) {
@@ -742,6 +754,7 @@ async::Task<Status> RaftGroup::stop() {
         co_await idle_;
     }
     co_await tasks_.close();
+    co_await window_.release();
     co_await gate_->close();
     co_await log_.stop();
     co_await apply_.stop();

@@ -25,6 +25,7 @@
 #include "metrics/histogram.h"
 #include "mvcc/shard.h"
 #include "raft/node.h"
+#include "replication/cores/window.h"
 #include "replication/local_group.h"
 #include "replication/node_clock.h"
 #include "replication/raft_timing.h"
@@ -115,6 +116,7 @@ public:
     [[nodiscard]] mvcc::Shard& shard() override { return *shard_; }
     [[nodiscard]] async::Gate& gate() override { return *gate_; }
     void note_damage(const Status& why) override;
+    void show_in(const std::shared_ptr<Window>& window) override;
     [[nodiscard]] const Status& health() const override { return health_; }
     [[nodiscard]] bool has_sound_state() const override { return !is_quarantined(); }
 
@@ -257,7 +259,16 @@ private:
     // ---- state ----
     // Does nothing when the member is there already, or further.
     void go_on_to(Life life) { life_ = std::max(life_, life); }
-    void lower_to(Standing standing) { standing_ = std::max(standing_, standing); }
+    void lower_to(Standing standing) {
+        standing_ = std::max(standing_, standing);
+        update_window();
+    }
+    // To be called wherever can_read_now() may have changed, before anything else happens.
+    void update_window() {
+        if (window_.has_window()) {
+            window_.update(can_read_now(), can_read_in_outcomes());
+        }
+    }
     // Whether there is a consensus core and what it owes can be carried out.
     [[nodiscard]] bool drives_core() const { return node_ && life_ != Life::kClosed; }
     // Whether it hears messages and the passing of time.
@@ -333,6 +344,7 @@ private:
     std::unique_ptr<storage::Engine> engine_;
     std::unique_ptr<mvcc::Shard> shard_;
     ShardClock clock_;
+    WindowKeeper window_;
     ApplyLoop apply_;
     RaftLog log_;
     std::optional<raft::Node> node_;  // none: alone and without a log

@@ -27,6 +27,8 @@ Result<raft::ConfState> RaftGroup::apply_conf_change(const raft::Entry& entry) {
         KVSTORE_TRY(conf, configuration_after(apply_.meta().conf, change));
     }
     is_alone_ = GroupMeta{.term = entry.term, .conf = conf}.is_alone(shared_.self);
+    // Until on_applied(), which sees the new members.
+    window_.update(/*can_read_now=*/false, /*can_read_in_outcomes=*/false);
     return conf;
 }
 
@@ -40,6 +42,7 @@ async::Task<Status> RaftGroup::change_membership(raft::ConfChange change) {
     PendingChanges::Change pending(shared_.env.scheduler);
     KVSTORE_CO_TRY(pending.place, node_->propose_conf_change(change));
     last_change_ = pending.place.first;
+    update_window();
     changes_.add(&pending);
     run_soon();
     co_return co_await pending.told;

@@ -189,6 +189,7 @@ async::Task<Status> RaftGroup::begin() {
     if (shared_.wal == nullptr && is_alone_) {
         clock_.lead();
         is_caught_up_ = true;
+        update_window();
         co_return Status();
     }
     // Commands that were applied without a log, and an installed snapshot, leave a hole in it.

@@ -80,6 +80,7 @@ async::Task<Status> RaftGroup::replace_state() {
         co_return Status(Code::kCorruption, "a snapshot is to be installed that was not received");
     }
     co_await apply_.pause();
+    co_await window_.release();
     co_await gate_->close();
     engine_state_ = EngineState::kClosed;
     const Status closed = co_await engine_->close();
@@ -103,6 +104,7 @@ async::Task<Status> RaftGroup::replace_state() {
     is_alone_ = apply_.meta().is_alone(shared_.self);
     clock_.take_in(shard_->state());
     gate_ = std::make_unique<async::Gate>(shared_.env.scheduler);
+    window_.show_anew(shard_.get());
     co_return Status();
 }
 

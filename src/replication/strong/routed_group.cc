@@ -94,14 +94,23 @@ RoutedGroup::~RoutedGroup() {
 void RoutedGroup::set_replica(RaftGroup* replica) {
     if (replica_ != nullptr) {
         replica_->set_leader_watcher(nullptr);
+        replica_->show_in(nullptr);
     }
     replica_ = replica;
     only_replica_ = shared_.transport == nullptr ? replica : nullptr;
     finder_.set_replica(replica);
     if (replica != nullptr) {
         replica->set_leader_watcher(this);
+        replica->show_in(window_);
     }
     push_soon();
+}
+
+void RoutedGroup::show_in(const std::shared_ptr<Window>& window) {
+    window_ = window;
+    if (replica_ != nullptr) {
+        replica_->show_in(window_);
+    }
 }
 
 // ---- the replica ----

@@ -72,6 +72,7 @@ public:
     async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
     async::Task<Status> read(ViewWork work) override;
     void note_damage(const Status& why) override;
+    void show_in(const std::shared_ptr<Window>& window) override;
     [[nodiscard]] const Status& health() const override;
     [[nodiscard]] bool has_sound_state() const override {
         return replica_ == nullptr || replica_->has_sound_state();
@@ -149,6 +150,7 @@ private:
     RaftGroup* replica_ = nullptr;
     // The same when there are no other nodes: everything goes straight to it.
     RaftGroup* only_replica_ = nullptr;
+    std::shared_ptr<Window> window_;  // of whichever replica is here
     Status damage_;
     LeaderFinder finder_;
 

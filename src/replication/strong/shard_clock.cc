@@ -59,8 +59,7 @@ void ShardClock::take_in(const mvcc::ShardState& state) {
     }
     stamps_.take_in(state.last_stamp);
     if (state.last_stamp.milliseconds() > counted_ms()) {
-        base_ms_ = state.last_stamp.milliseconds();
-        base_at_ = node_.counted();
+        count_from(state.last_stamp.milliseconds());
     }
 }
 
@@ -69,15 +68,29 @@ void ShardClock::lead() {
         const std::uint64_t earliest = node_.earliest_ms();
         // Somebody has to begin.
         const std::uint64_t date = earliest != 0 ? earliest : node_.wall_ms();
-        base_ms_ = std::max({counted_ms(), by_date(date), std::uint64_t{1}});
-        base_at_ = node_.counted();
+        count_from(std::max({counted_ms(), by_date(date), std::uint64_t{1}}));
         leads_ = true;
     }
 }
 
 void ShardClock::begin_anew() {
-    base_ms_ = std::max(stamps_.last().milliseconds(), node_.wall_ms());
+    count_from(std::max(stamps_.last().milliseconds(), node_.wall_ms()));
+}
+
+void ShardClock::count_from(std::uint64_t now_ms) {
+    base_ms_ = now_ms;
     base_at_ = node_.counted();
+    publish_to(zero_);
+}
+
+void ShardClock::publish_to(std::atomic<MonotonicTime>* zero) {
+    zero_ = zero;
+    if (zero != nullptr) {
+        // Nanoseconds reach 292 years. A time beyond half of that stays at the bound, where
+        // ForeignGroup leaves keys with an end to their own core.
+        const auto base = std::chrono::milliseconds(std::min(base_ms_, kPublishedMsMax));
+        zero->store(base_at_ - base, std::memory_order_release);
+    }
 }
 
 }  // namespace kvstore::replication

@@ -11,6 +11,7 @@
 // replicas, goes on from there.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 
@@ -29,6 +30,8 @@ namespace kvstore::replication {
 //   a stamp is above all that were given here or taken in
 class ShardClock {
 public:
+    static constexpr std::uint64_t kPublishedMsMax = std::uint64_t{1} << 42U;  // in the year 2109
+
     explicit ShardClock(const NodeClock& node) : node_(node) {}
 
     [[nodiscard]] std::uint64_t now_ms() const;
@@ -57,7 +60,11 @@ public:
     // stamp.
     void begin_anew();
 
+    // Keeps in `*zero` the counted moment at which a leader's time was 0; null: nowhere any more.
+    void publish_to(std::atomic<MonotonicTime>* zero);
+
 private:
+    void count_from(std::uint64_t now_ms);
     [[nodiscard]] std::uint64_t counted_ms() const;
     // The shard's time at a date, as far as the distance of the two was noted.
     [[nodiscard]] std::uint64_t by_date(std::uint64_t date_ms) const;
@@ -68,6 +75,7 @@ private:
     // counted since.
     std::uint64_t base_ms_ = 0;
     MonotonicTime base_at_{};
+    std::atomic<MonotonicTime>* zero_ = nullptr;
     std::int64_t noted_ahead_ms_ = 0;
     std::optional<MonotonicTime> date_due_;
     bool leads_ = false;

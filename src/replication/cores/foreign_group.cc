@@ -1,0 +1,239 @@
+#include "replication/cores/foreign_group.h"
+
+#include <chrono>
+#include <utility>
+
+#include "base/assert.h"
+
+namespace kvstore::replication {
+namespace {
+
+constexpr std::size_t kSpareCallsMax = 16'384;
+constexpr std::size_t kKeptRecordsMax = 4096;
+
+Status on_another_core() {
+    return {Code::kUnavailable, "the shard is on another core"};
+}
+
+}  // namespace
+
+// Lifetime  Owns itself from its call to its reply.
+class ShardCaller::Call final : public env::CoreCaller {
+public:
+    explicit Call(ShardCaller& caller) : caller_(caller) {}
+    virtual ~Call() = default;
+
+    void on_reply(ByteView reply) override {
+        if (proposal != nullptr) {
+            caller_.tell_outcome(head, Decoder(reply), proposal);
+        } else if (read != nullptr) {
+            caller_.tell_records(Decoder(reply), read);
+        }
+        caller_.room_.on_taken(reply.size());
+        std::unique_ptr<Call> self(this);
+        if (caller_.spare_.size() < kSpareCallsMax) {
+            caller_.spare_.push_back(std::move(self));
+        }
+    }
+    void on_unserved() override {
+        Bytes reply;
+        put_fixed(reply, ReplyItem::kFailed);
+        put_status(reply, {Code::kUnavailable, "the server is stopping"});
+        on_reply(reply);
+    }
+
+    CallHead head;
+    Proposal* proposal = nullptr;
+    KeysRead* read = nullptr;
+
+private:
+    ShardCaller& caller_;
+};
+
+ShardCaller::ShardCaller(env::Env& env,
+                         env::CoreLink& link,
+                         const SharedClock& clock,
+                         ReplyRoom& room)
+    : env_(env), link_(link), clock_(clock), room_(room) {}
+
+ShardCaller::~ShardCaller() = default;
+
+Bytes& ShardCaller::begin_call(CallHead head) {
+    put_fixed(request_, head);
+    return request_;
+}
+
+Status ShardCaller::end_call(CallHead head, Proposal* proposal, KeysRead* read) {
+    if (spare_.empty()) {
+        spare_.push_back(std::make_unique<Call>(*this));
+    }
+    Status sent = link_.call(env::kHomeCore, request_, spare_.back().get());
+    recycle(request_);
+    if (sent.ok()) {
+        Call* const call = spare_.back().release();
+        spare_.pop_back();
+        call->head = head;
+        call->proposal = proposal;
+        call->read = read;
+    }
+    return sent;
+}
+
+void ShardCaller::tell_outcome(CallHead head, Decoder reply, Proposal* proposal) {
+    auto item = reply.fixed<ReplyItem>();
+    for (std::size_t at = 0; item == ReplyItem::kOperation; ++at) {
+        const mvcc::OperationResult result = take_result(reply);
+        const auto key_count = reply.fixed<std::uint64_t>();
+        KVSTORE_ASSERT(reply.ok());
+        if (head.kind == CallKind::kCommand) {
+            told_ = {.shard = head.shard, .key_count = key_count};
+        }
+        proposal->on_operation(at, result);
+        item = reply.fixed<ReplyItem>();
+    }
+    told_.reset();
+    if (item == ReplyItem::kCommand) {
+        proposal->on_command(reply.fixed<mvcc::CommandResult>());
+    } else {
+        proposal->on_failed(take_status(reply));
+    }
+}
+
+void ShardCaller::tell_records(Decoder reply, KeysRead* read) {
+    const auto item = reply.fixed<ReplyItem>();
+    if (item == ReplyItem::kMustWait) {
+        read->on_must_wait();
+        return;
+    }
+    if (item == ReplyItem::kFailed) {
+        read->on_read_failed(take_status(reply));
+        return;
+    }
+    while (!reply.at_end()) {
+        records_.push_back(take_record(reply));
+        KVSTORE_ASSERT(reply.ok());
+    }
+    read->on_records(records_);
+    records_.clear();
+    if (records_.capacity() > kKeptRecordsMax) {
+        records_.shrink_to_fit();
+    }
+}
+
+// ---- packets ----
+
+ForeignGroup::ForeignGroup(ShardCaller& caller, ShardId shard, std::shared_ptr<const Window> window)
+    : caller_(caller),
+      shard_(shard),
+      core_(caller.env_.cores.self().value()),
+      window_(std::move(window)) {}
+
+Status ForeignGroup::propose(const mvcc::Operation& operation, Proposal* proposal) {
+    const CallHead head{.shard = shard_, .kind = CallKind::kOperation};
+    put_operation(caller_.begin_call(head), operation);
+    return caller_.end_call(head, proposal, /*read=*/nullptr);
+}
+
+Status ForeignGroup::propose(const mvcc::Command& command, Proposal* proposal) {
+    const CallHead head{.shard = shard_, .kind = CallKind::kCommand};
+    put_command(caller_.begin_call(head), command);
+    return caller_.end_call(head, proposal, /*read=*/nullptr);
+}
+
+bool ForeignGroup::send_read(std::span<const ByteView> keys, ReadOrder order, KeysRead* read) {
+    if (!can_read_now()) {
+        return false;
+    }
+    const CallHead head{
+        .shard = shard_,
+        .kind = order == ReadOrder::kInTurn ? CallKind::kReadInTurn : CallKind::kReadAtOnce};
+    Bytes& request = caller_.begin_call(head);
+    for (const ByteView key : keys) {
+        put_length_prefixed(request, key);
+    }
+    return caller_.end_call(head, /*proposal=*/nullptr, read).ok();
+}
+
+// ---- the window ----
+
+Duration ForeignGroup::staleness() const {
+    return can_read_now() ? Duration::zero() : Duration::max();
+}
+
+std::uint64_t ForeignGroup::now_ms() const {
+    if (!can_read_now()) {
+        return caller_.wall_ms() + static_cast<std::uint64_t>(ahead_ms());
+    }
+    const Duration time = caller_.clock_.counted(caller_.env_.clock) - window_->time_zero.load();
+    return static_cast<std::uint64_t>(std::chrono::floor<std::chrono::milliseconds>(time).count());
+}
+
+ReplicaFacts ForeignGroup::facts() {
+    const std::optional<ShardCaller::Told>& told = caller_.told_;
+    ReplicaFacts facts;
+    facts.revision = revision();
+    facts.key_count = told && told->shard == shard_ ? told->key_count : window_->state.key_count();
+    facts.clock_ahead_ms = window_->noted_ahead_ms;
+    return facts;
+}
+
+storage::PointReader* ForeignGroup::find_reader() const {
+    const PointReaders* const readers = window_->readers;
+    return readers != nullptr ? (*readers)[core_].get() : nullptr;
+}
+
+void ForeignGroup::hint(ByteView key) {
+    if (storage::PointReader* const reader = find_reader()) {
+        reader->hint(key);
+    }
+}
+
+storage::Lookup ForeignGroup::find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) {
+    storage::PointReader* const reader = find_reader();
+    if (reader == nullptr) {
+        return storage::Lookup::kMustWait;
+    }
+    recycle(caller_.row_);
+    const storage::Lookup found = window_->state.find(*reader, key, &caller_.row_, record);
+    if (found == storage::Lookup::kFound && record->expires_at_ms != 0) {
+        // The caller may have asked for the time before the window opened.
+        const std::uint64_t now = std::max(now_ms, this->now_ms());
+        if (record->has_expired(now) || now >= ShardClock::kPublishedMsMax) {
+            return storage::Lookup::kMustWait;
+        }
+    }
+    return found;
+}
+
+// ---- what only the shard's core does ----
+
+async::Task<Result<Bytes>> ForeignGroup::ask(Bytes /*request*/,
+                                             AskWhom /*whom*/,
+                                             async::Deadline /*deadline*/) {
+    co_return on_another_core();
+}
+
+async::Task<Status> ForeignGroup::read_barrier(async::Deadline /*deadline*/) {
+    co_return on_another_core();
+}
+
+async::Task<Status> ForeignGroup::wait_applied(Revision /*revision*/,
+                                               async::Deadline /*deadline*/) {
+    co_return on_another_core();
+}
+
+async::Task<Result<LoadedRecord>> ForeignGroup::load(Bytes /*key*/,
+                                                     std::uint64_t /*now_ms*/,
+                                                     Bytes* /*stored*/) {
+    co_return on_another_core();
+}
+
+async::Task<Status> ForeignGroup::read(ViewWork /*work*/) {
+    co_return on_another_core();
+}
+
+Status ForeignGroup::read_at_once(ViewWork /*work*/) {
+    return on_another_core();
+}
+
+}  // namespace kvstore::replication

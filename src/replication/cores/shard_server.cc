@@ -1,0 +1,250 @@
+#include "replication/cores/shard_server.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/parse.h"
+#include "replication/shown_end.h"
+
+namespace kvstore::replication {
+namespace {
+
+constexpr std::size_t kSpareVisitsMax = 16'384;
+constexpr std::size_t kSpareVisitBytesMax = 1024;
+
+void put_failure(Bytes& to, const Status& why) {
+    to.clear();
+    put_fixed(to, ReplyItem::kFailed);
+    put_status(to, why);
+}
+
+}  // namespace
+
+// The calls of one core on one shard that are under way, oldest first. It owns them.
+struct ShardServer::Queue {
+    Served* shard = nullptr;
+    Visit* first = nullptr;
+    Visit* last = nullptr;
+};
+
+struct ShardServer::Served {
+    Group* group = nullptr;  // null: dropped; it stays while its queues have calls
+    std::shared_ptr<Window> window = std::make_shared<Window>();
+    std::vector<Queue> queues;  // by core
+};
+
+// A command until its outcome, or a read until its turn.
+class ShardServer::Visit final : public Proposal {
+public:
+    enum class State : std::uint8_t { kProposed, kAnswered, kRead };
+
+    explicit Visit(ShardServer& server) : server_(server) {}
+    virtual ~Visit() = default;
+
+    void on_operation(std::size_t /*at*/, const mvcc::OperationResult& result) override {
+        const std::size_t size = result.previous ? result.previous->value.size() : 0;
+        // A result without a value is about as long as its operation was.
+        const bool fits = size == 0 || server_.room_.has_room_for_outcome(bytes.size() + size);
+        if (lacking_bytes > 0 || !fits) {
+            lacking_bytes += bytes.size() + size;
+            recycle(bytes);
+            return;
+        }
+        Group* const group = queue->shard->group;
+        put_fixed(bytes, ReplyItem::kOperation);
+        put_result(bytes, result);
+        put_fixed(bytes, is_command && group != nullptr ? group->facts().key_count : 0);
+    }
+    void on_command(const mvcc::CommandResult& result) override {
+        if (lacking_bytes > 0) {
+            on_failed(server_.lack_of_room(lacking_bytes).with_unknown_effect());
+            return;
+        }
+        put_fixed(bytes, ReplyItem::kCommand);
+        put_fixed(bytes, result);
+        answer();
+    }
+    void on_failed(const Status& why) override {
+        put_failure(bytes, why);
+        answer();
+    }
+
+    Queue* queue = nullptr;
+    Visit* next = nullptr;
+    env::ReplyPath path;
+    State state = State::kProposed;
+    bool is_command = false;        // and not a single operation
+    std::size_t lacking_bytes = 0;  // of an outcome that found no room
+    Bytes bytes;                    // the outcome so far, or the keys of a read
+
+private:
+    void answer() {
+        server_.send(path, bytes);
+        state = State::kAnswered;
+        server_.drain(*queue);
+    }
+
+    ShardServer& server_;
+};
+
+ShardServer::ShardServer(env::CoreLink& link, std::size_t core_count, ReplyRoom& room)
+    : link_(link), core_count_(core_count), room_(room) {
+    link.set_server(this);
+}
+
+ShardServer::~ShardServer() {
+    link_.set_server(nullptr);
+}
+
+void ShardServer::serve(const std::map<ShardId, Group*>& groups) {
+    for (auto at = shards_.begin(); at != shards_.end();) {
+        Served& served = *at->second;
+        const auto kept = groups.find(at->first);
+        if (served.group != nullptr && (kept == groups.end() || kept->second != served.group)) {
+            std::exchange(served.group, nullptr)->show_in(nullptr);
+        }
+        const bool is_idle = std::ranges::none_of(served.queues, &Queue::first);
+        at = kept == groups.end() && is_idle ? shards_.erase(at) : std::next(at);
+    }
+    for (const auto& [shard, group] : groups) {
+        std::unique_ptr<Served>& served = shards_[shard];
+        if (served == nullptr) {
+            served = std::make_unique<Served>();
+            served->queues.resize(core_count_, {.shard = served.get()});
+        }
+        if (served->group == nullptr) {
+            served->group = group;
+            group->show_in(served->window);
+        }
+    }
+}
+
+std::shared_ptr<const Window> ShardServer::window_of(ShardId shard) const {
+    return shards_.at(shard)->window;
+}
+
+void ShardServer::stop() {
+    is_stopped_ = true;
+    serve({});
+}
+
+void ShardServer::on_call(ByteView request, const env::ReplyPath& path) {
+    Decoder call(request);
+    const auto head = call.fixed<CallHead>();
+    const auto found = shards_.find(head.shard);
+    Served* const served = found != shards_.end() ? found->second.get() : nullptr;
+    Group* const group = served != nullptr ? served->group : nullptr;
+    Queue* const queue = group != nullptr ? &served->queues[path.core.value()] : nullptr;
+    if (head.kind == CallKind::kReadAtOnce) {
+        read(group, ReadOrder::kAtOnce, call, path);
+    } else if (head.kind == CallKind::kReadInTurn && queue != nullptr && queue->first != nullptr) {
+        Visit& visit = push(*queue, path);
+        visit.state = Visit::State::kRead;
+        visit.bytes = call.rest();
+    } else if (head.kind == CallKind::kReadInTurn) {
+        read(group, ReadOrder::kInTurn, call, path);
+    } else if (queue != nullptr) {
+        propose(*queue, head.kind, call, path);
+    } else {
+        put_failure(
+            reply_,
+            is_stopped_ ? Status(Code::kUnavailable, "the server is stopping") : closed_status());
+        send(path, reply_);
+    }
+}
+
+void ShardServer::propose(Queue& queue, CallKind kind, Decoder call, const env::ReplyPath& path) {
+    Visit& visit = push(queue, path);
+    visit.state = Visit::State::kProposed;
+    visit.is_command = kind == CallKind::kCommand;
+    Status taken;
+    if (visit.is_command) {
+        mvcc::Command command;
+        take_command(call, command);
+        taken = queue.shard->group->propose(command, &visit);
+    } else {
+        taken = queue.shard->group->propose(take_operation(call), &visit);
+    }
+    if (!taken.ok()) {
+        visit.on_failed(taken);
+    }
+}
+
+void ShardServer::read(Group* group, ReadOrder order, Decoder keys, const env::ReplyPath& path) {
+    bool is_found = group != nullptr && group->can_read_now();
+    const std::uint64_t now_ms = is_found ? group->now_ms() : 0;
+    std::size_t lacking_bytes = 0;
+    put_fixed(reply_, ReplyItem::kRecords);
+    while (is_found && !keys.at_end()) {
+        mvcc::Record record;
+        const storage::Lookup found = group->find(keys.length_prefixed(), now_ms, &record);
+        if (!room_.has_room_for(reply_.size() + record.value.size())) {
+            lacking_bytes = reply_.size() + record.value.size();
+        }
+        is_found = found != storage::Lookup::kMustWait && lacking_bytes == 0;
+        if (is_found) {
+            show_end(record, *group);
+            put_record(reply_,
+                       found == storage::Lookup::kFound ? std::optional(record) : std::nullopt);
+        }
+    }
+    // A read that is tried again has lost its turn, and may see later commands.
+    const bool has_lost_turn =
+        !is_found && order == ReadOrder::kInTurn && group != nullptr && group->health().ok();
+    if (has_lost_turn && lacking_bytes > 0) {
+        put_failure(reply_, lack_of_room(lacking_bytes));
+    } else if (has_lost_turn) {
+        put_failure(reply_, {Code::kUnavailable, "the shard has just changed; try again"});
+    } else if (!is_found) {
+        reply_.clear();
+        put_fixed(reply_, ReplyItem::kMustWait);
+    }
+    send(path, reply_);
+}
+
+ShardServer::Visit& ShardServer::push(Queue& queue, const env::ReplyPath& path) {
+    if (spare_.empty()) {
+        spare_.push_back(std::make_unique<Visit>(*this));
+    }
+    Visit* const visit = spare_.back().release();
+    spare_.pop_back();
+    visit->queue = &queue;
+    visit->next = nullptr;
+    visit->path = path;
+    visit->lacking_bytes = 0;
+    (queue.first != nullptr ? queue.last->next : queue.first) = visit;
+    queue.last = visit;
+    return *visit;
+}
+
+// A command can fail while earlier ones are still under way, so a read waits for all before it.
+void ShardServer::drain(Queue& queue) {
+    while (queue.first != nullptr && queue.first->state != Visit::State::kProposed) {
+        std::unique_ptr<Visit> visit(std::exchange(queue.first, queue.first->next));
+        if (visit->state == Visit::State::kRead) {
+            read(queue.shard->group, ReadOrder::kInTurn, Decoder(visit->bytes), visit->path);
+            visit->bytes.clear();
+        }
+        if (spare_.size() < kSpareVisitsMax && visit->bytes.capacity() <= kSpareVisitBytesMax) {
+            spare_.push_back(std::move(visit));
+        }
+    }
+}
+
+void ShardServer::send(const env::ReplyPath& path, Bytes& reply) {
+    room_.on_sent(reply.size());
+    link_.reply(path, reply);
+    recycle(reply);
+}
+
+Status ShardServer::lack_of_room(std::size_t wanted) const {
+    const std::string bound = "requests and replies may hold " + format_size(room_.bytes_max()) +
+                              " together (limits.client_bytes_max)";
+    if (wanted > room_.bytes_max()) {
+        return {Code::kTooLarge, "the reply needs too much memory: " + bound};
+    }
+    return {Code::kOverloaded, "too many bytes under way: " + bound};
+}
+
+}  // namespace kvstore::replication

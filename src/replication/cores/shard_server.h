@@ -1,0 +1,61 @@
+// Serves the calls of other cores on the shards of this one.
+//
+// A read in turn waits in a queue behind the commands that its core has sent to the shard. It runs
+// inside the outcome of the last of them, and so before a later one is applied.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/coding.h"
+#include "base/id.h"
+#include "env/core_link.h"
+#include "replication/cores/calls.h"
+#include "replication/cores/window.h"
+#include "replication/group.h"
+
+namespace kvstore::replication {
+
+// Lifetime  Outlives the calls that it has taken: until its link has stopped.
+// Runs on   The core of the shards.
+class ShardServer final : private env::CoreServer {
+public:
+    ShardServer(env::CoreLink& link, std::size_t core_count, ReplyRoom& room);
+    ShardServer(const ShardServer&) = delete;
+    ShardServer& operator=(const ShardServer&) = delete;
+    virtual ~ShardServer();
+
+    // Serves these shards from now on, and tells callers that all others were dropped. A group must
+    // live until the next call that does not name it.
+    void serve(const std::map<ShardId, Group*>& groups);
+    // Requires: the shard is served.
+    [[nodiscard]] std::shared_ptr<const Window> window_of(ShardId shard) const;
+    // Serves none any more. Commands under way are still answered.
+    void stop();
+
+private:
+    class Visit;
+    struct Served;
+    struct Queue;
+
+    void on_call(ByteView request, const env::ReplyPath& path) override;
+    void propose(Queue& queue, CallKind kind, Decoder call, const env::ReplyPath& path);
+    void read(Group* group, ReadOrder order, Decoder keys, const env::ReplyPath& path);
+    Visit& push(Queue& queue, const env::ReplyPath& path);
+    void drain(Queue& queue);
+    void send(const env::ReplyPath& path, Bytes& reply);
+    [[nodiscard]] Status lack_of_room(std::size_t wanted) const;
+
+    env::CoreLink& link_;
+    const std::size_t core_count_;
+    ReplyRoom& room_;
+    std::map<ShardId, std::unique_ptr<Served>> shards_;
+    std::vector<std::unique_ptr<Visit>> spare_;
+    Bytes reply_;
+    bool is_stopped_ = false;
+};
+
+}  // namespace kvstore::replication

@@ -1,0 +1,39 @@
+#include "replication/cores/shared_clock.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+
+#include "base/planted_bug.h"
+
+namespace kvstore::replication {
+namespace {
+
+std::int64_t whole_ms(MonotonicTime time) {
+    return std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch()).count();
+}
+
+}  // namespace
+
+MonotonicTime SharedClock::counted(const env::Clock& own) const {
+    if (planted_bug(PlantedBug::kCoreUsesItsOwnClock)) {
+        return own.boot_now();
+    }
+    return std::max(own.boot_now(), mark_.load(std::memory_order_acquire));
+}
+
+std::uint64_t SharedClock::wall_ms(const env::Clock& own) const {
+    const auto own_ms = static_cast<std::int64_t>(to_unix_ms(own.wall_now()));
+    const std::int64_t told_ms = whole_ms(own.boot_now()) + offset_ms_;
+    // Rounding alone makes the two differ by a millisecond, and the wall clock is the exact one.
+    const std::int64_t date = std::abs(own_ms - told_ms) <= 1 ? own_ms : told_ms;
+    // Rounded up, so that no key shows more time left than it was given.
+    const auto behind = std::chrono::ceil<std::chrono::milliseconds>(counted(own) - own.boot_now());
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(date + behind.count(), 0));
+}
+
+void SharedClock::set_date(std::uint64_t wall_ms, MonotonicTime counted) {
+    offset_ms_ = static_cast<std::int64_t>(wall_ms) - whole_ms(counted);
+}
+
+}  // namespace kvstore::replication

@@ -1,0 +1,72 @@
+#include "replication/cores/window.h"
+
+#include <utility>
+
+namespace kvstore::replication {
+namespace {
+
+// An equal value would still take the cache line away from the readers.
+template <typename T>
+void change(std::atomic<T>& shared, T value) {
+    if (shared.load(std::memory_order_relaxed) != value) {
+        shared.store(value);
+    }
+}
+
+}  // namespace
+
+void WindowKeeper::show(std::shared_ptr<Window> window, mvcc::Shard* shard) {
+    close();
+    if (window_ != nullptr) {
+        window_->has_replica = false;
+    }
+    window_ = std::move(window);
+    clock_.publish_to(window_ != nullptr ? &window_->time_zero : nullptr);
+    if (window_ != nullptr) {
+        window_->has_replica = true;
+        shard_ = shard;
+    }
+    if (shard_ != nullptr) {
+        shard_->publish_to(&window_->state);
+    }
+}
+
+void WindowKeeper::close() {
+    if (shard_ != nullptr) {
+        update(/*can_read_now=*/false, /*can_read_in_outcomes=*/false);
+        std::exchange(shard_, nullptr)->publish_to(nullptr);
+    }
+}
+
+void WindowKeeper::update(bool can_read_now, bool can_read_in_outcomes) {
+    if (shard_ == nullptr) {
+        return;
+    }
+    change(window_->can_read_in_outcomes, can_read_in_outcomes);
+    if (can_read_now == window_->can_read_now) {
+        return;
+    }
+    while (can_read_now && readers_.size() < env_.cores.count()) {
+        readers_.push_back(shard_->engine().add_reader());
+    }
+    update_time();
+    window_->readers = can_read_now && readers_.front() != nullptr ? &readers_ : nullptr;
+    window_->can_read_now = can_read_now;
+}
+
+void WindowKeeper::update_time() {
+    if (shard_ != nullptr) {
+        change(window_->ahead_ms, clock_.ahead_ms());
+        change(window_->noted_ahead_ms, shard_->state().clock_ahead_ms);
+    }
+}
+
+async::Task<void> WindowKeeper::release() {
+    close();
+    if (!readers_.empty() && readers_.front() != nullptr) {
+        co_await env::wait_for_all_cores(&env_);
+    }
+    readers_.clear();
+}
+
+}  // namespace kvstore::replication
