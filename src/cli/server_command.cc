@@ -175,6 +175,17 @@ Status on_stop_signals(posix::Runtime& runtime, Action action) {
     return {};
 }
 
+std::uint32_t choose_core_count(const server::Config& config) {
+    const std::uint32_t cpus = posix::usable_cpu_count();
+    const std::uint32_t cores = config.cores.value_or(cpus);
+    if (cores > cpus) {
+        log_warning(
+            "there are more cores than CPUs that the process may use, which makes it slower",
+            {{"cores", cores}, {"cpus", cpus}, {"help", "--cores all"}});
+    }
+    return cores;
+}
+
 std::string banner(const server::Config& config, const server::Node& node) {
     const server::NodeAddresses addresses = node.addresses();
     std::string text = "kvstore " + std::string(build_info().version) + " is ready\n";
@@ -246,6 +257,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     posix::RuntimeOptions runtime_options;
     runtime_options.root_directory = config->data_dir;
     runtime_options.use_io_uring = config->io_uring;
+    runtime_options.cores = choose_core_count(*config);
     posix::Runtime runtime(runtime_options);
     const auto stop = [&runtime] {
         runtime.stop();

@@ -75,7 +75,10 @@ std::string sample_of(const server::Setting& setting) {
     if (setting.name == "log.level") {
         return "debug";
     }
-    if (setting.name == "replication_factor") {
+    if (setting.name == "connection_placement") {
+        return "spread";
+    }
+    if (setting.name == "replication_factor" || setting.name == "cores") {
         return "7";
     }
     if (value.ends_with("s") || value.ends_with("m") || value.ends_with("h")) {

@@ -59,7 +59,23 @@ std::uint64_t rate(std::uint64_t count, Duration elapsed) {
     return seconds > 0 ? static_cast<std::uint64_t>(static_cast<double>(count) / seconds) : 0;
 }
 
+metrics::HistogramSnapshot sum_of(const metrics::Histogram& own,
+                                  metrics::HistogramSnapshot others) {
+    others.merge(own.snapshot());
+    return others;
+}
+
 }  // namespace
+
+StressPlan StressPlan::share_of(std::uint64_t core) const {
+    const auto part_of = [this, core](std::uint64_t count) {
+        return (count / core_count) + (core < count % core_count ? 1 : 0);
+    };
+    StressPlan share = *this;
+    share.client_count = part_of(client_count);
+    share.operation_count = part_of(operation_count);
+    return share;
+}
 
 std::uint64_t stopwatch_nanoseconds() {
     std::timespec now{};
@@ -118,6 +134,17 @@ void StressRun::fail(const Operation& /*operation*/, const std::string& why) {
     }
 }
 
+void StressRun::add(const StressRun& other) {
+    added_reads_.merge(other.reads_.snapshot());
+    added_writes_.merge(other.writes_.snapshot());
+    read_count_ += other.read_count_;
+    write_count_ += other.write_count_;
+    error_count_ += other.error_count_;
+    if (first_error_.empty()) {
+        first_error_ = other.first_error_;
+    }
+}
+
 std::string StressRun::key(std::uint64_t number) const {
     std::string digits = std::to_string(number);
     const std::size_t size = std::max<std::size_t>(plan_.key_bytes, digits.size() + 1);
@@ -138,8 +165,8 @@ Duration StressRun::elapsed() const {
 }
 
 std::string StressRun::report_text() const {
-    const auto reads = reads_.snapshot();
-    const auto writes = writes_.snapshot();
+    const auto reads = sum_of(reads_, added_reads_);
+    const auto writes = sum_of(writes_, added_writes_);
     const auto ns = static_cast<std::uint64_t>(elapsed().count());
     std::string text = "response time\n";
     text += latency_line("reads", reads) + latency_line("writes", writes);
@@ -156,8 +183,8 @@ std::string StressRun::report_json() const {
     body["operations_per_second"] = rate(done_count(), elapsed());
     body["seconds"] = std::chrono::duration<double>(elapsed()).count();
     body["errors"] = error_count_;
-    body["reads"] = latency_json(reads_.snapshot());
-    body["writes"] = latency_json(writes_.snapshot());
+    body["reads"] = latency_json(sum_of(reads_, added_reads_));
+    body["writes"] = latency_json(sum_of(writes_, added_writes_));
     return json::serialize(body) + "\n";
 }
 

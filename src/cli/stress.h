@@ -23,8 +23,12 @@ struct StressPlan {
     std::uint64_t value_bytes = 100;
     std::uint64_t client_count = 16;
     std::uint64_t pipeline = 1;
+    std::uint64_t core_count = 1;
     Duration span = std::chrono::seconds(10);
     std::uint64_t operation_count = 0;  // ends the test instead of `span`; 0: does not
+
+    // The clients and operations of one core. Requires: there are at least as many as cores.
+    [[nodiscard]] StressPlan share_of(std::uint64_t core) const;
 };
 
 // Read from the operating system at the call: env's clock stands still within a turn, and a read
@@ -55,6 +59,8 @@ public:
 
     void start_measuring();
     void end_measuring();
+    // Counts in what the run of another core has done. Requires: that one is over.
+    void add(const StressRun& other);
     [[nodiscard]] std::uint64_t done_count() const { return read_count_ + write_count_; }
     [[nodiscard]] std::uint64_t error_count() const { return error_count_; }
     [[nodiscard]] Duration elapsed() const;
@@ -68,6 +74,8 @@ private:
     std::string value_;
     metrics::Histogram reads_;
     metrics::Histogram writes_;
+    metrics::HistogramSnapshot added_reads_;  // of other runs
+    metrics::HistogramSnapshot added_writes_;
     std::uint64_t begun_count_ = 0;
     std::uint64_t read_count_ = 0;
     std::uint64_t write_count_ = 0;

@@ -1,8 +1,10 @@
 #include "cli/stress_command.h"
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstdlib>
+#include <deque>
 #include <filesystem>
 #include <memory>
 
@@ -18,7 +20,7 @@
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 16> kFlags{{
+constexpr std::array<FlagSpec, 17> kFlags{{
     {.name = "workload",
      .value = "read-heavy|write-heavy|mixed",
      .help = "90, 10 or 50 % reads [mixed]"},
@@ -30,6 +32,7 @@ constexpr std::array<FlagSpec, 16> kFlags{{
     {.name = "value-bytes", .value = "N", .help = "[100]"},
     {.name = "clients", .value = "N", .help = "connections [16]"},
     {.name = "pipeline", .value = "N", .help = "commands on their way in each [1]"},
+    {.name = "cores", .value = "N", .help = "threads that share the clients [1]"},
     {.name = "seconds", .value = "N", .help = "how long [10]"},
     {.name = "operations", .value = "N", .help = "how many, instead of --seconds"},
     {.name = "resp-addr", .value = "HOST:PORT", .help = "a running server, over RESP"},
@@ -55,7 +58,8 @@ Status read_counts(const Arguments& arguments, StressPlan& plan) {
                             Count{"key-bytes", &plan.key_bytes, 1024},
                             Count{"value-bytes", &plan.value_bytes, 1U << 20U},
                             Count{"clients", &plan.client_count, 10'000},
-                            Count{"pipeline", &plan.pipeline, 10'000}};
+                            Count{"pipeline", &plan.pipeline, 10'000},
+                            Count{"cores", &plan.core_count, 256}};
     for (const Count& count : counts) {
         KVSTORE_TRY(*count.value, number_flag(arguments, count.flag, *count.value));
         if (*count.value == 0 || *count.value > count.max) {
@@ -95,6 +99,7 @@ Result<EmbeddedOptions> read_embedded(const Arguments& arguments) {
 
 // Stops the run when its time is up, and says each second how it goes.
 async::Task<void> watch_run(env::Env* env, StressRun* run) {
+    const bool is_shown = is_error_terminal() && env->cores.count() == 1;
     std::uint64_t before = 0;
     while (!run->is_stopping()) {
         const Duration left = run->plan().span - run->elapsed();
@@ -105,43 +110,67 @@ async::Task<void> watch_run(env::Env* env, StressRun* run) {
         }
         const Duration tick = std::chrono::milliseconds(is_timed ? 1000 : 200);
         co_await env->clock.sleep(is_timed ? std::min(tick, left) : tick);
-        if (is_error_terminal()) {
+        if (is_shown) {
             write_error("\r" + with_thousands(run->done_count() - before) + " operations, " +
                         with_thousands(run->done_count()) + " in all, " +
                         with_thousands(run->error_count()) + " errors\x1b[K");
         }
         before = run->done_count();
     }
-    if (is_error_terminal()) {
+    if (is_shown) {
         write_error("\r\x1b[K");
     }
 }
 
-async::Task<Status> measure(env::Env* env, async::Task<Status> load, StressRun* run) {
+// One for each core. The home core's also gets the results of the others.
+using Runs = std::deque<StressRun>;
+// Called on each core.
+using Load = Callback<async::Task<Status>(env::Env* env, StressRun* run)>;
+
+async::Task<void> measure_here(env::Env* env, Load* load, StressRun* run, Status* outcome) {
     async::Gate gate(env->scheduler);
     run->start_measuring();
     (void)gate.spawn(watch_run(env, run));
-    const Status loaded = co_await std::move(load);
+    *outcome = co_await (*load)(env, run);
     run->end_measuring();
     run->stop();
     co_await gate.close();
-    co_return loaded;
 }
 
-async::Task<Status> stress_server(env::Env* env, env::Address server, StressRun* run) {
-    KVSTORE_CO_TRY_OK(co_await fill_resp(env, server, run));
-    co_return co_await measure(env, load_resp(env, server, run), run);
+async::Task<Status> measure(env::Env* env, Load load, Runs* runs) {
+    std::vector<Status> outcomes(runs->size());
+    const auto measure_there = [&](env::Env* there) {
+        const std::uint32_t core = there->cores.self().value();
+        return measure_here(there, &load, &(*runs)[core], &outcomes[core]);
+    };
+    co_await env::run_on_all_cores(env, measure_there);
+    for (std::size_t core = 1; core < runs->size(); ++core) {
+        runs->front().add((*runs)[core]);
+    }
+    const auto failed = std::ranges::find_if_not(outcomes, &Status::ok);
+    co_return failed != outcomes.end() ? *failed : Status();
 }
 
-async::Task<Status> stress_embedded(env::Env* env, EmbeddedOptions options, StressRun* run) {
+async::Task<Status> stress_server(env::Env* env, env::Address server, Runs* runs) {
+    KVSTORE_CO_TRY_OK(co_await fill_resp(env, server, &runs->front()));
+    const auto load = [&server](env::Env* there, StressRun* run) {
+        return load_resp(there, server, run);
+    };
+    co_return co_await measure(env, load, runs);
+}
+
+async::Task<Status> stress_embedded(env::Env* env, EmbeddedOptions options, Runs* runs) {
     auto started = co_await start_embedded_node(env, options);
     if (!started.ok()) {
         co_return started.status();
     }
     const std::unique_ptr<server::Node> node = *std::move(started);
-    Status status = co_await fill_embedded(env, &node->kv(), run);
+    Status status = co_await fill_embedded(env, &node->kv(), &runs->front());
+    const auto load = [&node](env::Env* there, StressRun* run) {
+        return load_embedded(there, &node->kv(there->cores.self()), run);
+    };
     if (status.ok()) {
-        status = co_await measure(env, load_embedded(env, &node->kv(), run), run);
+        status = co_await measure(env, load, runs);
     }
     const Status stopped = co_await node->stop();
     co_return status.ok() ? stopped : status;
@@ -156,7 +185,10 @@ std::string where_text(const Arguments& arguments) {
            arguments.value("history").value_or("0");
 }
 
-ExitCode report(const Arguments& arguments, const StressRun& run, const Status& status) {
+ExitCode report(const Arguments& arguments,
+                const StressPlan& plan,
+                const StressRun& run,
+                const Status& status) {
     if (!status.ok()) {
         write_error("kvstore stress: " + status.to_string() +
                     "\n  start a server with `kvstore server`, or use --embedded\n");
@@ -165,7 +197,6 @@ ExitCode report(const Arguments& arguments, const StressRun& run, const Status& 
     if (arguments.value("o") == "json") {
         write_output(run.report_json());
     } else {
-        const StressPlan& plan = run.plan();
         write_output("stress test: " + where_text(arguments) + "\n  " +
                      arguments.value("workload").value_or("mixed") + ", " +
                      arguments.value("distribution").value_or("uniform") + ", " +
@@ -196,22 +227,30 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
             return ExitCode::kError;
         }
     }
-    StressRun run(plan, 1);
+    Runs runs;
+    for (std::uint64_t core = 0; core < plan.core_count; ++core) {
+        runs.emplace_back(plan.share_of(core), core + 1);
+    }
     Status status;
     {
         posix::RuntimeOptions options;
         options.root_directory = is_embedded ? folder : ".";
+        options.cores = static_cast<std::uint32_t>(plan.core_count);
         posix::Runtime runtime(options);
         // What was measured so far is still reported.
-        (void)runtime.on_signal(SIGINT, [&run] { run.stop(); });
-        status = runtime.block_on(is_embedded ? stress_embedded(&runtime.env(), *embedded, &run)
-                                              : stress_server(&runtime.env(), *address, &run));
+        (void)runtime.on_signal(SIGINT, [&runtime, &runs] {
+            for (std::uint32_t core = 0; core < runs.size(); ++core) {
+                runtime.env().cores.post(env::CoreId(core), [&run = runs[core]] { run.stop(); });
+            }
+        });
+        status = runtime.block_on(is_embedded ? stress_embedded(&runtime.env(), *embedded, &runs)
+                                              : stress_server(&runtime.env(), *address, &runs));
     }
     if (is_embedded) {
         std::error_code error;
         std::filesystem::remove_all(folder, error);
     }
-    return report(arguments, run, status);
+    return report(arguments, plan, runs.front(), status);
 }
 
 }  // namespace
@@ -236,6 +275,10 @@ Result<StressPlan> read_stress_plan(const Arguments& arguments) {
     KVSTORE_TRY(plan.operation_count, number_flag(arguments, "operations", 0));
     if (seconds == 0 || seconds > 1'000'000) {
         return invalid("--seconds must be 1 to 1000000");
+    }
+    if (plan.client_count < plan.core_count ||
+        (plan.operation_count != 0 && plan.operation_count < plan.core_count)) {
+        return invalid("--clients and --operations must be at least --cores");
     }
     if (arguments.has("embedded") && arguments.has("resp-addr")) {
         return invalid("--embedded and --resp-addr exclude each other");

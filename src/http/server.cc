@@ -38,8 +38,14 @@ private:
     std::shared_ptr<ConnectionState> state_;
 };
 
-Server::Server(env::Env& env, Service& service, env::ClientBudget& budget, ServerOptions options)
-    : env_(env), service_(service), budget_(budget), options_(options), gate_(env.scheduler) {}
+Server::Server(
+    env::Env& env, Service& service, env::ClientBudget& budget, ServerOptions options, Server* home)
+    : env_(env),
+      service_(service),
+      budget_(budget),
+      options_(options),
+      totals_(home != nullptr ? home->totals_ : own_totals_),
+      gate_(env.scheduler) {}
 
 Server::~Server() {
     KVSTORE_ASSERT(connections_.empty());
@@ -49,8 +55,8 @@ std::unique_ptr<env::ConnectionHandler> Server::accept(env::Connection& connecti
     if (is_stopping_) {
         return nullptr;
     }
-    if (connections_.size() >= options_.connections_max) {
-        ++statistics_.refused_count;
+    if (!totals_.connections.try_add(options_.connections_max)) {
+        count_refusal();
         append_response(connection.output(),
                         service_.refuse(503, "too many connections; try again, or elsewhere"),
                         internal::BodyMode::kSend,
@@ -59,7 +65,16 @@ std::unique_ptr<env::ConnectionHandler> Server::accept(env::Connection& connecti
         connection.close(env::Connection::CloseMode::kAfterFlush);
         return std::make_unique<TurnedAway>();
     }
+    return make_handler(connection);
+}
+
+std::unique_ptr<env::ConnectionHandler> Server::make_handler(env::Connection& connection) {
     return std::make_unique<Handler>(std::make_shared<ConnectionState>(*this, connection));
+}
+
+void Server::count_refusal() {
+    ++statistics_.refused_count;
+    ++totals_.refused_count;
 }
 
 template <typename Action>
@@ -68,6 +83,35 @@ void Server::for_each_connection(Action action) {
         const std::uint64_t number = at->first;
         action(*at->second);
         at = connections_.upper_bound(number);
+    }
+}
+
+Server::Streams Server::release(env::MoveOrder order) {
+    std::size_t used_count = 0;
+    for_each_connection([&](const ConnectionState& connection) {
+        used_count += connection.used_at() >= order.used_since ? 1U : 0U;
+    });
+    Streams streams;
+    for_each_connection([&](ConnectionState& connection) {
+        if (connection.used_at() < order.used_since ||
+            streams.size() == order.count_of(used_count)) {
+            return;
+        }
+        if (auto stream = connection.try_release()) {
+            streams.push_back(std::move(stream));
+        }
+    });
+    return streams;
+}
+
+void Server::adopt(Streams streams) {
+    const auto accept = [this](env::Connection& connection) {
+        return make_handler(connection);
+    };
+    for (auto& stream : streams) {
+        if (!env_.network.attach(std::move(stream), accept).ok()) {
+            totals_.connections.remove();
+        }
     }
 }
 

@@ -2,16 +2,19 @@
 // Expect: 100-continue, HEAD. Slow, oversized and malformed requests cost bounded memory and time.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <string_view>
+#include <vector>
 
 #include "async/sync.h"
 #include "async/task.h"
 #include "base/time.h"
 #include "env/client_budget.h"
+#include "env/connection_moves.h"
 #include "env/env.h"
 #include "env/network.h"
 #include "http/message.h"
@@ -61,11 +64,22 @@ struct ServerStatistics {
     std::uint64_t refused_count = 0;  // malformed, too large, too slow, too many
 };
 
+// Counts for the servers of all cores together. Any core may use it.
+struct ServerTotals {
+    env::ConnectionCount connections;
+    std::atomic<std::uint64_t> refused_count = 0;
+};
+
 // Lifetime  Owned by the node, and outlives its connections: stop() ends them.
 // Runs on   One core.
 class Server {
 public:
-    Server(env::Env& env, Service& service, env::ClientBudget& budget, ServerOptions options);
+    // `home` is the home core's server, which outlives this one; null on the home core.
+    Server(env::Env& env,
+           Service& service,
+           env::ClientBudget& budget,
+           ServerOptions options,
+           Server* home = nullptr);
     Server(const Server&) = delete;
     Server& operator=(const Server&) = delete;
     ~Server();
@@ -75,6 +89,12 @@ public:
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
 
     [[nodiscard]] const ServerStatistics& statistics() const { return statistics_; }
+    [[nodiscard]] const ServerTotals& totals() const { return totals_; }
+
+    // Gives up connections that are between two requests, for adopt() on another core.
+    using Streams = std::vector<std::unique_ptr<env::DetachedConnection>>;
+    [[nodiscard]] Streams release(env::MoveOrder order);
+    void adopt(Streams streams);
 
     // Closes idle connections, lets requests under way finish and sends their answers. Requests
     // that have not come whole by then get 503.
@@ -88,12 +108,16 @@ private:
     // `action` may end any of them.
     template <typename Action>
     void for_each_connection(Action action);
+    std::unique_ptr<env::ConnectionHandler> make_handler(env::Connection& connection);
+    void count_refusal();
 
     env::Env& env_;
     Service& service_;
     env::ClientBudget& budget_;
     ServerOptions options_;
     ServerStatistics statistics_;
+    ServerTotals own_totals_;  // used on the home core
+    ServerTotals& totals_;
     // By the order in which they came, not by address: so that a run is its replay.
     std::map<std::uint64_t, ConnectionState*> connections_;
     std::uint64_t connections_ever_ = 0;

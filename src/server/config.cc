@@ -231,6 +231,34 @@ Status set_replication_factor(std::uint32_t& to, std::string_view text) {
     return {};
 }
 
+Status set_cores(std::optional<std::uint32_t>& to, std::string_view text) {
+    constexpr std::uint64_t kCoresMax = 256;
+    if (text == "all") {
+        to.reset();
+        return {};
+    }
+    std::uint32_t count = 0;
+    if (!set_count(count, text, 1, kCoresMax).ok()) {
+        return invalid(quoted(text) + " is no number of cores: write 1 to " +
+                       std::to_string(kCoresMax) +
+                       ", or all for every CPU that the process may use");
+    }
+    to = count;
+    return {};
+}
+
+// In the order of the enum.
+constexpr std::array<std::string_view, 3> kPlacements{"load", "spread", "shuffle"};
+
+Status set_placement(Placement& to, std::string_view text) {
+    const auto* const found = std::ranges::find(kPlacements, text);
+    if (found == kPlacements.end()) {
+        return invalid(quoted(text) + " is no placement: write load, spread or shuffle");
+    }
+    to = static_cast<Placement>(found - kPlacements.begin());
+    return {};
+}
+
 constexpr std::uint64_t kMiB = 1ULL << 20U;
 constexpr std::uint64_t kTiB = 1ULL << 40U;
 // The records of keyspaces are keys and values too.
@@ -475,6 +503,18 @@ const std::array kSettings{
             [](C& c, T t) { return set_size(c.wal_segment_bytes, t, 64 * 1024, 4096 * kMiB); },
             [](const C& c) {
                 return std::to_string(c.wal_segment_bytes);
+            }},
+    Setting{"cores",
+            "threads that serve clients; all: one for each CPU that the process may use",
+            [](C& c, T t) { return set_cores(c.cores, t); },
+            [](const C& c) {
+                return c.cores ? std::to_string(*c.cores) : "all";
+            }},
+    Setting{"connection_placement",
+            "which core serves a connection: load, spread or shuffle",
+            [](C& c, T t) { return set_placement(c.connection_placement, t); },
+            [](const C& c) {
+                return std::string(kPlacements[static_cast<std::size_t>(c.connection_placement)]);
             }},
     Setting{"io_uring",
             "use io_uring for files where the kernel allows it",

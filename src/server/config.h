@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,6 +18,7 @@
 #include "env/process_usage.h"
 #include "kv/kv.h"
 #include "replication/host.h"
+#include "server/balance.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::server {
@@ -43,6 +45,11 @@ struct Config {
     // Nobody else: peers are neither called nor listened to (tools that work on a data directory).
     bool alone = false;
     bool insecure = false;
+
+    // For the program that makes the env; a node uses the cores that it finds there. Nullopt: as
+    // many as the process may use CPUs.
+    std::optional<std::uint32_t> cores = 1;
+    Placement connection_placement = Placement::kLoad;
 
     // How long a node is dead before its replicas are made elsewhere; used where a cluster is
     // founded.

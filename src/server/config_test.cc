@@ -42,6 +42,8 @@ constexpr Sample kSamples[] = {
     {"default_engine", "memory", "memory"},
     {"default_history", "1h30m", "1h30m"},
     {"zone", "rack-2", "rack-2"},
+    {"cores", "all", "all"},
+    {"connection_placement", "spread", "spread"},
     {"insecure", "True", "true"},
     {"limits.key_bytes_max", "1KiB", "1024"},
     {"limits.value_bytes_max", "1MiB", "1048576"},
@@ -351,6 +353,17 @@ TEST_F(Configuration, TakesADotenvFileInEveryUsualSpelling) {
         config_ = Config();
         ASSERT_TRUE(apply_dotenv(config_, content, ".env").ok()) << content;
         EXPECT_EQ(config_.grpc_addr.to_string(), "a:1") << content;
+    }
+}
+
+TEST_F(Configuration, TakesANumberOfCoresOrAll) {
+    ASSERT_TRUE(apply_yaml(config_, "cores: 8", "f").ok());
+    EXPECT_EQ(config_.cores, 8U);
+    ASSERT_TRUE(apply_yaml(config_, "cores: all", "f").ok());
+    EXPECT_EQ(config_.cores, std::nullopt);
+    for (const char* wrong : {"0", "-1", "1.5", "two", "257", ""}) {
+        EXPECT_THAT(std::string(find_setting("cores")->set(config_, wrong).message()),
+                    ::testing::HasSubstr("write 1 to 256, or all"));
     }
 }
 

@@ -43,6 +43,16 @@ kv::Kv::Options kv_options(const Config& config) {
     return options;
 }
 
+http::ServerOptions http_options(const Config& config) {
+    http::ServerOptions options;
+    options.connections_max = config.connections_max;
+    // A target names up to two keys and a cursor, each byte of them as %XX.
+    options.header_bytes_max += 8 * config.limits.key_bytes_max;
+    options.body_timeout = config.request_timeout;
+    options.header_timeout = std::min(options.header_timeout, config.request_timeout);
+    return options;
+}
+
 std::size_t client_bytes_of(const Config& config) {
     if (config.client_bytes_max != 0) {
         return config.client_bytes_max;
@@ -56,7 +66,7 @@ std::size_t client_bytes_of(const Config& config) {
 Node::Node(StartKey /*key*/, env::Env& env, Config config)
     : env_(env),
       config_(std::move(config)),
-      budget_(client_bytes_of(config_)),
+      budget_(env, client_bytes_of(config_)),
       door_(env.clock),
       gate_(env.scheduler),
       started_(env.clock.now()) {}
@@ -67,7 +77,8 @@ async::Task<Result<std::unique_ptr<Node>>> Node::start(env::Env* env,
                                                        Config config,
                                                        Callback<void()> on_shutdown) {
     auto node = std::make_unique<Node>(StartKey(), *env, std::move(config));
-    const Status opened = co_await node->open(std::move(on_shutdown));
+    node->on_shutdown_ = std::move(on_shutdown);
+    const Status opened = co_await node->open();
     if (!opened.ok()) {
         (void)co_await node->stop();
         co_return opened;
@@ -75,7 +86,7 @@ async::Task<Result<std::unique_ptr<Node>>> Node::start(env::Env* env,
     co_return node;
 }
 
-async::Task<Status> Node::open(Callback<void()> on_shutdown) {
+async::Task<Status> Node::open() {
     KVSTORE_CO_TRY_OK(check_config(config_));
     KVSTORE_CO_TRY_OK(co_await open_storage());
     KVSTORE_CO_TRY_OK(listen_for_redis());
@@ -92,9 +103,13 @@ async::Task<Status> Node::open(Callback<void()> on_shutdown) {
         look_at_leaders();
         gate_.spawn(watch_leaders());
     }
-    make_front_ends(std::move(on_shutdown));
+    make_front_ends();
     add_metrics();
     add_budget_metrics();
+    add_core_metrics();
+    if (env_.cores.count() > 1) {
+        co_await start_other_cores();
+    }
     if (config_.performance_log_interval.count() > 0) {
         gate_.spawn(performance_loop());
     }
@@ -102,7 +117,8 @@ async::Task<Status> Node::open(Callback<void()> on_shutdown) {
              {{"node", config_.id},
               {"http", http_listener_->local().to_string()},
               {"resp", resp_listener_->local().to_string()},
-              {"durability", durability_name(config_.durability)}});
+              {"durability", durability_name(config_.durability)},
+              {"cores", env_.cores.count()}});
     if (directory_.level < kNewestLevel) {
         log_info("an upgrade has not been ended: what this version brings is not used yet",
                  {{"help", "once all nodes run it: kvstore cluster upgrade"}});
@@ -241,7 +257,7 @@ async::Task<Status> Node::rise_alone(Level level) {
     co_return saved;
 }
 
-void Node::make_front_ends(Callback<void()> on_shutdown) {
+void Node::make_front_ends() {
     rest::NodeFacts facts;
     facts.node_id = directory_.node_id;
     facts.cluster_id = directory_.cluster_id;
@@ -260,18 +276,60 @@ void Node::make_front_ends(Callback<void()> on_shutdown) {
         administration(),
         page_guard());
     door_.open(*rest_);
+    resp_ = std::make_unique<resp::RespServer>(
+        *kv_, budget_.of(env::kHomeCore), resp_options(env_), registry_);
+    if (env_.cores.count() > 1) {
+        // A single command that is longer is still taken.
+        const kv::Guests::Bounds bounds{.call_bytes_max = config_.proposal_bytes_max,
+                                        .reply_bytes_max = budget_.bytes_max()};
+        guests_ = std::make_unique<kv::Guests>(*kv_, bounds);
+    }
+}
 
-    resp::Options resp_options;
-    resp_options.connections_max = config_.connections_max;
-    resp_options.request_timeout = config_.request_timeout;
+resp::Options Node::resp_options(env::Env& env) {
+    resp::Options options;
+    options.connections_max = config_.connections_max;
+    options.request_timeout = config_.request_timeout;
     // One pipeline alone does not fill the room for writes under way.
-    resp_options.waiting_bytes_max =
-        std::min<std::size_t>(resp_options.waiting_bytes_max, config_.proposal_bytes_max / 4);
-    resp_options.durability = durability_name(config_.durability);
-    resp_options.port = resp_listener_->local().port;
-    resp_options.on_shutdown = std::move(on_shutdown);
-    resp_options.process_usage = config_.process_usage;
-    resp_ = std::make_unique<resp::RespServer>(*kv_, budget_, std::move(resp_options), registry_);
+    options.waiting_bytes_max =
+        std::min<std::size_t>(options.waiting_bytes_max, config_.proposal_bytes_max / 4);
+    options.durability = durability_name(config_.durability);
+    options.port = resp_listener_->local().port;
+    if (on_shutdown_) {
+        options.on_shutdown = [this, &env] {
+            env.cores.post(env::kHomeCore, [this] { on_shutdown_(); });
+        };
+    }
+    options.process_usage = config_.process_usage;
+    return options;
+}
+
+async::Task<void> Node::start_other_cores() {
+    HomeFrontEnds home{.door = door_,
+                       .http = *http_,
+                       .resp = *resp_,
+                       .administration = administration(),
+                       .registry = registry_,
+                       .guard = page_guard(),
+                       .http_options = http_options(config_)};
+    auto cores = std::make_unique<FrontCores>(env_, std::move(home), config_.connection_placement);
+    const auto options = [this](env::Env& env) {
+        return resp_options(env);
+    };
+    co_await cores->start(guests_.get(), &budget_, options);
+    cores_ = std::move(cores);
+}
+
+std::unique_ptr<env::ConnectionHandler> Node::accept(Protocol protocol,
+                                                     env::Connection& connection) {
+    if (cores_ != nullptr) {
+        return cores_->accept(protocol, connection);
+    }
+    if (protocol == Protocol::kHttp) {
+        return http_->accept(connection);
+    }
+    // A node that waits for its cluster turns Redis clients away.
+    return resp_ != nullptr ? resp_->accept(connection) : nullptr;
 }
 
 rest::PageGuard Node::page_guard() const {
@@ -294,15 +352,10 @@ rest::PageGuard Node::page_guard() const {
 }
 
 Status Node::listen() {
-    http::ServerOptions http_options;
-    http_options.connections_max = config_.connections_max;
-    // A target names up to two keys and a cursor, each byte of them as %XX.
-    http_options.header_bytes_max += 8 * config_.limits.key_bytes_max;
-    http_options.body_timeout = config_.request_timeout;
-    http_options.header_timeout = std::min(http_options.header_timeout, config_.request_timeout);
-    http_ = std::make_unique<http::Server>(env_, door_, budget_, http_options);
+    http_ = std::make_unique<http::Server>(
+        env_, door_, budget_.of(env::kHomeCore), http_options(config_));
     const auto accept_http = [this](env::Connection& connection) {
-        return http_->accept(connection);
+        return accept(Protocol::kHttp, connection);
     };
     KVSTORE_TRY(http_listener_, env_.network.listen(config_.http_addr, accept_http));
     // HTTP answers on the gRPC port too.
@@ -312,10 +365,8 @@ Status Node::listen() {
 
 // Called once the data are read: scripts wait for this port and then send commands.
 Status Node::listen_for_redis() {
-    // A node that waits for its cluster turns Redis clients away.
-    using Handler = std::unique_ptr<env::ConnectionHandler>;
     const auto accept_resp = [this](env::Connection& connection) {
-        return resp_ != nullptr ? resp_->accept(connection) : Handler();
+        return accept(Protocol::kResp, connection);
     };
     KVSTORE_TRY(resp_listener_, env_.network.listen(config_.resp_addr, accept_resp));
     return {};
@@ -468,13 +519,13 @@ void Node::add_metrics() {
                 &storage::WalStatistics::sync_count);
     registrations_.push_back(registry_.add_gauge_callback(
         "kvstore_http_connections_open", "Connections of HTTP clients now.", {}, [this] {
-            return static_cast<double>(http_->statistics().connection_count);
+            return static_cast<double>(http_->totals().connections.value());
         }));
     registrations_.push_back(registry_.add_counter_callback(
         "kvstore_http_refused_total",
         "Requests and connections that were malformed, too large, too slow or too many.",
         {},
-        [this] { return static_cast<double>(http_->statistics().refused_count); }));
+        [this] { return static_cast<double>(http_->totals().refused_count); }));
     registrations_.push_back(
         registry_.add_counter_callback("kvstore_raft_leader_elections_total",
                                        "Elections that a replica of this node won.",
@@ -526,12 +577,25 @@ void Node::add_budget_metrics() {
         "kvstore_client_memory_evictions_total",
         "Connections that were closed because the memory for clients was full.",
         {},
-        [this] { return static_cast<double>(budget_.statistics().evictions); }));
+        [this] { return static_cast<double>(budget_.eviction_count()); }));
     registrations_.push_back(registry_.add_counter_callback(
         "kvstore_client_memory_refusals_total",
         "Requests that were refused because the memory for clients had no room for them.",
         {},
-        [this] { return static_cast<double>(budget_.statistics().refusals); }));
+        [this] { return static_cast<double>(budget_.refusal_count()); }));
+}
+
+void Node::add_core_metrics() {
+    for (std::uint32_t core = 0; core < env_.cores.count(); ++core) {
+        registrations_.push_back(registry_.add_counter_callback(
+            "kvstore_core_busy_seconds_total",
+            "Time that a core has spent at work.",
+            {{"core", std::to_string(core)}},
+            [this, core] {
+                return std::chrono::duration<double>(env_.cores.busy_time(env::CoreId(core)))
+                    .count();
+            }));
+    }
 }
 
 // "Monitor the performance via logs": a line now and then, when there was something to tell.
@@ -559,6 +623,18 @@ async::Task<void> Node::performance_loop() {
     }
 }
 
+async::Task<void> Node::stop_front_ends() {
+    if (cores_) {
+        co_await cores_->stop();
+    } else if (resp_) {
+        co_await resp_->stop();
+    }
+    if (!cores_ && http_) {
+        co_await http_->stop();
+    }
+    co_await budget_.stop();
+}
+
 async::Task<Status> Node::stop() {
     is_stopping_ = true;
     if (const Duration notice = door_.notice(); rest_ != nullptr && notice > Duration()) {
@@ -576,13 +652,11 @@ async::Task<Status> Node::stop() {
     grpc_listener_.reset();
     resp_listener_.reset();
     co_await gate_.close();
-    if (resp_) {
-        co_await resp_->stop();
-    }
-    if (http_) {
-        co_await http_->stop();
-    }
+    co_await stop_front_ends();
     registrations_.clear();
+    if (guests_) {
+        co_await guests_->stop();
+    }
     if (cluster_) {
         co_await cluster_->stop_cluster();
     }
@@ -592,6 +666,9 @@ async::Task<Status> Node::stop() {
     Status stopped;
     if (host_) {
         stopped = co_await host_->stop();
+    }
+    if (guests_) {
+        co_await guests_->close();
     }
     if (cluster_) {
         co_await cluster_->stop_transport();

@@ -10,18 +10,20 @@
 #include "async/task.h"
 #include "base/callback.h"
 #include "base/status.h"
-#include "env/client_budget.h"
 #include "env/env.h"
+#include "env/shared_budget.h"
 #include "frontend/resp/server.h"
 #include "frontend/rest/service.h"
 #include "http/server.h"
 #include "kv/administration.h"
+#include "kv/guests.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
 #include "replication/local_host.h"
 #include "server/cluster_node.h"
 #include "server/config.h"
 #include "server/data_directory.h"
+#include "server/front_cores.h"
 #include "server/front_door.h"
 #include "server/leader_watch.h"
 
@@ -36,7 +38,7 @@ struct NodeAddresses {
 };
 
 // Lifetime  stop() before destruction; the env outlives it.
-// Runs on   One core.
+// Runs on   The home core. It serves clients on all cores of its env.
 class Node {
 public:
     // Opens the data directory, recovers, and answers on every address.
@@ -58,6 +60,10 @@ public:
     [[nodiscard]] NodeAddresses addresses() const;
     [[nodiscard]] const DataDirectory& data_directory() const { return directory_; }
     [[nodiscard]] kv::Kv& kv() { return *kv_; }
+    // Any core may ask, but only `core` may use the result.
+    [[nodiscard]] kv::Kv& kv(env::CoreId core) {
+        return guests_ != nullptr ? guests_->of(core) : *kv_;
+    }
     [[nodiscard]] metrics::Registry& registry() { return registry_; }
 
     // Says that it stops, for a moment where somebody watches /readyz; then stops listening,
@@ -66,7 +72,7 @@ public:
     async::Task<Status> stop();
 
 private:
-    async::Task<Status> open(Callback<void()> on_shutdown);
+    async::Task<Status> open();
     [[nodiscard]] bool is_alone() const;
     // Where others are told to find this node.
     [[nodiscard]] NodeAddresses advertised() const;
@@ -77,12 +83,18 @@ private:
     kv::Administration& administration();
     // Marks the data directory of a node that is alone with a level.
     async::Task<Status> rise_alone(Level level);
-    void make_front_ends(Callback<void()> on_shutdown);
+    void make_front_ends();
+    async::Task<void> start_other_cores();
+    // For the front end on the core of `env`.
+    [[nodiscard]] resp::Options resp_options(env::Env& env);
+    std::unique_ptr<env::ConnectionHandler> accept(Protocol protocol, env::Connection& connection);
+    async::Task<void> stop_front_ends();
     [[nodiscard]] rest::PageGuard page_guard() const;
     Status listen();
     Status listen_for_redis();
     void add_metrics();
     void add_budget_metrics();
+    void add_core_metrics();
     std::vector<rest::ReadyCheck> ready_checks();
     Status fenced_replicas();
     Status clock_status();
@@ -94,18 +106,21 @@ private:
 
     env::Env& env_;
     Config config_;
+    Callback<void()> on_shutdown_;
     metrics::Registry registry_;
     DataDirectory directory_;
     std::unique_ptr<ClusterNode> cluster_;  // null: alone
     std::unique_ptr<replication::LocalHost> host_;
     std::unique_ptr<kv::Kv> kv_;
+    std::unique_ptr<kv::Guests> guests_;         // null: there is one core
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
-    env::ClientBudget budget_;
+    env::SharedBudget budget_;
     FrontDoor door_;
     LeaderWatch leaders_;
     std::unique_ptr<rest::RestService> rest_;
     std::unique_ptr<http::Server> http_;
     std::unique_ptr<resp::RespServer> resp_;
+    std::unique_ptr<FrontCores> cores_;  // null: there is one core, or the others do not serve yet
     std::unique_ptr<env::Listener> http_listener_;
     std::unique_ptr<env::Listener> grpc_listener_;
     std::unique_ptr<env::Listener> resp_listener_;

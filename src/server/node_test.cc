@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "http/testing/http_fixture.h"
+#include "server/testing/node_on_sim.h"
 #include "sim/world.h"
 
 namespace kvstore::server {
@@ -16,60 +17,9 @@ namespace {
 
 using http::testing::RawClient;
 using ::testing::HasSubstr;
+using testing::NodeOnSim;
 using ::testing::Not;
 using ::testing::StartsWith;
-
-class NodeOnSim : public ::testing::Test {
-protected:
-    NodeOnSim() {
-        config_.http_addr.port = 0;
-        config_.grpc_addr.port = 0;
-        config_.resp_addr.port = 0;
-        config_.default_engine = replication::EngineKind::kMemory;
-        config_.wal_segment_bytes = 1U << 20U;
-    }
-    ~NodeOnSim() override {
-        if (node_ != nullptr) {
-            EXPECT_TRUE(stop().ok());
-        }
-    }
-
-    Status start() {
-        auto started = world_.block_on(
-            machine_, Node::start(&machine_.env(), config_, [this] { shutdowns_asked_ += 1; }));
-        if (started.ok()) {
-            node_ = *std::move(started);
-        }
-        return started.status();
-    }
-    void must_start() {
-        const Status started = start();
-        ASSERT_TRUE(started.ok()) << started.to_string();
-    }
-    Status stop() {
-        Status stopped = world_.block_on(machine_, node_->stop());
-        node_.reset();
-        return stopped;
-    }
-    std::unique_ptr<RawClient> connect(const env::Address& address) {
-        return RawClient::connect(machine_, address);
-    }
-    std::string http(std::string_view request) {
-        return connect(node_->addresses().http)->ask(request);
-    }
-    std::string get(std::string_view path) {
-        return http("GET " + std::string(path) + " HTTP/1.1\r\n\r\n");
-    }
-    std::string redis(std::string_view command) {
-        return connect(node_->addresses().resp)->ask(std::string(command) + "\r\n");
-    }
-
-    sim::World world_{1};
-    sim::Host& machine_ = world_.add_host("n1");
-    Config config_;
-    std::unique_ptr<Node> node_;
-    int shutdowns_asked_ = 0;
-};
 
 TEST_F(NodeOnSim, AnswersOnEveryAddressAndTellsThem) {
     must_start();

@@ -94,7 +94,10 @@ class ClusterTestCase(ServerTestCase):
     def wait_healthy(self, *nodes):
         """A node serves before each of its shards has a leader, and /readyz waits for those."""
         for node in nodes:
-            self.eventually(lambda node=node: node.http("GET", "/readyz").status == 200)
+            try:
+                self.eventually(lambda node=node: node.http("GET", "/readyz").status == 200)
+            except AssertionError:
+                self.fail(f"not ready: {node.http('GET', '/readyz').data!r}\n{node.log()[-4000:]}")
 
     def wait_replicas(self, *nodes, keyspace="default"):
         """A node serves before it has made its replica. Until then it forwards even eventual reads."""

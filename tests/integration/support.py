@@ -22,6 +22,9 @@ import urllib.parse
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BINARY = os.environ.get("KVSTORE_BIN", str(ROOT / "build/dev/kvstore"))
 
+# Set by `./dev test --cores N`: every server runs so, and its connections keep moving.
+CORES = {k: v for k, v in os.environ.items() if k in ("KVSTORE_CORES", "KVSTORE_CONNECTION_PLACEMENT")}
+
 # Generous: a sanitizer build on a busy machine starts slowly.
 START_SECONDS = 30
 STOP_SECONDS = 30
@@ -36,7 +39,7 @@ def clean_environment():
     """Ours, without settings that would change what a server does."""
     kept = {k: v for k, v in os.environ.items() if not k.startswith("KVSTORE_")}
     kept.pop("NODE_ADDRESS", None)
-    return kept
+    return kept | CORES
 
 
 # What a client sees of a server that is killed.

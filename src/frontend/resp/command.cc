@@ -94,6 +94,9 @@ bool Call::make_room(std::size_t bytes) {
 storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     storage::Lookup found = storage::Lookup::kAbsent;
     if (loaded_.empty()) {
+        if (!hub_.kv().is_home() && !session_.may_read_across(spec_, size())) {
+            return storage::Lookup::kMustWait;
+        }
         found = session_.allows_stale_reads()
                     ? hub_.kv().find(session_.reads(), *keyspace(), key, record)
                     : hub_.kv().find(*keyspace(), key, record);

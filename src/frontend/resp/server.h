@@ -10,6 +10,7 @@
 #include "base/callback.h"
 #include "base/time.h"
 #include "env/client_budget.h"
+#include "env/connection_moves.h"
 #include "env/network.h"
 #include "env/process_usage.h"
 #include "kv/kv.h"
@@ -45,10 +46,16 @@ struct Options {
 class Hub;
 
 // Lifetime  Owned by the node, over a kv that outlives it. stop() before destruction.
-// Runs on   One core.
+// Runs on   One core. Each core of the node needs one. The home core may accept a connection as soon
+//           as it has posted the work that makes the others.
 class RespServer {
 public:
-    RespServer(kv::Kv& kv, env::ClientBudget& budget, Options options, metrics::Registry& registry);
+    // `home` is the home core's server; null on the home core.
+    RespServer(kv::Kv& kv,
+               env::ClientBudget& budget,
+               Options options,
+               metrics::Registry& registry,
+               const RespServer* home = nullptr);
     RespServer(const RespServer&) = delete;
     RespServer& operator=(const RespServer&) = delete;
     ~RespServer();
@@ -56,6 +63,11 @@ public:
     // An env::AcceptHandler. Null once stop() was called, and above connections_max after the
     // client was told so.
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
+
+    // Moves idle sessions from one core to another. Their clients notice nothing.
+    // Requires: called on the home core, before any server is stopped.
+    // Returns:  how many have moved.
+    async::Task<std::size_t> move_sessions(env::CoreId from, env::CoreId to, env::MoveOrder order);
 
     // Closes idle connections, and the others when all that has come of them is answered. Those
     // that are left after stop_timeout end without an answer.

@@ -1,5 +1,6 @@
 #include "frontend/rest/service.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
@@ -144,6 +145,13 @@ RestService::RestService(kv::Kv& kv,
                                              {{"protocol", "http"}},
                                              metrics::Unit::kNanoseconds,
                                              metrics::HistogramForm::kSummary)} {}
+
+bool RestService::asks_for_data(const http::Request& request) {
+    const auto route = std::ranges::find_if(routes(), [&request](const Route& each) {
+        return each.method == method_of(request) && each.matches(request.path);
+    });
+    return route != routes().end() && std::holds_alternative<DataAnswer>(route->answer);
+}
 
 kv::KeyspaceHandle RestService::keyspace_of(const http::Request& request) const {
     const auto name = request.parameter("keyspace");

@@ -41,7 +41,7 @@ struct NodeFacts {
 };
 
 // Lifetime  Owned by the node, above kv and below the HTTP server.
-// Runs on   One core.
+// Runs on   One core. On other cores than home, it may only be given requests for data.
 class RestService final : public http::Service {
 public:
     RestService(kv::Kv& kv,
@@ -50,6 +50,9 @@ public:
                 Callback<std::vector<ReadyCheck>()> ready,
                 kv::Administration& administration,
                 PageGuard guard = PageGuard());
+
+    // Whether the request reads or writes keys. All others need the home core.
+    [[nodiscard]] static bool asks_for_data(const http::Request& request);
 
     bool try_handle(const http::Request& request, http::Response& response) override;
     async::Task<http::Response> handle(http::Request request) override;

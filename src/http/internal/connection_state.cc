@@ -61,6 +61,19 @@ void Server::ConnectionState::on_closed(const Status& reason) {
     account_.update();
     server_.connections_.erase(number_);
     --server_.statistics_.connection_count;
+    if (!has_moved_) {
+        server_.totals_.connections.remove();
+    }
+}
+
+std::unique_ptr<env::DetachedConnection> Server::ConnectionState::try_release() {
+    if (is_answering_ || reader_ || is_closing_ || !keep_alive_) {
+        return nullptr;
+    }
+    std::unique_ptr<env::DetachedConnection> stream = connection_->detach();
+    has_moved_ = stream != nullptr;
+    is_closing_ = has_moved_;
+    return stream;
 }
 
 void Server::ConnectionState::close_when_idle() {
@@ -160,6 +173,7 @@ void Server::ConnectionState::note_headers() {
 
 void Server::ConnectionState::finish_request() {
     ++server_.statistics_.request_count;
+    used_at_ = server_.env_.clock.now();
     keep_alive_ = keep_alive_ && reader_->keep_alive() && !server_.is_stopping_;
     Request request = reader_->release();
     reader_.reset();
@@ -169,7 +183,7 @@ void Server::ConnectionState::finish_request() {
     request.account = &account_;
     is_read_ = request.method == Method::kGet;
     if (request.path.empty()) {
-        ++server_.statistics_.refused_count;
+        server_.count_refusal();
         send(server_.service_.refuse(400, "malformed request target"));
         return;
     }
@@ -205,7 +219,7 @@ async::Task<void> Server::ConnectionState::answer_later(std::shared_ptr<Connecti
 void Server::ConnectionState::send_if_room(const Response& response) {
     if (is_read_ && response.body.size() > kLargeAnswerBytes) {
         if (const Status room = account_.make_room(response.body.size()); !room.ok()) {
-            ++server_.statistics_.refused_count;
+            server_.count_refusal();
             send(server_.service_.refuse(503, room.message()));
             return;
         }
@@ -236,7 +250,7 @@ void Server::ConnectionState::send_and_close(const Response& response) {
 
 // Answers what never became a request, and closes: where the next request would begin is unknown.
 void Server::ConnectionState::refuse(unsigned status, std::string_view why) {
-    ++server_.statistics_.refused_count;
+    server_.count_refusal();
     const Response response = server_.service_.refuse(status, why);
     reader_.reset();
     send_and_close(response);

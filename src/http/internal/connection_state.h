@@ -43,6 +43,11 @@ public:
     void give_up();
     void abort();
 
+    // When its last request came on this core.
+    [[nodiscard]] MonotonicTime used_at() const { return used_at_; }
+    // Ends the connection here, if it is between two requests. Returns: null if it is not.
+    std::unique_ptr<env::DetachedConnection> try_release();
+
     env::Holding measure() override;
     [[nodiscard]] std::string describe() const override;
     void evict(const Status& why) override;
@@ -76,6 +81,7 @@ private:
     env::ClientAccount account_;
     std::optional<env::ClientFlow> flow_;  // empty once closed
 
+    MonotonicTime used_at_ = MonotonicTime::min();
     env::TimerId timer_;
     MonotonicTime timer_at_;
     MonotonicTime deadline_ = MonotonicTime::max();
@@ -91,6 +97,7 @@ private:
     bool is_answering_ = false;
     bool is_closing_ = false;
     bool has_input_ended_ = false;
+    bool has_moved_ = false;
 };
 
 }  // namespace kvstore::http

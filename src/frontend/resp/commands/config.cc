@@ -38,6 +38,20 @@ Outcome fail_to_set(Call& call, const std::string& name, std::string_view why) {
                      std::string(why));
 }
 
+void set_all(Hub& hub, Arguments arguments) {
+    for (std::size_t at = 2; at < arguments.size(); at += 2) {
+        hub.configure(lower_case(arguments[at]), arguments[at + 1]);
+    }
+}
+
+async::Task<void> set_everywhere(AwaitedCall* call) {
+    const auto set = [call](Hub& hub) {
+        set_all(hub, call->arguments());
+    };
+    co_await call->hub.call_on_all(set);
+    call->reply.ok();
+}
+
 // All or nothing.
 Outcome config_set(Call& call) {
     if (call.size() % 2 != 0) {
@@ -58,15 +72,26 @@ Outcome config_set(Call& call) {
             return fail_to_set(call, name, why);
         }
     }
-    for (std::size_t at = 2; at < call.size(); at += 2) {
-        call.hub().configure(lower_case(call[at]), call[at + 1]);
+    // Later commands of a transaction run before it waits, and must see the new values.
+    if (call.hub().is_only() || call.is_in_transaction()) {
+        set_all(call.hub(), call.arguments());
     }
-    return call.ok();
+    return call.hub().is_only() ? call.ok() : call.await(set_everywhere);
+}
+
+async::Task<void> reset_others(AwaitedCall* call) {
+    const auto reset = [own = &call->hub](Hub& hub) {
+        if (&hub != own) {
+            hub.reset_statistics();
+        }
+    };
+    co_await call->hub.call_on_all(reset);
+    call->reply.ok();
 }
 
 Outcome config_resetstat(Call& call) {
     call.hub().reset_statistics();
-    return call.ok();
+    return call.hub().is_only() ? call.ok() : call.await(reset_others);
 }
 
 Outcome config_rewrite(Call& call) {

@@ -38,7 +38,7 @@ private:
     std::string& to_;
 };
 
-void add_server(Hub& hub, Lines& lines) {
+void add_server(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     const std::uint64_t uptime = (hub.turn_ms() - hub.started_ms()) / kMillisecondsPerSecond;
     const auto wall = std::chrono::duration_cast<std::chrono::microseconds>(
                           hub.env().clock.wall_now().time_since_epoch())
@@ -58,8 +58,8 @@ void add_server(Hub& hub, Lines& lines) {
     lines.add("config_file", "");
 }
 
-void add_clients(Hub& hub, Lines& lines) {
-    lines.add("connected_clients", hub.session_count());
+void add_clients(Hub& hub, const Totals& /*totals*/, Lines& lines) {
+    lines.add("connected_clients", hub.assembly().connections.value());
     lines.add("cluster_connections", "0");
     lines.add("maxclients", hub.options().connections_max);
     lines.add("blocked_clients", "0");
@@ -71,7 +71,7 @@ env::ProcessUsage usage_of(Hub& hub) {
                                                   : env::ProcessUsage();
 }
 
-void add_memory(Hub& hub, Lines& lines) {
+void add_memory(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     std::uint64_t used = 0;
     for (const replication::ShardStatistics& shard : hub.kv().host().statistics()) {
         used += shard.engine.memory_bytes;
@@ -85,14 +85,14 @@ void add_memory(Hub& hub, Lines& lines) {
     lines.add("maxmemory_policy", hub.configuration().value("maxmemory-policy"));
 }
 
-void add_persistence(Hub& hub, Lines& lines) {
+void add_persistence(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     const storage::WalStatistics wal = hub.kv().host().wal_statistics();
     lines.add("loading", "0");
     lines.add("async_loading", "0");
     lines.add("durability", hub.options().durability);
     lines.add("rdb_changes_since_last_save", "0");
     lines.add("rdb_bgsave_in_progress", "0");
-    lines.add("rdb_last_save_time", hub.last_save_ms() / kMillisecondsPerSecond);
+    lines.add("rdb_last_save_time", hub.assembly().last_save_ms / kMillisecondsPerSecond);
     lines.add("rdb_last_bgsave_status", "ok");
     lines.add("aof_enabled", hub.options().durability == "memory" ? "0" : "1");
     lines.add("aof_rewrite_in_progress", "0");
@@ -120,11 +120,11 @@ std::uint64_t count_expired(Hub& hub) {
     return count;
 }
 
-void add_stats(Hub& hub, Lines& lines) {
-    const Statistics& statistics = hub.statistics();
+void add_stats(Hub& hub, const Totals& totals, Lines& lines) {
+    const Statistics& statistics = totals.statistics;
     lines.add("total_connections_received", statistics.connections);
     lines.add("total_commands_processed", statistics.commands);
-    lines.add("instantaneous_ops_per_sec", hub.commands_per_second());
+    lines.add("instantaneous_ops_per_sec", totals.commands_per_second);
     lines.add("rejected_connections", statistics.rejected_connections);
     lines.add("expired_keys", count_expired(hub));
     lines.add("evicted_keys", "0");
@@ -141,7 +141,7 @@ std::uint64_t replicated(const kv::Keyspace& keyspace) {
     return group.facts().applied.value();
 }
 
-void add_replication(Hub& hub, Lines& lines) {
+void add_replication(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     // Every node takes writes, and clients send none to one that says "slave". The others that have
     // replicas of `default` are listed.
     lines.add("role", "master");
@@ -161,7 +161,7 @@ void add_replication(Hub& hub, Lines& lines) {
     lines.add("master_repl_offset", offset);
 }
 
-void add_cpu(Hub& hub, Lines& lines) {
+void add_cpu(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     const auto seconds = [](Duration time) {
         const auto us = std::chrono::duration_cast<std::chrono::microseconds>(time).count();
         std::string fraction = std::to_string(us % kMicrosecondsPerSecond);
@@ -175,11 +175,11 @@ void add_cpu(Hub& hub, Lines& lines) {
     lines.add("used_cpu_user_children", seconds({}));
 }
 
-void add_modules(Hub& /*hub*/, Lines& /*lines*/) {}
+void add_modules(Hub& /*hub*/, const Totals& /*totals*/, Lines& /*lines*/) {}
 
-void add_commandstats(Hub& hub, Lines& lines) {
+void add_commandstats(Hub& /*hub*/, const Totals& totals, Lines& lines) {
     for (const CommandSpec& spec : CommandTable::all()) {
-        const CommandStatistics& statistics = hub.statistics_of(spec);
+        const CommandStatistics& statistics = totals.commands[CommandTable::number_of(spec)];
         if (statistics.calls + statistics.rejected_calls == 0) {
             continue;
         }
@@ -191,17 +191,17 @@ void add_commandstats(Hub& hub, Lines& lines) {
     }
 }
 
-void add_errorstats(Hub& hub, Lines& lines) {
-    for (const auto& [code, count] : hub.errors()) {
+void add_errorstats(Hub& /*hub*/, const Totals& totals, Lines& lines) {
+    for (const auto& [code, count] : totals.errors) {
         lines.add("errorstat_" + code, "count=" + std::to_string(count));
     }
 }
 
-void add_cluster(Hub& /*hub*/, Lines& lines) {
+void add_cluster(Hub& /*hub*/, const Totals& /*totals*/, Lines& lines) {
     lines.add("cluster_enabled", "0");
 }
 
-void add_keyspace(Hub& hub, Lines& lines) {
+void add_keyspace(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     for (unsigned database = 0; database < hub.options().databases; ++database) {
         const kv::KeyspaceHandle keyspace = hub.kv().find_keyspace(database_name(database));
         if (keyspace == nullptr) {
@@ -227,7 +227,7 @@ struct Section {
     std::string_view title;
     std::string_view name;
     bool is_default;
-    void (*add)(Hub&, Lines&);
+    void (*add)(Hub&, const Totals&, Lines&);
 };
 
 constexpr auto kSections = std::to_array<Section>({
@@ -245,18 +245,13 @@ constexpr auto kSections = std::to_array<Section>({
     {"Keyspace", "keyspace", true, add_keyspace},
 });
 
-}  // namespace
-
-Outcome info_command(Call& call) {
-    // It counts the keys that every write before it has left.
-    if (call.session().has_slots() && !call.is_in_transaction()) {
-        return Outcome::kNotNow;
-    }
-    bool wants_default = call.size() == 1;
+// Runs on the home core.
+std::string info_text(Hub& hub, const Totals& totals, Arguments arguments) {
+    bool wants_default = arguments.size() == 1;
     bool wants_all = false;
     std::set<std::string> wanted;
-    for (std::size_t at = 1; at < call.size(); ++at) {
-        const std::string name = lower_case(call[at]);
+    for (const ByteView argument : arguments.subspan(1)) {
+        const std::string name = lower_case(argument);
         wants_default = wants_default || name == "default";
         wants_all = wants_all || name == "all" || name == "everything";
         wanted.insert(name);
@@ -269,10 +264,42 @@ Outcome info_command(Call& call) {
             text += text.empty() ? "# " : "\r\n# ";
             text += section.title;
             text += "\r\n";
-            section.add(call.hub(), lines);
+            section.add(hub, totals, lines);
         }
     }
-    call.reply().verbatim(text);
+    return text;
+}
+
+async::Task<void> info_of_all_cores(AwaitedCall* call) {
+    Totals sum = call->hub.totals();  // before this command itself is counted
+    std::vector<Totals> others(call->hub.assembly().hubs.size());
+    const auto count = [&others, own = &call->hub](Hub& hub) {
+        if (&hub != own) {
+            others[hub.env().cores.self().value()] = hub.totals();
+        }
+    };
+    co_await call->hub.call_on_all(count);
+    for (const Totals& other : others) {
+        sum.add(other);
+    }
+    const auto write = [&sum, call] {
+        return info_text(call->hub.home(), sum, call->arguments());
+    };
+    const std::string text = co_await call->hub.call_at_home(write);
+    call->reply.verbatim(text);
+}
+
+}  // namespace
+
+Outcome info_command(Call& call) {
+    // It counts the keys that every write before it has left.
+    if (call.session().has_slots() && !call.is_in_transaction()) {
+        return Outcome::kNotNow;
+    }
+    if (!call.hub().is_only()) {
+        return call.await(info_of_all_cores);
+    }
+    call.reply().verbatim(info_text(call.hub(), call.hub().totals(), call.arguments()));
     return Outcome::kReplied;
 }
 

@@ -1,7 +1,7 @@
 // Commands that walk over keys: SCAN, KEYS, RANDOMKEY.
 //
 // Keys are walked in their order. A cursor of SCAN stands for the key at which to go on, which the
-// core remembers (cursors.h).
+// home core remembers (cursors.h).
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -83,8 +83,12 @@ async::Task<void> scan(AwaitedCall* call) {
     mvcc::ScanRequest request = walk(options.pattern);
     request.limit = static_cast<std::size_t>(
         std::min<std::int64_t>(options.count, static_cast<std::int64_t>(kPageKeysMax)));
+    Cursors& cursors = call->hub.assembly().cursors;
     if (*cursor != 0) {
-        const auto place = call->hub.cursors().find(*cursor);
+        const auto find = [&cursors, &cursor] {
+            return cursors.find(*cursor);
+        };
+        const std::optional<Bytes> place = co_await call->hub.call_at_home(find);
         if (!place) {
             call->reply.error(
                 "ERR invalid cursor: it is of another node, of before a restart, or too old; begin "
@@ -102,8 +106,13 @@ async::Task<void> scan(AwaitedCall* call) {
         return options.wants_strings &&
                (!options.pattern || glob_matches(*options.pattern, row.key));
     };
-    const std::uint64_t next =
-        page->has_more ? call->hub.cursors().add(std::move(page->next), call->hub.random()) : 0;
+    std::uint64_t next = 0;
+    if (page->has_more) {
+        const auto add = [&cursors, &page, random = call->hub.random()] {
+            return cursors.add(std::move(page->next), random);
+        };
+        next = co_await call->hub.call_at_home(add);
+    }
     call->reply.array(2);
     call->reply.bulk(std::to_string(next));
     call->reply.array(static_cast<std::size_t>(std::ranges::count_if(page->rows, is_shown)));

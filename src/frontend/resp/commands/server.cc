@@ -87,12 +87,16 @@ async::Task<void> flush_others(AwaitedCall* call) {
     return flush_all_but(call, call->keyspace->info().name);
 }
 
-async::Task<Status> persist(Hub* hub) {
-    const Status persisted = co_await hub->kv().host().persist_all();
+async::Task<Status> persist_here(Hub* home) {
+    const Status persisted = co_await home->kv().host().persist_all();
     if (persisted.ok()) {
-        hub->last_save_ms() = hub->now_ms();
+        home->assembly().last_save_ms = home->now_ms();
     }
     co_return persisted;
+}
+
+async::Task<Status> persist(Hub* hub) {
+    return env::on_core(&hub->env(), env::kHomeCore, persist_here(&hub->home()));
 }
 
 async::Task<void> save(AwaitedCall* call) {
@@ -209,17 +213,8 @@ Outcome dbsize_command(Call& call) {
     if (call.session().has_slots() && !call.is_in_transaction()) {
         return Outcome::kNotNow;
     }
-    if (call.keyspace()->is_dropped()) {
-        return call.await(count_keys);
-    }
-    std::uint64_t keys = 0;
-    for (const kv::ShardHandle& shard : call.keyspace()->shards()) {
-        if (!shard->group().can_read_now()) {
-            return call.await(count_keys);
-        }
-        keys += shard->group().facts().key_count;
-    }
-    return call.integer(static_cast<std::int64_t>(keys));
+    const std::optional<std::uint64_t> count = call.kv().find_key_count(*call.keyspace());
+    return count ? call.integer(static_cast<std::int64_t>(*count)) : call.await(count_keys);
 }
 
 Outcome flushdb_command(Call& call) {
@@ -269,7 +264,7 @@ Outcome bgrewriteaof_command(Call& call) {
 
 Outcome lastsave_command(Call& call) {
     return call.integer(
-        static_cast<std::int64_t>(call.hub().last_save_ms() / kMillisecondsPerSecond));
+        static_cast<std::int64_t>(call.hub().assembly().last_save_ms / kMillisecondsPerSecond));
 }
 
 Outcome shutdown_command(Call& call) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -15,13 +16,20 @@
 
 namespace kvstore::resp {
 
-// Lifetime  Owned by the core. Times are in milliseconds since some moment, and never fall.
+// Times are in milliseconds since some moment, and never fall.
+//
+// Runs on   Any core.
 class AccessTimes {
 public:
     explicit AccessTimes(std::uint64_t now_ms) : places_(kPlaces), began_ms_(now_ms) {}
 
     void note(ByteView key, std::uint64_t now_ms) {
-        places_[place_of(key)] = static_cast<std::uint32_t>((now_ms - began_ms_) / kUnitMs) + 1;
+        const auto time = static_cast<std::uint32_t>((now_ms - began_ms_) / kUnitMs) + 1;
+        std::atomic<std::uint32_t>& place = places_[place_of(key)];
+        // A key that all cores read is written once in each unit, not by every read.
+        if (place.load(std::memory_order_relaxed) < time) {
+            place.store(time, std::memory_order_relaxed);
+        }
     }
     // Not longer than it is since the key was last read, or since these times began.
     [[nodiscard]] std::uint64_t idle_ms(ByteView key, std::uint64_t now_ms) const {
@@ -36,7 +44,7 @@ private:
 
     static std::size_t place_of(ByteView key) { return hash64(key) % kPlaces; }
 
-    std::vector<std::uint32_t> places_;
+    std::vector<std::atomic<std::uint32_t>> places_;
     std::uint64_t began_ms_;
 };
 

@@ -102,6 +102,11 @@ Outcome swapdb_command(Call& call);
 
 // client.cc
 Outcome client_command(Call& call);
+Outcome client_info(Call& call);
+Outcome client_list(Call& call);
+Outcome client_kill(Call& call);
+Outcome client_pause(Call& call);
+Outcome client_unpause(Call& call);
 
 // transaction.cc
 Outcome discard_command(Call& call);

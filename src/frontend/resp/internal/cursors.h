@@ -1,5 +1,5 @@
 // The places at which SCAN goes on. Clients carry a cursor as a number, and a key does not fit in
-// one, so the core remembers which key a number stands for.
+// one, so the home core remembers which key a number stands for.
 //
 //     bits 17 to 52   random, drawn for each cursor
 //     bits  0 to 16   which of the places that are kept

@@ -30,6 +30,16 @@ public:
     void on_closed(env::Connection& /*connection*/, const Status& /*reason*/) override {}
 };
 
+// Frees a list that one long command has made grow.
+template <typename T>
+void empty(std::vector<T>& list) {
+    constexpr std::size_t kKeptMax = 4096;
+    list.clear();
+    if (list.capacity() > kKeptMax) {
+        list.shrink_to_fit();
+    }
+}
+
 std::string hexadecimal(std::uint64_t number) {
     static constexpr std::string_view kDigits = "0123456789abcdef";
     std::string text;
@@ -41,17 +51,21 @@ std::string hexadecimal(std::uint64_t number) {
 
 }  // namespace
 
-Hub::Hub(kv::Kv& kv, env::ClientBudget& budget, Options options, metrics::Registry& registry)
+Hub::Hub(kv::Kv& kv,
+         env::ClientBudget& budget,
+         Options options,
+         metrics::Registry& registry,
+         const Hub* home)
     : kv_(kv),
       budget_(budget),
       options_(std::move(options)),
-      applies_at_once_(options_.durability == "memory"),
+      applies_at_once_(options_.durability == "memory" && kv.is_home()),
       configuration_(options_, kv.limits()),
-      accesses_(turn_ms()),
+      assembly_(home != nullptr ? home->assembly_
+                                : std::make_shared<Assembly>(kv.env(), turn_ms(), kv.now_ms())),
       idle_(kv.env().scheduler),
       command_statistics_(CommandTable::all().size()),
       started_ms_(turn_ms()),
-      last_save_ms_(kv.now_ms()),
       random_state_(kv.env().entropy.next()),
       commands_total_(registry.add_counter("kvstore_resp_commands_total",
                                            "Commands of Redis clients that were taken.")),
@@ -62,6 +76,7 @@ Hub::Hub(kv::Kv& kv, env::ClientBudget& budget, Options options, metrics::Regist
                                               "Connections of Redis clients since the start.")),
       connections_open_(registry.add_gauge("kvstore_resp_connections_open",
                                            "Connections of Redis clients now.")) {
+    assembly_->hubs[env().cores.self().value()] = this;
     // A pipeline whose replies are read stays far below the budget.
     options_.waiting_bytes_max = std::min(options_.waiting_bytes_max, budget.bytes_max() / 8);
     for (int i = 0; i < 2; ++i) {
@@ -84,14 +99,18 @@ std::unique_ptr<env::ConnectionHandler> Hub::accept(env::Connection& connection)
     }
     ++statistics_.connections;
     connections_total_.add();
-    if (session_count_ >= options_.connections_max) {
+    if (!assembly_->connections.try_add(options_.connections_max)) {
         ++statistics_.rejected_connections;
         connection.output().append("-ERR max number of clients reached\r\n");
         connection.flush_later();
         connection.close(env::Connection::CloseMode::kAfterFlush);
         return std::make_unique<Refusal>();
     }
-    auto session = std::make_unique<Session>(*this, connection, ++last_session_id_);
+    return add_session(connection, ++assembly_->last_session_id);
+}
+
+std::unique_ptr<Session> Hub::add_session(env::Connection& connection, std::uint64_t id) {
+    auto session = std::make_unique<Session>(*this, connection, id);
     session->next = first_session_;
     if (first_session_ != nullptr) {
         first_session_->previous = session.get();
@@ -112,20 +131,14 @@ void Hub::remove(Session& session) {
         session.next->previous = session.previous;
     }
     --session_count_;
+    if (!session.has_moved()) {
+        assembly_->connections.remove();
+    }
     connections_open_.set(static_cast<std::int64_t>(session_count_));
     if (session.is_resume_due) {
         std::erase(to_resume_, &session);
     }
     note_idle();
-}
-
-template <typename Action>
-void Hub::for_each_session(Action action) {
-    for (Session* session = first_session_; session != nullptr;) {
-        Session* const next = session->next;  // closing may remove it
-        action(*session);
-        session = next;
-    }
 }
 
 async::Task<void> Hub::stop() {
@@ -143,6 +156,7 @@ async::Task<void> Hub::stop() {
         env().clock.cancel_timer(request_timer_);
     }
     env().clock.cancel_timer(idle_timer_);
+    are_timers_over_ = true;
     for_each_session([](Session& session) { session.close_now(); });
     if (session_count_ > 0 || taken_slot_count_ > 0) {
         co_await idle_;
@@ -189,6 +203,7 @@ void Hub::release(Slot& slot) {
         slot.transaction.reset();
         slot.keyspace.reset();
         slot.is_uncertain_read = false;
+        slot.is_read_in_turn = false;
         slot.held_bytes = 0;
         slot.expected_bytes = 0;
         slot.session = nullptr;
@@ -216,7 +231,43 @@ Bytes& Hub::scratch_reply() {
 // ---- coroutines ----
 
 void Hub::load(Slot& slot) {
+    if (kv_.is_home() || !send_read(slot, replication::ReadOrder::kAtOnce)) {
+        load_slowly(slot);
+    }
+}
+
+bool Hub::send_read(Slot& slot, replication::ReadOrder order) {
+    // Such a session has to learn which revision it was shown.
+    if (slot.session->allows_stale_reads()) {
+        return false;
+    }
+    const Arguments arguments = slot.arguments.views();
+    const KeyPositions positions(*slot.spec, arguments.size());
+    for (std::size_t i = 0; i < positions.count(); ++i) {
+        scratch_keys_.push_back(arguments[positions.at(i)]);
+    }
+    const bool is_sent = kv_.send_read(*slot.keyspace, scratch_keys_, order, &slot);
+    empty(scratch_keys_);
+    return is_sent;
+}
+
+void Hub::load_slowly(Slot& slot) {
     async::spawn(run_load(&slot));
+}
+
+void Hub::answer_read(Slot& slot, std::span<const std::optional<mvcc::Record>> records) {
+    std::size_t bytes = 0;
+    for (const std::optional<mvcc::Record>& record : records) {
+        scratch_records_.push_back(
+            {.present = record.has_value(), .record = record.value_or(mvcc::Record())});
+        bytes += scratch_records_.back().record.value.size();
+    }
+    slot.session->note_read_size(bytes);
+    Call call(*this, *slot.session, *slot.spec, slot.arguments.views(), slot.answer.reply);
+    call.use_loaded(scratch_records_);
+    const Outcome outcome = slot.spec->handler(call);
+    KVSTORE_ASSERT(outcome == Outcome::kReplied);
+    empty(scratch_records_);
 }
 
 async::Task<void> Hub::run_load(Slot* slot) {
@@ -236,21 +287,15 @@ async::Task<void> Hub::run_load(Slot* slot) {
     if (!found.ok()) {
         slot->answer.reply.status(found.status());
     } else if (slot->listener() != nullptr) {
-        std::vector<LoadedRecord> records;
-        std::size_t bytes = 0;
+        std::vector<std::optional<mvcc::Record>> records;
         for (const auto& value : *found) {
-            LoadedRecord& record = records.emplace_back();
+            std::optional<mvcc::Record>& record = records.emplace_back();
             if (value) {
-                record = {.present = true, .record = value->record};
-                record.record.value = value->value;
-                bytes += value->value.size();
+                record = value->record;
+                record->value = value->value;
             }
         }
-        slot->session->note_read_size(bytes);
-        Call call(*this, *slot->session, *slot->spec, slot->arguments.views(), slot->answer.reply);
-        call.use_loaded(records);
-        const Outcome outcome = slot->spec->handler(call);
-        KVSTORE_ASSERT(outcome == Outcome::kReplied);
+        answer_read(*slot, records);
     }
     slot->finish();
 }
@@ -288,7 +333,7 @@ async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transactio
         Bytes key = watched.key;
         const auto found =
             co_await kv_.get(kv::CallContext(), watched.keyspace, std::move(key), Revision());
-        if (watched.keyspace->is_dropped()) {
+        if (watched.keyspace->is_dropped() || found.status().code() == Code::kNotFound) {
             co_return true;  // one that was made in its place has other revisions
         }
         KVSTORE_CO_TRY_OK(found.status());
@@ -419,7 +464,7 @@ void Hub::pause_for(Duration span, Pause what) {
     if (pause_timer_ != env::TimerId()) {
         env().clock.cancel_timer(std::exchange(pause_timer_, env::TimerId()));
     }
-    pause_ = span > Duration::zero() ? what : Pause::kNone;
+    pause_ = span > Duration::zero() && !are_timers_over_ ? what : Pause::kNone;
     if (pause_ != Pause::kNone) {
         pause_timer_ = env().clock.start_timer(env().clock.now() + span, [this] {
             pause_timer_ = env::TimerId();
@@ -451,7 +496,7 @@ void Hub::configure(std::string_view name, std::string_view value) {
     configuration_.set(name, value);
     if (name == "maxclients") {
         options_.connections_max = configuration_.number(name);
-    } else if (name == "maxmemory") {
+    } else if (name == "maxmemory" && kv_.is_home()) {
         kv_.limit_memory(configuration_.number(name));
     } else if (name == "timeout") {
         env().clock.cancel_timer(std::exchange(idle_timer_, env::TimerId()));
@@ -463,7 +508,7 @@ void Hub::configure(std::string_view name, std::string_view value) {
 void Hub::end_idle_sessions() {
     constexpr std::uint64_t kMillisecondsPerSecond = 1000;
     const std::uint64_t patience = configuration_.number("timeout") * kMillisecondsPerSecond;
-    if (patience == 0) {
+    if (patience == 0 || are_timers_over_) {
         return;
     }
     for_each_session([&](Session& session) {
@@ -490,6 +535,13 @@ void Hub::count_error(std::string_view error) {
     }
 }
 
+Totals Hub::totals() {
+    return {.statistics = statistics_,
+            .commands_per_second = rate_.per_second(turn_ms()),
+            .commands = command_statistics_,
+            .errors = errors_};
+}
+
 void Hub::reset_statistics() {
     statistics_ = {};
     errors_.clear();
@@ -501,13 +553,22 @@ void Hub::reset_statistics() {
 RespServer::RespServer(kv::Kv& kv,
                        env::ClientBudget& budget,
                        Options options,
-                       metrics::Registry& registry)
-    : hub_(std::make_unique<Hub>(kv, budget, std::move(options), registry)) {}
+                       metrics::Registry& registry,
+                       const RespServer* home)
+    : hub_(std::make_unique<Hub>(
+          kv, budget, std::move(options), registry, home != nullptr ? home->hub_.get() : nullptr)) {
+}
 
 RespServer::~RespServer() = default;
 
 std::unique_ptr<env::ConnectionHandler> RespServer::accept(env::Connection& connection) {
     return hub_->accept(connection);
+}
+
+async::Task<std::size_t> RespServer::move_sessions(env::CoreId from,
+                                                   env::CoreId to,
+                                                   env::MoveOrder order) {
+    return hub_->move_sessions(from, to, order);
 }
 
 async::Task<void> RespServer::stop() {

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,11 +16,11 @@
 #include "async/task.h"
 #include "base/time.h"
 #include "env/network.h"
+#include "env/on_core.h"
 #include "frontend/resp/command.h"
-#include "frontend/resp/internal/access_times.h"
+#include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
-#include "frontend/resp/internal/cursors.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/reply_writer.h"
@@ -73,11 +74,26 @@ struct Statistics {
     std::uint64_t errors = 0;
 };
 
+// What INFO counts, of one core or of several.
+struct Totals {
+    Statistics statistics;
+    std::uint64_t commands_per_second = 0;
+    std::vector<CommandStatistics> commands;  // by CommandTable::number_of()
+    std::map<std::string, std::uint64_t, std::less<>> errors;
+
+    void add(const Totals& other);
+};
+
 // Lifetime  Owned by the server. stop() before destruction.
 // Runs on   One core.
 class Hub final : public ErrorCounter {
 public:
-    Hub(kv::Kv& kv, env::ClientBudget& budget, Options options, metrics::Registry& registry);
+    // `home` is the home core's hub; null on the home core.
+    Hub(kv::Kv& kv,
+        env::ClientBudget& budget,
+        Options options,
+        metrics::Registry& registry,
+        const Hub* home);
     virtual ~Hub();
     Hub(const Hub&) = delete;
     Hub& operator=(const Hub&) = delete;
@@ -96,6 +112,22 @@ public:
     // Since some moment, as of this turn; cheap.
     [[nodiscard]] std::uint64_t turn_ms();
 
+    // ---- other cores (hub_cores.cc) ----
+
+    [[nodiscard]] bool is_only() const { return assembly_->hubs.size() == 1; }
+    [[nodiscard]] Assembly& assembly() { return *assembly_; }
+    // Only the home core may call into it.
+    [[nodiscard]] Hub& home() { return *assembly_->hubs.front(); }
+    // Returns: what `function` returns on the home core.
+    template <typename Function>
+    auto call_at_home(Function function) {
+        return env::call_on_core(&env(), env::kHomeCore, std::move(function));
+    }
+    // Calls `work` with the hub of each core, on that core. The calls may run at the same time.
+    async::Task<void> call_on_all(Callback<void(Hub& hub)> work);
+    // As RespServer::move_sessions().
+    async::Task<std::size_t> move_sessions(env::CoreId from, env::CoreId to, env::MoveOrder order);
+
     // ---- slots ----
 
     Slot& take_slot();
@@ -108,6 +140,12 @@ public:
 
     // Reads the keys of the slot's command, and runs its handler on the records.
     void load(Slot& slot);
+    // The same by a packet to the shard's core. Returns: false when it was not sent.
+    bool send_read(Slot& slot, replication::ReadOrder order);
+    // The same by a coroutine, which can wait.
+    void load_slowly(Slot& slot);
+    // Runs the handler of the slot's command on the records of its keys.
+    void answer_read(Slot& slot, std::span<const std::optional<mvcc::Record>> records);
     void start(Slot& slot,
                Arguments arguments,
                kv::KeyspaceHandle keyspace,
@@ -122,8 +160,17 @@ public:
 
     // ---- clients ----
 
-    [[nodiscard]] Session* first_session() { return first_session_; }
-    [[nodiscard]] std::size_t session_count() const { return session_count_; }
+    // Of this core, the newest first. `action` may end the session.
+    template <typename Action>
+    void for_each_session(Action action) {
+        for (Session* session = first_session_; session != nullptr;) {
+            Session* const next = session->next;  // closing may remove it
+            if (!session->has_moved()) {
+                action(*session);
+            }
+            session = next;
+        }
+    }
     void remove(Session& session);
     // Calls session.resume() from the run queue.
     void resume_later(Session& session);
@@ -137,8 +184,7 @@ public:
 
     // ---- settings and statistics ----
 
-    [[nodiscard]] AccessTimes& accesses() { return accesses_; }
-    [[nodiscard]] Cursors& cursors() { return cursors_; }
+    [[nodiscard]] AccessTimes& accesses() { return assembly_->accesses; }
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
     // CONFIG SET, and what follows from it. Requires: the configuration does not refuse it.
     void configure(std::string_view name, std::string_view value);
@@ -146,9 +192,7 @@ public:
     [[nodiscard]] CommandStatistics& statistics_of(const CommandSpec& spec) {
         return command_statistics_[CommandTable::number_of(spec)];
     }
-    [[nodiscard]] const std::map<std::string, std::uint64_t, std::less<>>& errors() const {
-        return errors_;
-    }
+    [[nodiscard]] Totals totals();
     void count_error(std::string_view error) override;
     void count_call(const CommandSpec& spec) {
         ++statistics_of(spec).calls;
@@ -158,20 +202,17 @@ public:
     }
     void count_write() { writes_total_.add(); }
     void reset_statistics();
-    // In the last second that is over.
-    [[nodiscard]] std::uint64_t commands_per_second() { return rate_.per_second(turn_ms()); }
     // By turn_ms().
     [[nodiscard]] std::uint64_t started_ms() const { return started_ms_; }
     [[nodiscard]] const std::string& run_id() const { return run_id_; }
-    // By now_ms().
-    [[nodiscard]] std::uint64_t& last_save_ms() { return last_save_ms_; }
     // Random, but not secret.
     [[nodiscard]] std::uint64_t random();
 
 private:
-    // `action` may end the session.
-    template <typename Action>
-    void for_each_session(Action action);
+    std::unique_ptr<Session> add_session(env::Connection& connection, std::uint64_t id);
+    async::Task<bool> call_on_all_in_turn(Callback<void(Hub& hub)> work);
+    std::vector<MovingSession> release_sessions(env::MoveOrder order);
+    void adopt(MovingSession moving);
     void resume_sessions();
     void end_overdue_requests();
     void end_idle_sessions();
@@ -190,20 +231,21 @@ private:
     Options options_;
     const bool applies_at_once_;
     Configuration configuration_;
-    AccessTimes accesses_;
-    Cursors cursors_;
+    const std::shared_ptr<Assembly> assembly_;
     bool is_stopping_ = false;
-    async::Event idle_;  // no session and no slot is left
+    bool are_timers_over_ = false;  // another core may still ask for a pause or a timeout
+    async::Event idle_;             // no session and no slot is left
 
     Slot* free_slots_ = nullptr;
     std::size_t free_slot_count_ = 0;
     std::size_t taken_slot_count_ = 0;
     mvcc::Command scratch_command_;
     Bytes scratch_reply_;
+    std::vector<ByteView> scratch_keys_;
+    std::vector<LoadedRecord> scratch_records_;
 
     Session* first_session_ = nullptr;
     std::size_t session_count_ = 0;
-    std::uint64_t last_session_id_ = 0;
     std::vector<Session*> to_resume_;
     bool is_resume_posted_ = false;
     Pause pause_ = Pause::kNone;
@@ -217,7 +259,6 @@ private:
     std::vector<CommandStatistics> command_statistics_;
     std::map<std::string, std::uint64_t, std::less<>> errors_;
     std::uint64_t started_ms_;
-    std::uint64_t last_save_ms_;
     std::uint64_t random_state_;
     std::string run_id_;
 

@@ -502,7 +502,7 @@ bool Session::run_first(const CommandSpec& spec, Arguments arguments) {
 }
 
 bool Session::run_behind_others(const CommandSpec& spec, Arguments arguments) {
-    if (spec.kind == CommandKind::kRead && pending_writes_ > 0) {
+    if (spec.kind == CommandKind::kRead && (pending_writes_ > 0 || reads_in_turn_ > 0)) {
         defer(spec, arguments);
         return true;
     }
@@ -568,6 +568,7 @@ void Session::on_slot_done(Slot& slot) {
     if (slot.state == Slot::State::kPending) {
         --pending_writes_;
     }
+    reads_in_turn_ -= slot.is_read_in_turn ? 1U : 0U;
     slot.state = Slot::State::kDone;
     if (is_awaiting_) {
         is_awaiting_ = false;  // it was the only one
@@ -630,10 +631,26 @@ Slot& Session::push_read(const CommandSpec& spec, Arguments arguments, Slot::Sta
 
 void Session::defer(const CommandSpec& spec, Arguments arguments) {
     Slot& slot = push_read(spec, arguments, Slot::State::kDeferred);
+    bool is_in_order = reads_in_order(*keyspace_);
+    if (is_in_order && !hub_.kv().is_home() && !planted_bug(PlantedBug::kCoreReadsTheNewest)) {
+        // An uncertain read before it may be a transaction that is not proposed yet.
+        if (uncertain_reads_ == 0 && hub_.send_read(slot, replication::ReadOrder::kInTurn)) {
+            slot.state = Slot::State::kRunning;
+            slot.is_read_in_turn = true;
+            ++reads_in_turn_;
+            return;
+        }
+        is_in_order = false;
+    }
     ++deferred_reads_;
-    if (!reads_in_order(*keyspace_) && !planted_bug(PlantedBug::kRespWritesOvertakeReads)) {
+    if (!is_in_order && !planted_bug(PlantedBug::kRespWritesOvertakeReads)) {
         hold_writes_behind(slot);
     }
+}
+
+bool Session::may_read_across(const CommandSpec& spec, std::size_t size) const {
+    const bool is_of_one_key = spec.first_key == spec.last_key || size == 2;
+    return spec.kind != CommandKind::kRead || (is_of_one_key && uncertain_reads_ == 0);
 }
 
 void Session::hold_writes_behind(Slot& slot) {
@@ -713,6 +730,7 @@ Outcome Session::propose(const CommandSpec& spec,
     Slot& slot = push_write(spec);
     slot.finisher = &finisher;
     slot.answer.number = number;
+    expect_across(slot, command);
     return submitted(slot, hub_.kv().submit(*keyspace_, command, &slot, &slot.shard));
 }
 
@@ -731,6 +749,7 @@ Outcome Session::propose_transaction(Slot& slot) {
         return Outcome::kSubmitted;
     }
     const kv::Keyspace& keyspace = *slot.transaction->keyspace();
+    expect_across(slot, slot.transaction->command());
     return submitted(slot,
                      hub_.kv().submit(keyspace, slot.transaction->command(), &slot, &slot.shard));
 }

@@ -3,7 +3,8 @@
 // While nothing is under way, a reply goes straight to the output. Otherwise each command has a
 // slot in a list, and replies leave from its front. Writes are proposed as they are parsed, so a
 // whole pipeline shares one group commit; a read behind a pending write waits for it, and runs
-// inside its completion, before a later write of the connection can be applied.
+// inside its completion, before a later write of the connection can be applied. On another core than
+// the shard's, that completion comes too late, so the read travels behind the write instead.
 #pragma once
 
 #include <algorithm>
@@ -28,6 +29,7 @@
 namespace kvstore::resp {
 
 class Hub;
+struct MovingSession;
 
 // What CLIENT PAUSE holds back.
 enum class Pause : std::uint8_t { kNone, kWrites, kAll };
@@ -125,6 +127,19 @@ public:
     void give_up_request();
 
     [[nodiscard]] ReplyWriter writer(Bytes& to);
+
+    // ---- other cores (session_move.cc) ----
+
+    // Whether a read of so many arguments may look at the rows by itself. On another core than the
+    // shard's, it would see its keys at different moments, or overtake a read that is on its way.
+    [[nodiscard]] bool may_read_across(const CommandSpec& spec, std::size_t size) const;
+    // Counts a command as long as it is on its way to another core, which is more than its request.
+    void expect_across(Slot& slot, const mvcc::Command& command);
+    // Ends the session here, if it is between two requests and has no transaction.
+    std::optional<MovingSession> try_release();
+    // Goes on where the released session stood. Requires: this one is new.
+    void take_over(MovingSession& moved);
+    [[nodiscard]] bool has_moved() const { return has_moved_; }
 
     // ---- memory ----
 
@@ -229,6 +244,7 @@ private:
     // Reads whose moment is not settled when the next command is parsed, since they may have to
     // wait for the disk or for another shard: writes wait behind them, or they could see those.
     std::size_t uncertain_reads_ = 0;
+    std::size_t reads_in_turn_ = 0;  // on their way to the shard's core, behind writes
 
     std::shared_ptr<env::ClientAccount> account_;
     env::ClientFlow flow_;
@@ -249,7 +265,23 @@ private:
     bool is_closing_ = false;  // nothing more is parsed
     bool has_input_ended_ = false;
     bool is_draining_ = false;
+    bool has_moved_ = false;
     const Pause& pause_;  // of the core
+};
+
+// A session on its way to another core. It holds nothing of the core that it has left.
+struct MovingSession {
+    std::unique_ptr<env::DetachedConnection> stream;
+    std::uint64_t id = 0;
+    kv::KeyspaceInfo keyspace;
+    unsigned database = 0;
+    Protocol protocol = Protocol::kResp2;
+    ReplyMode reply_mode = ReplyMode::kOn;
+    kv::Consistency consistency = kv::Consistency::kLinearizable;
+    Duration max_staleness{};
+    kv::SessionToken seen;
+    Session::Facts facts;
+    std::size_t read_bytes = 0;
 };
 
 }  // namespace kvstore::resp

@@ -49,6 +49,26 @@ void Slot::on_failed(const Status& why) {
     finish();
 }
 
+void Slot::on_records(std::span<const std::optional<mvcc::Record>> records) {
+    if (listener() != nullptr) {
+        hub_.answer_read(*this, records);
+    }
+    finish();
+}
+
+void Slot::on_must_wait() {
+    if (listener() != nullptr) {
+        hub_.load_slowly(*this);
+    } else {
+        finish();
+    }
+}
+
+void Slot::on_read_failed(const Status& why) {
+    answer.reply.status(why);
+    finish();
+}
+
 void Slot::finish() {
     if (!reply.empty() && reply.front() == '-') {
         ++hub_.statistics_of(*spec).failed_calls;

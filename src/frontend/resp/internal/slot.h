@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <span>
 
 #include "base/bytes.h"
 #include "frontend/resp/command.h"
@@ -19,13 +21,13 @@ class Transaction;
 //
 // Lifetime  Owned by the core's pool. Between take and release it belongs to a session, or, after
 //           that has closed, to the proposal or coroutine that is under way and releases it.
-class Slot final : public replication::Proposal {
+class Slot final : public replication::Proposal, public replication::KeysRead {
 public:
     enum class State : std::uint8_t {
         kDone,      // `reply` waits for its turn
         kPending,   // a write was proposed
         kDeferred,  // a read waits for the writes before it
-        kRunning,   // a coroutine will finish it
+        kRunning,   // a coroutine, or the reply of another core, will finish it
     };
 
     explicit Slot(Hub& hub);
@@ -34,6 +36,10 @@ public:
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
     void on_command(const mvcc::CommandResult& result) override;
     void on_failed(const Status& why) override;
+
+    void on_records(std::span<const std::optional<mvcc::Record>> records) override;
+    void on_must_wait() override;
+    void on_read_failed(const Status& why) override;
 
     // The reply is complete: takes its turn in the session, or, without one, is released.
     void finish();
@@ -45,6 +51,7 @@ public:
     State state = State::kDone;
     bool is_silent = false;          // CLIENT REPLY: the reply is dropped
     bool is_uncertain_read = false;  // counted by the session
+    bool is_read_in_turn = false;    // counted by the session
     // Both are counted by the session.
     std::size_t held_bytes = 0;      // arguments, transaction and reply
     std::size_t expected_bytes = 0;  // a write's proposal, or the likely size of a read

@@ -1,0 +1,168 @@
+"""A node on several threads: what only real cores can show."""
+
+import concurrent.futures
+import contextlib
+import itertools
+import os
+import re
+import resource
+import subprocess
+import threading
+import time
+import unittest
+
+from support import (
+    BINARY, BROKEN_CONNECTION, CONFIG_INVALID, OK, RedisError, ServerTestCase, clean_environment,
+    encode_command,
+)  # fmt: skip
+
+SHUFFLED = ("--cores", "4", "--connection-placement", "shuffle")
+IN_MEMORY = ("--default-engine", "memory", "--durability", "memory")
+SECONDS = float(os.environ.get("KVSTORE_SECONDS", "1.5"))
+
+
+def metric(server, name):
+    """The value of each series of that name."""
+    text = server.http("GET", "/metrics").data.decode()
+    return [float(value) for value in re.findall(rf"^{name}(?:{{.*}})? (\S+)$", text, re.MULTILINE)]
+
+
+def side_by_side(server, *clients):
+    """Calls each client again and again on a connection of its own. Returns: how often each ran."""
+    end = time.monotonic() + SECONDS
+
+    def repeat(client):
+        with server.redis() as redis:
+            for count in itertools.count(1):
+                client(redis, count)
+                if time.monotonic() >= end:
+                    return count
+
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+        return list(pool.map(repeat, clients))
+
+
+class Order(ServerTestCase):
+    def test_a_pipeline_reads_its_own_writes_and_none_behind_them(self):
+        def client(redis, count):
+            key, values = f"k{redis('CLIENT', 'ID')}", [b"%d.%d" % (count, i) for i in range(20)]
+            replies = redis.pipeline([c for v in values for c in (("SET", key, v), ("GET", key))])
+            self.assertEqual(replies[1::2], values)
+
+        for engine in ("memory", "lsm"):
+            with self.subTest(engine):
+                server = self.started(*SHUFFLED, "--default-engine", engine, data_dir=self.folder / engine)
+                side_by_side(server, *[client] * 4)
+
+    def test_no_reader_sees_a_part_of_a_command(self):
+        server = self.started("--cores", "3", "--connection-placement", "spread", *IN_MEMORY)
+        padding = [word for i in range(200) for word in (f"pad{i}", "")]
+
+        def write(redis, count):
+            redis.pipeline([("MSET", "x", -1, "x", count, *padding, "y", count)])
+
+        def read(redis, _):
+            values = [int(v or 0) for v in redis.pipeline([("GET", "x"), ("GET", "y")] * 200)]
+            self.assertEqual(values, sorted(values))
+            self.assertGreaterEqual(values[0], 0)
+
+        side_by_side(server, write, read, read)
+
+    def test_reads_go_on_while_their_database_is_dropped_again_and_again(self):
+        server = self.started(*SHUFFLED, *IN_MEMORY)
+
+        def drop(_, __):
+            server.http("DELETE", "/v1/keyspaces/redis%2F1")
+
+        def use(redis, _):
+            for reply in redis.pipeline([("SELECT", 1), ("SET", "k", "v"), *[("GET", "k")] * 100]):
+                if isinstance(reply, RedisError):
+                    self.assertRegex(str(reply), "dropped|closing|no keyspace|has just left|cannot be seen")
+                else:
+                    self.assertIn(reply, ("OK", b"v", None))
+
+        side_by_side(server, drop, use, use, use)
+
+        self.assertEqual(server.terminate(), OK)
+
+    def test_every_list_of_clients_is_complete_while_they_move(self):
+        server = self.started(*SHUFFLED, *IN_MEMORY)
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(server.redis()) for _ in range(20)]
+            ids = sorted(client("CLIENT", "ID") for client in clients)
+            while sum(metric(server, "kvstore_core_connections_moved_total")) < 40:
+                for client in clients:
+                    listed = re.findall(rb"^id=(\d+)", client("CLIENT", "LIST"), re.MULTILINE)
+                    self.assertEqual([int(number) for number in listed], ids)
+
+
+class Load(ServerTestCase):
+    def test_connections_that_all_came_to_one_core_spread_when_it_gets_busy(self):
+        _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        server = self.started("--cores", "2", "--connection-placement", "load", *IN_MEMORY)
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(server.redis()) for _ in range(min(9_000, most // 2))]
+            busy = clients[:8]
+            busy[0]("MSET", "a", "a" * 2000, "b", "b" * 2000)
+            end = time.monotonic() + 60
+            while not sum(metric(server, "kvstore_core_connections_moved_total")):
+                self.assertLess(time.monotonic(), end, "no connection has moved")
+                for client in busy:
+                    client.send_raw(encode_command("LCS", "a", "b", "LEN"))
+                self.assertEqual([client.read() for client in busy], [0] * len(busy))
+
+            self.assertIn(b"connected_clients:%d\r" % len(clients), busy[0]("INFO", "clients"))
+            self.assertEqual({client("PING") for client in clients}, {"PONG"})
+        self.assertEqual(len(metric(server, "kvstore_core_busy_seconds_total")), 2)
+
+    def test_stress_shares_its_operations_among_cores(self):
+        done = subprocess.run(
+            [BINARY, "stress", "--cores", "3", "--operations", "20000", "--keys", "100"],
+            capture_output=True, text=True, timeout=120, check=True, env=clean_environment(),
+        )  # fmt: skip
+        self.assertIn("20,000", done.stdout)
+
+
+class StartAndStop(ServerTestCase):
+    def count_until_it_ends(self, server, key, begun):
+        """Returns: the last count that was acknowledged."""
+        last = 0
+        with contextlib.suppress(*BROKEN_CONNECTION, RedisError), server.redis() as redis:
+            while True:
+                last = redis("INCR", key)
+                begun.set()
+        return last
+
+    def test_any_number_of_cores_finds_what_another_has_acknowledged(self):
+        server = self.server("--connection-placement", "shuffle")
+        keys, counts = ["a", "b", "c"], [0, 0, 0]
+        for cores, is_killed in ((8, True), (1, False), (2, False), (8, False), (1, True)):
+            server.start("--cores", str(cores))
+            with server.redis() as redis:
+                for value, count in zip(redis("MGET", *keys), counts, strict=True):
+                    self.assertIn(int(value or 0), (count, count + 1))
+            events = [threading.Event() for _ in keys]
+            with concurrent.futures.ThreadPoolExecutor(len(keys)) as pool:
+                counting = pool.map(self.count_until_it_ends, [server] * len(keys), keys, events)
+                has_begun = all(event.wait(30) for event in events)
+                code = server.kill() if is_killed else server.terminate()
+                counts = list(counting)
+            self.assertTrue(has_begun)
+            self.assertEqual(code, None if is_killed else OK)
+
+    def test_all_cores_are_the_cpus_that_the_process_may_use(self):
+        cpu = min(os.sched_getaffinity(0))
+        server = self.server("--cores", "all").start(preexec_fn=lambda: os.sched_setaffinity(0, {cpu}))
+
+        self.assertEqual(len(metric(server, "kvstore_core_busy_seconds_total")), 1)
+
+    def test_more_cores_than_cpus_get_a_warning_and_none_are_refused(self):
+        server = self.started("--cores", str(min(len(os.sched_getaffinity(0)) + 1, 256)))
+
+        self.assertIn("more cores than CPUs", server.log())
+        self.assert_refuses_to_start(self.server("--cores", "0"), CONFIG_INVALID, "--cores", "1 to 256")
+
+
+if __name__ == "__main__":
+    unittest.main()
