@@ -19,9 +19,9 @@ KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1"}
 ALL_STATES_SEEDS_MIN = 10_000
 # Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.
 DIRECTED_STATES = ("log-not-continued",)
-# All directed workloads together take about 45 CPU-seconds. The costly ones run one seed.
+# All directed workloads together take about a CPU-minute.
 DIRECTED_SEEDS = 2
-COSTLY_WORKLOADS = ("full-disks",)
+SEEDS_OF_WORKLOAD = {"full-disks": 1, "cores": 40}
 
 
 def storm(preset="dev", seeds=100, start=None, minutes=10):
@@ -53,7 +53,7 @@ def directed_workloads(preset: str, first: int, minutes: int = 10) -> Counts:
     counts = Counts()
     for path in sorted(CLUSTER_WORKLOAD.parent.glob("*.workload")):
         if path != CLUSTER_WORKLOAD:
-            seeds = 1 if path.stem in COSTLY_WORKLOADS else DIRECTED_SEEDS
+            seeds = SEEDS_OF_WORKLOAD.get(path.stem, DIRECTED_SEEDS)
             counts.add(run_workload(preset, path, first, seeds, minutes))
     return counts
 

@@ -67,6 +67,7 @@ constexpr std::array<Fault, kFaultKinds> kFaults{{
     {"cut-lead-again"},
     {"lost-write", kOnlyByName},
     {"misdirected-write", kOnlyByName},
+    {"core-stall", kOnlyByName},
 }};
 static_assert(!kFaults.back().name.empty(), "every kind has a name");
 

@@ -67,12 +67,15 @@ enum class FaultKind : std::uint8_t {
     // ---- disks that report a write as done ----
     kLostWrite,         // it never reaches the device
     kMisdirectedWrite,  // it reaches another place of its file
+    // ---- nodes with several cores ----
+    kCoreStall,  // one core takes no turn, while the others go on
     kCount,
 };
 inline constexpr std::size_t kFaultKinds = static_cast<std::size_t>(FaultKind::kCount);
 
 // Whether seeds draw it, and "all" means it. Others come only where they are named: the product
-// does not promise to survive them, or not yet.
+// does not promise to survive them, or not yet. A seed also draws kCoreStall where nodes have
+// several cores.
 [[nodiscard]] bool is_usual_fault(FaultKind kind) noexcept;
 
 // "power-loss", "crash-at-change", ...

@@ -12,6 +12,7 @@
 namespace kvstore::simulation {
 
 inline constexpr std::uint32_t kNodesMax = 7;
+inline constexpr std::uint32_t kCoresMax = 8;
 inline constexpr std::uint32_t kClientsMax = 64;
 inline constexpr std::uint32_t kKeysMax = 1'000;
 inline constexpr std::uint32_t kKeyspacesMax = 5;
@@ -51,6 +52,8 @@ struct Options {
     std::uint32_t nodes = 0;
     // Of them; nullopt: the seed decides.
     std::optional<std::uint32_t> joiners{};
+    // Each start of a node draws from 1 to so many.
+    std::uint32_t cores = 1;
     // While faults come; what follows (healing, judging) takes its own time. 0: the seed decides:
     // mostly some seconds, in which more goes wrong, seldom more than a minute.
     Duration length{};

@@ -217,6 +217,7 @@ struct Setting {
 constexpr std::array kSettings{
     Setting{"nodes", set_count<&Options::nodes, kNodesMax>},
     Setting{"joiners", set_joiners},
+    Setting{"cores", set_count<&Options::cores, kCoresMax>},
     Setting{"clients", set_count<&Options::clients, kClientsMax>},
     Setting{"keys", set_count<&Options::keys, kKeysMax>},
     Setting{"keyspaces", set_count<&Options::keyspaces, kKeyspacesMax>},
@@ -239,11 +240,12 @@ Status apply_line(Options& options, const Words& words) {
         names.push_back(each.name);
     }
     const std::string_view near = nearest_spelling(words[0], names);
-    return invalid(quoted(words[0]) + " is no setting" +
-                   (near.empty()
-                        ? ": nodes, joiners, clients, keys, keyspaces, length, pause, recovery, "
-                          "values, bounds, mix, faults"
-                        : ", did you mean " + quoted(near) + "?"));
+    return invalid(
+        quoted(words[0]) + " is no setting" +
+        (near.empty()
+             ? ": nodes, joiners, cores, clients, keys, keyspaces, length, pause, recovery, "
+               "values, bounds, mix, faults"
+             : ", did you mean " + quoted(near) + "?"));
 }
 
 }  // namespace

@@ -45,6 +45,21 @@ TEST_F(SimulatedCluster, SameSeedGivesTheSameTrace) {
     EXPECT_NE(once.trace_hash, simulation::run(12, half_a_minute()).trace_hash);
 }
 
+TEST_F(SimulatedCluster, SameSeedGivesTheSameTraceOnSeveralCores) {
+    simulation::Options options;
+    options.nodes = 3;
+    options.cores = 4;
+    options.length = std::chrono::seconds(10);
+    options.value_bytes = 100;
+    options.faults = {{simulation::FaultKind::kCoreStall, simulation::FaultKind::kRollingRestart}};
+
+    const simulation::Report once = simulation::run(11, options);
+
+    EXPECT_EQ(once.violation, "");
+    EXPECT_GT(once.faults[static_cast<std::size_t>(simulation::FaultKind::kCoreStall)], 0U);
+    EXPECT_EQ(once.trace_hash, simulation::run(11, options).trace_hash);
+}
+
 TEST_F(SimulatedCluster, WithoutFaultsNothingFails) {
     simulation::Options options = half_a_minute();
     options.faults.emplace();

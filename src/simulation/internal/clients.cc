@@ -71,6 +71,12 @@ Operation read_of(const Bytes& key) {
     return read;
 }
 
+template <typename AnyAttempt>
+void call_on_next_core(Member& member, std::shared_ptr<AnyAttempt> attempt) {
+    const env::CoreId core = member.next_core();
+    member.host->spawn(call_directly(&member.node->kv(core), std::move(attempt)), core);
+}
+
 }  // namespace
 
 struct Clients::Client {
@@ -376,7 +382,7 @@ void Clients::send(Client& client, Member& member, Deed deed) {
         attempt->finish(never_answered(kind));
     });
     if (client.protocol == Protocol::kDirect) {
-        member.host->spawn(call_directly(&member.node->kv(), std::move(attempt)));
+        call_on_next_core(member, std::move(attempt));
         return;
     }
     const std::uint16_t port = client.protocol == Protocol::kResp ? kRespPort : kHttpPort;
@@ -471,7 +477,7 @@ void Clients::send_one_of(const std::shared_ptr<Burst>& burst, Client& client, M
     };
     world_.after(patience_max_ + kGiveUp,
                  [attempt] { attempt->finish(never_answered(OperationKind::kWrite)); });
-    member.host->spawn(call_directly(&member.node->kv(), std::move(attempt)));
+    call_on_next_core(member, std::move(attempt));
 }
 
 // ---- several keys ----
@@ -575,7 +581,7 @@ void Clients::send_widely(Client& client, Member& member, WideKind kind) {
         client.host->spawn(client.remote->call({.host = member.name, .port = kRespPort}, attempt));
         return;
     }
-    member.host->spawn(call_directly(&member.node->kv(), std::move(attempt)));
+    call_on_next_core(member, std::move(attempt));
 }
 
 void Clients::finish_widely(Client& client,
@@ -614,7 +620,7 @@ void Clients::ask(Member& member, Operation question, Callback<void(const Answer
     world_.after(std::chrono::seconds(3), [attempt, kind = attempt->question.kind] {
         attempt->finish(never_answered(kind));
     });
-    member.host->spawn(call_directly(&member.node->kv(), std::move(attempt)));
+    call_on_next_core(member, std::move(attempt));
 }
 
 }  // namespace kvstore::simulation::internal

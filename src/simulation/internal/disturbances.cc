@@ -8,7 +8,8 @@ bool Disturbances::is_sound(const Member& member) const {
     const bool has_sound_disk =
         !member.disk_misbehaves &&
         (!member.mended || world_.now() >= *member.mended + Fleet::kLastCalls);
-    return member.is_up() && !member.is_paused() && has_sound_disk;
+    const bool is_stalled = world_.now() < member.stalled_until;
+    return member.is_up() && !member.is_paused() && !is_stalled && has_sound_disk;
 }
 
 bool Disturbances::are_connected(const Member& one, const Member& other) {

@@ -119,6 +119,7 @@ void Faults::begin(FaultKind kind, Duration span) {
         case FaultKind::kKill: return crash_one(kind, span);
         case FaultKind::kKillAll: return crash_all(span);
         case FaultKind::kPause: return pause_one(span);
+        case FaultKind::kCoreStall: return stall_core();
         case FaultKind::kCrashAtChange: return crash_at_change();
         case FaultKind::kCrashInRecovery: return crash_in_recovery();
         case FaultKind::kIsolate:
@@ -255,6 +256,20 @@ void Faults::pause_one(Duration span) {
     fleet_.pause(*member);
     const Duration pause = random_.chance(1, 4) ? span + some(0, 10'000) : span;
     end_after(pause, [this, member] { fleet_.resume(*member); });
+}
+
+// Healing cannot end a stall, so it is shorter than the time that nodes have to recover.
+void Faults::stall_core() {
+    Member* const member = choose(&Member::is_running);
+    if (member == nullptr || member->host->env().cores.count() == 1) {
+        return;
+    }
+    strike(FaultKind::kCoreStall, member->name);
+    const auto core = static_cast<std::uint32_t>(random_.below(member->host->env().cores.count()));
+    const Duration span = some(1, 2'000);
+    member->host->stall(env::CoreId(core), span);
+    member->stalled_until =
+        std::max(member->stalled_until, world_.now() + span + Fleet::kLookInterval);
 }
 
 void Faults::crash_at_change() {

@@ -53,6 +53,7 @@ private:
     void crash_one(FaultKind kind, Duration span);
     void crash_all(Duration span);
     void pause_one(Duration span);
+    void stall_core();
     void crash_at_change();
     void crash_in_recovery();
     void cut(FaultKind kind, Duration span);

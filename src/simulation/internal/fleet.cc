@@ -30,6 +30,7 @@ server::Config common_config(Random& random, std::uint32_t count) {
     config.default_history =
         random.chance(1, 2) ? Duration(0) : Duration(std::chrono::milliseconds(2'000));
     config.performance_log_interval = Duration(0);
+    config.connection_placement = server::Placement::kShuffle;
     return config;
 }
 
@@ -66,6 +67,7 @@ Fleet::Fleet(sim::World& world,
     server::Config common = common_config(random, founders + joiners);
     if (plan != nullptr) {
         draw_bounds(random, *plan, common);
+        cores_max_ = plan->cores_max;
     }
     std::string list;
     for (std::uint32_t i = 1; i <= founders; ++i) {
@@ -124,6 +126,13 @@ void Fleet::fail(std::string what) {
 void Fleet::start(Member& member) {
     if (member.state != State::kDown || member.holds > 0 || !member.is_member) {
         return;
+    }
+    if (cores_max_ > 1) {
+        // A new machine runs an empty program of one core.
+        if (member.host->is_up()) {
+            world_.crash(*member.host, sim::CrashKind::kKill);
+        }
+        member.host->set_core_count(static_cast<std::uint32_t>(random_.between(1, cores_max_)));
     }
     if (!member.host->is_up()) {
         world_.restart(*member.host);

@@ -36,6 +36,12 @@ struct Member {
     bool has_been_up = false;      // one that joins disturbs nobody before
     MonotonicTime up_since;        // the end of its latest start
     std::uint64_t pause_life = 0;  // the life in which it is paused; 0: it is not
+    MonotonicTime stalled_until;   // one of its cores
+    std::uint32_t visit_count = 0;
+    // The core for the next call that a client makes without a connection. Requires: is_up().
+    [[nodiscard]] env::CoreId next_core() {
+        return env::CoreId(visit_count++ % host->env().cores.count());
+    }
     // Its disk may have lost what it promised: by a flipped bit, or all of it.
     bool is_damaged = false;
     // Faults: one that waits for a call of its disk, and how many had failed when it was prepared.
@@ -148,6 +154,7 @@ private:
     Random& random_;
     std::vector<std::unique_ptr<Member>> members_;
     std::vector<std::unique_ptr<Member>> lost_;
+    std::uint32_t cores_max_ = 1;
     std::uint32_t twin_count_ = 0;
     std::string failure_;
     std::uint64_t start_count_ = 0;
