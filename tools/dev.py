@@ -2,6 +2,7 @@
 """The code behind ./dev. Each command prints the commands that it runs."""
 
 import argparse
+import os
 import sys
 
 import dev_bench
@@ -18,6 +19,8 @@ import dev_stats
 import dev_test
 import dev_tour
 from dev_common import Counts, Failure
+
+CORES_HELP = "every real server runs so many cores, and its connections keep moving"
 
 
 def parser():
@@ -38,6 +41,7 @@ def parser():
     add.add_argument("--rewrite", action="store_true", help="update the golden scripts")
     add.add_argument("--preset", default="dev", choices=["dev", "asan", "tsan", "fuzz"])
     add.add_argument("--repeat", type=int, default=1, help="run them this many times")
+    add.add_argument("--cores", type=int, help=CORES_HELP)
     add = command("lint", "layers, source rules, promises, format; --tidy adds clang-tidy")
     add.add_argument("--tidy", action="store_true", help="clang-tidy on new files and changed lines")
     add.add_argument("--all", action="store_true", help="clang-tidy on every file")
@@ -52,6 +56,7 @@ def parser():
     add = command("chaos", "faults on three real nodes under load, judged by kvstore verify")
     add.add_argument("--minutes", type=float, default=5)
     add.add_argument("--seed", type=int, help="which faults; the next round takes the next one")
+    add.add_argument("--cores", type=int, help=CORES_HELP)
     add = command("fuzz", "run a fuzz target, all, or list")
     add.add_argument("target")
     add.add_argument("--seconds", type=int, default=60)
@@ -107,6 +112,8 @@ def dispatch(options):
         return dev_ci.ci()
     if command not in {"new", "stats"}:
         dev_setup.setup(verbose=command == "setup")
+    if getattr(options, "cores", None):
+        os.environ.update(dev_test.cores_settings(options.cores))
     if command == "build":
         return dev_build.build(options.preset, options.targets)
     if command == "test":

@@ -110,6 +110,11 @@ def test_settings(preset, seed=None, rewrite=False):
     return settings
 
 
+def cores_settings(cores: int) -> dict[str, str]:
+    """The scripts hand these on to their servers."""
+    return {"KVSTORE_CORES": str(cores), "KVSTORE_CONNECTION_PLACEMENT": "shuffle"}
+
+
 def test(name=None, pattern=None, preset="dev", seed=None, rewrite=False, without=(), repeat=1):
     """Builds and runs; returns Counts. Nothing here raises because a test failed."""
     plan = Plan(name, without)

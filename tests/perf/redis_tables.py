@@ -4,6 +4,7 @@ import csv
 import statistics
 import subprocess
 from dataclasses import dataclass
+from typing import Any
 
 from servers import Ours, Redis
 
@@ -26,7 +27,9 @@ class Sample:
     p99: float
 
 
-def measure(server, words, operations, clients=CLIENTS, pipeline=1, size=100):
+def measure(
+    server: Any, words: list[str], operations: int, clients: int = CLIENTS, pipeline: int = 1, size: int = 100
+) -> Sample:
     """One run of redis-benchmark."""
     before, ticks_before = server.cpu_seconds(), server.cpu_ticks()
     done = subprocess.run(
@@ -81,7 +84,7 @@ class Pair:
             server.stop()
 
 
-def fill(pair, size=100):
+def fill(pair: list[Any], size: int = 100) -> None:
     for server in pair:
         measure(server, ["-t", "set"], KEYS * 4, pipeline=16, size=size)
 

@@ -55,7 +55,7 @@ def arguments(words=None):
     return options
 
 
-def machine():
+def machine() -> str:
     cpu = next((line.split(":", 1)[1].strip() for line in open("/proc/cpuinfo") if "model name" in line), "?")
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
     kernel = ".".join(platform.release().split(".")[:2])
@@ -67,7 +67,7 @@ def machine():
     )
 
 
-def load():
+def load() -> str:
     return " ".join(f"{value:.1f}" for value in os.getloadavg())
 
 

@@ -72,7 +72,7 @@ class Measured:
 
 
 class Ours(Measured):
-    def __init__(self, binary, folder, engine, durability):
+    def __init__(self, binary: str, folder: pathlib.Path, engine: str, durability: str) -> None:
         any_port = "127.0.0.1:0"
         self.data = pathlib.Path(folder) / "data"
         super().__init__(
@@ -93,7 +93,7 @@ class Ours(Measured):
 
 
 class Redis(Measured):
-    def __init__(self, folder, durability):
+    def __init__(self, folder: pathlib.Path, durability: str) -> None:
         with socket.socket() as probe:
             probe.bind(("127.0.0.1", 0))
             port = probe.getsockname()[1]
