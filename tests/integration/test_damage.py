@@ -1,6 +1,7 @@
 """Damaged files: no wrong byte is ever served. The server refuses to start, or the read is an error."""
 
 import random
+import shutil
 import subprocess
 import time
 import unittest
@@ -175,6 +176,18 @@ class Damage(ServerTestCase):
                 self.flip(path, offset)
                 self.assert_never_served(server)
                 self.restore(server, originals)
+
+    def test_a_server_whose_directory_was_removed_takes_no_more_writes_and_still_shows_its_keys(self):
+        server = self.filled()
+        shutil.rmtree(server.data_dir)
+        with server.redis() as redis:
+            with self.assertRaises(RedisError):
+                for _ in range(100):
+                    redis("SET", "late", "value")
+                    time.sleep(0.05)
+            self.assertEqual(redis("GET", "key7"), value_of(7))
+        self.assertEqual(server.http("GET", "/readyz").status, 503)
+        self.assertIn("was removed or moved under the running server", server.log())
 
     def restore(self, server, originals):
         for path in server.data_dir.rglob("*"):

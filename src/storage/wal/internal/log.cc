@@ -269,6 +269,7 @@ async::Task<void> Log::write_next() {
         recycle_released();
         start_sync_timer();
         start_quiet_timer();
+        watch_folder();
     }
     gate_.leave();
 }

@@ -148,6 +148,10 @@ private:
     async::Task<Status> write_mark();
     async::Task<void> write_quiet_mark();
 
+    // ---- noticing that the folder was removed ----
+    void watch_folder();
+    async::Task<void> look_for_folder();
+
     // ---- segments ----
     void prepare_ahead();
     async::Task<void> prepare_next();
@@ -197,6 +201,7 @@ private:
     env::TimerId quiet_timer_;
     env::TimerId retry_timer_;
     MonotonicTime last_write_;
+    MonotonicTime next_look_;
 
     WalStatistics statistics_;
 };

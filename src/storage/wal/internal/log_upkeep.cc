@@ -18,6 +18,9 @@ constexpr Duration kQuietSpan = std::chrono::milliseconds(100);
 // How often a segment that found no space is tried again.
 constexpr Duration kSpaceRetrySpan = std::chrono::seconds(1);
 
+// How often a log that is written looks whether its folder is still there.
+constexpr Duration kLookSpan = std::chrono::seconds(1);
+
 }  // namespace
 
 // ---- syncing ----
@@ -213,6 +216,29 @@ async::Task<void> Log::run_recycling() {
         retry_now();
     }
     gate_.leave();
+}
+
+// ---- the folder ----
+
+// Linux lets writes to a removed file succeed. Nobody removes a simulated one.
+void Log::watch_folder() {
+    if (last_write_ < next_look_) {
+        return;
+    }
+    next_look_ = last_write_ + kLookSpan;
+    if (!env_->disk.native_path(pool_->directory()).empty()) {
+        gate_.spawn(look_for_folder());
+    }
+}
+
+async::Task<void> Log::look_for_folder() {
+    const Result<bool> is_there = co_await env_->disk.exists(pool_->directory());
+    if (is_there.ok() && !*is_there) {
+        fail({Code::kIoError,
+              env_->disk.native_path(pool_->directory()) +
+                  " was removed or moved under the running server; put it back and start again, or "
+                  "export what the server still holds"});
+    }
 }
 
 // ---- the end ----

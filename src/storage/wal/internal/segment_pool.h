@@ -65,6 +65,7 @@ public:
     // Ends a preparation that is under way at its next step.
     void stop() { is_stopping_ = true; }
 
+    [[nodiscard]] const std::string& directory() const { return directory_; }
     // How many segments have been made anew, and made of free ones.
     [[nodiscard]] std::uint64_t created_count() const { return created_count_; }
     [[nodiscard]] std::uint64_t reused_count() const { return reused_count_; }
