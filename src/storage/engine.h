@@ -162,8 +162,9 @@ public:
 
     // Brings the records of these keys of kCurrent to where find() sees them, until the next
     // commit, so that applying commands does not block.
-    // Errors: kCorruption, kIoError.
-    virtual async::Task<Status> prefetch(std::vector<Bytes> keys) = 0;
+    // Errors: kTooLarge: those on the disk have more than `bytes_max`; none was brought.
+    //         kCorruption, kIoError.
+    virtual async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) = 0;
 
     // As find(), and blocks the core on the disk where it must (counted): the last resort of apply
     // when a prefetched record was dropped again.

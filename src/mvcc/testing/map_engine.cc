@@ -168,7 +168,7 @@ async::Task<Result<std::optional<Bytes>>> MapEngine::load(Table table, Bytes key
     co_return value;
 }
 
-async::Task<Status> MapEngine::prefetch(std::vector<Bytes> keys) {
+async::Task<Status> MapEngine::prefetch(std::vector<Bytes> keys, std::size_t /*bytes_max*/) {
     prefetched_.insert(keys.begin(), keys.end());
     co_return Status();
 }

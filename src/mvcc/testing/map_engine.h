@@ -46,7 +46,7 @@ public:
     storage::Lookup find(storage::Table table, ByteView key, ByteView* value) override;
     async::Task<Result<std::optional<Bytes>>> load(storage::Table table, Bytes key) override;
     [[nodiscard]] bool is_resident() const override { return resident_; }
-    async::Task<Status> prefetch(std::vector<Bytes> keys) override;
+    async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) override;
     Result<bool> find_blocking(storage::Table table, ByteView key, ByteView* value) override;
     [[nodiscard]] std::unique_ptr<storage::View> view() override;
     [[nodiscard]] bool view_blocks() const override { return false; }

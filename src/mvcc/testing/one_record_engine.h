@@ -25,7 +25,9 @@ public:
         co_return std::optional<Bytes>();
     }
     [[nodiscard]] bool is_resident() const override { return true; }
-    async::Task<Status> prefetch(std::vector<Bytes> /*keys*/) override { co_return Status(); }
+    async::Task<Status> prefetch(std::vector<Bytes> /*keys*/, std::size_t /*bytes_max*/) override {
+        co_return Status();
+    }
     Result<bool> find_blocking(storage::Table table, ByteView key, ByteView* value) override {
         return find(table, key, value) == storage::Lookup::kFound;
     }

@@ -1,6 +1,7 @@
 #include "replication/strong/apply_loop.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -89,7 +90,13 @@ async::Task<void> ApplyLoop::apply_with_prefetch() {
                 mvcc::collect_keys(command, keys);
             }
         }
-        const Status fetched = co_await engine_->prefetch(std::move(keys));
+        // One command is applied whole, whatever it reads.
+        const std::size_t bytes_max = count > 1 ? kPrefetchBytesMax : SIZE_MAX;
+        const Status fetched = co_await engine_->prefetch(std::move(keys), bytes_max);
+        if (fetched.code() == Code::kTooLarge && count > 1) {
+            count_max = std::max<std::size_t>(count / 4, 1);
+            continue;
+        }
         if (!fetched.ok()) {
             fail(fetched);
             break;

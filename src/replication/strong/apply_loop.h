@@ -53,6 +53,7 @@ class ApplyLoop final : private async::TurnEndHook {
 public:
     // How many commands are applied between two commits of an engine that is slow.
     static constexpr std::size_t kBatchCommandsMax = 512;
+    static constexpr std::size_t kPrefetchBytesMax = 16U << 20U;
 
     ApplyLoop(env::Env& env, ApplyOwner& owner);
     ApplyLoop(const ApplyLoop&) = delete;

@@ -1,7 +1,8 @@
-// An entry that cannot be applied, and the proposal that waits for it.
+// An entry that cannot be applied, and entries that read more than fits in memory together.
 #include "replication/strong/apply_loop.h"
 
 #include <memory>
+#include <string>
 #include <utility>
 
 #include <gtest/gtest.h>
@@ -41,6 +42,19 @@ async::Task<bool> apply(ApplyLoop* loop, raft::Entry entry) {
     co_return true;
 }
 
+async::Task<bool> apply_puts(ApplyLoop* loop, std::uint64_t count) {
+    for (std::uint64_t index = 1; index <= count; ++index) {
+        const std::string key = std::to_string(index);
+        Bytes command;
+        mvcc::encode_command(Version(index, 0), put_of(key, "v"), command);
+        loop->push({.term = Term(1),
+                    .index = Index(index),
+                    .data = raft::Payload::copy_of(PayloadArena().seal(command).view())});
+    }
+    loop->run();
+    co_return true;
+}
+
 async::Task<bool> stop(ApplyLoop* loop) {
     co_await loop->stop();
     co_return true;
@@ -73,6 +87,28 @@ TEST(ApplyLoop, AnswersTheProposalOfAnEntryThatWasDamagedInMemory) {
         EXPECT_EQ(owner.failure.code(), Code::kCorruption);
         EXPECT_EQ(told.failure.code(), Code::kCorruption);
         EXPECT_EQ(told.failure.effect(), Effect::kUnknown) << "other replicas may apply it";
+        EXPECT_TRUE(world.block_on(machine, stop(&loop)));
+    }
+}
+
+TEST(ApplyLoop, BringsLargeRecordsAFewAtATime) {
+    for (const std::size_t mebibytes : {1U, 100U}) {
+        sim::World world(1);
+        sim::Host& machine = world.add_host("n1");
+        SlowEngineFaults faults;
+        faults.value_bytes = mebibytes << 20U;
+        SlowEngine engine(machine.env().clock, faults);
+        const std::unique_ptr<mvcc::Shard> shard =
+            *world.block_on(machine, mvcc::Shard::open(&engine, /*history_ms=*/0));
+        Owner owner;
+        ApplyLoop loop(machine.env(), owner);
+        loop.attach(&engine, shard.get(), GroupMeta{.term = Term(1), .conf = {}});
+
+        world.block_on(machine, apply_puts(&loop, 200));
+        world.run_for(std::chrono::milliseconds(10));
+
+        EXPECT_EQ(loop.applied(), Index(200));
+        EXPECT_LE(faults.prefetched_count_max, std::max<std::size_t>(16 / mebibytes, 1));
         EXPECT_TRUE(world.block_on(machine, stop(&loop)));
     }
 }

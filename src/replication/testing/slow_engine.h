@@ -2,6 +2,8 @@
 // a test wants it.
 #pragma once
 
+#include <algorithm>
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -21,7 +23,9 @@ struct SlowEngineFaults {
     Status prefetch;
     Status persist;
     storage::TableFill fill;
+    std::size_t value_bytes = 0;  // that prefetch() counts for each key
     // What happened.
+    std::size_t prefetched_count_max = 0;
     int persist_count = 0;
     int waited_commit_count = 0;
 };
@@ -47,10 +51,14 @@ public:
         return rows_->load(table, std::move(key));
     }
     [[nodiscard]] bool is_resident() const override { return rows_->is_resident(); }
-    async::Task<Status> prefetch(std::vector<Bytes> keys) override {
+    async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) override {
         co_await wait();
         KVSTORE_CO_TRY_OK(faults_.prefetch);
-        co_return co_await rows_->prefetch(std::move(keys));
+        if (keys.size() * faults_.value_bytes > bytes_max) {
+            co_return Status(Code::kTooLarge, "too many bytes");
+        }
+        faults_.prefetched_count_max = std::max(faults_.prefetched_count_max, keys.size());
+        co_return co_await rows_->prefetch(std::move(keys), bytes_max);
     }
     Result<bool> find_blocking(storage::Table table, ByteView key, ByteView* value) override {
         return rows_->find_blocking(table, key, value);

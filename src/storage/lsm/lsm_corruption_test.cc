@@ -187,7 +187,7 @@ TEST_F(LsmCorruptionTest, AfterACorruptReadEveryCallSaysSo) {
               Code::kCorruption);
     EXPECT_EQ(engine().view()->find(Table::kCurrent, "any", &value).status().code(),
               Code::kCorruption);
-    EXPECT_EQ(run(engine().prefetch({"any"})).code(), Code::kCorruption);
+    EXPECT_EQ(run(engine().prefetch({"any"}, SIZE_MAX)).code(), Code::kCorruption);
     engine().put(Table::kCurrent, "any", "1");
     EXPECT_EQ(engine().commit(Index(1000)).code(), Code::kCorruption);
     EXPECT_EQ(run(engine().commit_when_ready(Index(1000))).code(), Code::kCorruption);

@@ -118,7 +118,7 @@ TEST_F(LsmReadTest, PrefetchBringsRecordsAndAbsenceUntilTheCommit) {
     std::vector<Bytes> twice = keys;
     twice.insert(twice.end(), keys.begin(), keys.end());
 
-    ASSERT_TRUE(run(engine().prefetch(std::move(twice))).ok());
+    ASSERT_TRUE(run(engine().prefetch(std::move(twice), SIZE_MAX)).ok());
 
     for (const Bytes& key : keys) {
         if (key.ends_with('?')) {
@@ -135,9 +135,23 @@ TEST_F(LsmReadTest, PrefetchBringsRecordsAndAbsenceUntilTheCommit) {
     EXPECT_GT(dropped, 0U);
 }
 
+TEST_F(LsmReadTest, PrefetchEndsBeyondItsBytes) {
+    open_cold(20000);
+    std::vector<Bytes> keys;
+    for (std::uint64_t number = 0; number < 20000; number += 10) {
+        keys.push_back(key_of(number));
+    }
+
+    EXPECT_EQ(run(engine().prefetch(keys, 1000)).code(), Code::kTooLarge);
+
+    EXPECT_EQ(look(keys.back()), Lookup::kMustWait);
+    EXPECT_TRUE(run(engine().prefetch(keys, 100'000)).ok());
+    EXPECT_EQ(found(keys.back()), "value 19990");
+}
+
 TEST_F(LsmReadTest, WhatIsPutHidesWhatWasPrefetched) {
     open_cold(2000);
-    ASSERT_TRUE(run(engine().prefetch({key_of(1), key_of(2), "new"})).ok());
+    ASSERT_TRUE(run(engine().prefetch({key_of(1), key_of(2), "new"}, SIZE_MAX)).ok());
 
     engine().put(Table::kCurrent, key_of(1), "newer");
     engine().erase(Table::kCurrent, key_of(2));
@@ -153,7 +167,7 @@ TEST_F(LsmReadTest, WhatIsPutHidesWhatWasPrefetched) {
 }
 
 async::Task<void> prefetch_into(Engine* engine, std::vector<Bytes> keys, Status* result) {
-    *result = co_await engine->prefetch(std::move(keys));
+    *result = co_await engine->prefetch(std::move(keys), SIZE_MAX);
 }
 
 async::Task<void> load_into(Engine* engine, Bytes key, Result<std::optional<Bytes>>* result) {

@@ -101,7 +101,7 @@ async::Task<Result<std::optional<Bytes>>> MemoryEngine::load(Table table, Bytes 
     co_return std::optional<Bytes>(value);
 }
 
-async::Task<Status> MemoryEngine::prefetch(std::vector<Bytes> /*keys*/) {
+async::Task<Status> MemoryEngine::prefetch(std::vector<Bytes> /*keys*/, std::size_t /*bytes_max*/) {
     co_return Status();
 }
 

@@ -109,7 +109,7 @@ TEST_F(MemoryEngineTest, ShowsWritesAtOnceByEveryWayOfReading) {
     EXPECT_EQ(find(Table::kIndex, "key"), std::nullopt);
     EXPECT_EQ(run(engine_->load(Table::kCurrent, "key")).value(), "head-tail");
     EXPECT_EQ(run(engine_->load(Table::kCurrent, "none")).value(), std::nullopt);
-    EXPECT_TRUE(run(engine_->prefetch({"key", "none"})).ok());
+    EXPECT_TRUE(run(engine_->prefetch({"key", "none"}, SIZE_MAX)).ok());
     ByteView value;
     EXPECT_TRUE(engine_->find_blocking(Table::kCurrent, "key", &value).value());
     EXPECT_FALSE(engine_->find_blocking(Table::kCurrent, "none", &value).value());

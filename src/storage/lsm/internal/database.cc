@@ -219,6 +219,7 @@ Result<Database::Found> Database::get(Tier tier,
 
 Status Database::get_all(std::uint8_t prefix,
                          const std::vector<Bytes>& keys,
+                         std::size_t bytes_max,
                          std::vector<std::optional<Bytes>>* values) const {
     KVSTORE_ASSERT(values->size() == keys.size());
     KVSTORE_DEBUG_ASSERT(std::ranges::adjacent_find(keys, std::greater_equal<>()) == keys.end());
@@ -231,13 +232,18 @@ Status Database::get_all(std::uint8_t prefix,
     }
     std::vector<rocksdb::PinnableSlice> found(keys.size());
     std::vector<rocksdb::Status> statuses(keys.size());
-    db_->MultiGet(read_options(),
+    rocksdb::ReadOptions options = read_options();
+    options.value_size_soft_limit = bytes_max;
+    db_->MultiGet(options,
                   db_->DefaultColumnFamily(),
                   keys.size(),
                   slices.data(),
                   found.data(),
                   statuses.data(),
                   true);
+    if (std::ranges::any_of(statuses, &rocksdb::Status::IsAborted)) {
+        return {Code::kTooLarge, "the values are too large to be read together"};
+    }
     for (std::size_t i = 0; i < keys.size(); ++i) {
         if (statuses[i].ok()) {
             (*values)[i].emplace(to_view(found[i]));

@@ -121,9 +121,10 @@ public:
 
     // The values of many keys of one table; nullopt where there is none. Blocks.
     // Requires: `keys` are in order and no two are equal; `values` has their number.
-    // Errors: kCorruption, kIoError.
+    // Errors: kTooLarge: reading ended beyond `bytes_max`. kCorruption, kIoError.
     Status get_all(std::uint8_t prefix,
                    const std::vector<Bytes>& keys,
+                   std::size_t bytes_max,
                    std::vector<std::optional<Bytes>>* values) const;
 
     enum class Stall : std::uint8_t { kRefuse, kWait };

@@ -184,7 +184,7 @@ bool LsmEngine::is_resident() const {
            !database_->has_failed();
 }
 
-async::Task<Status> LsmEngine::prefetch(std::vector<Bytes> keys) {
+async::Task<Status> LsmEngine::prefetch(std::vector<Bytes> keys, std::size_t bytes_max) {
     const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return closing_status();
@@ -206,8 +206,8 @@ async::Task<Status> LsmEngine::prefetch(std::vector<Bytes> keys) {
     const ChangeTracker::Read read(&changes_);
     const std::uint8_t prefix = state_.prefix(Table::kCurrent);
     std::vector<std::optional<Bytes>> values(keys.size());
-    Callback<Status()> work([database = database_.get(), prefix, &keys, &values] {
-        return database->get_all(prefix, keys, &values);
+    Callback<Status()> work([database = database_.get(), prefix, bytes_max, &keys, &values] {
+        return database->get_all(prefix, keys, bytes_max, &values);
     });
     Status status = co_await run_on_pool(std::move(work));
     if (!status.ok()) {

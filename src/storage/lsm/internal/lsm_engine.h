@@ -50,7 +50,7 @@ public:
     void hint(Table table, ByteView key) override;
     async::Task<Result<std::optional<Bytes>>> load(Table table, Bytes key) override;
     [[nodiscard]] bool is_resident() const override;
-    async::Task<Status> prefetch(std::vector<Bytes> keys) override;
+    async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) override;
     Result<bool> find_blocking(Table table, ByteView key, ByteView* value) override;
     [[nodiscard]] std::unique_ptr<View> view() override;
     [[nodiscard]] bool view_blocks() const override { return true; }
