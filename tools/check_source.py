@@ -163,7 +163,8 @@ def main():
             continue
         text = (ROOT / path).read_text()
         rules = (code_rules if suffix in CODE else []) + [rule_text, rule_length]
-        rules += [rule_cited] if suffix in {*CODE, ".md"} else []
+        # The tests of the tools name files that they make up.
+        rules += [] if path.startswith("tools/tests/") else [rule_cited]
         for rule in rules:
             found = list(rule(path, text))
             allowed = ratchet.get(rule.__name__, {}).get(path, 0)

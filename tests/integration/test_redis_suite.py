@@ -1,7 +1,7 @@
 """Redis' own tests of tier T0, against `kvstore server`.
 
 The suite is Debian's source package of redis, fetched at test time and never kept. It runs in its
-external mode, as docs say in COMPATIBILITY.md. Every test must pass but those that
+external mode, against a server that is running already. Every test must pass but those that
 tests/compat/redis_t0.txt lists with the reason why they cannot yet; one of those that does pass
 must leave the list.
 
