@@ -446,6 +446,54 @@ TEST_F(FullMember, VotesThatWaitForRefusedEntriesAreCaught) {
 }
 #endif
 
+// A member votes and loses power. Then another candidate asks it in the same term.
+class VoterThatRestarts : public GroupOfThree {
+protected:
+    NodeId vote_after_second_request() {
+        const std::uint64_t voter = other_than(leader_);
+        EXPECT_TRUE(cluster_.agree());
+        cluster_.isolate(voter);
+        const Term last = cluster_.group(voter).term();
+        EXPECT_EQ(ask(voter, leader_, last), NodeId(leader_));
+        cluster_.crash(voter);
+        cluster_.start(voter);
+        return ask(voter, other_than(leader_, voter), last);
+    }
+
+private:
+    // Asks for a vote in the term after `last`. Returns: the member's vote afterwards.
+    NodeId ask(std::uint64_t voter, std::uint64_t candidate, Term last) {
+        RaftGroup& asked = cluster_.group(voter);
+        raft::Message request;
+        request.kind = raft::MessageKind::kVote;
+        request.group = asked.id();
+        request.from = NodeId(candidate);
+        request.to = NodeId(voter);
+        request.term = Term(last.value() + 1);
+        request.log_term = last;
+        request.index = asked.last_index();
+        request.transfer = true;
+        cluster_.machine(voter).spawn(
+            [](RaftGroup* group, raft::Message what) -> async::Task<void> {
+                group->step(std::move(what));
+                co_return;
+            }(&asked, request));
+        cluster_.world().run_for(milliseconds(200));
+        return asked.raft_status()->hard.vote;
+    }
+};
+
+TEST_F(VoterThatRestarts, KeepsItsVote) {
+    EXPECT_EQ(vote_after_second_request(), NodeId(leader_));
+}
+
+#ifdef KVSTORE_PLANTED_BUGS
+TEST_F(VoterThatRestarts, ASecondVoteInOneTermIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kGroupForgetsVote);
+    EXPECT_NE(vote_after_second_request(), NodeId(leader_));
+}
+#endif
+
 TEST_F(GroupOfThree, LetsAMemberGo) {
     ASSERT_TRUE(cluster_.put(leader_, "k", "u").is_done());
     const std::uint64_t gone = other_than(leader_);
