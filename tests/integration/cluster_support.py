@@ -117,7 +117,7 @@ class ClusterTestCase(ServerTestCase):
     def cli(self, node, *words, expect=0, seconds=150):
         """Runs a command through `node`, or through several. Returns: what it printed."""
         nodes = node if isinstance(node, list) else [node]
-        endpoints = ",".join(f"127.0.0.1:{one.http_port}" for one in nodes)
+        endpoints = ",".join(f"{one.host}:{one.http_port}" for one in nodes)
         ended = subprocess.run(
             [BINARY, *words, "--endpoints", endpoints], env=clean_environment(),
             capture_output=True, text=True, timeout=seconds, check=False,

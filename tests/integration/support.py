@@ -58,6 +58,8 @@ class DidNotStart(Exception):
 class Server:
     """One server process at a time over one data directory."""
 
+    host = "127.0.0.1"
+
     def __init__(self, folder, *flags, data_dir=None):
         self.folder = pathlib.Path(folder)
         self.data_dir = pathlib.Path(data_dir or self.folder / "data")

@@ -74,6 +74,8 @@ class Load:
 class Nowhere:
     """Where nobody listens."""
 
+    host = "127.0.0.1"
+
     def __init__(self):
         self.http_port = free_ports(1)[0]
 

@@ -4,7 +4,7 @@ import signal
 import time
 import unittest
 
-from cluster_support import ClusterTestCase, free_ports
+from cluster_support import ClusterTestCase, free_ports, metric
 from support import BROKEN_CONNECTION
 
 
@@ -22,6 +22,18 @@ class Health(ClusterTestCase):
         self.eventually(lambda: b"waits for the other nodes" in ask("/readyz").data)
         self.assertEqual(ask("/readyz").status, 503)
         self.assertEqual(ask("/v1/keys/a").json()["effect"], "none")
+
+    def test_a_node_without_a_majority_is_not_ready_and_shows_what_it_knows(self) -> None:
+        survivor, *others = nodes = self.cluster(3)
+        self.wait_replicas(*nodes)
+        self.wait_healthy(*nodes)
+        for node in others:
+            node.kill()
+
+        self.eventually(lambda: survivor.http("GET", "/readyz").status == 503)
+
+        self.eventually(lambda: metric(survivor, "kvstore_shards_without_leader") == 2)
+        self.assertIn("n3", self.cli(survivor, "node", "status"))
 
     def test_whoever_watches_learns_of_a_stop_before_the_ports_close(self):
         node = self.started()

@@ -1,15 +1,35 @@
-"""What the machine around a node does: readers of its log, other accounts."""
+"""What the machine around a node does: readers of its log, other accounts, an old kernel."""
 
+import ctypes
+import errno
 import fcntl
 import os
 import pathlib
 import re
 import signal
 import stat
+import struct
 import subprocess
 import unittest
 
+from chaos_disks import NotHere, run
 from support import OK, STOP_SECONDS, ServerTestCase
+
+SYS_EPOLL_PWAIT2 = 441  # on every architecture
+PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, SECCOMP_MODE_FILTER = 22, 38, 2
+
+
+def refuse_system_call(number: int, error: int) -> None:
+    """Makes the call fail in this process from now on, as a container's seccomp profile does."""
+    load_number, skip_unless_equal, answer = 0x20, 0x15, 0x06
+    fail, allow = 0x0005_0000, 0x7FFF_0000
+    steps = [(load_number, 0, 0, 0), (skip_unless_equal, 0, 1, number), (answer, 0, 0, fail | error),
+             (answer, 0, 0, allow)]  # fmt: skip
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    program = struct.pack("HP", len(steps), ctypes.addressof(code))
+    prctl = ctypes.CDLL(None).prctl
+    if prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) or prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, program):
+        raise OSError("no seccomp filter is allowed here")
 
 
 def fill(pipe):
@@ -63,6 +83,32 @@ class Machine(ServerTestCase):
             path.chmod(0o755 if path.is_dir() else 0o644)
         server.start(umask=0o022)
         self.assert_private(data)
+
+    def test_a_kernel_without_epoll_pwait2_will_do(self) -> None:
+        server = self.server()
+        for error in (errno.ENOSYS, errno.EPERM):
+            try:
+                server.start(preexec_fn=lambda error=error: refuse_system_call(SYS_EPOLL_PWAIT2, error))
+            except subprocess.SubprocessError:
+                self.skipTest("no seccomp filter is allowed here")
+            with server.redis() as redis:
+                self.assertEqual(redis("SET", "k", "v"), "OK")
+            self.assertEqual(server.terminate(), OK)
+
+    def test_a_file_system_without_a_size_is_not_full(self) -> None:
+        volume = self.folder / "volume"
+        volume.mkdir()
+        try:
+            run("mount", "-t", "tmpfs", "-o", "size=0", "none", volume)
+        except NotHere as why:
+            self.skipTest(str(why))
+        self.addCleanup(run, "umount", "--lazy", volume)
+
+        server = self.started("--wal-segment-bytes", str(1 << 18), data_dir=volume / "data")
+
+        with server.redis() as redis:
+            for _ in range(30):  # The log measures the free space before each new file.
+                self.assertEqual(redis("SET", "k", bytes(100_000)), "OK")
 
     def assert_private(self, folder: pathlib.Path):
         for path in [folder, *folder.rglob("*")]:

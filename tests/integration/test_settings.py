@@ -1,0 +1,72 @@
+"""Settings as editors save them and people spell them: each takes effect, or stops the start with its name."""
+
+import pathlib
+import unittest
+
+from cluster_support import free_ports
+from support import CONFIG_INVALID, Server, ServerTestCase
+
+
+class ServerWithout(Server):
+    """A server that lacks one of the usual flags, so that a file or a variable decides."""
+
+    def __init__(self, folder: pathlib.Path, flag: str, *flags: str, **variables: str) -> None:
+        super().__init__(folder, "--default-engine", "memory", *flags)
+        self.left_out = flag
+        self.variables = variables
+
+    def command(self, *more: str) -> list[str]:
+        words = super().command(*more)
+        at = words.index(self.left_out)
+        del words[at]  # the flag
+        del words[at]  # its value
+        return words
+
+    def environment(self) -> dict[str, str]:
+        return {**super().environment(), **self.variables}
+
+
+class Settings(ServerTestCase):
+    def without(self, flag: str, *flags: str, **variables: str) -> Server:
+        server = ServerWithout(self.folder, flag, *flags, **variables)
+        self.addCleanup(server.kill)
+        return server
+
+    def yaml(self, content: bytes) -> tuple[str, str]:
+        """Returns: the flags that name a file with this content."""
+        (self.folder / "kv.yaml").write_bytes(content)
+        return "--config", str(self.folder / "kv.yaml")
+
+    def test_dotenv_is_read_in_every_usual_spelling(self) -> None:
+        (port,) = free_ports(1)
+        for line in ("\ufeffNODE_ADDRESS=%s", "  NODE_ADDRESS = %s", "NODE_ADDRESS='%s'  # the first node"):
+            with self.subTest(line):
+                (self.folder / ".env").write_text(line % f"127.0.0.1:{port}" + "\r\n", encoding="utf-8")
+                node = self.without("--grpc-addr").start()
+                node.kill()
+                self.assertEqual(node.grpc_port, port)
+
+    def test_a_zone_in_another_encoding_stops_the_start(self) -> None:
+        server = self.server(*self.yaml('zone: "Zürich"\n'.encode("cp1252")))
+        self.assert_refuses_to_start(server, CONFIG_INVALID, "kv.yaml:1", "UTF-8")
+
+    def test_yaml_takes_a_boolean_with_a_capital(self) -> None:
+        self.started(*self.yaml(b"insecure: True\n"))
+
+    def test_a_port_alone_means_this_machine_in_a_file_and_in_a_variable(self) -> None:
+        for flags, variables in ((self.yaml(b'http:\n  addr: ":0"\n'), {}), ((), {"KVSTORE_HTTP_ADDR": ":0"})):
+            node = self.without("--http-addr", *flags, **variables).start()
+            node.kill()
+            self.assertIn(f"http://127.0.0.1:{node.http_port}", node.log())
+
+    def test_a_misspelt_variable_stops_the_start(self) -> None:
+        server = self.without("--data-dir", KVSTORE_DATADIR=str(self.folder / "volume"))
+        self.assert_refuses_to_start(server, CONFIG_INVALID, "KVSTORE_DATADIR", "KVSTORE_DATA_DIR")
+
+    def test_the_variables_of_a_kubernetes_service_are_harmless(self) -> None:
+        service = {"KVSTORE_PORT": "tcp://127.0.0.1:8080", "KVSTORE_SERVICE_HOST": "127.0.0.1"}
+        self.without("--data-dir", **service, KVSTORE_SERVICE_PORT="8080", KVSTORE_PORT_8080_TCP_PORT="8080").start()
+
+
+if __name__ == "__main__":
+    unittest.main()
