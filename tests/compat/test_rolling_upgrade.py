@@ -36,7 +36,6 @@ RELEASED_FAULT = "this node leads the shard itself"
 class MixedNode(ClusterNode):
     """A node that runs one program now and may run another after its next start."""
 
-    host = "127.0.0.1"
     program = BINARY
 
     def command(self, *more):

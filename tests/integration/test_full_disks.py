@@ -5,7 +5,7 @@ import time
 import unittest
 
 from chaos_disks import Disk, NotHere
-from cluster_support import ClusterTestCase
+from cluster_support import ClusterTestCase, leader_of
 from support import OK, key_path
 
 FLAGS = ("--wal-segment-bytes", str(1 << 18), "--default-engine", "lsm")
@@ -120,6 +120,18 @@ class FullDisks(ClusterTestCase):
         self.disks["n1"].fill()
         with node.start().redis() as client:
             self.assertEqual(client("STRLEN", number - 1), len(value))
+
+    def test_a_cluster_that_fills_its_disks_itself_answers_and_stops(self) -> None:
+        """The engines run out of room here. In the tests that fill a disk from outside, the log does."""
+        self.add_disks("n1", "n2", "n3", size=340 << 20)
+        nodes = self.cluster(3, place=self.place)
+        value = os.urandom(1 << 20)
+        with self.eventually(lambda: leader_of(nodes)).redis() as client:
+            replies = (client.pipeline([("SET", number, value)]) for number in range(1000))
+            self.assertTrue(any("disk" in str(reply) for reply in replies))
+
+        for node in nodes:
+            self.assertEqual(node.terminate(), OK)
 
     def test_only_the_followers_of_a_cluster(self) -> None:
         self.add_disks("n1", "n2", "n3")
