@@ -1,9 +1,9 @@
-// What all nodes of a cluster understand, as one number: the formats of commands, records, messages
-// and data directories that may be used.
+// A level names the formats that all nodes of a cluster understand: the commands, records,
+// messages and data directories that may be used.
 //
 // A program understands every level up to its newest. A cluster stands at a level that all of its
 // members understand, and rises when an operator ends an upgrade; its shards follow, each through
-// its own log. What a level brings is used only behind that, so members of an older version never
+// its own log. A level's formats are used only after that, so members of an older version never
 // meet it, and may be started again until then. docs/internals/levels.md has the whole way.
 //
 // A new level: raise kNewestLevel, and name what it brings in docs/internals/levels.md.

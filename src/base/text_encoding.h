@@ -17,7 +17,7 @@ struct TextStart {
     std::size_t mark_size = 0;  // of the byte-order mark, which is no text
 };
 
-// What the first bytes of a text tell; four are enough. UTF-16 without a mark is known by the NULs
+// The encoding by a text's first bytes; four are enough. UTF-16 without a mark is known by the NULs
 // beside its first letters.
 [[nodiscard]] TextStart look_at_start(ByteView first) noexcept;
 

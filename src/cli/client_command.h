@@ -37,7 +37,7 @@ struct ClientCommand {
     async::Task<ExitCode> (*run)(ClientSession* session);
 };
 
-// Of commands that only read.
+// A flag of commands that only read.
 inline constexpr FlagSpec kConsistencyFlag{
     .name = "consistency",
     .value = "LEVEL",

@@ -34,7 +34,7 @@ Result<history::Fault> parse_fault_line(std::string_view line);
 struct HistoryFile {
     history::History history;
     std::vector<std::size_t> lines;  // of each operation
-    // So many operations stand in the file. What is behind them was added since: the ends of
+    // So many operations stand in the file. Later ones were added since: the ends of
     // values that run out, with the lines of their writes.
     std::size_t recorded_count = 0;
     // Nullopt: nothing is told of them.

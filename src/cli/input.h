@@ -30,7 +30,7 @@ public:
 
     // The line that next() would give, until the next call. Errors: as next().
     Result<std::optional<std::string_view>> peek_line();
-    // What has come of the text behind the last line, until the next call; at least a byte, unless
+    // The text that has arrived behind the last line, until the next call; at least a byte, unless
     // it is at its end. Errors: as next().
     Result<std::string_view> peek();
     // Whether text has come that was not passed.

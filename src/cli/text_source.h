@@ -20,7 +20,7 @@ class TextSource {
 public:
     // "-" is stdin. Errors: kNotFound with the name.
     static Result<TextSource> open(const std::string& path);
-    // What is in memory already.
+    // A text that is in memory already.
     explicit TextSource(Bytes stored);
 
     TextSource(TextSource&&) noexcept;
@@ -35,7 +35,7 @@ public:
 
     // As stored, so before it is unpacked.
     [[nodiscard]] std::size_t bytes_read() const { return bytes_read_; }
-    // Of the file; 0 where that is unknown.
+    // The size of the file; 0 where that is unknown.
     [[nodiscard]] std::size_t bytes_total() const { return bytes_total_; }
 
 private:

@@ -29,7 +29,7 @@
 
 namespace kvstore::cluster {
 
-// What is shown while the system shard has no leader is what the node that was asked knows. Why,
+// While the system shard has no leader, the node that was asked shows what it knows. Why,
 // and that it may be old; empty: it is as the cluster has it.
 using Doubt = std::string;
 
@@ -65,7 +65,7 @@ struct Progress {
 // A member, as an upgrade of the cluster sees it.
 struct MemberProgram {
     NodeRecord record;
-    // What it runs now; without an answer what its record says, and no version.
+    // The software that it runs now; without an answer, the record's facts and no version.
     Program program;
     Status trouble;  // why it did not answer; ok: it did, or it is too old to be asked
 };

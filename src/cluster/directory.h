@@ -24,7 +24,7 @@ struct ClusterView {
     // Errors: kCorruption, as Metadata::add_row() and ShardMap::build().
     static Result<std::shared_ptr<const ClusterView>> build(SystemRows rows);
 
-    // What every member understands (base/level.h), so that it may be used.
+    // The level that every member understands (base/level.h), so that it may be used.
     [[nodiscard]] Level level() const {
         return metadata.cluster.has_value() ? Level(metadata.cluster->format_version) : kFirstLevel;
     }

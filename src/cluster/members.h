@@ -45,7 +45,7 @@ struct NodeFacts {
     friend bool operator==(const NodeFacts&, const NodeFacts&) = default;
 };
 
-// What a node runs.
+// The software that a node runs.
 struct Program {
     Level newest = kFirstLevel;  // that it understands
     std::string version;
@@ -135,7 +135,7 @@ public:
         NodeId node, ActionKind kind, ShardId shard, NodeId about, async::Deadline deadline);
     // What `node` leads, and what is damaged on it. Errors: those of a call.
     async::Task<Result<ShardReport>> shard_report(NodeId node, async::Deadline deadline);
-    // What `node` runs now, after it has marked its data directory with `rise_to`; 0: as it is.
+    // The software of `node`, after it has marked its data directory with `rise_to` (0: no mark).
     // Errors: kInvalidArgument: a program of the first level, which does not know the question, or
     //         one that does not understand `rise_to`; those of a call and of the disk.
     async::Task<Result<Program>> program(NodeId node, Level rise_to, async::Deadline deadline);

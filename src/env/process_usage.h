@@ -1,4 +1,4 @@
-// What a process takes of its machine.
+// The resources that a process uses.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@ namespace kvstore::env {
 
 struct ProcessUsage {
     std::uint64_t resident_bytes = 0;
-    // Of the processor, since the start.
+    // Processor time since the start.
     Duration user_time{};
     Duration system_time{};
     // The memory that the process may use, as of its start; 0: not known.

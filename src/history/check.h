@@ -48,7 +48,7 @@ struct CheckReport {
         return violations.size() < kViolationsMax;
     }
     void add(Violation violation);
-    // What another part of the history showed.
+    // Adds the result for another part of the history.
     void add(CheckReport other);
 };
 

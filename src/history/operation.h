@@ -69,14 +69,14 @@ struct Operation {
     // On any clock that all clients share and that never goes back. `returned` counts with kOk.
     MonotonicTime called;
     MonotonicTime returned;
-    // Of unknown outcome: when it had taken effect, or never will (settle() in patience.h says so).
+    // An operation of unknown outcome takes effect by then, or never (settle() in patience.h).
     MonotonicTime settled = MonotonicTime::max();
 
     std::optional<NodeId> node;              // that was asked
     std::optional<Duration> patience;        // how long its client would have waited for an answer
     std::optional<Consistency> consistency;  // of a read
     std::optional<Duration> staleness_max;   // how far behind a bounded read may be
-    // Of a read: its node had just been started, and nobody had told it yet for how long it was
+    // The node of this read had just been started, and nobody had told it yet for how long it was
     // down. A causal or eventual one may show what ran out meanwhile.
     bool is_time_unknown = false;
     std::optional<Revision> revision;    // of the record that was seen or written

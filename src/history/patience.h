@@ -15,14 +15,14 @@ namespace kvstore::history {
 struct Patience {
     // When the last fault had ended; nullopt: the history does not tell of faults.
     std::optional<MonotonicTime> last_fault = std::nullopt;
-    // What a store without faults needs to finish what was under way.
+    // The time that a store without faults needs to finish its work.
     Duration recovery_max = std::chrono::seconds(30);
     // How long a fault may last that nobody wrote down; nullopt: for ever.
     std::optional<Duration> outage_max = std::nullopt;
 
     // By when what was under way at `moment` is done, or never will be.
     [[nodiscard]] MonotonicTime end_of(MonotonicTime moment) const;
-    // What was done before this moment is known everywhere at `moment`; the beginning of time where
+    // Work done before this moment is known everywhere at `moment`; the beginning of time where
     // nothing need be.
     [[nodiscard]] MonotonicTime known_at(MonotonicTime moment) const;
 };

@@ -1,4 +1,4 @@
-// What the revisions of a shard tell, over all of its clients and keys. A shard gives each command
+// Checks the revisions of a shard over all of its clients and keys. A shard gives each command
 // that changes something the next revision, so
 //
 //   - two commands never have the same, and a record of one revision is one record;

@@ -1,4 +1,4 @@
-// What comes with every call from the edge: who asks, until when, and what must be seen.
+// The context of every call from a front end: who asks, until when, and what must be seen.
 #pragma once
 
 #include <chrono>
@@ -32,7 +32,7 @@ struct CallContext {
     async::Deadline deadline;
     Consistency consistency = Consistency::kLinearizable;
     Duration max_staleness = kMaxStalenessDefault;  // of `bounded`
-    // What the caller has seen. A read at any level is at least as fresh, and what it shows, or a
+    // The caller's session. A read at any level is at least as fresh, and what it shows, or a
     // write does, is noted here before the call returns. Null: nobody keeps account.
     std::shared_ptr<SessionToken> session;
     std::string trace;  // W3C traceparent, passed on

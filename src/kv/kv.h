@@ -241,7 +241,7 @@ public:
 
     // ---- administration; statistics, host, memory and exclusion are for the home core ----
 
-    // What every member of the cluster understands, so that it may be used.
+    // The level that every member of the cluster understands, so that it may be used.
     [[nodiscard]] Level level() { return view()->level(); }
     [[nodiscard]] NodeId self() const { return options_.cluster.self; }
     [[nodiscard]] std::vector<KeyspaceStatistics> statistics();

@@ -1,4 +1,4 @@
-// What one request and one node may take.
+// The limits of one request and of one node.
 #pragma once
 
 #include <cstddef>
@@ -12,7 +12,7 @@ struct Limits {
     std::size_t batch_items_max = 10'000;      // asked by the front ends that have batches
     std::size_t scan_rows_max = 10'000;        // in one page
     std::size_t keyspace_count_max = 1'000;    // above which none is made; those that exist stay
-    // Of all keyspaces on the memory engine together; 0: no limit. Looked at every
+    // For all keyspaces on the memory engine together; 0: no limit. Looked at every
     // kMemoryCheckInterval, so it may be passed by what is written in that time.
     std::uint64_t memory_bytes_max = 0;
 };

@@ -1,4 +1,4 @@
-// What reads and writes of Kv give back. Everything is owned.
+// The results of Kv's reads and writes. Everything is owned.
 #pragma once
 
 #include <cstdint>

@@ -145,7 +145,7 @@ void encode_command(Version stamp, const Operation& operation, Bytes& to);
 // Errors: kCorruption.
 Status decode_command(ByteView encoded, Command& command);
 
-// The level that a command needs, also one that this program cannot read. Of no command: any.
+// The level that a command needs, also one that this program cannot read. Other bytes: any.
 [[nodiscard]] Level encoded_level(ByteView encoded) noexcept;
 
 // A key that applying it reads first, most likely; empty where that takes more than a look. For

@@ -59,10 +59,10 @@ struct ShardState {
     std::int64_t clock_ahead_ms = 0;
     // Sum modulo 2^64 of the hashes of all (key, record) in kCurrent: order-free, so it can roll.
     std::uint64_t digest = 0;
-    // What commands it takes (level_of()). Every shard begins at the first, and rises by its log.
+    // Decides which commands it takes (level_of()). It begins at the first, and rises by its log.
     Level level = kFirstLevel;
 
-    // Whoever wrote to it since was told that nothing was done, and what it holds is not shown.
+    // Later writes are refused without effect, and its records are not shown.
     [[nodiscard]] bool is_closed() const {
         return history_ms == kClosingHistoryMs && !planted_bug(PlantedBug::kMvccForgetsClosing);
     }

@@ -17,7 +17,7 @@ namespace kvstore::posix {
 // that is less. A part of a CPU is left out. At least 1.
 [[nodiscard]] std::uint32_t usable_cpu_count();
 
-// What this process uses. What the system does not tell is 0.
+// The resources that this process uses. A figure that the system does not tell is 0.
 [[nodiscard]] env::ProcessUsage process_usage();
 
 // Lets this process have as many files open as the system allows it. A shell usually gives 1,024,

@@ -7,7 +7,7 @@
 
 namespace kvstore::posix {
 
-// What this process makes from here on is for its owner alone, whatever the shell or the library
+// Files that this process makes from now on are private, whatever the shell or the library
 // that makes it would allow others.
 void make_new_files_private();
 

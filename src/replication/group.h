@@ -136,7 +136,7 @@ public:
     virtual async::Task<Status> wait_applied(Revision revision, async::Deadline deadline) = 0;
 
     // The shard's time in ms, by which its keys run out: that of its leader's clock, as well as
-    // this node can tell. What had run out by then is hidden from reads.
+    // this node can tell. Keys that had run out by then are hidden from reads.
     [[nodiscard]] virtual std::uint64_t now_ms() const = 0;
     // How far that is ahead of the wall clock (strong/shard_clock.h); usually 0.
     [[nodiscard]] virtual std::int64_t ahead_ms() const = 0;

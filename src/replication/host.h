@@ -64,15 +64,15 @@ struct DamagedReplica {
 struct Thresholds {
     // A log of more segments makes the shard that holds back the oldest one persist.
     std::uint64_t log_segments_max = 12;
-    // Of a group's entries that stay in memory: for peers that are behind, and while a start reads
+    // Bounds a group's entries in memory: for peers that are behind, and while a start reads
     // the log.
     std::size_t log_bytes_max = 8U << 20U;
-    // Of all groups' entries beyond that, which are kept for peers that lack them.
+    // Bounds all groups' entries beyond that, which are kept for peers that lack them.
     std::uint64_t kept_log_bytes_max = 8ULL << 30U;
     std::uint64_t kept_log_memory_max = 32U << 20U;  // more of them go to files
     // A learner that lacks no more entries than this could vote now.
     std::uint64_t caught_up_entries = 256;
-    // What a group begins with. Every founder of a group has the same.
+    // The first state of a group. Every founder of a group has the same.
     Index first_index{1};
     Term first_term{1};
     Revision first_revision{1};
@@ -222,7 +222,7 @@ public:
     virtual void cancel_compactions() = 0;
 
     [[nodiscard]] virtual const Thresholds& thresholds() const = 0;
-    // What time it is, as this node knows it. Whether a key has run out its shard says
+    // The time as this node knows it. A key's shard says whether it has run out
     // (Group::now_ms()).
     [[nodiscard]] virtual NodeClock& clock() = 0;
 

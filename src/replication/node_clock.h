@@ -1,9 +1,9 @@
-// What time it is, as well as this node can tell: its own wall clock, set against the clocks of the
+// The time, as well as this node can tell: its own wall clock, set against the clocks of the
 // nodes with which it shares shards.
 //
-// Wall clocks jump, and may be wrong for days. Of three clocks or more the middle one is right, or
+// Wall clocks jump, and may be wrong for days. Among three or more the middle one is right, or
 // at least what most of them agree on: a node that is far from it takes the middle for the truth,
-// reports itself, and leads nothing that another node can lead. Of two clocks nobody can say which
+// reports itself, and leads nothing that another node can lead. Two clocks do not show which
 // is wrong, so neither node is judged.
 //
 // Other clocks are remembered by how far they are from a clock of this node that never jumps. So a
@@ -38,7 +38,7 @@ public:
     // One that is further from the middle than this, and than what cannot be measured, is not wrong
     // yet, but the middle counts in its place: two nodes end no key at moments that differ by more.
     static constexpr std::int64_t kSkewMsMax = 20;
-    // What was heard of another clock counts for so long: clocks drift apart by a tenth of a
+    // A reading of another clock counts for so long: clocks drift apart by a tenth of a
     // millisecond a second at most.
     static constexpr Duration kMemory = std::chrono::hours(1);
 
@@ -72,7 +72,7 @@ public:
     void publish_to(SharedClock* shared);
 
     // The wall clock of `peer` showed `wall_ms` at the moment that counted() calls `at`, or by
-    // `error` earlier or later. What is known more exactly stays.
+    // `error` earlier or later. A more exact reading stays.
     void note_peer(NodeId peer, std::uint64_t wall_ms, MonotonicTime at, Duration error = {});
     // Doubts dates after `date_ms` at `at`, as a peer does that saw the clocks jump before this node started.
     void share_doubt(std::uint64_t date_ms, MonotonicTime at);
@@ -96,7 +96,7 @@ public:
     [[nodiscard]] bool is_far(NodeId peer) const;
 
 private:
-    // Of a wall clock: how far it is ahead of counted().
+    // How far a wall clock is ahead of counted().
     using Offset = std::int64_t;
     struct Peer {
         Offset offset = 0;
@@ -133,7 +133,7 @@ private:
         return distance > kSkewMsMax + error_ || distance < -kSkewMsMax - error_;
     }
     [[nodiscard]] Offset own_offset(MonotonicTime at) const;
-    // Of the middle of all clocks, when the own one has this offset.
+    // The offset of the middle of all clocks, when the own one has this offset.
     [[nodiscard]] Offset middle(Offset own) const;
     // Those of wall_ms() and earliest_ms(), but for doubts. The latter requires: some clock is
     // known.

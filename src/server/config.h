@@ -67,7 +67,7 @@ struct Config {
 
     kv::Limits limits;
     std::uint64_t connections_max = 10'000;
-    // What the process uses, as INFO tells it; null: not known.
+    // The resources that the process uses, as INFO tells it; null: not known.
     env::ProcessUsage (*process_usage)() = nullptr;
     Duration request_timeout = std::chrono::seconds(60);
     // The memory for requests and replies; 0: derived from the limit in `process_usage`.

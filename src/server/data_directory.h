@@ -33,7 +33,7 @@ struct DataDirectory {
     std::string founding{};
     // This node's replica of the system shard has been made. That happens once.
     bool has_begun = false;
-    // Of the file `kvstore`: rises with each change.
+    // Rises with each change of the file `kvstore`.
     std::uint64_t generation = 0;
     // Why save_identity() has to make a copy of that file anew; ok: both are whole.
     Status repair{};
@@ -62,7 +62,7 @@ async::Task<Result<DataDirectory>> open_data_directory(env::Disk* disk,
 // Locks an existing directory for an offline command, even if it is on hold.
 // Errors: kNotFound: it is no data directory. Otherwise as open_data_directory().
 async::Task<Result<DataDirectory>> lock_data_directory(env::Disk* disk);
-// What the directory says of itself, without a lock; nullopt: it has no file `kvstore`.
+// Reads the directory's identity without a lock; nullopt: it has no file `kvstore`.
 // Errors: as open_data_directory().
 async::Task<Result<std::optional<DataDirectory>>> find_identity(env::Disk* disk);
 // Writes down what has become known: the cluster, the number. Durable when it returns.

@@ -1,4 +1,4 @@
-// What HTTP clients meet at every moment of a node's life: its services while it serves, and before
+// Answers HTTP clients at every moment of a node's life: its services while it serves, and before
 // and behind them answers about its health. A probe that finds nobody takes the node for dead, and
 // restarts one that only waits for others.
 #pragma once
@@ -22,7 +22,7 @@ class FrontDoor final : public http::Service {
 public:
     explicit FrontDoor(env::Clock& clock) : clock_(clock) {}
 
-    // What the node does before it serves; /readyz shows it.
+    // Names the node's work before it serves; /readyz shows it.
     void set_doing(std::string_view doing) { doing_ = doing; }
     // From now on `service` answers. Requires: it outlives the HTTP server.
     void open(http::Service& service) { service_ = &service; }

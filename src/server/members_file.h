@@ -37,7 +37,7 @@ struct KnownMembers {
 // Errors: kCorruption: both copies are damaged; kIoError.
 async::Task<Result<std::optional<KnownMembers>>> read_members(env::Disk* disk);
 
-// What to do with the node `node_id` whose directory does not say any more who it was: where its
+// Advice for the node `node_id` whose directory does not say any more who it was: where its
 // data are too, and how it comes back. Never fails.
 async::Task<std::string> explain_rejoining(env::Disk* disk, std::string node_id);
 

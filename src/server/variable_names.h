@@ -11,7 +11,7 @@
 namespace kvstore::server {
 
 // Looks for a KVSTORE_* variable that is the name of a setting but for a slip, and would be
-// ignored. What Kubernetes sets for a service whose name begins with kvstore passes, and so does a
+// ignored. A Kubernetes variable of a service named kvstore* passes, and so does a
 // slip where `is_given` knows the setting from elsewhere. `environment` holds "NAME=value". Errors:
 // kInvalidArgument with the variable and the one that is meant.
 Status check_variable_names(std::span<const std::string_view> environment,

@@ -96,7 +96,7 @@ public:
     [[nodiscard]] std::uint64_t disk_bytes() const { return names_.used(); }
     // Every file by its path, in order.
     [[nodiscard]] std::vector<std::string> files() const;
-    // What somebody at the machine does to files while no program runs: durable at once.
+    // An operator's changes to files while no program runs: durable at once.
     // Errors: kNotFound. Requires: it is not up, and for the first there is nothing at `to`.
     Status move_path(std::string_view from, std::string_view to);
     Status remove_path(std::string_view path);

@@ -35,7 +35,7 @@ struct Mix {
     std::uint32_t remove_range = 1;
 };
 
-// What a node's bounds are, where neither its defaults nor the seed are to decide.
+// A node's bounds, where neither its defaults nor the seed are to decide.
 struct Bounds {
     std::optional<std::uint64_t> log_bytes{};  // that a group keeps in memory
     std::optional<std::uint64_t> log_segments{};
@@ -50,7 +50,7 @@ struct Bounds {
 struct Options {
     // In the end; some may join later. 0: the seed decides, mostly for three.
     std::uint32_t nodes = 0;
-    // Of them; nullopt: the seed decides.
+    // How many of them join later; nullopt: the seed decides.
     std::optional<std::uint32_t> joiners{};
     // Each start of a node draws from 1 to so many.
     std::uint32_t cores = 1;
@@ -62,7 +62,7 @@ struct Options {
     // With `default`; the others may have several shards. 0: the seed decides.
     std::uint32_t keyspaces = 0;
     Mix mix;
-    // Of the largest values; 0: the seed decides.
+    // The size of the largest values; 0: the seed decides.
     std::uint64_t value_bytes = 0;
     Bounds bounds;
     // The kinds that may come; nullopt: each seed draws its own. Empty: none.

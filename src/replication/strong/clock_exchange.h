@@ -65,7 +65,7 @@ private:
     NodeClock& clock_;
     MonotonicTime look_at_{};
     std::map<NodeId, MonotonicTime> next_;  // when each is asked
-    // What questions under way know of this object: null once it is gone.
+    // Questions under way reach this object through it; null once it is gone.
     std::shared_ptr<ClockExchange*> self_;
 };
 

@@ -2,11 +2,11 @@
 // what was named, and the leader makes it a moment of the shard's time when it proposes.
 //
 // Between nodes a command has the form that a leader of the first release understands: every end
-// is a date (ExpiryMode::kAt), by the clock of the node that sends it. What is more stands where
+// is a date (ExpiryMode::kAt), by the clock of the node that sends it. The rest stands where
 // that release keeps what it finds and does not look:
 //   - the command's stamp is the sender's clock, so a span is the difference of the two;
 //   - the lease says whether a date was named (mvcc::lease_of_wall_time()).
-// The first release sends no stamp, and dates alone. What is left until then, by this node's clock,
+// The first release sends no stamp, and dates alone. The time until then, by this node's clock,
 // is the span that is taken.
 #pragma once
 
@@ -48,7 +48,7 @@ void settle_ends(mvcc::Command& command, const ShardClock& clock);
 void pack_end(mvcc::Operation& operation, std::uint64_t now_ms);
 void pack_ends(mvcc::Command& command, std::uint64_t now_ms);
 
-// What pack_ends() did, undone, so that settle_ends() can follow; also for a command of the first
+// Undoes pack_ends(), so that settle_ends() can follow; also for a command of the first
 // release. `wall_ms` is this node's clock.
 void unpack_ends(mvcc::Command& command, std::uint64_t wall_ms);
 

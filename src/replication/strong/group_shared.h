@@ -1,4 +1,4 @@
-// What the groups of one core share: the world around them, and bounds that hold for all together.
+// The surroundings of a core's groups, and the bounds that hold for all of them together.
 #pragma once
 
 #include <cstddef>
@@ -44,7 +44,7 @@ protected:
     ~LeaderWatcher() = default;
 };
 
-// What the groups of one core share.
+// Shared by the groups of one core.
 struct GroupShared {
     env::Env& env;
     NodeClock& clock;
@@ -57,10 +57,10 @@ struct GroupShared {
     std::size_t proposal_bytes = 0;
     std::size_t proposal_bytes_max = 0;
     std::size_t gathered_bytes = 0;  // of entries that go to the log at the end of this turn
-    // Of a group's entries that stay in memory for peers that are behind.
+    // Bounds a group's entries that stay in memory for peers that are behind.
     std::size_t log_bytes_max = 8U << 20U;
     KeptBudget kept{};  // beyond that
-    // Of a group that is new.
+    // A new group's log begins here.
     Index first_index{1};
     Term first_term{1};
     Revision first_revision{1};

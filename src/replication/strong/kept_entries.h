@@ -34,7 +34,7 @@ namespace kvstore::replication {
 // Below the shard's folder.
 [[nodiscard]] std::string kept_folder(ShardId shard);
 
-// What all groups of a core keep together.
+// The entries that all groups of a core keep together.
 struct KeptBudget {
     std::uint64_t bytes_max = UINT64_MAX;      // Thresholds::kept_log_bytes_max
     std::uint64_t unwritten_max = 32U << 20U;  // Thresholds::kept_log_memory_max

@@ -25,7 +25,7 @@ namespace kvstore::replication {
            operation_count(command) > mvcc::kShortCommandOperationsMax;
 }
 
-// What its proposer is told where other nodes would have to receive it.
+// The error for its proposer where other nodes would have to receive it.
 [[nodiscard]] inline Status long_command_status(const mvcc::Command& command, std::size_t bytes) {
     return {Code::kTooLarge,
             "a command of " + std::to_string(operation_count(command)) + " operations and " +

@@ -1,4 +1,4 @@
-// What the leader of a shard does by itself: expires keys, compacts history, makes snapshots, and
+// The leader of a shard, by itself, expires keys, compacts history, makes snapshots, and
 // notes how the shard's time stands to the wall clock.
 #pragma once
 
@@ -52,7 +52,7 @@ private:
     static constexpr std::size_t kSweepBatch = 512;
     // A wall clock that is wrong for a moment moves nothing.
     static constexpr Duration kClockPatience = std::chrono::milliseconds(300);
-    // What is known of the wall clock moves by a millisecond now and then.
+    // The estimate of the wall clock moves by a millisecond now and then.
     static constexpr std::int64_t kClockNoiseMs = 100;
 
     // A sleep of one loop that can be cut short. It costs nothing while it lasts.

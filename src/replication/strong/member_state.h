@@ -14,7 +14,7 @@ enum class Life : std::uint8_t {
     kClosed,  // neither the engine nor the log may be touched
 };
 
-// What a member may promise at the moment, the most first. Only kSilent can be left upwards.
+// How much a member may promise now, the most first. Only kSilent can be left upwards.
 enum class Standing : std::uint8_t {
     kMember,       // it votes, acknowledges, leads and answers as the consensus core says
     kSilent,       // it says and hears nothing until resume()

@@ -3,8 +3,8 @@
 //     gathered in this turn -> in the log, at a place -> committed and applied, or lost
 //
 // A place is an index of a term. A leader that lost its place and comes back has commands of two
-// terms here, and the later ones may stand at lower indexes than the earlier ones. What decides is
-// therefore the term: terms never fall along a log, so an entry that is committed ends the hopes of
+// terms here, and the later ones may stand at lower indexes than the earlier ones. The term
+// therefore decides: terms never fall along a log, so an entry that is committed ends the hopes of
 // everything that was proposed in an earlier term and has not been applied before it.
 #pragma once
 
@@ -35,12 +35,12 @@ public:
 
     // A command that has no place yet. `proposal` may be null: nobody waits.
     void gather(Proposal* proposal, std::size_t bytes);
-    // What was gathered stands in the log from here on, one after the other.
+    // The gathered commands stand in the log from here on, one after the other.
     void place_gathered(raft::Proposed first);
-    // What was gathered never came into the log.
+    // The gathered commands never came into the log.
     void refuse_gathered(const Status& why);
 
-    // The entry at `index` of `term` is about to be applied. What can no longer be is told so.
+    // The entry at `index` of `term` is about to be applied. Proposals that it rules out fail.
     // Returns: who waits for its outcome; null: nobody. It is the caller's to tell.
     [[nodiscard]] Proposal* take(Index index, Term term);
     // The replica's state was replaced by one that holds everything up to `index` of `term`: what

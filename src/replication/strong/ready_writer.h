@@ -1,4 +1,4 @@
-// What a group's consensus core owes the disk (raft::Ready), on its way into the write-ahead log.
+// Carries the entries and states of a group's consensus core (raft::Ready) to the write-ahead log.
 //
 // Readys go into the log in the order in which the core gave them, and the parts of one in this:
 //
@@ -11,8 +11,8 @@
 // term is proof enough that this member had entered it.
 //
 // A full disk refuses entries and takes states, which are tiny. Readys then wait, in order, and are
-// tried again with each tick. Votes do not wait with them: they need the state alone. What the core
-// compared before it voted includes the entries that wait, so the vote is as good as one whose
+// tried again with each tick. Votes do not wait with them: they need the state alone. The log
+// compared before the vote includes the entries that wait, so the vote is as good as one whose
 // entries are written; and the acknowledgement of those entries leaves after them, whenever that
 // is.
 #pragma once
@@ -36,7 +36,7 @@ namespace kvstore::replication {
 //             a message leaves only when the log has on the disk what it promises
 class ReadyWriter {
 public:
-    // What is done, for the core and for peers.
+    // Finished writes, for the core and for peers.
     struct Done {
         std::uint64_t seq = 0;  // 0: no Ready is
         std::vector<raft::Message> messages;
@@ -45,7 +45,7 @@ public:
     ReadyWriter(GroupId id, RaftLog& log) : id_(id), log_(log) {}
 
     [[nodiscard]] const raft::HardState& state() const { return state_; }
-    // What this member begins with, and what the log has of it.
+    // The state that this member begins with, and the state that the log has.
     void recover(const raft::HardState& state, const raft::HardState& written) {
         state_ = state;
         is_state_written_ = state == written;
@@ -65,7 +65,7 @@ public:
     void clear();
 
 private:
-    // What becomes durable with a write of the log.
+    // The work that becomes durable with a write of the log.
     struct Writing {
         std::uint64_t write = 0;
         std::uint64_t seq = 0;  // 0: votes that went ahead of their Ready

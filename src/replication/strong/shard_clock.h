@@ -48,12 +48,12 @@ public:
     // For the next command. Requires: leads.
     Version stamp();
 
-    // What the shard's state says after an entry was applied here, whoever proposed it.
+    // Takes the shard's state after an entry was applied here, whoever proposed it.
     void take_in(const mvcc::ShardState& state);
 
     // From now on time is counted here.
     void lead();
-    // Others count. What their entries say is counted on here; the wall clock says more where it is
+    // Others count. This node counts on from their entries; the wall clock says more where it is
     // known to be right.
     void follow() { leads_ = false; }
     // Nothing in the shard waits for a time: counting begins anew, from the wall clock or the last

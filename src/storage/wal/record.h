@@ -49,7 +49,7 @@ inline constexpr std::size_t kRecordHeaderSize = 32;
 inline constexpr std::size_t kRecordPayloadMax = 160U << 20U;
 inline constexpr std::size_t kCheckpointBytesMax = 2U << 20U;
 inline constexpr std::size_t kAppendPayloadMax = kRecordPayloadMax - kCheckpointBytesMax;
-// What gathers in one record. Only an entry that is larger by itself makes a larger one: programs
+// Bounds one record. Only an entry that is larger by itself makes a larger one: programs
 // of the first level (base/level.h) read no more than this, and are never given such an entry.
 inline constexpr std::size_t kGatheredPayloadMax = 30U << 20U;
 

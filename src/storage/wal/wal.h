@@ -52,7 +52,7 @@ struct WalOptions {
     std::uint32_t recycled_segments_max = 4;
     // Appends are refused (kDiskFull) when less would be left on the disk.
     std::uint64_t disk_reserve_bytes = 64ULL << 20U;
-    // Of the first record of a log that is new.
+    // The number of a new log's first record.
     Sequence first_sequence{1};
     // Gathered but unwritten bytes above which is_backed_up() is true.
     std::uint64_t buffer_bytes_max = 64ULL << 20U;
@@ -158,7 +158,7 @@ public:
     virtual async::Task<Status> stop() = 0;
 };
 
-// What a log holds of a group: its entries from `first` on.
+// A log holds a group's entries from `first` on.
 struct WalGroupReport {
     GroupId group;
     std::optional<Index> first;  // none: no entry
