@@ -221,7 +221,7 @@ void FailureDetector::begin_period() {
     if (periods_ >= options_.dead_ping_periods) {
         periods_ %= options_.dead_ping_periods;
         last_dead_pinged_ = next_after(last_dead_pinged_, [](const Member& member) {
-            return member.view.state == MemberState::kDead;
+            return !may_be_reached(member.view.state);
         });
         if (last_dead_pinged_ != NodeId()) {
             send(last_dead_pinged_, GossipKind::kPing, ++last_number_);

@@ -25,8 +25,8 @@
 //     or is dead. At 20 % loss most suspicions end so, before anybody else hears of them.
 //   - Nobody's word is taken for a death. It makes a suspect, who has the shortest time left to
 //     answer. A node that was cut off and comes back, and takes everybody for dead, buries nobody.
-//   - Now and then a dead node is pinged. So two halves that took each other for dead find together
-//     again, and a node that was paused learns what became of it.
+//   - Now and then a node that is dead or has left is pinged. So two halves that gave each other up
+//     find together again, and a node that was paused or restarted learns what became of it.
 //   - Who says something older than what is known has the newer told to it.
 //   - Time is ticks of this process: one that was stopped for a minute has seen none, and accuses
 //     nobody of the silence it did not listen to.

@@ -498,6 +498,21 @@ TEST(FailureDetector, PingsTheDeadNowAndThen) {
     EXPECT_EQ(pings, 5) << "every fourth period";
 }
 
+// After a quick rolling restart, each of two nodes may have heard that the other has left.
+TEST(FailureDetector, FindsANodeAgainWhenEachHoldsThatTheOtherHasLeft) {
+    FailureDetector detector = detector_of(2);
+    detector.receive(kTwo, message(GossipKind::kPing, 1, {update(kTwo, 1, MemberState::kLeft)}));
+    static_cast<void>(detector.take_output());
+
+    for (int i = 0; i < 20; ++i) {
+        detector.tick();
+    }
+
+    const auto messages = detector.take_output().messages;
+    ASSERT_EQ(messages.size(), 1U);
+    EXPECT_TRUE(mentions(messages[0].message, update(kTwo, 1, MemberState::kLeft)));
+}
+
 TEST(FailureDetector, SaysThatItLeavesAndProbesNobodyThen) {
     FailureDetector detector = detector_of(3);
 
