@@ -193,7 +193,6 @@ INSTANTIATE_TEST_SUITE_P(
     PlantedInACluster,
     testing::Values(Planted{PlantedBug::kGroupAnswersLostProposal},
                     Planted{PlantedBug::kGroupDeniesLostProposals, "lost-leaders"},
-                    Planted{PlantedBug::kGroupTermNotPersisted},
                     Planted{PlantedBug::kGroupRecoversUncommitted},
                     Planted{PlantedBug::kGroupReadsWithoutBarrier},
                     Planted{PlantedBug::kGroupTrustsItsLeadership, "stale-reads"},

@@ -492,6 +492,11 @@ TEST_F(VoterThatRestarts, ASecondVoteInOneTermIsCaught) {
     const ScopedPlantedBug planted(PlantedBug::kGroupForgetsVote);
     EXPECT_NE(vote_after_second_request(), NodeId(leader_));
 }
+
+TEST_F(VoterThatRestarts, AVoteThatNeverReachedTheLogIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kGroupTermNotPersisted);
+    EXPECT_NE(vote_after_second_request(), NodeId(leader_));
+}
 #endif
 
 TEST_F(GroupOfThree, LetsAMemberGo) {
