@@ -80,7 +80,7 @@ async::Task<void> Guests::stop() {
     };
     co_await env::run_on_all_cores(&home_.env(), stop_there);
     home_.guests_ = nullptr;
-    home_.host().clock().publish_to(nullptr);
+    home_.host().clock().publish_to(/*shared=*/nullptr);
     server_.stop();
 }
 

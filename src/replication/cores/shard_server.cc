@@ -94,7 +94,7 @@ ShardServer::ShardServer(env::CoreLink& link, std::size_t core_count, ReplyRoom&
 }
 
 ShardServer::~ShardServer() {
-    link_.set_server(nullptr);
+    link_.set_server(/*server=*/nullptr);
 }
 
 void ShardServer::serve(const std::map<ShardId, Group*>& groups) {

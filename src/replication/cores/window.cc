@@ -34,7 +34,7 @@ void WindowKeeper::show(std::shared_ptr<Window> window, mvcc::Shard* shard) {
 void WindowKeeper::close() {
     if (shard_ != nullptr) {
         update(/*can_read_now=*/false, /*can_read_in_outcomes=*/false);
-        std::exchange(shard_, nullptr)->publish_to(nullptr);
+        std::exchange(shard_, nullptr)->publish_to(/*published=*/nullptr);
     }
 }
 

@@ -34,10 +34,8 @@ protected:
     Status start() {
         auto started = world_.block_on(
             machine_, Node::start(&machine_.env(), config_, [this] { shutdowns_asked_ += 1; }));
-        if (started.ok()) {
-            node_ = *std::move(started);
-        }
-        return started.status();
+        KVSTORE_TRY(node_, std::move(started));
+        return {};
     }
     void must_start() {
         const Status started = start();

@@ -274,6 +274,7 @@ async::Task<void> Hub::run_load(Slot* slot) {
     const Arguments arguments = slot->arguments.views();
     const KeyPositions positions(*slot->spec, arguments.size());
     std::vector<Bytes> keys;
+    keys.reserve(positions.count());
     for (std::size_t i = 0; i < positions.count(); ++i) {
         keys.emplace_back(arguments[positions.at(i)]);
     }

@@ -217,9 +217,9 @@ private:
     void end_overdue_requests();
     void end_idle_sessions();
     async::Task<void> run_load(Slot* slot);
-    async::Task<void> run_awaited(Slot* slot,
-                                  std::unique_ptr<AwaitedCall> call,
-                                  AwaitedHandler handler);
+    static async::Task<void> run_awaited(Slot* slot,
+                                         std::unique_ptr<AwaitedCall> call,
+                                         AwaitedHandler handler);
     async::Task<Result<bool>> has_watched_changed(const Transaction* transaction);
     async::Task<void> run_comparison(Slot* slot);
     async::Task<void> run_look_for_keyspace(Slot* slot);
