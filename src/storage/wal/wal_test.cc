@@ -688,6 +688,16 @@ TEST(Wal, OpensOnAFullDisk) {
     EXPECT_EQ(log.recovered.groups[kOne].last, Index(1));
 }
 
+TEST(Wal, OpensWhenTheLastSpaceWasTakenForAMoment) {
+    WalFixture log;
+    log.host.disk_faults().capacity = 16U << 10U;
+    env::Clock& clock = log.host.env().clock;
+    clock.start_timer(clock.now() + milliseconds(500),
+                      [&log] { log.host.disk_faults().capacity = 1U << 30U; });
+
+    EXPECT_TRUE(log.open().ok());
+}
+
 // ---- opening and stopping ----
 
 TEST(Wal, AVisitorEndsRecoveryWithItsError) {

@@ -31,6 +31,21 @@ async::Task<Status> create_directory(env::Disk* disk, std::string path) {
     co_return Status();
 }
 
+// The replay may have made an engine flush. On a full disk that flush takes the last free space,
+// and gives it back when it fails.
+async::Task<Result<OpenSegment>> prepare_first(env::Clock* clock,
+                                               SegmentPool* pool,
+                                               SegmentPool::Wanted wanted) {
+    constexpr int kTriesMax = 20;
+    for (int tries = 1;; ++tries) {
+        auto prepared = co_await pool->prepare(wanted);
+        if (prepared.status().code() != Code::kDiskFull || tries == kTriesMax) {
+            co_return prepared;
+        }
+        co_await clock->sleep(std::chrono::milliseconds(100));
+    }
+}
+
 // Writes the tail of the old log again, at the front of a fresh segment.
 //
 // What stands in the tail was read, but nothing says that it is on the device: the write that
@@ -209,7 +224,7 @@ async::Task<Result<std::unique_ptr<Wal>>> Wal::open(env::Env* env,
     wanted.first_sequence = end.last.next();
     wanted.size = std::min(options.segment_bytes, kFirstSegmentBytes);
     wanted.may_use_reserve = true;
-    auto prepared = co_await pool->prepare(wanted);
+    auto prepared = co_await prepare_first(&env->clock, pool.get(), wanted);
     KVSTORE_CO_TRY(OpenSegment segment, std::move(prepared));
 
     const bool has_copies = has_items(content.tail) && !keeps_tail;
