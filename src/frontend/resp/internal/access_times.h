@@ -23,11 +23,13 @@ class AccessTimes {
 public:
     explicit AccessTimes(std::uint64_t now_ms) : places_(kPlaces), began_ms_(now_ms) {}
 
-    void note(ByteView key, std::uint64_t now_ms) {
+    // `is_shared`: other cores note too.
+    void note(ByteView key, std::uint64_t now_ms, bool is_shared) {
         const auto time = static_cast<std::uint32_t>((now_ms - began_ms_) / kUnitMs) + 1;
         std::atomic<std::uint32_t>& place = places_[place_of(key)];
-        // A key that all cores read is written once in each unit, not by every read.
-        if (place.load(std::memory_order_relaxed) < time) {
+        // A key that all cores read is written once in each unit, not by every read. One core only
+        // stores, since a load waits for the cache and a store does not.
+        if (!is_shared || place.load(std::memory_order_relaxed) < time) {
             place.store(time, std::memory_order_relaxed);
         }
     }
