@@ -26,6 +26,7 @@ LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader"}
 TSAN_MODULES = ("async", "metrics", "posix")
 SEEDS = 300
 CLUSTER_SEEDS = 500
+SEEDS_MINUTES = 40
 FUZZ_SECONDS = 15
 TIDY_MINUTES = 75
 
@@ -106,14 +107,27 @@ def stage_seeds():
     first = seed_of_tree()
     counts = dev_sim.storm("dev", SEEDS, first)
     if not counts.failures:
-        counts.add(dev_sim.clusters("dev", CLUSTER_SEEDS, first))
-    if not counts.failures:
         counts.add(dev_sim.directed_workloads("dev", first))
     return counts
 
 
+def cluster_seeds() -> Counts:
+    """Runs the program that stage_seeds() has built."""
+    workload = dev_sim.CLUSTER_WORKLOAD
+    return dev_sim.run_workload("dev", workload, seed_of_tree(), CLUSTER_SEEDS, SEEDS_MINUTES, in_idle_time=True)
+
+
 def stage_faults():
+    """Real processes mostly wait, and the simulated clusters take the CPU time that they leave."""
     build("release")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        seeds = pool.submit(cluster_seeds)
+        counts = real_faults()
+        counts.add(seeds.result())
+    return counts
+
+
+def real_faults() -> Counts:
     scripts = [p for name in FAULT_TESTS for p in (ROOT / "tests").glob(f"*/{name}.py")]
     if not scripts:
         return Counts(skips=[("real-process faults", "tests/integration has no test_kill9.py yet")])
@@ -132,5 +146,5 @@ STAGES = (
     ("simulation seeds of this commit", stage_seeds),
     ("address sanitizer and fuzz smoke", stage_asan),
     ("thread sanitizer", stage_tsan),
-    ("release build and real-process faults", stage_faults),
+    ("release build, real-process faults and simulated clusters", stage_faults),
 )

@@ -17,6 +17,8 @@ BIN = ROOT / "bin"
 
 CLANG_FORMAT = "clang-format-19"
 CLANG_TIDY = "clang-tidy-19"
+# Linux may share the CPUs among sessions first, so the command's own session steps back as well.
+IN_IDLE_TIME = ("sh", "-c", '(echo 19 >/proc/self/autogroup) 2>/dev/null; exec chrt --idle 0 "$@"', "sh")
 
 
 def jobs() -> int:

@@ -8,7 +8,7 @@ import re
 
 import dev_results
 from dev_build import build, configure, manifest
-from dev_common import BUILD, ROOT, Counts, Failure, jobs, locked, run, run_captured, say, show
+from dev_common import BUILD, IN_IDLE_TIME, ROOT, Counts, Failure, jobs, locked, run, run_captured, say, show
 from dev_test import test_settings
 
 CLUSTER_WORKLOAD = ROOT / "tests" / "sim" / "ci.workload"
@@ -58,10 +58,14 @@ def directed_workloads(preset: str, first: int, minutes: int = 10) -> Counts:
     return counts
 
 
-def run_workload(preset: str, path: pathlib.Path, first: int, seeds: int, minutes: int) -> Counts:
+def run_workload(
+    preset: str, path: pathlib.Path, first: int, seeds: int, minutes: int, in_idle_time: bool = False
+) -> Counts:
     arguments = ["simulate", "--seed", str(first), "--seeds", str(seeds), "--workload", str(path.relative_to(ROOT))]
     command = [BUILD / preset / "kvstore", *arguments]
     show(command)
+    if in_idle_time:
+        command = [*IN_IDLE_TIME, *command]
     code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset) | KEEP_MEMORY)
     say("\n".join(output.rstrip().split("\n")[-60:]))
     counts: Counts = dev_results.from_counted_line(" ".join(["kvstore", *arguments]), code, output)

@@ -13,12 +13,12 @@ import time
 from collections.abc import Iterable, Sequence
 
 import batches
-from dev_common import BUILD, CLANG_TIDY, ROOT, Counts, added_since, git_lines, jobs, run, run_captured, say
+from dev_common import (
+    BUILD, CLANG_TIDY, IN_IDLE_TIME, ROOT, Counts, added_since, git_lines, jobs, run, run_captured, say,
+)  # fmt: skip
 
 FOLDER = BUILD / "tidy"
 RECENT_COMMITS = 10
-# Linux may share the CPUs among sessions first, so the command's own session steps back as well.
-IN_IDLE_TIME = ("sh", "-c", '(echo 19 >/proc/self/autogroup) 2>/dev/null; exec chrt --idle 0 "$@"', "sh")
 # The first and last line of each part to check, by file. No part means the whole file.
 Lines = dict[str, list[tuple[int, int]]]
 

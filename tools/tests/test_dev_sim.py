@@ -25,6 +25,7 @@ class SimulatorRuns(unittest.TestCase):
 
     def test_ci_runs_every_workload_and_may_miss_a_rare_state(self):
         self.assertFalse(dev_ci.stage_seeds().failures)
+        self.assertFalse(dev_ci.cluster_seeds().failures)
 
         ran = [ROOT / command[command.index("--workload") + 1] for command in self.commands]
         self.assertCountEqual(ran, (ROOT / "tests" / "sim").glob("*.workload"))
