@@ -1,6 +1,8 @@
 #include "frontend/resp/glob.h"
 
+#include <bitset>
 #include <cstddef>
+#include <map>
 #include <utility>
 
 namespace kvstore::resp {
@@ -39,10 +41,41 @@ Element match_class(ByteView pattern, char c) {
     return {.matches = matches != is_inverted, .size = size};
 }
 
-Element match_one(ByteView pattern, char c) {
+// Remembers the answers of long classes, since a star tries a class at every byte of the text.
+class Classes {
+public:
+    // `pattern` is the rest of one pattern in all calls, so its size names the class.
+    Element match(ByteView pattern, char c) {
+        const auto byte = static_cast<unsigned char>(c);
+        const auto found = long_.find(pattern.size());
+        if (found != long_.end() && found->second.is_known[byte]) {
+            return {.matches = found->second.matches[byte], .size = found->second.size};
+        }
+        const Element element = match_class(pattern, c);
+        if (element.size >= kLongBytes) {
+            Answers& answers = long_[pattern.size()];
+            answers.size = element.size;
+            answers.is_known[byte] = true;
+            answers.matches[byte] = element.matches;
+        }
+        return element;
+    }
+
+private:
+    static constexpr std::size_t kLongBytes = 128;
+    struct Answers {
+        std::size_t size = 0;
+        std::bitset<256> is_known;
+        std::bitset<256> matches;
+    };
+
+    std::map<std::size_t, Answers> long_;
+};
+
+Element match_one(ByteView pattern, char c, Classes& classes) {
     switch (pattern.front()) {
         case '?': return {.matches = true, .size = 1};
-        case '[': return match_class(pattern, c);
+        case '[': return classes.match(pattern, c);
         case '\\':
             if (pattern.size() > 1) {
                 return {.matches = pattern[1] == c, .size = 2};
@@ -61,6 +94,7 @@ bool glob_matches(ByteView pattern, ByteView text) {
     std::size_t in_text = 0;
     std::size_t behind_star = ByteView::npos;
     std::size_t taken_to = 0;
+    Classes classes;
     while (in_text < text.size()) {
         if (at < pattern.size() && pattern[at] == '*') {
             behind_star = ++at;
@@ -68,7 +102,7 @@ bool glob_matches(ByteView pattern, ByteView text) {
             continue;
         }
         if (at < pattern.size()) {
-            const Element element = match_one(pattern.substr(at), text[in_text]);
+            const Element element = match_one(pattern.substr(at), text[in_text], classes);
             if (element.matches) {
                 at += element.size;
                 ++in_text;

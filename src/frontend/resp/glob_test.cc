@@ -51,6 +51,16 @@ TEST(Glob, IsNotSlowedDownByManyStars) {
     EXPECT_FALSE(glob_matches(pattern, std::string(10'000, 'a')));
 }
 
+// A matcher that reads the class anew for each byte needs many minutes for this.
+TEST(Glob, IsNotSlowedDownByLongClasses) {
+    const std::string pattern =
+        "*[" + std::string(1'000'000, 'a') + "][^" + std::string(1'000, 'a') + "]";
+    const std::string text = std::string(1'000'000, 'b') + "aa";
+
+    EXPECT_FALSE(glob_matches(pattern, text));
+    EXPECT_TRUE(glob_matches(pattern, text + "b"));
+}
+
 TEST(Glob, KnowsWhatEveryMatchBeginsWith) {
     EXPECT_EQ(glob_prefix("user:*"), "user:");
     EXPECT_EQ(glob_prefix("a\\*b?"), "a*b");
