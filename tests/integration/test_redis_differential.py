@@ -87,6 +87,11 @@ def same_rows(theirs, ours):
     return in_any_order(theirs) == in_any_order(ours)
 
 
+def same_type_unless_busy(theirs, ours):
+    is_busy = theirs == ("-", b"ERR Background append only file rewriting already in progress")
+    return ours[0] == "+" if is_busy else same_type(theirs, ours)
+
+
 def anything(_theirs, _ours):
     return True
 
@@ -120,7 +125,7 @@ UNLIKE = {
     "wait": (same_type, "a cluster has replicas, the redis-server of the test has none"),
     "remove": (anything, "an older name of DEL that Redis does not know"),
     "compactlog": (anything, "Redis does not know it"),
-    "bgrewriteaof": (same_type, "is answered when it is done"),
+    "bgrewriteaof": (same_type_unless_busy, "is answered when it is done, while Redis may still be at the last one"),
 }
 
 # What no session asks.
