@@ -271,6 +271,8 @@ TEST_F(LsmCorruptionTest, AManifestWhoseLastWriteWasTornOpens) {
     persist();
     const auto manifest = files("MANIFEST").back();
     const std::uint64_t before = std::filesystem::file_size(manifest);
+    std::ifstream note(std::filesystem::path(directory()) / "manifest-end", std::ios::binary);
+    const Bytes end_before(std::istreambuf_iterator<char>(note), {});
     engine().put(Table::kCurrent, "a", "2");
     commit(2);
     persist();
@@ -280,9 +282,30 @@ TEST_F(LsmCorruptionTest, AManifestWhoseLastWriteWasTornOpens) {
     for (const std::uint64_t written : {3U, 7U, 40U}) {
         restore();
         std::filesystem::resize_file(manifest, before + written);
+        std::ofstream(std::filesystem::path(directory()) / "manifest-end", std::ios::binary)
+            << end_before;
         ASSERT_TRUE(open_damaged()) << written;
         EXPECT_EQ(find(Table::kCurrent, "a"), "1");
         close();
+    }
+}
+
+TEST_F(LsmCorruptionTest, AManifestThatWasCutAfterAPersistIsToldAndCostsNoTable) {
+    open();
+    for (std::uint64_t applied = 1; applied <= 2; ++applied) {
+        engine().put(Table::kCurrent, key_of(applied), "value");
+        commit(applied);
+        persist();
+    }
+    close();
+    std::filesystem::copy(directory(), spare_);
+    const auto manifest = files("MANIFEST").back();
+
+    for (std::uint64_t size = std::filesystem::file_size(manifest); size-- > 0 && !HasFailure();) {
+        restore();
+        std::filesystem::resize_file(manifest, size);
+        EXPECT_FALSE(open_damaged()) << size;
+        EXPECT_EQ(files(".sst").size(), 2U) << size;
     }
 }
 

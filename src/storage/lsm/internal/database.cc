@@ -140,6 +140,7 @@ Result<std::unique_ptr<Database>> Database::open(std::string path,
     events->has_files.store(database->property("rocksdb.live-sst-files-size") > 0);
     events->raise_flushed_sequence(database->sequence());
     KVSTORE_TRY_OK(database->read_state());
+    database->note_manifest();
     return database;
 }
 
@@ -317,7 +318,24 @@ Status Database::flush() {
             events_->kept_files_count.fetch_add(1, std::memory_order_acq_rel);
         }
     }
+    if (flushed.ok()) {
+        note_manifest();
+    }
     return flushed;
+}
+
+// RocksDB counts a record of its manifest once that is synced.
+void Database::note_manifest() {
+    std::vector<std::string> files;
+    std::uint64_t size = 0;
+    if (!db_->GetLiveFiles(files, &size, /*flush_memtable=*/false).ok()) {
+        return;
+    }
+    for (const std::string& file : files) {
+        if (file.starts_with("/MANIFEST-")) {
+            note_manifest_end(path_, std::string_view(file).substr(1), size);
+        }
+    }
 }
 
 // RocksDB's own wait for a flush ends only with a success, or a hard error.

@@ -163,6 +163,7 @@ private:
     [[nodiscard]] bool is_behind() const;
     Status wait_for_flushes() const;
     Status try_flush();
+    void note_manifest();
     [[nodiscard]] bool is_flushing() const;
 
     std::string path_;

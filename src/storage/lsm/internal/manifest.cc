@@ -23,6 +23,26 @@ constexpr std::size_t kHeaderSize = 7;
 constexpr std::uint8_t kTypeMax = 4;  // higher ones are for logs whose files are used again
 constexpr std::uint32_t kChecksumMask = 0xa282ead8;
 
+constexpr const char* kEndFile = "/manifest-end";
+
+Bytes encode_end(std::string_view name, std::uint64_t size) {
+    Bytes bytes;
+    put_fixed(bytes, size);
+    bytes.append(name);
+    put_fixed(bytes, crc32c(bytes));
+    return bytes;
+}
+
+// Returns: 0 where nothing is known.
+std::uint64_t load_manifest_end(const std::string& directory, std::string_view name) {
+    std::string stored;
+    if (!rocksdb::ReadFileToString(rocksdb::Env::Default(), directory + kEndFile, &stored).ok()) {
+        return 0;
+    }
+    const std::uint64_t size = Decoder(stored).fixed<std::uint64_t>();
+    return stored == encode_end(name, size) ? size : 0;
+}
+
 // Whether the checksum of a record fits with some length that ends within `record`.
 bool is_whole_with_any_length(ByteView record) {
     const std::uint32_t stored =
@@ -62,10 +82,16 @@ Status check_manifest(const std::string& directory) {
     if (!rocksdb::ReadFileToString(env, directory + "/CURRENT", &name).ok()) {
         return {};
     }
-    const std::string path = directory + "/" + name.substr(0, name.find('\n'));
+    name = name.substr(0, name.find('\n'));
+    const std::string path = directory + "/" + name;
     std::string manifest;
     if (!rocksdb::ReadFileToString(env, path, &manifest).ok()) {
         return {};
+    }
+    if (const std::uint64_t end = load_manifest_end(directory, name); manifest.size() < end) {
+        return {Code::kCorruption,
+                path + " at " + std::to_string(manifest.size()) +
+                    ": the file was cut short; it had " + std::to_string(end) + " bytes"};
     }
     for (std::size_t begin = 0; begin < manifest.size(); begin += kBlockSize) {
         if (const auto at = find_damaged_header(ByteView(manifest).substr(begin, kBlockSize))) {
@@ -74,6 +100,12 @@ Status check_manifest(const std::string& directory) {
         }
     }
     return {};
+}
+
+void note_manifest_end(const std::string& directory, std::string_view name, std::uint64_t size) {
+    rocksdb::WriteStringToFile(
+        rocksdb::Env::Default(), encode_end(name, size), directory + kEndFile)
+        .PermitUncheckedError();
 }
 
 }  // namespace kvstore::storage::lsm
