@@ -77,6 +77,7 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "core-ignores-odd-word",
     "core-forgets-revision",
     "core-uses-its-own-clock",
+    "core-log-answers-early",
     "answer-shows-garbage",
     "answer-is-forever-old",
     "answer-repeats-revision",

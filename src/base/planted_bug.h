@@ -89,11 +89,12 @@ enum class PlantedBug : std::uint8_t {
     kGroupKeepsProposalsOfLostTerms,  // old proposals stand in front of new ones
     kGroupCutsLogUnderState,          // the log goes on without the peer that is being sent a state
     kLearnerVotesWithoutLog,          // a learner may vote though it needs a state to catch up
-    // ---- reads on another core than the shard's ----
+    // ---- several cores ----
     kCoreReadsTheNewest,   // a read behind a write also sees the writes behind it
     kCoreIgnoresOddWord,   // a read sees a part of a command
     kCoreForgetsRevision,  // a session does not learn the revision that it was shown
     kCoreUsesItsOwnClock,  // a key lives on that another core has shown as expired
+    kCoreLogAnswersEarly,  // a shard on another core takes what home has for durable
     // ---- answers, on their way to simulated clients ----
     kAnswerShowsGarbage,     // a causal read gives what nobody wrote
     kAnswerIsForeverOld,     // an eventual read never learns of anything

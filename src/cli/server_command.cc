@@ -258,6 +258,8 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     runtime_options.root_directory = config->data_dir;
     runtime_options.use_io_uring = config->io_uring;
     runtime_options.cores = choose_core_count(*config);
+    // Each core's shards may have a batch for an engine, or a read, under way.
+    runtime_options.blocking_threads += runtime_options.cores - 1;
     posix::Runtime runtime(runtime_options);
     const auto stop = [&runtime] {
         runtime.stop();

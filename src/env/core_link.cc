@@ -1,5 +1,7 @@
 #include "env/core_link.h"
 
+#include <algorithm>
+#include <string>
 #include <utility>
 
 #include "base/assert.h"
@@ -9,8 +11,21 @@ namespace {
 
 // A packet that has grown beyond this is freed, so that one burst does not hold memory for good.
 constexpr std::size_t kSparePacketBytesMax = 256U << 10U;
+constexpr std::size_t kLookAhead = 16;
 
 }  // namespace
+
+void put_status(Bytes& to, const Status& status) {
+    put_fixed(to, status.code());
+    put_fixed(to, status.effect());
+    put_length_prefixed(to, status.message());
+}
+
+Status take_status(Decoder& from) {
+    const auto code = from.fixed<Code>();
+    const auto effect = from.fixed<Effect>();
+    return {code, effect, std::string(from.length_prefixed())};
+}
 
 CoreLink::CoreLink(CoreLinks& all, Env& env, std::uint32_t core_count, std::size_t bytes_max)
     : all_(all), env_(env), bytes_max_(bytes_max), peers_(core_count), unanswered_(env.scheduler) {}
@@ -33,6 +48,12 @@ Status CoreLink::call(CoreId core, ByteView request, CoreCaller* caller) {
 
 void CoreLink::reply(const ReplyPath& path, ByteView reply) {
     add(Kind::kReply, path, reply);
+}
+
+void CoreLink::tell(CoreId core, ByteView note) {
+    if (!unanswered_.is_closing()) {
+        add(Kind::kNote, {.core = core}, note);
+    }
 }
 
 void CoreLink::add(Kind kind, const ReplyPath& path, ByteView bytes) {
@@ -73,9 +94,14 @@ void CoreLink::run_at_turn_end() {
 
 void CoreLink::receive(CoreId from, std::unique_ptr<Packet> packet) {
     ByteView rest = packet->bytes;
-    for (const Message& message : packet->messages) {
-        deliver(from, message, rest.substr(0, message.size));
-        rest.remove_prefix(message.size);
+    for (std::span<const Message> left = packet->messages; !left.empty();) {
+        const std::span<const Message> next = left.first(std::min(left.size(), kLookAhead));
+        left = left.subspan(next.size());
+        announce(next, rest);
+        for (const Message& message : next) {
+            deliver(from, message, rest.substr(0, message.size));
+            rest.remove_prefix(message.size);
+        }
     }
     const std::size_t held =
         packet->bytes.capacity() + (packet->messages.capacity() * sizeof(Message));
@@ -86,7 +112,25 @@ void CoreLink::receive(CoreId from, std::unique_ptr<Packet> packet) {
     }
 }
 
+void CoreLink::announce(std::span<const Message> messages, ByteView bytes) {
+    if (server_ == nullptr || messages.size() == 1) {
+        return;
+    }
+    for (const Message& message : messages) {
+        if (message.kind == Kind::kCall) {
+            server_->on_call_ahead(bytes.substr(0, message.size));
+        }
+        bytes.remove_prefix(message.size);
+    }
+}
+
 void CoreLink::deliver(CoreId from, const Message& message, ByteView bytes) {
+    if (message.kind == Kind::kNote) {
+        if (server_ != nullptr) {
+            server_->on_note(bytes);
+        }
+        return;
+    }
     if (message.kind == Kind::kCall) {
         const ReplyPath path{.core = from, .caller = message.caller, .charge = message.charge};
         if (server_ != nullptr) {

@@ -12,16 +12,22 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "async/scheduler.h"
 #include "async/sync.h"
 #include "async/task.h"
 #include "base/bytes.h"
+#include "base/coding.h"
 #include "base/status.h"
 #include "env/env.h"
 
 namespace kvstore::env {
+
+// A status inside a reply.
+void put_status(Bytes& to, const Status& status);
+[[nodiscard]] Status take_status(Decoder& from);
 
 // Lifetime  Lives until each of its calls has been answered by one of the two functions.
 // Runs on   The calling core.
@@ -48,6 +54,10 @@ public:
     // Must lead to exactly one CoreLink::reply(), at once or later. `request` lasts until the
     // function returns. The link does not bound the size of replies.
     virtual void on_call(ByteView request, const ReplyPath& path) = 0;
+    // Announces an on_call() that is a few calls away, so that memory can fetch what it will need.
+    virtual void on_call_ahead(ByteView /*request*/) {}
+    // See CoreLink::tell(). `note` lasts until the function returns.
+    virtual void on_note(ByteView /*note*/) {}
 
 protected:
     ~CoreServer() = default;
@@ -80,13 +90,16 @@ public:
     // Errors: kOverloaded, kUnavailable (stopping). Both have no effect, and `caller` is not called.
     Status call(CoreId core, ByteView request, CoreCaller* caller);
     void reply(const ReplyPath& path, ByteView reply);
+    // Sends bytes that need no reply, in order with the calls. The link does not bound them, and
+    // drops them once it stops or where there is no server.
+    void tell(CoreId core, ByteView note);
 
     [[nodiscard]] const Statistics& statistics() const { return statistics_; }
 
 private:
     friend class CoreLinks;
 
-    enum class Kind : std::uint8_t { kCall, kReply, kUnserved };
+    enum class Kind : std::uint8_t { kCall, kReply, kUnserved, kNote };
     struct Message {
         Kind kind;
         CoreCaller* caller;
@@ -106,6 +119,7 @@ private:
     std::unique_ptr<Packet> take_empty_packet();
     void run_at_turn_end() override;
     void receive(CoreId from, std::unique_ptr<Packet> packet);
+    void announce(std::span<const Message> messages, ByteView bytes);
     void deliver(CoreId from, const Message& message, ByteView bytes);
 
     CoreLinks& all_;

@@ -1,6 +1,7 @@
 #include "kv/guest.h"
 
 #include "kv/catalog.h"
+#include "kv/guests.h"
 
 namespace kvstore::kv {
 namespace {
@@ -21,49 +22,86 @@ async::Task<Result<KeyspaceHandle>> find_newest_there(Kv* home,
 
 }  // namespace
 
-Guest::Guest(env::Env& env,
-             Kv& home,
-             env::CoreLink& link,
-             const replication::SharedClock& clock,
-             replication::ReplyRoom& room)
-    : caller_(env, link, clock, room), kv_(Kv::OpenKey(), env, home, *this) {}
+Guest::Guest(env::Env& env, Kv& home, replication::CoreShards& shards)
+    : core_shards_(shards), view_(home.view()), kv_(Kv::OpenKey(), env, home, *this, shards) {}
+
+void Guest::start() {
+    core_shards_.host().set_ask_server(&kv_);
+}
+
+async::Task<void> Guest::stop() {
+    core_shards_.host().set_ask_server(/*server=*/nullptr);
+    co_await kv_.gate_.close();
+    // Other guests may end once the catalogues that this one has posted to them have arrived.
+    co_await env::wait_for_all_cores(&kv_.env());
+}
 
 // ---- the catalogue ----
 
-void Guest::show(const ShownCatalog& catalog) {
+void Guest::show(const std::shared_ptr<const ShownCatalog>& catalog) {
+    if (catalog->number <= shown_number_) {
+        return;
+    }
+    shown_number_ = catalog->number;
+    std::set<env::CoreId> owners;
     auto before = std::exchange(keyspaces_, {});
-    for (const ShownCatalog::Entry& entry : catalog.keyspaces) {
+    for (const ShownCatalog::Entry& entry : catalog->keyspaces) {
         const auto known = before.find(entry.info.name);
         const bool stays = known != before.end() && known->second->info().shard == entry.info.shard;
         KeyspaceHandle keyspace = stays ? std::move(before.extract(known).mapped())
                                         : std::make_shared<Keyspace>(entry.info);
-        std::vector<Keyspace::Part> parts;
-        for (const ShownCatalog::Shard& shard : entry.shards) {
-            auto& group = groups_[shard.id];
-            if (group == nullptr) {
-                group =
-                    std::make_unique<replication::ForeignGroup>(caller_, shard.id, shard.window);
-            }
-            parts.push_back({.id = shard.id,
-                             .range_start = shard.range_start,
-                             .range_end = shard.range_end,
-                             .group = group.get()});
-        }
-        forget(keyspace->update(entry.info, std::move(parts)));
+        show_keyspace(*keyspace, entry, owners);
         keyspaces_.emplace(entry.info.name, std::move(keyspace));
     }
+    view_ = catalog->view;
+    kv_.default_ = find("default");
+    kv_.exclusion_ = catalog->exclusion;
     for (const auto& [name, keyspace] : before) {
         forget(keyspace->drop());
     }
-    view_ = catalog.view;
-    kv_.default_ = find("default");
-    kv_.exclusion_ = catalog.exclusion;
+    // A request of this core could overtake what home has posted to them.
+    owners.erase(env::kHomeCore);
+    owners.erase(kv_.env().cores.self());
+    if (kv_.gate_.is_closing()) {
+        return;
+    }
+    for (const env::CoreId core : owners) {
+        kv_.env().cores.post(
+            core, [owner = &kv_.home().guests_->of(core), catalog] { owner->show(catalog); });
+    }
 }
 
-void Guest::forget(const std::vector<ShardId>& shards) {
-    for (const ShardId shard : shards) {
-        groups_.erase(shard);
+void Guest::show_keyspace(Keyspace& keyspace,
+                          const ShownCatalog::Entry& entry,
+                          std::set<env::CoreId>& owners) {
+    std::vector<Keyspace::Part> parts;
+    for (const ShownCatalog::Shard& shard : entry.shards) {
+        const ShardHandle known = find_shard(shard.place.shard);
+        if (known == nullptr) {
+            owners.insert(shard.place.core);
+        }
+        parts.push_back(
+            {.id = shard.place.shard,
+             .range_start = shard.range_start,
+             .range_end = shard.range_end,
+             .group = known != nullptr ? &known->group() : &core_shards_.open(shard.place)});
     }
+    forget(keyspace.update(entry.info, std::move(parts)));
+    for (const ShardHandle& shard : keyspace.shards()) {
+        shards_.insert_or_assign(shard->id(), shard);
+    }
+}
+
+void Guest::forget(const std::vector<ShardId>& gone) {
+    for (const ShardId shard : gone) {
+        shards_.erase(shard);
+        core_shards_.close(shard);
+    }
+}
+
+ShardHandle Guest::find_shard(ShardId id) const {
+    const auto found = shards_.find(id);
+    return found != shards_.end() ? found->second : nullptr;
 }
 
 KeyspaceHandle Guest::find(std::string_view name) const {
@@ -100,24 +138,6 @@ async::Task<Result<KeyspaceHandle>> Guest::find_newest(std::string name, async::
 async::Task<Result<KeyspaceHandle>> Guest::ensure(std::string name) {
     auto task = kv_.home().ensure_keyspace(CallContext(), name);
     return find_through(std::move(task), std::move(name));
-}
-
-KeyspaceHandle Guest::find_same(Kv& home, KeyspaceInfo info) {
-    KeyspaceHandle found = home.find_keyspace(info.name);
-    const bool is_same = found != nullptr && found->info().shard == info.shard;
-    return is_same ? found : std::make_shared<Keyspace>(std::move(info));
-}
-
-async::Task<Result<Holders>> Guest::count_holders(ShardId shard, HoldersQuestion question) {
-    return at_home(count_there(&kv_.home(), shard, question));
-}
-
-async::Task<Result<Holders>> Guest::count_there(Kv* home, ShardId shard, HoldersQuestion question) {
-    ShardHandle handle = home->catalog_->find_shard(shard);
-    if (handle == nullptr) {
-        co_return replication::closed_status();
-    }
-    co_return co_await home->count_holders(std::move(handle), question);
 }
 
 }  // namespace kvstore::kv

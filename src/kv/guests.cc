@@ -1,6 +1,5 @@
 #include "kv/guests.h"
 
-#include <map>
 #include <utility>
 
 #include "kv/guest.h"
@@ -16,57 +15,35 @@ async::Task<void> stop_guest(Guest* guest) {
 
 }  // namespace
 
-Guests::Guests(Kv& home, Bounds bounds)
-    : home_(home),
-      links_(home.env(), bounds.call_bytes_max),
-      room_(bounds.reply_bytes_max),
-      server_(links_.of(env::kHomeCore), home.env().cores.count(), room_),
-      guests_(home.env().cores.count()) {
+Guests::Guests(Kv& home, replication::Spread& spread)
+    : home_(home), spread_(spread), guests_(home.env().cores.count()) {
     for (std::uint32_t number = 1; number < guests_.size(); ++number) {
         const env::CoreId core(number);
-        guests_[number] = std::make_unique<Guest>(
-            home.env().cores.env_of(core), home, links_.of(core), clock_, room_);
+        guests_[number] =
+            std::make_unique<Guest>(home.env().cores.env_of(core), home, spread.shards_of(core));
+        home.env().cores.post(core, [guest = guests_[number].get()] { guest->start(); });
     }
-    home.host().clock().publish_to(&clock_);
-    home.guests_ = this;
-    follow();
 }
 
-Guests::~Guests() {
-    KVSTORE_ASSERT(home_.guests_ == nullptr);
-}
-
-Kv& Guests::of(env::CoreId core) const {
-    return core == env::kHomeCore ? home_ : guests_[core.value()]->kv();
-}
+Guests::~Guests() = default;
 
 void Guests::follow() {
-    std::vector<KeyspaceHandle> keyspaces;
-    std::map<ShardId, replication::Group*> groups;
-    for (const KeyspaceInfo& info : home_.keyspaces()) {
-        for (const ShardHandle& shard :
-             keyspaces.emplace_back(home_.find_keyspace(info.name))->shards()) {
-            groups.emplace(shard->id(), &shard->group());
-        }
-    }
-    server_.serve(groups);
-
     auto catalog = std::make_shared<ShownCatalog>();
+    catalog->number = ++shown_count_;
     catalog->view = home_.view();
     catalog->exclusion = home_.exclusion_;
-    for (const KeyspaceHandle& keyspace : keyspaces) {
+    for (const KeyspaceInfo& info : home_.keyspaces()) {
         ShownCatalog::Entry& entry = catalog->keyspaces.emplace_back();
-        entry.info = keyspace->info();
-        for (const ShardHandle& shard : keyspace->shards()) {
-            entry.shards.push_back({.id = shard->id(),
+        entry.info = info;
+        for (const ShardHandle& shard : home_.find_keyspace(info.name)->shards()) {
+            entry.shards.push_back({.place = spread_.place_of(shard->id()),
                                     .range_start = shard->range_start(),
-                                    .range_end = shard->range_end(),
-                                    .window = server_.window_of(shard->id())});
+                                    .range_end = shard->range_end()});
         }
     }
     for (std::uint32_t core = 1; core < guests_.size(); ++core) {
         home_.env().cores.post(env::CoreId(core),
-                               [guest = guests_[core].get(), catalog] { guest->show(*catalog); });
+                               [guest = guests_[core].get(), catalog] { guest->show(catalog); });
     }
 }
 
@@ -74,18 +51,14 @@ async::Task<void> Guests::wait_until_followed() {
     return env::wait_for_all_cores(&home_.env());
 }
 
-async::Task<void> Guests::stop() {
+async::Task<void> Guests::refuse() {
     const auto stop_there = [this](env::Env* env) {
         return stop_guest(guests_[env->cores.self().value()].get());
     };
     co_await env::run_on_all_cores(&home_.env(), stop_there);
-    home_.guests_ = nullptr;
-    home_.host().clock().publish_to(/*shared=*/nullptr);
-    server_.stop();
 }
 
-async::Task<void> Guests::close() {
-    co_await links_.stop();
+async::Task<void> Guests::end() {
     const auto end_there = [this](env::CoreId core) {
         guests_[core.value()].reset();
     };

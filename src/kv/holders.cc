@@ -5,7 +5,7 @@
 
 #include "cluster/directory.h"
 #include "kv/catalog.h"
-#include "kv/guest.h"
+#include "kv/far_read.h"
 #include "kv/inside.h"
 #include "kv/kv.h"
 #include "kv/remote_read.h"
@@ -20,7 +20,7 @@ constexpr Duration kAskPatience = std::chrono::seconds(1);
 
 // A follower keeps the committed entries that it has acknowledged. So a leader that was deposed
 // without knowing counts too few at worst.
-std::uint64_t count_in(const std::vector<replication::MemberProgress>& members, Index index) {
+std::uint64_t count_holding(const std::vector<replication::MemberProgress>& members, Index index) {
     return static_cast<std::uint64_t>(std::ranges::count_if(members, [index](const auto& member) {
         return !member.is_leader && member.held >= index;
     }));
@@ -31,19 +31,26 @@ std::uint64_t count_in(const std::vector<replication::MemberProgress>& members, 
 async::Task<Result<Holders>> Kv::count_holders(ShardHandle shard, HoldersQuestion question) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
-    KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    if (!is_home()) {
-        co_return co_await guest_->count_holders(shard->id(), question);
-    }
     question.wait = std::clamp(question.wait, Duration(0), kHoldersWaitMax);
+    CallContext context;
+    context.deadline = async::Deadline::after(env_.clock.now(), question.wait + kAskPatience);
+    co_return co_await count_holders_in(&context, std::move(shard), question);
+}
+
+async::Task<Result<Holders>> Kv::count_holders_in(const CallContext* context,
+                                                  ShardHandle shard,
+                                                  HoldersQuestion question) {
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (shard->is_far()) {
+        co_return co_await FarRead::run(
+            this, &Kv::count_holders_in, context, std::move(shard), question);
+    }
     if (host_.standing(shard->id()).is_leader) {
         co_return co_await count_holders_here(std::move(shard), question);
     }
-    CallContext context;
-    context.deadline = async::Deadline::after(env_.clock.now(), question.wait + kAskPatience);
     RemoteRead read;
     read.holders = question;
-    auto asked = co_await ask(&context, std::move(shard), &read);
+    auto asked = co_await ask(context, std::move(shard), &read);
     KVSTORE_CO_TRY(const RemoteAnswer answer, std::move(asked));
     if (!answer.holders.has_value()) {
         co_return Status(Code::kCorruption, "another node answered something else");
@@ -70,7 +77,7 @@ async::Task<Result<Holders>> Kv::count_holders_here(ShardHandle shard, HoldersQu
         if (!members.has_value()) {
             co_return Status(Code::kUnavailable, "this node does not lead the shard");
         }
-        holders.count = count_in(*members, holders.index);
+        holders.count = count_holding(*members, holders.index);
         const MonotonicTime now = env_.clock.now();
         if (holders.count >= question.wanted || now >= end || gate_.is_closing()) {
             co_return holders;

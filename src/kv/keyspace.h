@@ -52,6 +52,7 @@ public:
         : keyspace_(std::move(keyspace)), id_(id), group_(group) {}
 
     [[nodiscard]] ShardId id() const { return id_; }
+    [[nodiscard]] const std::string& keyspace_name() const { return keyspace_; }
     // Inclusive; empty: from the first key.
     [[nodiscard]] const Bytes& range_start() const { return range_start_; }
     // Exclusive; empty: to the last key.
@@ -67,6 +68,8 @@ public:
     }
     // Requires: !is_gone().
     [[nodiscard]] replication::Group& group() const { return *group_; }
+    // Whether it lives on another core. Requires: !is_gone().
+    [[nodiscard]] bool is_far() const { return group_->far_core().has_value(); }
 
 private:
     friend class Keyspace;
@@ -99,6 +102,10 @@ public:
     // Requires: !is_dropped().
     [[nodiscard]] const ShardHandle& shard_of(ByteView key) const {
         return shards_.size() == 1 ? shards_.front() : find_among_several(key);
+    }
+    // Whether the shard of `key` lives on another core.
+    [[nodiscard]] bool is_far(ByteView key) const {
+        return !is_dropped() && shard_of(key)->is_far();
     }
     // Those that hold keys from `from` on and before `to` (empty: to the last), in order.
     [[nodiscard]] std::vector<ShardHandle> overlapping(ByteView from, ByteView to) const;

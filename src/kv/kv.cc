@@ -66,16 +66,18 @@ OwnedRecord OwnedRecord::copy_of(const mvcc::Record& record) {
 Kv::Kv(OpenKey /*key*/, env::Env& env, replication::Host& host, Options options)
     : env_(env),
       home_(*this),
+      core_shards_(host.spread() != nullptr ? &host.spread()->shards_of(env::kHomeCore) : nullptr),
       host_(host),
       options_(std::move(options)),
       memory_bytes_at_start_(options_.limits.memory_bytes_max),
       gate_(env.scheduler) {}
 
-Kv::Kv(OpenKey /*key*/, env::Env& env, Kv& home, Guest& guest)
+Kv::Kv(OpenKey /*key*/, env::Env& env, Kv& home, Guest& guest, replication::CoreShards& shards)
     : env_(env),
       home_(home),
       guest_(&guest),
-      host_(home.host_),
+      core_shards_(&shards),
+      host_(shards.host()),
       options_(home.options_),
       memory_bytes_at_start_(home.memory_bytes_at_start_),
       gate_(env.scheduler) {}
@@ -91,6 +93,7 @@ async::Task<Result<std::unique_ptr<Kv>>> Kv::open(env::Env* env,
     auto kv = std::make_unique<Kv>(OpenKey(), *env, *host, std::move(options));
     const Status opened = co_await kv->open_catalog();
     if (!opened.ok()) {
+        co_await kv->stop();
         co_return opened;
     }
     kv->is_open_ = true;
@@ -99,6 +102,9 @@ async::Task<Result<std::unique_ptr<Kv>>> Kv::open(env::Env* env,
 
 async::Task<Status> Kv::open_catalog() {
     catalog_ = std::make_unique<Catalog>(*this);
+    if (host_.spread() != nullptr) {
+        guests_ = std::make_unique<Guests>(*this, *host_.spread());
+    }
     host_.set_ask_server(this);
     KVSTORE_CO_TRY_OK(co_await catalog_->load());
     if (is_alone() && default_ == nullptr) {
@@ -125,10 +131,21 @@ void Kv::exclude(Status why) {
 
 async::Task<void> Kv::stop() {
     env_.clock.cancel_timer(memory_timer_);
-    // First, since its changes are made of what the gate would refuse.
+    if (guests_ != nullptr) {
+        co_await guests_->refuse();
+    }
+    // Before the gate closes, since its changes are made of what the gate would refuse.
     co_await catalog_->stop();
     host_.set_ask_server(nullptr);
     co_await gate_.close();
+    // They end on their cores, behind all that was posted to them.
+    if (const std::unique_ptr<Guests> guests = std::move(guests_)) {
+        co_await guests->end();
+    }
+}
+
+Kv& Kv::of(env::CoreId core) {
+    return core == env::kHomeCore ? home_ : home_.guests_->of(core).kv();
 }
 
 // ---- keyspaces ----
@@ -150,6 +167,10 @@ async::Task<Status> Kv::found_cluster(std::vector<cluster::NodeRecord> nodes,
 
 KeyspaceHandle Kv::find_keyspace(std::string_view name) const {
     return is_home() ? catalog_->find(name) : guest_->find(name);
+}
+
+ShardHandle Kv::find_shard(ShardId id) const {
+    return is_home() ? catalog_->find_shard(id) : guest_->find_shard(id);
 }
 
 const std::shared_ptr<const cluster::ClusterView>& Kv::view() {
@@ -245,7 +266,11 @@ async::Task<Status> Kv::drop_keyspace(CallContext /*context*/, std::string name)
 // ---- plain calls ----
 
 std::uint64_t Kv::now_ms() {
-    return is_home() ? host_.clock().wall_ms() : guest_->caller().wall_ms();
+    if (!is_home()) {
+        return core_shards_->caller().wall_ms();
+    }
+    return host_.clock().wall_ms() +
+           (core_shards_ != nullptr ? core_shards_->caller().lag_ms() : 0);
 }
 
 std::uint64_t Kv::age_ms(const Keyspace& keyspace, ByteView key, Version stamp) {
@@ -285,14 +310,15 @@ bool Kv::send_read(const Keyspace& keyspace,
            shard.group().send_read(keys, order, read);
 }
 
-// A count that another core reads by itself can lag behind a row that it has read.
 std::optional<std::uint64_t> Kv::find_key_count(const Keyspace& keyspace) {
-    if (keyspace.is_dropped() || (!is_home() && !guest_->caller().is_telling_command())) {
+    if (keyspace.is_dropped()) {
         return std::nullopt;
     }
     std::uint64_t count = 0;
     for (const ShardHandle& shard : keyspace.shards()) {
-        if (!shard->group().can_read_now()) {
+        // A count that another core reads by itself can lag behind a row that it has read.
+        const bool may_lag = shard->is_far() && !core_shards_->caller().is_telling_command();
+        if (may_lag || !shard->group().can_read_now()) {
             return std::nullopt;
         }
         count += shard->group().facts().key_count;

@@ -73,7 +73,7 @@ public:
         OpenKey() = default;
     };
     Kv(OpenKey key, env::Env& env, replication::Host& host, Options options);
-    Kv(OpenKey key, env::Env& env, Kv& home, Guest& guest);
+    Kv(OpenKey key, env::Env& env, Kv& home, Guest& guest, replication::CoreShards& shards);
     Kv(const Kv&) = delete;
     Kv& operator=(const Kv&) = delete;
     virtual ~Kv();
@@ -81,6 +81,8 @@ public:
     [[nodiscard]] bool is_home() const { return guest_ == nullptr; }
     // Only the home core may call into it.
     [[nodiscard]] Kv& home() { return home_; }
+    // Any core may ask, but only `core` may use the result.
+    [[nodiscard]] Kv& of(env::CoreId core);
 
     // ---- keyspaces; only the home core founds, creates, changes and drops ----
 
@@ -249,6 +251,9 @@ public:
         KVSTORE_ASSERT(is_home());
         return host_;
     }
+    // The replicas of this core. On the home core it is host(), and knows of the others too.
+    [[nodiscard]] replication::Host& own_host() { return host_; }
+    [[nodiscard]] const std::shared_ptr<const cluster::ClusterView>& view();
     [[nodiscard]] const Limits& limits() const { return options_.limits; }
     [[nodiscard]] const Options& options() const { return options_; }
     [[nodiscard]] env::Env& env() { return env_; }
@@ -267,6 +272,7 @@ private:
     class Catalog;
     friend class Guest;
     friend class Guests;
+    friend class FarRead;
     friend class SystemStore;
 
     // Any core may read the home core's.
@@ -312,6 +318,10 @@ private:
     async::Task<Result<mvcc::ScanPage>> scan_in(const CallContext* context,
                                                 ShardHandle shard,
                                                 mvcc::ScanRequest request);
+    async::Task<Result<std::uint64_t>> count_in(const CallContext* context, ShardHandle shard);
+    async::Task<Result<Holders>> count_holders_in(const CallContext* context,
+                                                  ShardHandle shard,
+                                                  HoldersQuestion question);
 
     // ---- calls on a keyspace as it is, dropped or not ----
     async::Task<Result<BatchOutcome>> execute_batch_in(
@@ -362,22 +372,23 @@ private:
     async::Task<Result<RemoteAnswer>> answer(ShardId shard, Bytes request);
 
     [[nodiscard]] bool is_alone() const { return options_.cluster.directory == nullptr; }
-    [[nodiscard]] const std::shared_ptr<const cluster::ClusterView>& view();
+    [[nodiscard]] ShardHandle find_shard(ShardId id) const;
     cluster::Directory& directory() {
         return is_alone() ? own_directory_ : *options_.cluster.directory;
     }
 
     env::Env& env_;
     Kv& home_;
-    Guest* const guest_ = nullptr;  // null on the home core
-    Guests* guests_ = nullptr;      // on the home core, while there are others
+    Guest* const guest_ = nullptr;                // null on the home core
+    std::unique_ptr<Guests> guests_;              // on the home core, while there are others
+    replication::CoreShards* const core_shards_;  // null: there is one core
     replication::Host& host_;
     Options options_;
     cluster::Directory own_directory_;  // of a node that is alone
     std::unique_ptr<Catalog> catalog_;
     KeyspaceHandle default_;
     const std::uint64_t memory_bytes_at_start_;
-    bool is_open_ = false;  // other nodes are answered before that
+    std::atomic<bool> is_open_ = false;  // of the home core's; other nodes are answered before that
     Memory memory_;
     env::TimerId memory_timer_;
     Status exclusion_;  // ok: none

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/planted_bug.h"
-#include "kv/guest.h"
+#include "kv/far_read.h"
 #include "kv/inside.h"
 #include "kv/kv.h"
 #include "kv/readable.h"
@@ -65,11 +65,11 @@ bool is_elsewhere(Kv& kv, const KeyspaceShard& shard) {
     if (!shard.group().has_replica()) {
         return true;
     }
-    const cluster::Directory* const directory = kv.options().cluster.directory;
+    const bool is_alone = kv.options().cluster.directory == nullptr;
     const cluster::ShardRecord* const record =
-        directory != nullptr ? directory->view()->map->find(shard.id()) : nullptr;
+        is_alone ? nullptr : kv.view()->map->find(shard.id());
     return record != nullptr && !lists(record->voters, kv.self()) &&
-           !lists(record->learners, kv.self()) && !is_led_here(kv.host(), shard.id());
+           !lists(record->learners, kv.self()) && !is_led_here(kv.own_host(), shard.id());
 }
 
 // A read that cannot be made sure of is told what it may do instead.
@@ -129,7 +129,7 @@ async::Task<Result<Place>> find_place(Kv* kv,
             co_return Place::kHere;
         }
         if (!is_elsewhere(*kv, *shard) && (shard->is_gone() || !is_empty(shard->group()) ||
-                                           is_led_here(kv->host(), shard->id()))) {
+                                           is_led_here(kv->own_host(), shard->id()))) {
             co_return ready;
         }
     }
@@ -202,6 +202,19 @@ void add_rows(mvcc::ScanPage page, mvcc::ScanRequest& request, mvcc::ScanPage& a
     }
 }
 
+// The statistics of another core's replica are up to a tick old, and a client expects to see its
+// last write in them.
+void take_newer(const replication::ReplicaFacts& facts, replication::ShardStatistics& shard) {
+    shard.state.revision = facts.revision;
+    shard.state.key_count = facts.key_count;
+    shard.state.expiring_key_count = facts.expiring_key_count;
+    shard.state.history_ms = facts.history_ms;
+    shard.applied = facts.applied;
+    if (facts.history_ms == 0) {
+        shard.state.compacted_revision = facts.revision;
+    }
+}
+
 }  // namespace
 
 storage::Lookup Kv::find(const CallContext& context,
@@ -239,6 +252,9 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
                                                            Bytes* key,
                                                            Revision as_of) {
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (shard->is_far()) {
+        co_return co_await FarRead::run(this, &Kv::get_in, context, std::move(shard), key, as_of);
+    }
     const Beginning began = beginning_of(env_, shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard, as_of));
     if (place == Place::kElsewhere) {
@@ -293,6 +309,10 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
                                                  std::vector<Bytes>* keys,
                                                  std::size_t values_bytes_max) {
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (shard->is_far()) {
+        co_return co_await FarRead::run(
+            this, &Kv::get_many_in, context, std::move(shard), keys, values_bytes_max);
+    }
     const Beginning began = beginning_of(env_, shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard));
     if (place == Place::kElsewhere) {
@@ -350,6 +370,10 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
                                                 ShardHandle shard,
                                                 mvcc::ScanRequest request) {
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (shard->is_far()) {
+        co_return co_await FarRead::run(
+            this, &Kv::scan_in, context, std::move(shard), std::move(request));
+    }
     const Beginning began = beginning_of(env_, shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard, request.as_of));
     if (place == Place::kElsewhere) {
@@ -381,6 +405,22 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
     co_return page;
 }
 
+async::Task<Result<std::uint64_t>> Kv::count_in(const CallContext* context, ShardHandle shard) {
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (shard->is_far()) {
+        co_return co_await FarRead::run(this, &Kv::count_in, context, std::move(shard));
+    }
+    KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard));
+    if (place == Place::kHere) {
+        co_return shard->group().facts().key_count;
+    }
+    mvcc::ScanRequest request;
+    request.count_only = true;
+    auto asked = co_await ask_for_page(context, std::move(shard), std::move(request));
+    KVSTORE_CO_TRY(const mvcc::ScanPage page, std::move(asked));
+    co_return page.count;
+}
+
 // ---- all shards of a keyspace ----
 
 async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
@@ -389,10 +429,6 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
                                                         Revision as_of) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
-    if (!is_home()) {
-        co_return co_await guest_->read_at_home(
-            &Kv::get, std::move(context), keyspace, std::move(key), as_of);
-    }
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok()) {
@@ -447,10 +483,6 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Kv::get_many(
     std::size_t values_bytes_max) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
-    if (!is_home()) {
-        co_return co_await guest_->read_at_home(
-            &Kv::get_many, std::move(context), keyspace, std::move(keys), values_bytes_max);
-    }
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok()) {
@@ -521,10 +553,6 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan(CallContext context,
                                              mvcc::ScanRequest request) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
-    if (!is_home()) {
-        co_return co_await guest_->read_at_home(
-            &Kv::scan, std::move(context), keyspace, std::move(request));
-    }
     for (;;) {
         auto page = co_await scan_all(&context, keyspace, request);
         if (page.ok()) {
@@ -582,9 +610,6 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
 async::Task<Result<std::uint64_t>> Kv::count_keys(CallContext context, KeyspaceHandle keyspace) {
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
-    if (!is_home()) {
-        co_return co_await guest_->read_at_home(&Kv::count_keys, std::move(context), keyspace);
-    }
     for (;;) {
         const auto count = co_await count_all(&context, keyspace);
         if (count.ok()) {
@@ -600,17 +625,8 @@ async::Task<Result<std::uint64_t>> Kv::count_all(const CallContext* context,
     const std::vector<ShardHandle> shards = keyspace->shards();
     std::uint64_t count = 0;
     for (std::size_t at = 0; at < shards.size(); ++at) {
-        const ShardHandle shard = shards[at];
-        KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard));
-        if (place == Place::kElsewhere) {
-            mvcc::ScanRequest request;
-            request.count_only = true;
-            auto asked = co_await ask_for_page(context, shard, std::move(request));
-            KVSTORE_CO_TRY(const mvcc::ScanPage page, std::move(asked));
-            count += page.count;
-            continue;
-        }
-        count += shard->group().facts().key_count;
+        KVSTORE_CO_TRY(const std::uint64_t part, co_await count_in(context, shards[at]));
+        count += part;
     }
     co_return count;
 }
@@ -622,9 +638,13 @@ std::vector<KeyspaceStatistics> Kv::statistics() {
         for (const ShardHandle& part : find_keyspace(info.name)->shards()) {
             const auto here = std::ranges::find(
                 shards, part->id(), [](const auto& shard) { return shard.description.id; });
-            if (here != shards.end()) {
-                all.push_back({.info = info, .shard = std::move(*here)});
+            if (here == shards.end()) {
+                continue;
             }
+            if (part->is_far() && part->group().has_replica()) {
+                take_newer(part->group().facts(), *here);
+            }
+            all.push_back({.info = info, .shard = std::move(*here)});
         }
     }
     return all;

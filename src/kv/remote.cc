@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "kv/catalog.h"
 #include "kv/inside.h"
 #include "kv/kv.h"
 #include "kv/readable.h"
@@ -109,7 +108,7 @@ async::Task<void> Kv::serve(ShardId shard, Bytes request, rpc::Responder respond
 
 async::Task<Result<RemoteAnswer>> Kv::answer(ShardId shard, Bytes request) {
     KVSTORE_CO_TRY(RemoteRead read, decode_remote_read(request));
-    const ShardHandle handle = catalog_->find_shard(shard);
+    const ShardHandle handle = find_shard(shard);
     if (handle == nullptr || handle->is_gone() || !handle->group().has_replica()) {
         co_return Status(Code::kUnavailable, "this node does not show the shard yet");
     }
@@ -126,7 +125,7 @@ async::Task<Result<RemoteAnswer>> Kv::answer(ShardId shard, Bytes request) {
         // Whoever asked goes on to the next; two that have nothing would ask each other for ever.
         KVSTORE_CO_TRY_OK(check_replica(handle->group()));
         const bool awaits_clocks =
-            is_open_ ? host_.clock().is_unsure() : !host_.clock().knows_date();
+            home_.is_open_ ? host_.clock().is_unsure() : !host_.clock().knows_date();
         if (awaits_clocks && handle->group().facts().expiring_key_count > 0) {
             co_return Status(Code::kUnavailable,
                              "this node is starting and cannot tell yet which keys have expired");

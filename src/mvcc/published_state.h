@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstdint>
 
+#include "base/atomic.h"
 #include "base/bytes.h"
 #include "base/id.h"
 #include "mvcc/record.h"
@@ -32,10 +33,10 @@ public:
     [[nodiscard]] Revision revision() const {
         return Revision(revision_.load(std::memory_order_acquire));
     }
-    // As of the last whole command.
-    [[nodiscard]] std::uint64_t key_count() const {
-        return key_count_.load(std::memory_order_relaxed);
-    }
+    // Each as of the last whole command; see ShardState.
+    [[nodiscard]] std::uint64_t key_count() const { return key_count_; }
+    [[nodiscard]] std::uint64_t expiring_key_count() const { return expiring_key_count_; }
+    [[nodiscard]] std::uint64_t history_ms() const { return history_ms_; }
 
     // ---- for the shard ----
 
@@ -43,7 +44,11 @@ public:
     void set_revision(Revision revision) {
         revision_.store(revision.value(), std::memory_order_release);
     }
-    void set_key_count(std::uint64_t count) { key_count_.store(count, std::memory_order_relaxed); }
+    void set_key_counts(std::uint64_t all, std::uint64_t expiring) {
+        store_if_changed(key_count_, all, std::memory_order_relaxed);
+        store_if_changed(expiring_key_count_, expiring, std::memory_order_relaxed);
+    }
+    void set_history_ms(std::uint64_t history_ms) { store_if_changed(history_ms_, history_ms); }
     // Either may be called twice in a row.
     void hide_rows();
     void show_rows(Revision cleared_below);
@@ -55,6 +60,8 @@ private:
 
     alignas(64) std::atomic<std::uint64_t> revision_ = 0;
     std::atomic<std::uint64_t> key_count_ = 0;
+    std::atomic<std::uint64_t> expiring_key_count_ = 0;
+    std::atomic<std::uint64_t> history_ms_ = 0;
 };
 
 }  // namespace kvstore::mvcc

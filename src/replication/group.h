@@ -18,6 +18,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "env/cores.h"
 #include "mvcc/command.h"
 #include "mvcc/shard.h"
 
@@ -169,6 +170,8 @@ public:
 
     // ---- between cores (cores/foreign_group.h) ----
 
+    // The core that the shard lives on; nullopt: the caller's.
+    [[nodiscard]] std::optional<env::CoreId> far_core() const { return far_core_; }
     // Lets other cores see this node's replica through `window`; null: not any more.
     virtual void show_in(const std::shared_ptr<Window>& /*window*/) {}
     // Sends a linearizable read to the shard's core. Keys are copied before the call returns.
@@ -185,6 +188,12 @@ public:
     // Whether what the replica here shows may be shown, as old as it may be: also while a replica takes no
     // part for reasons of its log alone.
     [[nodiscard]] virtual bool has_sound_state() const { return health().ok(); }
+
+protected:
+    explicit Group(std::optional<env::CoreId> far_core = std::nullopt) : far_core_(far_core) {}
+
+private:
+    std::optional<env::CoreId> far_core_;
 };
 
 }  // namespace kvstore::replication

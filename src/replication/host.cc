@@ -25,21 +25,9 @@ Status stopping_status() {
     return {Code::kUnavailable, "the server is stopping"};
 }
 
-// Adds the nodes with the group's other members; each once.
-void add_members(const RaftGroup& group, NodeId self, std::vector<NodeId>& nodes) {
-    const raft::ConfState& members = group.configuration();
-    for (const auto* const some : {&members.voters, &members.learners}) {
-        for (const NodeId node : *some) {
-            if (node != self && std::ranges::find(nodes, node) == nodes.end()) {
-                nodes.push_back(node);
-            }
-        }
-    }
-}
-
 }  // namespace
 
-NodeHost::NodeHost(env::Env& env, HostOptions options)
+NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
     : env_(env),
       options_(std::move(options)),
       clock_(env.clock),
@@ -58,7 +46,7 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
               .first_term = options_.first_term,
               .first_revision = options_.first_revision,
               .commit_latency = add_commit_latency(options_.registry)},
-      lsm_(storage::make_lsm_shared(options_.lsm)),
+      ties_(std::move(ties)),
       routes_(RouteShared{.env = env,
                           .clock = clock_,
                           .transport = options_.transport,
@@ -68,7 +56,11 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
       fenced_(env.disk),
       gate_(env.scheduler),
       compacting_(env.scheduler, 1),
-      tick_gate_(env.scheduler) {
+      tick_gate_(env.scheduler),
+      is_needed_(is_home()) {
+    if (ties_.lsm == nullptr) {
+        ties_.lsm = storage::make_lsm_shared(options_.lsm);
+    }
     if (options_.transport != nullptr) {
         StateOwner& owner = *this;
         exchange_.emplace(env, owner, *options_.transport, options_.self);
@@ -77,6 +69,8 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
                 return find_raft_group(shard);
             });
         options_.transport->add_service(wire::kRaftTopic, this);
+    }
+    if (options_.transport != nullptr && is_home()) {
         WatchedNodes& watched = *this;
         watch_.emplace(*options_.transport, watched, options_.timing.election_ticks);
         clocks_.emplace(env, *options_.transport, clock_);
@@ -84,7 +78,9 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
             clock_.expect_peers();
         }
     }
-    clock_.look();  // a jump before the first tick is doubted too
+    if (is_home()) {
+        clock_.look();  // a jump before the first tick is doubted too
+    }
     if (options_.registry != nullptr) {
         damaged_count_ = &options_.registry->add_gauge(
             "kvstore_replication_damaged_replicas",
@@ -98,6 +94,13 @@ NodeHost::NodeHost(env::Env& env, HostOptions options)
                                           "How far the wall clock is ahead of the middle of all "
                                           "nodes' clocks; 0 while less than three are known.");
     }
+}
+
+LocalGroup& NodeHost::route(ShardId shard) {
+    if (!std::exchange(is_needed_, true) && is_recovered_) {
+        start_loops();
+    }
+    return routes_.route(shard);
 }
 
 std::vector<ShardId> NodeHost::shard_ids() const {
@@ -294,12 +297,22 @@ void NodeHost::on_messages(NodeId from, rpc::Received messages) {
                     {{"from", from.value()}, {"reason", decoded.to_string()}});
         return;
     }
+    const bool had_one_history = shared_.contradiction.ok();
     for (raft::Message& message : inbox_) {
         const auto found = replicas_.find(ShardId(message.group.value()));
         // States come as streams; a message alone has none.
         if (found != replicas_.end() && message.kind != raft::MessageKind::kSnapshot) {
             found->second.group->step(std::move(message));
         }
+    }
+    if (had_one_history && !shared_.contradiction.ok() && ties_.report) {
+        ties_.report();
+    }
+}
+
+void NodeHost::note_contradiction(const Status& why) {
+    if (shared_.contradiction.ok()) {
+        shared_.contradiction = why;
     }
 }
 
@@ -328,225 +341,7 @@ RaftGroup* NodeHost::find_replica(ShardId shard, ShardDescription* description) 
     return found->second.group.get();
 }
 
-// ---- upkeep ----
-
-async::Task<void> NodeHost::tick_loop() {
-    while (!is_ticking_over_) {
-        co_await env_.clock.sleep(options_.timing.tick);
-        tick();
-    }
-}
-
-// Heartbeats wait behind large values, so timeouts run slower for a peer with such traffic. They
-// still run: the peer may hang.
-void NodeHost::excuse_busy_peers() {
-    constexpr std::uint64_t kSlowdown = 5;
-    if (options_.transport == nullptr) {
-        return;
-    }
-    busy_peers_.clear();
-    for (const rpc::PeerStatus& peer : options_.transport->peers()) {
-        if (peer.is_connected && peer.has_bulk_traffic) {
-            busy_peers_.push_back(peer.id);
-        }
-    }
-    if (!busy_peers_.empty() && ++busy_ticks_ % kSlowdown != 0) {
-        for (auto& [id, replica] : replicas_) {
-            replica.group->wait_longer_for(busy_peers_);
-        }
-    }
-}
-
-// All groups in one turn, so that what they say to a node leaves in one message.
-void NodeHost::tick() {
-    look_for_room();
-    look_at_log();
-    look_at_clock();
-    excuse_busy_peers();
-    std::vector<NodeId> asleep_with;
-    std::int64_t asleep = 0;
-    for (auto& [id, replica] : replicas_) {
-        replica.group->tick();
-        if (replica.group->is_asleep()) {
-            ++asleep;
-            add_members(*replica.group, options_.self, asleep_with);
-        }
-    }
-    fence_quarantined();
-    if (exchange_) {
-        exchange_->cancel_stale();
-    }
-    if (watch_) {
-        watch_->tick(asleep_with,
-                     {.incarnation = shared_.incarnation, .withdrawals = shared_.withdrawals});
-    }
-    if (asleep_count_ != nullptr) {
-        asleep_count_->set(asleep);
-        log_full_->set(is_log_full_ ? 1 : 0);
-        clock_distance_->set(clock_.distance_ms());
-    }
-    routes_.tick();
-}
-
-// The log may have segments in store while an engine has no room, and writes are refused then too.
-Status NodeHost::log_health() const {
-    Status health = shared_.log_health();
-    for (const auto& [id, replica] : replicas_) {
-        if (health.ok() && replica.group->is_out_of_room()) {
-            health = {Code::kDiskFull,
-                      "the disk has no space for the data of shard " + std::to_string(id.value())};
-        }
-    }
-    if (health.code() != Code::kDiskFull) {
-        return health;
-    }
-    return {Code::kDiskFull,
-            std::string(health.message()) + "; enlarge the disk or delete other files on it"};
-}
-
-void NodeHost::look_for_room() {
-    if (is_log_full_ == shared_.is_log_full()) {
-        return;
-    }
-    is_log_full_ = !is_log_full_;
-    if (is_log_full_) {
-        log_warning(
-            "the disk has no room for the log; this node takes no writes and leads nothing "
-            "that another node can lead, until there is room",
-            {{"node", options_.self.value()}});
-    } else {
-        log_info("the disk has room for the log again", {{"node", options_.self.value()}});
-    }
-}
-
-void NodeHost::look_at_log() {
-    if (shared_.wal == nullptr || !log_watch_.look(*shared_.wal, env_.clock.now())) {
-        return;
-    }
-    if (log_watch_.is_hung()) {
-        log_warning("the disk does not answer; what needs the log waits, and other nodes take over",
-                    {{"node", options_.self.value()}});
-    } else {
-        log_info("the disk answers again", {{"node", options_.self.value()}});
-    }
-}
-
-void NodeHost::look_at_clock() {
-    if (clocks_) {
-        clocks_->tick();
-    }
-    clock_.look();
-    if (is_clock_far_ == clock_.is_far()) {
-        return;
-    }
-    is_clock_far_ = !is_clock_far_;
-    if (is_clock_far_) {
-        log_warning(
-            "this node's clock is far from the others'; it leads nothing that another node can "
-            "lead, and takes their time for the right one. Check its time synchronization",
-            {{"node", options_.self.value()}, {"ahead_ms", clock_.distance_ms()}});
-    } else {
-        log_info("this node's clock agrees with the others' again",
-                 {{"node", options_.self.value()}});
-    }
-}
-
-void NodeHost::on_node_silent(NodeId peer) {
-    if (std::ranges::find(busy_peers_, peer) != busy_peers_.end()) {
-        on_node_changed(peer);  // its followers wake, and give it a whole timeout
-        return;
-    }
-    for (auto& [id, replica] : replicas_) {
-        replica.group->on_node_silent(peer);
-    }
-}
-
-void NodeHost::on_node_changed(NodeId peer) {
-    for (auto& [id, replica] : replicas_) {
-        replica.group->on_node_changed(peer);
-    }
-}
-
-async::Task<void> NodeHost::release_loop() {
-    MonotonicTime next = env_.clock.now() + kReleaseInterval;
-    while (!is_stopping_) {
-        co_await env_.clock.sleep(std::chrono::milliseconds(100));
-        if (env_.clock.now() < next) {
-            continue;
-        }
-        next = env_.clock.now() + kReleaseInterval;
-        for (auto& [id, replica] : replicas_) {
-            replica.group->release_log();
-            if (replica.group->is_leader()) {
-                // What is refused now is asked for again.
-                static_cast<void>(replica.group->rise_to(shared_.level));
-            }
-        }
-        co_await shorten_log();
-        count_damaged();
-        const auto space = co_await env_.disk.space();
-        shared_.free_bytes = space.ok() ? space->available : UINT64_MAX;
-    }
-}
-
-void NodeHost::count_damaged() {
-    if (damaged_count_ != nullptr) {
-        damaged_count_->set(static_cast<std::int64_t>(damaged().size()));
-    }
-}
-
-// One shard after the other: nothing waits for it.
-async::Task<void> NodeHost::digest_loop() {
-    MonotonicTime next = env_.clock.now() + options_.digest_interval;
-    while (!is_stopping_) {
-        co_await env_.clock.sleep(std::chrono::milliseconds(100));
-        if (env_.clock.now() < next) {
-            continue;
-        }
-        for (const ShardId id : shard_ids()) {
-            if (!is_stopping_) {
-                co_await digests_->check(id);
-            }
-        }
-        next = env_.clock.now() + options_.digest_interval;
-    }
-}
-
-// The shard to persist is the one that keeps the oldest segment, however little it has written
-// since: a busy shard persisting again and again would free nothing.
-async::Task<void> NodeHost::shorten_log() {
-    if (shared_.wal == nullptr || wal_->statistics().segment_count <= options_.log_segments_max) {
-        co_return;
-    }
-    const std::optional<GroupId> laggard = wal_->find_laggard();
-    if (!laggard) {
-        co_return;
-    }
-    const ShardId shard(laggard->value());
-    const auto found = replicas_.find(shard);
-    if (found != replicas_.end()) {
-        found->second.maintenance->request_snapshot();
-    } else if (fenced_.contains(shard) && !routes_.is_only_here(shard) &&
-               wal_->statistics().segment_count > kFencedSegments * options_.log_segments_max) {
-        // Its entries are kept for people, but where other nodes have them not at any price.
-        log_warning("the log entries of a damaged replica are given up, for the log is long",
-                    {{"shard", shard.value()}});
-        const Status forgotten = co_await forget_fenced(shard);
-        if (!forgotten.ok()) {
-            log_warning("they stay for now", {{"reason", forgotten.to_string()}});
-        }
-    }
-}
-
-// With the entries goes what it had promised, so it must not come back.
-async::Task<Status> NodeHost::forget_fenced(ShardId shard) {
-    if (!closing_.insert(shard).second) {
-        co_return Status(Code::kUnavailable, "the damaged replica is being closed");
-    }
-    const Status marked = co_await fenced_.mark(shard);
-    closing_.erase(shard);
-    co_return marked.ok() ? wal_->drop(GroupId(shard.value())) : marked;
-}
+// ---- the engines ----
 
 async::Task<Status> NodeHost::persist_shard(ShardId shard) {
     const auto found = replicas_.find(shard);
@@ -644,23 +439,27 @@ std::uint64_t NodeHost::memory_bytes() const {
     return bytes;
 }
 
+ShardStatistics NodeHost::statistics_of(const Replica& replica) {
+    RaftGroup& group = *replica.group;
+    const std::optional<raft::NodeStatus> raft = group.raft_status();
+    return {.description = replica.description,
+            .state = group.shard().state(),
+            .applied = group.shard().applied_index(),
+            .durable = group.engine().durable_index(),
+            .engine = group.engine().statistics(),
+            .health = group.health(),
+            .leader = group.leader(),
+            .voters = group.configuration().voters,
+            .learners = group.configuration().learners,
+            .elections_won = raft ? raft->counters.elections_won : 0,
+            .commits = group.check_commits()};
+}
+
 std::vector<ShardStatistics> NodeHost::statistics() {
     std::vector<ShardStatistics> all;
     all.reserve(replicas_.size());
-    for (auto& [id, replica] : replicas_) {
-        const storage::Engine& engine = replica.group->engine();
-        const std::optional<raft::NodeStatus> raft = replica.group->raft_status();
-        all.push_back({.description = replica.description,
-                       .state = replica.group->shard().state(),
-                       .applied = replica.group->shard().applied_index(),
-                       .durable = engine.durable_index(),
-                       .engine = engine.statistics(),
-                       .health = replica.group->health(),
-                       .leader = replica.group->leader(),
-                       .voters = replica.group->configuration().voters,
-                       .learners = replica.group->configuration().learners,
-                       .elections_won = raft ? raft->counters.elections_won : 0,
-                       .commits = replica.group->check_commits()});
+    for (const auto& [id, replica] : replicas_) {
+        all.push_back(statistics_of(replica));
     }
     return all;
 }
@@ -702,8 +501,9 @@ async::Task<Status> NodeHost::stop() {
     is_ticking_over_ = true;
     co_await tick_gate_.close();
     notices_.stop();
-    if (wal_) {
-        const Status stopped = co_await wal_->stop();
+    // Home has a log also where the durability lets no group use it.
+    if (storage::Wal* const log = home_log_ ? home_log_.get() : shared_.wal) {
+        const Status stopped = co_await log->stop();
         note(stopped);
     }
     co_return first;

@@ -1,4 +1,4 @@
-// The shard replicas of one core: one write-ahead log for all of them, an engine each, and what a
+// The shard replicas of a node: one write-ahead log for all of them, an engine each, and what a
 // leader does by itself (expiry, compaction of history, snapshots).
 //
 // Folders, below the data directory:
@@ -24,6 +24,7 @@
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
+#include "cluster/shard_actor.h"
 #include "env/env.h"
 #include "metrics/registry.h"
 #include "replication/group.h"
@@ -91,10 +92,14 @@ struct HostSettings : Thresholds {
     // Bytes of proposals under way here, and as many on their way to other nodes, above which
     // propose() answers kOverloaded.
     std::uint64_t proposal_bytes_max = 256ULL << 20U;
+    // With several cores: the bytes of replies on their way between cores, and a shard that lives on
+    // the home core beside the system shard (0: none).
+    std::uint64_t reply_bytes_max = 256ULL << 20U;
+    ShardId home_shard{};
     NodeId self{1};
     RaftTiming timing{.hibernate_after_ticks = 30};
     // The way to other nodes; null: there are none.
-    rpc::Transport* transport = nullptr;
+    rpc::Messenger* transport = nullptr;
     // Where the groups' instruments are added; null: nowhere.
     metrics::Registry* registry = nullptr;
 };
@@ -143,14 +148,27 @@ struct MemberProgress {
     Index held;  // the member has acknowledged the log up to here
 };
 
-// The replicas as modules above see them: copies of facts, and actions that may wait. LocalHost
-// (local_host.h) opens them.
+class CoreShards;
+class Spread;
+
+// The replicas as modules above see them: copies of facts, and actions that may wait.
+//
+// Facts of a replica on another core are up to a tick old. They show every action of the host that
+// has returned.
 //
 // Lifetime  Owned by the node. stop() before destruction.
 // Runs on   One core.
 class Host {
 public:
     virtual ~Host() = default;
+
+    // Opens the replicas on all cores of `env`, for the home core. Errors: as LocalHost::open().
+    static async::Task<Result<std::unique_ptr<Host>>> open(env::Env* env, HostOptions options);
+
+    // How other cores reach the shards (replication/cores/spread.h); null where the host has one core.
+    [[nodiscard]] virtual Spread* spread() { return nullptr; }
+    // For the cluster's control loop.
+    [[nodiscard]] virtual cluster::ShardActor& actor() = 0;
 
     // The way to a shard, whether or not it has a replica here: made when it is first asked for,
     // and the same until forget_route() or stop(). Proposals through it are forwarded where this

@@ -109,18 +109,14 @@ async::Task<Status> NodeHost::drop_fenced(ShardId shard) {
     co_return Status();
 }
 
-// The order is what makes it safe: each mark is durable before the log that it replaces is gone.
-async::Task<Status> NodeHost::lose_log(Status why) {
+async::Task<Status> NodeHost::fence_for_lost_log(Status why) {
     has_lost_log_ = true;
-    reach(Landmark::kLogLost);
-    log_error("the write-ahead log is lost: the replicas of this node are made anew from others",
-              {{"reason", why.to_string()}});
     const std::string reason = "the log with its votes and entries is lost: ";
     for (const ShardId id : shard_ids()) {
         const Status lost(Code::kCorruption, reason + std::string(why.message()));
         KVSTORE_CO_TRY_OK(co_await fence(id, lost));
     }
-    co_return co_await set_log_aside(&env_.disk, std::string(kWalFolder));
+    co_return Status();
 }
 
 }  // namespace kvstore::replication

@@ -1,4 +1,4 @@
-// How a host starts: shard folders, then the log, which is handed to the groups it belongs to.
+// One core's steps of a start. node_recovery.h puts them in order.
 #include <algorithm>
 #include <utility>
 
@@ -8,118 +8,6 @@
 #include "replication/shard_folder.h"
 
 namespace kvstore::replication {
-namespace {
-
-// The log is there before the first shard, and has a file at any time since. Without it shards
-// would be shown as they stood when they last persisted, as if nothing had been written later.
-async::Task<Status> check_log_exists(env::Disk* disk) {
-    const std::string folder(kWalFolder);
-    KVSTORE_CO_TRY(const bool exists, co_await disk->exists(folder));
-    if (exists) {
-        auto listed = co_await disk->list(folder);
-        KVSTORE_CO_TRY(const std::vector<env::DirectoryEntry> entries, std::move(listed));
-        if (!entries.empty()) {
-            co_return Status();
-        }
-    }
-    co_return Status(Code::kCorruption,
-                     "the write-ahead log (wal/) is missing while there are shards; put it back "
-                     "(docs/operate/recovery.md), or restore the data directory from a backup");
-}
-
-Status missing_entries(GroupId group, Index held, Index last) {
-    return {Code::kCorruption,
-            "shard " + std::to_string(group.value()) +
-                ": data are missing. The shard's files hold everything up to index " +
-                std::to_string(held.value()) + ", and the log begins behind index " +
-                std::to_string(last.value()) +
-                "; put the missing files of the shard or of wal/ back, or restore the data "
-                "directory from a backup"};
-}
-
-}  // namespace
-
-// Hands what the log holds to the groups it belongs to.
-class RecoveryVisitor final : public storage::WalVisitor {
-public:
-    explicit RecoveryVisitor(NodeHost& host) : host_(host) {}
-
-    Status on_entry(const storage::LogEntry& entry) override {
-        if (RaftGroup* const group = find(entry.group)) {
-            if (!missing_.empty() && entry.index <= group->shard().applied_index().next()) {
-                missing_.erase(entry.group);  // it replaced what the log lacks
-            }
-            note(entry.group, group->replay_entry(entry));
-        }
-        return {};
-    }
-    Status on_state(const storage::LogState& state) override {
-        if (RaftGroup* const group = find(state.group)) {
-            note(state.group, group->replay_state(state));
-        }
-        return {};
-    }
-    Status on_start(GroupId id, Term term, Index index) override {
-        if (RaftGroup* const group = find(id)) {
-            note(id, group->replay_start(term, index));
-        }
-        return {};
-    }
-    // The log lets entries go once the engine has them on the disk. So either the engine has lost
-    // some of its files, or the log its oldest.
-    Status on_released(GroupId id, Index last) override {
-        RaftGroup* const group = find(id);
-        const Index held = group != nullptr ? group->shard().applied_index() : last;
-        if (held < last && !planted_bug(PlantedBug::kGroupHidesLostData)) {
-            missing_.emplace(id, missing_entries(id, held, last));
-        }
-        return {};
-    }
-    // What came before was of an earlier life of the replica.
-    Status on_drop(GroupId id) override {
-        missing_.erase(id);
-        ownerless_.erase(id);
-        failed_.erase(id);
-        if (RaftGroup* const group = host_.find_raft_group(ShardId(id.value()))) {
-            group->replay_drop();
-        }
-        return {};
-    }
-
-    // Groups in the log whose folders hold nothing: they were dropped, and a crash came before the
-    // log's note of it, or there was no log then; or the folder is lost, or its volume not mounted.
-    [[nodiscard]] const std::set<GroupId>& ownerless() const { return ownerless_; }
-    // Groups that the log does not continue, or whose entries are damaged. To be asked at the end.
-    [[nodiscard]] const std::map<GroupId, Status>& failed() {
-        failed_.merge(missing_);
-        return failed_;
-    }
-
-private:
-    // Null when what the log has for the group is passed over.
-    RaftGroup* find(GroupId group) {
-        const ShardId shard(group.value());
-        if (failed_.contains(group) || host_.fenced_.contains(shard)) {
-            return nullptr;
-        }
-        RaftGroup* const found = host_.find_raft_group(shard);
-        if (found == nullptr) {
-            ownerless_.insert(group);
-        }
-        return found;
-    }
-    void note(GroupId group, const Status& replayed) {
-        if (!replayed.ok()) {
-            failed_.emplace(group, replayed);
-        }
-    }
-
-    NodeHost& host_;
-    std::set<GroupId> ownerless_;
-    std::map<GroupId, Status> failed_;
-    std::map<GroupId, Status> missing_;  // unless it turns out that they were replaced
-};
-
 async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
     ShardDescription description, std::string folder) {
     // A state that is received is made anew, beside the engine.
@@ -137,7 +25,7 @@ async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
     lsm_options.shard = description.id;
     lsm_options.must_hold_data = must_hold_data;
     lsm_options.compression = options_.compression;
-    lsm_options.shared = lsm_;
+    lsm_options.shared = ties_.lsm;
     co_return co_await storage::open_lsm_engine(&env_, folder, lsm_options);
 }
 
@@ -192,18 +80,11 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
                               .maintenance = std::move(maintenance)});
 }
 
-async::Task<Status> NodeHost::recover() {
-    KVSTORE_CO_TRY_OK(co_await open_shards());
-    KVSTORE_CO_TRY_OK(co_await open_log());
-    KVSTORE_CO_TRY_OK(co_await remove_unfinished_shard_folders(&env_.disk));
-    co_await hear_another_clock();
-    KVSTORE_CO_TRY_OK(co_await begin_groups());
+async::Task<Status> NodeHost::begin_serving() {
     is_recovered_ = true;
     count_damaged();
-    tick_gate_.spawn(tick_loop());
-    gate_.spawn(release_loop());
-    if (digests_ && options_.digest_interval > Duration()) {
-        gate_.spawn(digest_loop());
+    if (is_needed_) {
+        start_loops();
     }
     // All of them elect themselves with one write of the log.
     for (const ShardId id : shard_ids()) {
@@ -221,12 +102,15 @@ async::Task<Status> NodeHost::recover() {
     co_return Status();
 }
 
+bool NodeHost::leads_at_once() const {
+    return std::ranges::any_of(
+        replicas_, [](const auto& entry) { return entry.second.group->is_only_voter(); });
+}
+
 // A shard's only replica leads at once. It would take a clock that is ahead for time that has
 // passed, and end keys by it.
 async::Task<void> NodeHost::hear_another_clock() {
-    const bool leads_at_once = std::ranges::any_of(
-        replicas_, [](const auto& entry) { return entry.second.group->is_only_voter(); });
-    if (!leads_at_once || !options_.has_others || !clocks_ || !options_.reach_others) {
+    if (!options_.has_others || !clocks_ || !options_.reach_others) {
         co_return;
     }
     options_.reach_others();
@@ -236,13 +120,10 @@ async::Task<void> NodeHost::hear_another_clock() {
     }
 }
 
-async::Task<Status> NodeHost::open_shards() {
-    auto looked = co_await look_at_shard_folders(&env_.disk);
-    KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
+async::Task<Status> NodeHost::open_shards(ShardFolders folders) {
     for (DamagedReplica& damaged : folders.damaged) {
         KVSTORE_CO_TRY_OK(co_await fence_or_fail(damaged.shard, std::move(damaged.why)));
     }
-    dropped_ = std::move(folders.dropped);
     for (const ShardDescription& description : folders.whole) {
         if (std::ranges::find(folders.to_repair, description.id) != folders.to_repair.end()) {
             const Status repaired = co_await write_shard_file(&env_.disk, description);
@@ -266,50 +147,13 @@ async::Task<Status> NodeHost::open_shards() {
     co_return Status();
 }
 
-// A log that an earlier start with another durability left is read all the same.
-async::Task<Status> NodeHost::open_log() {
-    const std::string folder(kWalFolder);
-    RecoveryVisitor visitor(*this);
-    Status found;
-    if (!replicas_.empty()) {
-        found = co_await check_log_exists(&env_.disk);
-    }
-    if (found.ok()) {
-        auto opened = co_await storage::Wal::open(&env_, folder, options_.wal, &visitor);
-        found = opened.status();
-        if (found.ok()) {
-            wal_ = *std::move(opened);
-        }
-    }
-    if (wal_ == nullptr) {
-        if (!options_.has_others || !is_damage(found)) {
-            co_return found;
-        }
-        KVSTORE_CO_TRY_OK(co_await lose_log(found));
-        RecoveryVisitor nothing(*this);
-        auto opened = co_await storage::Wal::open(&env_, folder, options_.wal, &nothing);
-        KVSTORE_CO_TRY(wal_, std::move(opened));
-    }
-    for (const auto& [group, why] : visitor.failed()) {
-        const ShardId shard(group.value());
-        if (!fenced_.contains(shard)) {
-            KVSTORE_CO_TRY_OK(co_await fence_or_fail(shard, why));
-        }
-    }
-    // Every start writes at least one record. A new log counts anew, and must not meet answers to
-    // questions of the life before.
-    shared_.incarnation = has_lost_log_ ? env_.entropy.next() >> kIncarnationBits
-                                        : wal_->statistics().last_sequence.value();
-    if (options_.wal.durability != storage::Durability::kMemory) {
-        shared_.wal = wal_.get();
-    }
-    if (has_lost_log_) {
-        co_return Status();
-    }
+// `dropped`: the shards whose folders say that their drop was begun.
+async::Task<Status> NodeHost::settle_ownerless(std::set<GroupId> groups,
+                                               std::vector<ShardId> dropped) {
     bool has_told_log = false;
-    for (const GroupId group : visitor.ownerless()) {
+    for (const GroupId group : groups) {
         const ShardId shard(group.value());
-        if (std::ranges::find(dropped_, shard) == dropped_.end()) {
+        if (std::ranges::find(dropped, shard) == dropped.end()) {
             KVSTORE_CO_TRY_OK(co_await keep_ownerless(shard));
         } else if (shared_.wal != nullptr) {
             KVSTORE_CO_TRY_OK(shared_.wal->drop(group));

@@ -100,19 +100,26 @@ async::Task<Status> change(RaftGroup* group, raft::ConfOperation operation, Node
 
 }  // namespace
 
+std::optional<cluster::LedShard> HostShardActor::find_led(ShardId shard) const {
+    const RaftGroup* const group = host_.find_raft_group(shard);
+    if (group == nullptr || !group->is_leader()) {
+        return std::nullopt;
+    }
+    const std::optional<raft::NodeStatus> status = group->raft_status();
+    if (!status.has_value()) {
+        return std::nullopt;
+    }
+    return led_shard(shard, *status, host_.thresholds().caught_up_entries);
+}
+
 std::vector<cluster::LedShard> HostShardActor::led_shards() const {
-    std::vector<cluster::LedShard> led;
+    std::vector<cluster::LedShard> all;
     for (const ShardDescription& description : host_.shards()) {
-        const RaftGroup* const group = host_.find_raft_group(description.id);
-        if (group == nullptr || !group->is_leader()) {
-            continue;
-        }
-        const std::optional<raft::NodeStatus> status = group->raft_status();
-        if (status.has_value()) {
-            led.push_back(led_shard(description.id, *status, host_.thresholds().caught_up_entries));
+        if (std::optional<cluster::LedShard> led = find_led(description.id)) {
+            all.push_back(*std::move(led));
         }
     }
-    return led;
+    return all;
 }
 
 std::vector<ShardId> HostShardActor::damaged_shards() const {

@@ -1,6 +1,7 @@
 // cluster::ShardActor over the replication host of this node.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "cluster/shard_actor.h"
@@ -14,6 +15,8 @@ class HostShardActor final : public cluster::ShardActor {
 public:
     explicit HostShardActor(LocalHost& host) : host_(host) {}
 
+    // Nullopt: this node does not lead it.
+    [[nodiscard]] std::optional<cluster::LedShard> find_led(ShardId shard) const;
     [[nodiscard]] std::vector<cluster::LedShard> led_shards() const override;
     [[nodiscard]] std::vector<ShardId> damaged_shards() const override;
     [[nodiscard]] cluster::DiskState disk() const override;

@@ -22,7 +22,7 @@ std::uint64_t date(MonotonicTime at, std::int64_t offset) {
 }  // namespace
 
 NodeClock::Offset NodeClock::own_offset(MonotonicTime at) const {
-    return static_cast<Offset>(to_unix_ms(clock_.wall_now())) - to_ms(at);
+    return static_cast<Offset>(to_unix_ms(clock_->wall_now())) - to_ms(at);
 }
 
 NodeClock::Offset NodeClock::middle(Offset own) const {
@@ -80,14 +80,15 @@ void NodeClock::look() {
     if (knows_date()) {
         earliest_.look(earliest_offset(at), at);
     }
-    publish_to(shared_);
+    if (shared_ != nullptr) {
+        shared_->set_date(wall_ms(), at);
+    }
 }
 
-void NodeClock::publish_to(SharedClock* shared) {
-    shared_ = shared;
-    if (shared != nullptr) {
-        shared->set_date(wall_ms(), counted());
-    }
+void NodeClock::follow(const NodeClock& copy) {
+    const env::Clock* const own = clock_;
+    *this = copy;
+    clock_ = own;
 }
 
 std::int64_t NodeClock::distance_ms() const {

@@ -50,7 +50,7 @@ public:
     // nothing.
     static constexpr Duration kFirstWords = std::chrono::seconds(2);
 
-    explicit NodeClock(const env::Clock& clock) : clock_(clock), began_(clock.boot_now()) {}
+    explicit NodeClock(const env::Clock& clock) : clock_(&clock), began_(clock.boot_now()) {}
 
     // Milliseconds since 1970, by the own wall clock, or by the middle of all where the two differ.
     // Jumps as they do, ahead once the doubt is over.
@@ -62,14 +62,17 @@ public:
     void look();
     // Counts time, also while the machine sleeps, and never jumps. Says nothing of dates.
     [[nodiscard]] MonotonicTime counted() const {
-        const MonotonicTime now = clock_.boot_now();
-        if (shared_ != nullptr) {
+        const MonotonicTime now = clock_->boot_now();
+        if (shared_ != nullptr && now != marked_) {
+            marked_ = now;
             shared_->mark(now);
         }
         return now;
     }
-    // Keeps `shared` up to date from now on; null: none any more.
-    void publish_to(SharedClock* shared);
+    // Marks the moments that it counts in `shared` from now on, and sets its date with each look().
+    void publish_to(SharedClock* shared) { shared_ = shared; }
+    // Takes over what the home core's clock knows, from a copy of it. Such a clock needs no look().
+    void follow(const NodeClock& copy);
 
     // The wall clock of `peer` showed `wall_ms` at the moment that counted() calls `at`, or by
     // `error` earlier or later. A more exact reading stays.
@@ -141,9 +144,10 @@ private:
     [[nodiscard]] Offset earliest_offset(MonotonicTime at) const;
     void find_bounds();
 
-    const env::Clock& clock_;
-    const MonotonicTime began_;
+    const env::Clock* clock_;
+    MonotonicTime began_;
     SharedClock* shared_ = nullptr;
+    mutable MonotonicTime marked_;  // spares a shared cache line the calls of one turn
     std::map<NodeId, Peer> peers_;  // that were heard
     bool has_others_ = false;
     SlowOffset wall_;

@@ -1,5 +1,9 @@
-// The host, as the files that make it up see it: host.cc (shards come and go, peers, upkeep, the
-// end), host_recovery.cc (the start), host_damage.cc (replicas that cannot be trusted).
+// The host of one core, as the files that make it up see it: host.cc (shards come and go, peers, the
+// end), host_upkeep.cc (ticks and loops), host_recovery.cc (the start), host_damage.cc (replicas
+// that cannot be trusted).
+//
+// The home core's host also does what is done once a node: it writes the log, compares clocks and
+// watches other nodes. SpreadHost joins the hosts of several cores.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +18,9 @@
 
 #include "async/sync.h"
 #include "replication/fenced_replicas.h"
+#include "replication/host_shard_actor.h"
 #include "replication/local_host.h"
+#include "replication/shard_folder.h"
 #include "replication/strong/clock_exchange.h"
 #include "replication/strong/commit_notices.h"
 #include "replication/strong/digest_checks.h"
@@ -24,6 +30,7 @@
 #include "replication/strong/raft_group.h"
 #include "replication/strong/routes.h"
 #include "replication/strong/state_exchange.h"
+#include "storage/wal/log_ports.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
@@ -36,6 +43,41 @@ struct Replica {
     std::unique_ptr<Maintenance> maintenance;
 };
 
+// What NodeWatch needs to know of the groups.
+struct Sleepers {
+    std::vector<NodeId> with;  // the nodes with which groups sleep; each once
+    std::uint64_t withdrawals = 0;
+
+    void add(NodeId node) {
+        if (std::ranges::find(with, node) == with.end()) {
+            with.push_back(node);
+        }
+    }
+};
+
+class NodeHost;
+
+// The hosts of the other cores, as the home core's sees them.
+class OtherHosts {
+public:
+    virtual void add_sleepers(Sleepers& sleepers) const = 0;
+    // Calls `told` later, on each core that has a shard.
+    virtual void tell_of_node(void (NodeHost::*told)(NodeId), NodeId peer) = 0;
+    // As NodeHost::shorten_log_of(), later. Returns: false: the shard is on no other core.
+    virtual bool shorten_log_of(ShardId shard, bool is_very_long) = 0;
+
+protected:
+    ~OtherHosts() = default;
+};
+
+// What ties a core's host to those of the other cores. A host that has no others needs none of it.
+struct HostTies {
+    std::shared_ptr<storage::LsmShared> lsm{};
+    OtherHosts* others = nullptr;  // on the home core
+    // On the other cores. Called after each tick, and at once for news that cannot wait.
+    Callback<void()> report{};
+};
+
 // Lifetime  As Host.
 // Runs on   One core.
 class NodeHost final : public LocalHost,
@@ -45,13 +87,14 @@ class NodeHost final : public LocalHost,
                        private WatchedNodes,
                        private rpc::Service {
 public:
-    NodeHost(env::Env& env, HostOptions options);
+    NodeHost(env::Env& env, HostOptions options, HostTies ties = {});
 
     async::Task<Status> recover();
     // As recover(); see open_as_survivor().
     async::Task<Status> recover_as_survivor();
 
-    LocalGroup& route(ShardId shard) override { return routes_.route(shard); }
+    HostShardActor& actor() override { return actor_; }
+    LocalGroup& route(ShardId shard) override;
     void forget_route(ShardId shard) override { routes_.forget(shard); }
     LocalGroup* find_group(ShardId shard) override { return routes_.find_with_replica(shard); }
     void set_ask_server(AskServer* server) override { routes_.set_ask_server(server); }
@@ -78,13 +121,26 @@ public:
     [[nodiscard]] const Thresholds& thresholds() const override { return options_; }
     NodeClock& clock() override { return clock_; }
     [[nodiscard]] storage::WalStatistics wal_statistics() const override {
-        return wal_ ? wal_->statistics() : storage::WalStatistics{};
+        return home_log_ ? home_log_->statistics() : storage::WalStatistics{};
     }
     [[nodiscard]] Status log_health() const override;
     [[nodiscard]] bool is_log_hung() const override { return log_watch_.is_hung(); }
     [[nodiscard]] std::uint64_t memory_bytes() const override;
     std::vector<ShardStatistics> statistics() override;
     async::Task<Status> stop() override;
+
+    // ---- for the hosts of other cores ----
+
+    [[nodiscard]] const std::map<ShardId, Replica>& replicas() const { return replicas_; }
+    [[nodiscard]] static ShardStatistics statistics_of(const Replica& replica);
+    // As of the last tick.
+    [[nodiscard]] const Sleepers& sleepers() const { return sleepers_; }
+    void on_node_silent(NodeId peer) override;
+    void on_node_changed(NodeId peer) override;
+    // The shard keeps the oldest segment of a long log.
+    void shorten_log_of(ShardId shard, bool is_very_long);
+    // See check_one_history().
+    void note_contradiction(const Status& why);
 
 private:
     // How long the end waits for outcomes from other nodes.
@@ -107,8 +163,6 @@ private:
                                          Bytes header,
                                          std::unique_ptr<rpc::IncomingStream> stream) override;
     void on_peer_state(NodeId peer, bool is_connected) override;
-    void on_node_silent(NodeId peer) override;
-    void on_node_changed(NodeId peer) override;
     RaftGroup* find_replica(ShardId shard, ShardDescription* description) override;
     async::Task<Result<std::unique_ptr<storage::Engine>>> open_engine(ShardDescription description,
                                                                       std::string folder) override;
@@ -116,12 +170,14 @@ private:
     async::Task<Result<std::unique_ptr<RaftGroup>>> open_group(ShardDescription description);
     // Marks a folder whose engine has files, so that their loss is noticed.
     async::Task<void> note_engine(ShardDescription description, Index durable);
-    async::Task<Status> open_shards();
-    async::Task<Status> open_log();
+    async::Task<Status> open_shards(ShardFolders folders);
+    async::Task<Status> settle_ownerless(std::set<GroupId> groups, std::vector<ShardId> dropped);
     async::Task<Status> keep_ownerless(ShardId shard);
+    [[nodiscard]] bool leads_at_once() const;
     async::Task<void> hear_another_clock();
     async::Task<Status> begin_groups();
-    async::Task<Status> lose_log(Status why);
+    async::Task<Status> begin_serving();
+    async::Task<Status> fence_for_lost_log(Status why);
     // A failure of one replica: fences it where others can fill it anew, else is the answer.
     async::Task<Status> fence_or_fail(ShardId shard, Status why);
     async::Task<Status> fence(ShardId shard, Status why);
@@ -139,8 +195,10 @@ private:
     async::Task<void> settle_log();
     async::Task<Status> persist_every();
     async::Task<Status> compact_every();
+    void start_loops();
     async::Task<void> tick_loop();
     void tick();
+    void watch_nodes();
     void excuse_busy_peers();
     void look_for_room();
     void look_at_log();
@@ -149,8 +207,10 @@ private:
     async::Task<void> digest_loop();
     void count_damaged();
     async::Task<void> shorten_log();
+    async::Task<void> free_log_of(ShardId shard, bool is_very_long);
     async::Task<Status> forget_fenced(ShardId shard);
     void add(ShardDescription description, std::unique_ptr<RaftGroup> group);
+    [[nodiscard]] bool is_home() const { return env_.cores.self() == env::kHomeCore; }
     // Shards under their ids, which stay valid while shards come and go.
     [[nodiscard]] std::vector<ShardId> shard_ids() const;
 
@@ -159,14 +219,15 @@ private:
     NodeClock clock_;
     CommitNotices notices_;
     GroupShared shared_;
-    std::shared_ptr<storage::LsmShared> lsm_;
-    std::unique_ptr<storage::Wal> wal_;
+    HostTies ties_;
+    HostShardActor actor_{*this};
+    std::unique_ptr<storage::HomeWal> home_log_;  // null on other cores
+    std::optional<storage::LogPorts> log_ports_;  // for them
     std::map<ShardId, Replica> replicas_;
     Routes routes_;
     // Closed, but the log was not told and may still call them.
     std::vector<Replica> closed_;
-    std::set<ShardId> half_made_;   // whose folders stand and count for nothing
-    std::vector<ShardId> dropped_;  // before this start, which is to finish it
+    std::set<ShardId> half_made_;  // whose folders stand and count for nothing
     FencedReplicas fenced_;
     std::map<ShardId, Replica> fenced_groups_;  // those that were open; as closed_
     std::set<ShardId> closing_;                 // fenced, and not to be dropped yet
@@ -178,8 +239,9 @@ private:
     bool may_compact_ = true;
     std::optional<StateExchange> exchange_;  // none without peers
     std::optional<DigestChecks> digests_;    // the same
-    std::optional<NodeWatch> watch_;         // the same
+    std::optional<NodeWatch> watch_;         // the same, and none on other cores than home
     std::optional<ClockExchange> clocks_;    // the same
+    Sleepers sleepers_;
     // Null: not measured.
     metrics::Gauge* damaged_count_ = nullptr;
     metrics::Gauge* asleep_count_ = nullptr;
@@ -196,8 +258,11 @@ private:
     bool is_clock_far_ = false;  // the same
     Status retired_;             // why it takes no part any more; ok: it does
     bool is_recovered_ = false;
+    // A core other than home runs no loops, and so sleeps, until it has a shard.
+    bool is_needed_ = false;
     bool is_stopping_ = false;
 
+    friend class HostRecovery;
     friend class RecoveryVisitor;
 };
 

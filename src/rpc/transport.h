@@ -186,28 +186,16 @@ struct TransportStatistics {
     std::uint64_t handshakes_refused = 0;  // by either end
 };
 
-// Lifetime  Owned by the node. stop() before destruction. Services and the env outlive it.
+// The part of a transport that every core can have (transport_ports.h).
+//
 // Runs on   One core.
-class Transport {
+class Messenger {
 public:
-    virtual ~Transport() = default;
-
-    [[nodiscard]] static std::unique_ptr<Transport> make(env::Env& env,
-                                                         Options options,
-                                                         AdmitPeer admit);
+    virtual ~Messenger() = default;
 
     // Requires: before anything of that topic comes; each topic once.
     virtual void add_service(Topic topic, Service* service) = 0;
 
-    // Accepts peers. Errors: as env::Network::listen().
-    virtual Result<env::Address> listen(const env::Address& address) = 0;
-
-    // Knows a peer under its address, or changes it; connects when there is something to say, and
-    // keeps the connection from then on. Another address ends a connection with the one before.
-    virtual void set_peer(NodeId peer, const env::Address& address) = 0;
-    // Forgets the peer: its connections close, its calls fail.
-    virtual void remove_peer(NodeId peer) = 0;
-    [[nodiscard]] virtual bool is_connected(NodeId peer) const = 0;
     [[nodiscard]] virtual std::vector<PeerStatus> peers() const = 0;
 
     // Where the next message to `peer` on `topic` is appended; it leaves at the end of this turn,
@@ -227,6 +215,31 @@ public:
                                                Topic topic,
                                                Bytes request,
                                                async::Deadline deadline) = 0;
+
+    // Opens a stream on a connection of its own. `header` is shown to the service.
+    // Errors: kUnavailable, kDeadlineExceeded, a refused handshake.
+    virtual async::Task<Result<std::unique_ptr<OutgoingStream>>> open_stream(
+        NodeId peer, Topic topic, Bytes header, async::Deadline deadline) = 0;
+};
+
+// Lifetime  Owned by the node. stop() before destruction. Services and the env outlive it.
+// Runs on   One core.
+class Transport : public Messenger {
+public:
+    [[nodiscard]] static std::unique_ptr<Transport> make(env::Env& env,
+                                                         Options options,
+                                                         AdmitPeer admit);
+
+    // Accepts peers. Errors: as env::Network::listen().
+    virtual Result<env::Address> listen(const env::Address& address) = 0;
+
+    // Knows a peer under its address, or changes it; connects when there is something to say, and
+    // keeps the connection from then on. Another address ends a connection with the one before.
+    virtual void set_peer(NodeId peer, const env::Address& address) = 0;
+    // Forgets the peer: its connections close, its calls fail.
+    virtual void remove_peer(NodeId peer) = 0;
+    [[nodiscard]] virtual bool is_connected(NodeId peer) const = 0;
+
     // Asks whoever listens at `address`, without knowing who that is: for a node that joins. The
     // connection ends with the answer.
     // Errors: as call(); a refused handshake with the words of the peer.
@@ -234,11 +247,6 @@ public:
                                                        Topic topic,
                                                        Bytes request,
                                                        async::Deadline deadline) = 0;
-
-    // Opens a stream on a connection of its own. `header` is shown to the service.
-    // Errors: kUnavailable, kDeadlineExceeded, a refused handshake.
-    virtual async::Task<Result<std::unique_ptr<OutgoingStream>>> open_stream(
-        NodeId peer, Topic topic, Bytes header, async::Deadline deadline) = 0;
 
     [[nodiscard]] virtual TransportStatistics statistics() const = 0;
 

@@ -13,7 +13,7 @@ namespace {
 constexpr double kBusyLoad = 0.5;
 constexpr double kCalmLoad = 0.3;
 constexpr std::uint32_t kCalmLooksMin = 10;
-constexpr double kDifferenceMin = 0.2;
+constexpr double kDifferenceMin = 0.1;  // of the busiest core's load
 // Counted for each new connection, so that a burst of them does not go to one core.
 constexpr double kNewConnectionLoad = 0.02;
 // Below this a core only runs its timers.
@@ -69,7 +69,7 @@ std::optional<Balance::Move> Balance::look(std::vector<double> loads) {
     }
     const auto busiest = std::ranges::max_element(loads_);
     const double difference = *busiest - loads_[idlest().value()];
-    if (!is_busy_ || difference < kDifferenceMin) {
+    if (!is_busy_ || difference < kDifferenceMin * *busiest) {
         return std::nullopt;
     }
     return Move{

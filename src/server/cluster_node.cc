@@ -472,7 +472,7 @@ async::Task<Status> ClusterNode::begin(replication::Host* host) {
     co_return co_await save_identity(&env_.disk, &data_);
 }
 
-void ClusterNode::start(replication::LocalHost& host, kv::Kv& kv, cluster::NodeFacts addresses) {
+void ClusterNode::start(replication::Host& host, kv::Kv& kv, cluster::NodeFacts addresses) {
     host_ = &host;
     kv_ = &kv;
     cluster::NodeFacts mine = facts();
@@ -482,7 +482,7 @@ void ClusterNode::start(replication::LocalHost& host, kv::Kv& kv, cluster::NodeF
     cluster::GossipListener* const listener = this;
     gossip_ = std::make_unique<cluster::Gossip>(
         env_, *transport_, self(), cluster::GossipOptions(), listener);
-    actor_ = std::make_unique<replication::HostShardActor>(host);
+    actor_ = &host.actor();
     members_ = std::make_unique<cluster::Members>(cluster::Members::Parts{
         .env = env_,
         .transport = *transport_,

@@ -21,7 +21,7 @@
 #include "env/env.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
-#include "replication/host_shard_actor.h"
+#include "replication/host.h"
 #include "replication/local_host.h"
 #include "rpc/transport.h"
 #include "server/config.h"
@@ -68,7 +68,7 @@ public:
     // Errors: those of Host::create_shard(). kCorruption: it was made, and is missing.
     async::Task<Status> begin(replication::Host* host);
     // Takes part, over what was opened. `addresses` are where clients find this node.
-    void start(replication::LocalHost& host, kv::Kv& kv, cluster::NodeFacts addresses);
+    void start(replication::Host& host, kv::Kv& kv, cluster::NodeFacts addresses);
     // Suspends: until `default` can be seen here.
     async::Task<void> wait_founded();
 
@@ -132,7 +132,7 @@ private:
     Status exclusion_;  // this process has a twin, or another history than its cluster
     replication::Host* host_ = nullptr;
     kv::Kv* kv_ = nullptr;
-    std::unique_ptr<replication::HostShardActor> actor_;
+    cluster::ShardActor* actor_ = nullptr;
     std::unique_ptr<cluster::Gossip> gossip_;
     std::unique_ptr<cluster::Members> members_;
     std::unique_ptr<cluster::Controller> controller_;

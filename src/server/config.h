@@ -48,7 +48,7 @@ struct Config {
 
     // For the program that makes the env; a node uses the cores that it finds there. Nullopt: as
     // many as the process may use CPUs.
-    std::optional<std::uint32_t> cores = 1;
+    std::optional<std::uint32_t> cores{};
     Placement connection_placement = Placement::kLoad;
 
     // How long a node is dead before its replicas are made elsewhere; used where a cluster is

@@ -18,12 +18,12 @@ FrontCores::FrontCores(env::Env& env, HomeFrontEnds home, Placement placement)
       moved_total_(home_.registry.add_counter("kvstore_core_connections_moved_total",
                                               "Connections that moved to another core.")) {}
 
-async::Task<void> FrontCores::start(kv::Guests* guests,
+async::Task<void> FrontCores::start(kv::Kv* store,
                                     env::SharedBudget* budget,
                                     Callback<resp::Options(env::Env& env)> resp_options) {
     const auto start_there = [&](env::CoreId core) {
         if (core != env::kHomeCore) {
-            kv::Kv& kv = guests->of(core);
+            kv::Kv& kv = store->of(core);
             cores_[core.value()] =
                 std::make_unique<NodeCore>(kv, budget->of(core), home_, resp_options(kv.env()));
         }

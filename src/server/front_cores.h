@@ -11,7 +11,7 @@
 #include "env/env.h"
 #include "env/shared_budget.h"
 #include "env/timer.h"
-#include "kv/guests.h"
+#include "kv/kv.h"
 #include "metrics/registry.h"
 #include "server/balance.h"
 #include "server/node_core.h"
@@ -20,7 +20,7 @@ namespace kvstore::server {
 
 enum class Protocol : std::uint8_t { kHttp, kResp };
 
-// Lifetime  stop() before destruction, and before the guests stop.
+// Lifetime  stop() before destruction, and before the Kv stops.
 // Runs on   The home core.
 class FrontCores {
 public:
@@ -29,7 +29,7 @@ public:
     FrontCores& operator=(const FrontCores&) = delete;
 
     // Makes the front ends of the other cores. `resp_options` is called on each of them.
-    async::Task<void> start(kv::Guests* guests,
+    async::Task<void> start(kv::Kv* store,
                             env::SharedBudget* budget,
                             Callback<resp::Options(env::Env& env)> resp_options);
 

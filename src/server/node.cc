@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/build_info.h"
 #include "base/log.h"
+#include "kv/keyspace_record.h"
 #include "server/advertised.h"
 #include "server/members_file.h"
 
@@ -29,6 +30,10 @@ replication::HostOptions host_options(const Config& config, metrics::Registry& r
     options.lsm.write_buffer_bytes = config.lsm_write_buffer_bytes;
     options.compression = config.lsm_compression;
     options.proposal_bytes_max = config.proposal_bytes_max;
+    // `default` lives beside the log and the connections of a calm node, unless a test wants it away.
+    if (config.connection_placement != Placement::kShuffle) {
+        options.home_shard = ShardId(kv::kFirstUserShard);
+    }
     return options;
 }
 
@@ -158,6 +163,7 @@ async::Task<Status> Node::open_storage() {
     }
     replication::HostOptions options = host_options(config_, registry_);
     options.self = directory_.number;
+    options.reply_bytes_max = budget_.bytes_max();
     // Health is answered from here on, however long others are waited for.
     KVSTORE_CO_TRY_OK(listen());
     if (!is_alone()) {
@@ -175,7 +181,7 @@ async::Task<Status> Node::open_storage() {
         };
     }
     door_.set_doing("it reads its data");
-    auto host = co_await replication::LocalHost::open(&env_, std::move(options));
+    auto host = co_await replication::Host::open(&env_, std::move(options));
     KVSTORE_CO_TRY(host_, std::move(host));
     kv::Kv::Options store_options = kv_options(config_);
     store_options.cluster.self = directory_.number;
@@ -278,12 +284,6 @@ void Node::make_front_ends() {
     door_.open(*rest_);
     resp_ = std::make_unique<resp::RespServer>(
         *kv_, budget_.of(env::kHomeCore), resp_options(env_), registry_);
-    if (env_.cores.count() > 1) {
-        // A single command that is longer is still taken.
-        const kv::Guests::Bounds bounds{.call_bytes_max = config_.proposal_bytes_max,
-                                        .reply_bytes_max = budget_.bytes_max()};
-        guests_ = std::make_unique<kv::Guests>(*kv_, bounds);
-    }
 }
 
 resp::Options Node::resp_options(env::Env& env) {
@@ -316,7 +316,7 @@ async::Task<void> Node::start_other_cores() {
     const auto options = [this](env::Env& env) {
         return resp_options(env);
     };
-    co_await cores->start(guests_.get(), &budget_, options);
+    co_await cores->start(kv_.get(), &budget_, options);
     cores_ = std::move(cores);
 }
 
@@ -654,9 +654,6 @@ async::Task<Status> Node::stop() {
     co_await gate_.close();
     co_await stop_front_ends();
     registrations_.clear();
-    if (guests_) {
-        co_await guests_->stop();
-    }
     if (cluster_) {
         co_await cluster_->stop_cluster();
     }
@@ -666,9 +663,6 @@ async::Task<Status> Node::stop() {
     Status stopped;
     if (host_) {
         stopped = co_await host_->stop();
-    }
-    if (guests_) {
-        co_await guests_->close();
     }
     if (cluster_) {
         co_await cluster_->stop_transport();

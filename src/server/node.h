@@ -16,10 +16,9 @@
 #include "frontend/rest/service.h"
 #include "http/server.h"
 #include "kv/administration.h"
-#include "kv/guests.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
-#include "replication/local_host.h"
+#include "replication/host.h"
 #include "server/cluster_node.h"
 #include "server/config.h"
 #include "server/data_directory.h"
@@ -61,9 +60,7 @@ public:
     [[nodiscard]] const DataDirectory& data_directory() const { return directory_; }
     [[nodiscard]] kv::Kv& kv() { return *kv_; }
     // Any core may ask, but only `core` may use the result.
-    [[nodiscard]] kv::Kv& kv(env::CoreId core) {
-        return guests_ != nullptr ? guests_->of(core) : *kv_;
-    }
+    [[nodiscard]] kv::Kv& kv(env::CoreId core) { return kv_->of(core); }
     [[nodiscard]] metrics::Registry& registry() { return registry_; }
 
     // Says that it stops, for a moment where somebody watches /readyz; then stops listening,
@@ -110,9 +107,8 @@ private:
     metrics::Registry registry_;
     DataDirectory directory_;
     std::unique_ptr<ClusterNode> cluster_;  // null: alone
-    std::unique_ptr<replication::LocalHost> host_;
+    std::unique_ptr<replication::Host> host_;
     std::unique_ptr<kv::Kv> kv_;
-    std::unique_ptr<kv::Guests> guests_;         // null: there is one core
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
     env::SharedBudget budget_;
     FrontDoor door_;

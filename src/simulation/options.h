@@ -52,7 +52,8 @@ struct Options {
     std::uint32_t nodes = 0;
     // How many of them join later; nullopt: the seed decides.
     std::optional<std::uint32_t> joiners{};
-    // Each start of a node draws from 1 to so many.
+    // Each start of a node draws its number of cores between these two.
+    std::uint32_t cores_min = 1;
     std::uint32_t cores = 1;
     // While faults come; what follows (healing, judging) takes its own time. 0: the seed decides:
     // mostly some seconds, in which more goes wrong, seldom more than a minute.

@@ -218,6 +218,7 @@ constexpr std::array kSettings{
     Setting{"nodes", set_count<&Options::nodes, kNodesMax>},
     Setting{"joiners", set_joiners},
     Setting{"cores", set_count<&Options::cores, kCoresMax>},
+    Setting{"cores-min", set_count<&Options::cores_min, kCoresMax>},
     Setting{"clients", set_count<&Options::clients, kClientsMax>},
     Setting{"keys", set_count<&Options::keys, kKeysMax>},
     Setting{"keyspaces", set_count<&Options::keyspaces, kKeyspacesMax>},
@@ -243,8 +244,8 @@ Status apply_line(Options& options, const Words& words) {
     return invalid(
         quoted(words[0]) + " is no setting" +
         (near.empty()
-             ? ": nodes, joiners, cores, clients, keys, keyspaces, length, pause, recovery, "
-               "values, bounds, mix, faults"
+             ? ": nodes, joiners, cores, cores-min, clients, keys, keyspaces, length, pause, "
+               "recovery, values, bounds, mix, faults"
              : ", did you mean " + quoted(near) + "?"));
 }
 

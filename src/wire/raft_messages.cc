@@ -258,6 +258,18 @@ Status decode_raft_messages(const std::shared_ptr<const void>& owner,
     return {};
 }
 
+Status slice_raft_messages(ByteView batch, Callback<void(GroupId group, ByteView message)> take) {
+    raft::Message message;
+    for (Decoder decoder(batch); !decoder.at_end();) {
+        const ByteView rest = decoder.rest();
+        if (!decode_message(decoder, /*owner=*/nullptr, message)) {
+            return {Code::kCorruption, "unreadable Raft messages"};
+        }
+        take(message.group, rest.substr(0, rest.size() - decoder.rest().size()));
+    }
+    return {};
+}
+
 void encode_conf_state(const raft::ConfState& conf, Bytes& to) {
     to.push_back(static_cast<char>(kConfFormat));
     to.push_back(conf.auto_leave ? '\1' : '\0');

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/callback.h"
 #include "base/id.h"
 #include "base/status.h"
 #include "raft/messages.h"
@@ -31,6 +32,10 @@ Status decode_raft_messages(const std::shared_ptr<const void>& owner,
                             NodeId from,
                             NodeId to,
                             std::vector<raft::Message>& messages);
+
+// Shows the group and the bytes of each message of a batch.
+// Errors: as decode_raft_messages(); the messages before the damage have been shown.
+Status slice_raft_messages(ByteView batch, Callback<void(GroupId group, ByteView message)> take);
 
 // A configuration as bytes, for whoever keeps one beside data.
 void encode_conf_state(const raft::ConfState& conf, Bytes& to);

@@ -94,7 +94,8 @@ bool Call::make_room(std::size_t bytes) {
 storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     storage::Lookup found = storage::Lookup::kAbsent;
     if (loaded_.empty()) {
-        if (!hub_.kv().is_home() && !session_.may_read_across(spec_, size())) {
+        if (!hub_.is_only() && keyspace()->is_far(key) &&
+            !session_.may_read_across(spec_, size())) {
             return storage::Lookup::kMustWait;
         }
         found = session_.allows_stale_reads()

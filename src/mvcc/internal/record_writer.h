@@ -73,7 +73,8 @@ public:
     // Shows them the state between two commands.
     void publish() {
         if (published_ != nullptr) {
-            published_->set_key_count(state_.key_count);
+            published_->set_key_counts(state_.key_count, state_.expiring_key_count);
+            published_->set_history_ms(state_.history_ms);
             if (!state_.is_closed()) {
                 published_->show_rows(clearings_.cleared_below());
             }

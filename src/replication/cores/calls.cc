@@ -1,6 +1,5 @@
 #include "replication/cores/calls.h"
 
-#include <string>
 #include <type_traits>
 #include <vector>
 
@@ -99,18 +98,6 @@ mvcc::OperationResult take_result(Decoder& from) {
         take_view(from, result.previous->value);
     }
     return result;
-}
-
-void put_status(Bytes& to, const Status& status) {
-    put_fixed(to, status.code());
-    put_fixed(to, status.effect());
-    put_length_prefixed(to, status.message());
-}
-
-Status take_status(Decoder& from) {
-    const auto code = from.fixed<Code>();
-    const auto effect = from.fixed<Effect>();
-    return {code, effect, std::string(from.length_prefixed())};
 }
 
 void recycle(Bytes& buffer) {

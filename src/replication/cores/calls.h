@@ -16,7 +16,6 @@
 #include "base/bytes.h"
 #include "base/coding.h"
 #include "base/id.h"
-#include "base/status.h"
 #include "mvcc/command.h"
 #include "mvcc/record.h"
 
@@ -26,6 +25,7 @@ enum class CallKind : std::uint8_t { kOperation, kCommand, kReadAtOnce, kReadInT
 
 struct CallHead {
     ShardId shard;
+    std::uint32_t epoch = 0;  // of the place at which the caller knows the shard
     CallKind kind = CallKind::kOperation;
 };
 
@@ -46,8 +46,6 @@ void put_record(Bytes& to, const std::optional<mvcc::Record>& record);
 [[nodiscard]] std::optional<mvcc::Record> take_record(Decoder& from);
 void put_result(Bytes& to, const mvcc::OperationResult& result);
 [[nodiscard]] mvcc::OperationResult take_result(Decoder& from);
-void put_status(Bytes& to, const Status& status);
-[[nodiscard]] Status take_status(Decoder& from);
 
 // Empties a buffer that is used again, and frees it if one large message has made it grow.
 void recycle(Bytes& buffer);

@@ -38,7 +38,7 @@ public:
     void on_unserved() override {
         Bytes reply;
         put_fixed(reply, ReplyItem::kFailed);
-        put_status(reply, {Code::kUnavailable, "the server is stopping"});
+        env::put_status(reply, {Code::kUnavailable, "the server is stopping"});
         on_reply(reply);
     }
 
@@ -63,11 +63,11 @@ Bytes& ShardCaller::begin_call(CallHead head) {
     return request_;
 }
 
-Status ShardCaller::end_call(CallHead head, Proposal* proposal, KeysRead* read) {
+Status ShardCaller::end_call(env::CoreId core, CallHead head, Proposal* proposal, KeysRead* read) {
     if (spare_.empty()) {
         spare_.push_back(std::make_unique<Call>(*this));
     }
-    Status sent = link_.call(env::kHomeCore, request_, spare_.back().get());
+    Status sent = link_.call(core, request_, spare_.back().get());
     recycle(request_);
     if (sent.ok()) {
         Call* const call = spare_.back().release();
@@ -95,7 +95,7 @@ void ShardCaller::tell_outcome(CallHead head, Decoder reply, Proposal* proposal)
     if (item == ReplyItem::kCommand) {
         proposal->on_command(reply.fixed<mvcc::CommandResult>());
     } else {
-        proposal->on_failed(take_status(reply));
+        proposal->on_failed(env::take_status(reply));
     }
 }
 
@@ -106,7 +106,7 @@ void ShardCaller::tell_records(Decoder reply, KeysRead* read) {
         return;
     }
     if (item == ReplyItem::kFailed) {
-        read->on_read_failed(take_status(reply));
+        read->on_read_failed(env::take_status(reply));
         return;
     }
     while (!reply.at_end()) {
@@ -122,36 +122,38 @@ void ShardCaller::tell_records(Decoder reply, KeysRead* read) {
 
 // ---- packets ----
 
-ForeignGroup::ForeignGroup(ShardCaller& caller, ShardId shard, std::shared_ptr<const Window> window)
-    : caller_(caller),
-      shard_(shard),
+ForeignGroup::ForeignGroup(ShardCaller& caller, const ShardPlace& place)
+    : Group(place.core),
+      caller_(caller),
+      shard_(place.shard),
+      epoch_(place.epoch),
+      there_(place.core),
       core_(caller.env_.cores.self().value()),
-      window_(std::move(window)) {}
+      window_(place.window) {}
 
 Status ForeignGroup::propose(const mvcc::Operation& operation, Proposal* proposal) {
-    const CallHead head{.shard = shard_, .kind = CallKind::kOperation};
+    const CallHead head = head_of(CallKind::kOperation);
     put_operation(caller_.begin_call(head), operation);
-    return caller_.end_call(head, proposal, /*read=*/nullptr);
+    return caller_.end_call(there_, head, proposal, /*read=*/nullptr);
 }
 
 Status ForeignGroup::propose(const mvcc::Command& command, Proposal* proposal) {
-    const CallHead head{.shard = shard_, .kind = CallKind::kCommand};
+    const CallHead head = head_of(CallKind::kCommand);
     put_command(caller_.begin_call(head), command);
-    return caller_.end_call(head, proposal, /*read=*/nullptr);
+    return caller_.end_call(there_, head, proposal, /*read=*/nullptr);
 }
 
 bool ForeignGroup::send_read(std::span<const ByteView> keys, ReadOrder order, KeysRead* read) {
     if (!can_read_now()) {
         return false;
     }
-    const CallHead head{
-        .shard = shard_,
-        .kind = order == ReadOrder::kInTurn ? CallKind::kReadInTurn : CallKind::kReadAtOnce};
+    const CallHead head =
+        head_of(order == ReadOrder::kInTurn ? CallKind::kReadInTurn : CallKind::kReadAtOnce);
     Bytes& request = caller_.begin_call(head);
     for (const ByteView key : keys) {
         put_length_prefixed(request, key);
     }
-    return caller_.end_call(head, /*proposal=*/nullptr, read).ok();
+    return caller_.end_call(there_, head, /*proposal=*/nullptr, read).ok();
 }
 
 // ---- the window ----
@@ -171,8 +173,15 @@ std::uint64_t ForeignGroup::now_ms() const {
 ReplicaFacts ForeignGroup::facts() {
     const std::optional<ShardCaller::Told>& told = caller_.told_;
     ReplicaFacts facts;
+    if (!has_replica()) {
+        return facts;
+    }
     facts.revision = revision();
     facts.key_count = told && told->shard == shard_ ? told->key_count : window_->state.key_count();
+    facts.expiring_key_count = window_->state.expiring_key_count();
+    facts.history_ms = window_->state.history_ms();
+    facts.applied = window_->applied;
+    facts.expired_count = window_->expired_count;
     facts.clock_ahead_ms = window_->noted_ahead_ms;
     return facts;
 }

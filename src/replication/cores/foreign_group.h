@@ -22,7 +22,7 @@
 
 namespace kvstore::replication {
 
-// The calls of one core on the shards of the home core.
+// The calls of one core on the shards of others.
 //
 // Lifetime  Outlives its groups, and its calls: until its link has stopped.
 // Runs on   One core.
@@ -35,6 +35,7 @@ public:
 
     // Milliseconds since 1970, as NodeClock::wall_ms().
     [[nodiscard]] std::uint64_t wall_ms() const { return clock_.wall_ms(env_.clock); }
+    [[nodiscard]] std::uint64_t lag_ms() const { return clock_.lag_ms(env_.clock); }
     // Whether the outcome of a command is being told. The facts of its group then stand as they did
     // behind the operation that was told last.
     [[nodiscard]] bool is_telling_command() const { return told_.has_value(); }
@@ -50,7 +51,7 @@ private:
     // Returns: the request so far, for the caller to go on with.
     Bytes& begin_call(CallHead head);
     // Sends the request. One of the two pointers is told the reply.
-    Status end_call(CallHead head, Proposal* proposal, KeysRead* read);
+    Status end_call(env::CoreId core, CallHead head, Proposal* proposal, KeysRead* read);
     void tell_outcome(CallHead head, Decoder reply, Proposal* proposal);
     void tell_records(Decoder reply, KeysRead* read);
 
@@ -69,7 +70,7 @@ private:
 // Runs on   The core of its caller.
 class ForeignGroup final : public Group {
 public:
-    ForeignGroup(ShardCaller& caller, ShardId shard, std::shared_ptr<const Window> window);
+    ForeignGroup(ShardCaller& caller, const ShardPlace& place);
 
     [[nodiscard]] bool has_replica() const override { return window_->has_replica; }
     // Refusals of the shard come through `proposal`, with effect none.
@@ -85,7 +86,7 @@ public:
     [[nodiscard]] Duration staleness() const override;
     [[nodiscard]] std::uint64_t now_ms() const override;
     [[nodiscard]] std::int64_t ahead_ms() const override { return window_->ahead_ms; }
-    // Only the revision, the count of keys and clock_ahead_ms are known, and not of one moment.
+    // Only what the window shows is known, and not of one moment.
     [[nodiscard]] ReplicaFacts facts() override;
     [[nodiscard]] Revision revision() override { return window_->state.revision(); }
     void hint(ByteView key) override;
@@ -105,10 +106,15 @@ public:
 private:
     // Null while the window is closed.
     [[nodiscard]] storage::PointReader* find_reader() const;
+    [[nodiscard]] CallHead head_of(CallKind kind) const {
+        return {.shard = shard_, .epoch = epoch_, .kind = kind};
+    }
 
     ShardCaller& caller_;
     const ShardId shard_;
-    const std::size_t core_;
+    const std::uint32_t epoch_;
+    const env::CoreId there_;
+    const std::size_t core_;  // this one
     const std::shared_ptr<const Window> window_;
     const Status health_;  // always ok: the shard's core tells what is wrong
 };

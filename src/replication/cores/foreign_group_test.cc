@@ -74,9 +74,10 @@ protected:
     ForeignShard() {
         options_.proposal_bytes_max = 50'000;
         must_open();
-        server_.serve({{ShardId(7), &create(7, /*history_ms=*/60'000)}});
+        server_.serve(place_, &create(7, /*history_ms=*/60'000));
         host_->clock().publish_to(&clock_);
-        foreign_.emplace(caller_, ShardId(7), server_.window_of(ShardId(7)));
+        host_->clock().look();
+        foreign_.emplace(caller_, place_);
     }
     ~ForeignShard() override {
         server_.stop();
@@ -137,9 +138,13 @@ protected:
                   .network = machine_.env().network,
                   .entropy = machine_.env().entropy,
                   .cores = machine_.env().cores};
+    ShardPlace place_{.shard = ShardId(7),
+                      .core = env::kHomeCore,
+                      .epoch = 1,
+                      .window = std::make_shared<Window>()};
     SharedClock clock_;
     ReplyRoom room_{kReplyBytesMax};
-    ShardServer server_{links_.of(env::kHomeCore), 1, room_};
+    ShardServer server_{links_.of(env::kHomeCore), 1, storage::Durability::kMemory, room_};
     ShardCaller caller_{env_, links_.of(env::kHomeCore), clock_, room_};
     std::optional<ForeignGroup> foreign_;
 };
@@ -219,6 +224,20 @@ TEST_F(ForeignShard, AReadInTurnWaitsForEarlierCommandsAlsoBehindOneThatWasRefus
     EXPECT_EQ(refused.failure.effect(), Effect::kNone);
     EXPECT_FALSE(refused.failure.ok());
     EXPECT_EQ(between.text, "first");
+}
+
+TEST_F(ForeignShard, RefusesACallThatNamesAnotherEpoch) {
+    ShardPlace former = place_;
+    former.epoch = 0;
+    ForeignGroup stale(caller_, former);
+    testing::Told& told = told_.emplace_back();
+
+    on_core([&] { EXPECT_TRUE(stale.propose(put_of("x", "1"), &told).ok()); });
+    wait(told);
+
+    EXPECT_EQ(told.failure.code(), Code::kNotFound);
+    EXPECT_EQ(told.failure.effect(), Effect::kNone);
+    EXPECT_EQ(read("x"), "absent");
 }
 
 TEST_F(ForeignShard, RepliesThatNobodyHasTakenAreBounded) {

@@ -16,7 +16,7 @@ constexpr std::size_t kSpareVisitBytesMax = 1024;
 void put_failure(Bytes& to, const Status& why) {
     to.clear();
     put_fixed(to, ReplyItem::kFailed);
-    put_status(to, why);
+    env::put_status(to, why);
 }
 
 }  // namespace
@@ -29,8 +29,8 @@ struct ShardServer::Queue {
 };
 
 struct ShardServer::Served {
-    Group* group = nullptr;  // null: dropped; it stays while its queues have calls
-    std::shared_ptr<Window> window = std::make_shared<Window>();
+    Group* group = nullptr;  // null: forgotten
+    std::uint32_t epoch = 0;
     std::vector<Queue> queues;  // by core
 };
 
@@ -88,8 +88,14 @@ private:
     ShardServer& server_;
 };
 
-ShardServer::ShardServer(env::CoreLink& link, std::size_t core_count, ReplyRoom& room)
-    : link_(link), core_count_(core_count), room_(room) {
+ShardServer::ShardServer(env::CoreLink& link,
+                         std::size_t core_count,
+                         storage::Durability durability,
+                         ReplyRoom& room)
+    : link_(link),
+      core_count_(core_count),
+      has_log_(durability != storage::Durability::kMemory),
+      room_(room) {
     link.set_server(this);
 }
 
@@ -97,43 +103,58 @@ ShardServer::~ShardServer() {
     link_.set_server(/*server=*/nullptr);
 }
 
-void ShardServer::serve(const std::map<ShardId, Group*>& groups) {
-    for (auto at = shards_.begin(); at != shards_.end();) {
-        Served& served = *at->second;
-        const auto kept = groups.find(at->first);
-        if (served.group != nullptr && (kept == groups.end() || kept->second != served.group)) {
-            std::exchange(served.group, nullptr)->show_in(nullptr);
-        }
-        const bool is_idle = std::ranges::none_of(served.queues, &Queue::first);
-        at = kept == groups.end() && is_idle ? shards_.erase(at) : std::next(at);
+void ShardServer::serve(const ShardPlace& place, Group* group) {
+    if (is_stopped_) {
+        return;
     }
-    for (const auto& [shard, group] : groups) {
-        std::unique_ptr<Served>& served = shards_[shard];
-        if (served == nullptr) {
-            served = std::make_unique<Served>();
-            served->queues.resize(core_count_, {.shard = served.get()});
-        }
-        if (served->group == nullptr) {
-            served->group = group;
-            group->show_in(served->window);
-        }
-    }
+    std::unique_ptr<Served>& served = shards_[place.shard];
+    KVSTORE_ASSERT(served == nullptr);
+    served = std::make_unique<Served>();
+    served->group = group;
+    served->epoch = place.epoch;
+    served->queues.resize(core_count_, {.shard = served.get()});
+    group->show_in(place.window);
 }
 
-std::shared_ptr<const Window> ShardServer::window_of(ShardId shard) const {
-    return shards_.at(shard)->window;
+void ShardServer::forget(ShardId shard) {
+    if (auto node = shards_.extract(shard)) {
+        std::exchange(node.mapped()->group, nullptr)->show_in(nullptr);
+        forgotten_.push_back(std::move(node.mapped()));
+    }
+    std::erase_if(forgotten_, [](const std::unique_ptr<Served>& served) {
+        return std::ranges::none_of(served->queues, &Queue::first);
+    });
 }
 
 void ShardServer::stop() {
     is_stopped_ = true;
-    serve({});
+    while (!shards_.empty()) {
+        forget(shards_.begin()->first);
+    }
+}
+
+ShardServer::Served* ShardServer::find_served(const CallHead& head) const {
+    const auto found = shards_.find(head.shard);
+    return found != shards_.end() && found->second->epoch == head.epoch ? found->second.get()
+                                                                        : nullptr;
+}
+
+// Behind a log, the apply loop looks ahead by itself.
+void ShardServer::on_call_ahead(ByteView request) {
+    Decoder call(request);
+    const auto head = call.fixed<CallHead>();
+    if (has_log_ || head.kind != CallKind::kOperation) {
+        return;
+    }
+    if (const Served* const served = find_served(head)) {
+        served->group->hint(take_operation(call).key);
+    }
 }
 
 void ShardServer::on_call(ByteView request, const env::ReplyPath& path) {
     Decoder call(request);
     const auto head = call.fixed<CallHead>();
-    const auto found = shards_.find(head.shard);
-    Served* const served = found != shards_.end() ? found->second.get() : nullptr;
+    Served* const served = find_served(head);
     Group* const group = served != nullptr ? served->group : nullptr;
     Queue* const queue = group != nullptr ? &served->queues[path.core.value()] : nullptr;
     if (head.kind == CallKind::kReadAtOnce) {

@@ -16,6 +16,7 @@
 #include "replication/cores/calls.h"
 #include "replication/cores/window.h"
 #include "replication/group.h"
+#include "storage/wal/wal.h"
 
 namespace kvstore::replication {
 
@@ -23,16 +24,18 @@ namespace kvstore::replication {
 // Runs on   The core of the shards.
 class ShardServer final : private env::CoreServer {
 public:
-    ShardServer(env::CoreLink& link, std::size_t core_count, ReplyRoom& room);
+    ShardServer(env::CoreLink& link,
+                std::size_t core_count,
+                storage::Durability durability,
+                ReplyRoom& room);
     ShardServer(const ShardServer&) = delete;
     ShardServer& operator=(const ShardServer&) = delete;
     virtual ~ShardServer();
 
-    // Serves these shards from now on, and tells callers that all others were dropped. A group must
-    // live until the next call that does not name it.
-    void serve(const std::map<ShardId, Group*>& groups);
-    // Requires: the shard is served.
-    [[nodiscard]] std::shared_ptr<const Window> window_of(ShardId shard) const;
+    // Serves the shard, and shows it in its window, until forget() or stop(). `group` lives that long.
+    void serve(const ShardPlace& place, Group* group);
+    // Tells callers from now on that the shard was dropped.
+    void forget(ShardId shard);
     // Serves none any more. Commands under way are still answered.
     void stop();
 
@@ -41,6 +44,8 @@ private:
     struct Served;
     struct Queue;
 
+    [[nodiscard]] Served* find_served(const CallHead& head) const;
+    void on_call_ahead(ByteView request) override;
     void on_call(ByteView request, const env::ReplyPath& path) override;
     void propose(Queue& queue, CallKind kind, Decoder call, const env::ReplyPath& path);
     void read(Group* group, ReadOrder order, Decoder keys, const env::ReplyPath& path);
@@ -51,8 +56,10 @@ private:
 
     env::CoreLink& link_;
     const std::size_t core_count_;
+    const bool has_log_;
     ReplyRoom& room_;
     std::map<ShardId, std::unique_ptr<Served>> shards_;
+    std::vector<std::unique_ptr<Served>> forgotten_;  // while their queues have calls
     std::vector<std::unique_ptr<Visit>> spare_;
     Bytes reply_;
     bool is_stopped_ = false;

@@ -27,9 +27,12 @@ std::uint64_t SharedClock::wall_ms(const env::Clock& own) const {
     const std::int64_t told_ms = whole_ms(own.boot_now()) + offset_ms_;
     // Rounding alone makes the two differ by a millisecond, and the wall clock is the exact one.
     const std::int64_t date = std::abs(own_ms - told_ms) <= 1 ? own_ms : told_ms;
-    // Rounded up, so that no key shows more time left than it was given.
-    const auto behind = std::chrono::ceil<std::chrono::milliseconds>(counted(own) - own.boot_now());
-    return static_cast<std::uint64_t>(std::max<std::int64_t>(date + behind.count(), 0));
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(date, 0)) + lag_ms(own);
+}
+
+std::uint64_t SharedClock::lag_ms(const env::Clock& own) const {
+    const auto lag = std::chrono::ceil<std::chrono::milliseconds>(counted(own) - own.boot_now());
+    return static_cast<std::uint64_t>(lag.count());
 }
 
 void SharedClock::set_date(std::uint64_t wall_ms, MonotonicTime counted) {

@@ -1,8 +1,8 @@
-// The node's time for the cores that have no NodeClock.
+// The node's time for a core that reads the shard of another.
 //
-// Each core reads its clock once a turn, so the core with the older turn is behind. The home core
-// therefore marks the newest moment that it has used, and no core goes by an earlier one. Otherwise
-// a key that ran out on one core could live again on another.
+// Each core reads its clock once a turn, so the core with the older turn is behind. Cores with
+// shards therefore mark the newest moment that they have used, and no reader goes by an earlier
+// one. Otherwise a key that ran out on one core could live again on another.
 #pragma once
 
 #include <atomic>
@@ -13,16 +13,19 @@
 
 namespace kvstore::replication {
 
-// Runs on   The home core writes; any core reads, with its own clock.
+// Runs on   Any core, with its own clock. Only home sets the date.
 class SharedClock {
 public:
     // As NodeClock::counted() and NodeClock::wall_ms().
     [[nodiscard]] MonotonicTime counted(const env::Clock& own) const;
     [[nodiscard]] std::uint64_t wall_ms(const env::Clock& own) const;
+    // How far `own` is behind the mark. Rounded up, so that no key shows more time left than it was
+    // given.
+    [[nodiscard]] std::uint64_t lag_ms(const env::Clock& own) const;
 
     void mark(MonotonicTime counted) {
-        if (counted > mark_.load(std::memory_order_relaxed)) {
-            mark_.store(counted, std::memory_order_release);
+        MonotonicTime marked = mark_.load(std::memory_order_relaxed);
+        while (counted > marked && !mark_.compare_exchange_weak(marked, counted)) {
         }
     }
     // The node's date is `wall_ms` at the moment `counted`.

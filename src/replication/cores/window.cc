@@ -2,18 +2,9 @@
 
 #include <utility>
 
+#include "base/atomic.h"
+
 namespace kvstore::replication {
-namespace {
-
-// An equal value would still take the cache line away from the readers.
-template <typename T>
-void change(std::atomic<T>& shared, T value) {
-    if (shared.load(std::memory_order_relaxed) != value) {
-        shared.store(value);
-    }
-}
-
-}  // namespace
 
 void WindowKeeper::show(std::shared_ptr<Window> window, mvcc::Shard* shard) {
     close();
@@ -42,7 +33,9 @@ void WindowKeeper::update(bool can_read_now, bool can_read_in_outcomes) {
     if (shard_ == nullptr) {
         return;
     }
-    change(window_->can_read_in_outcomes, can_read_in_outcomes);
+    store_if_changed(window_->applied, shard_->applied_index(), std::memory_order_relaxed);
+    store_if_changed(window_->expired_count, shard_->expired_count(), std::memory_order_relaxed);
+    store_if_changed(window_->can_read_in_outcomes, can_read_in_outcomes);
     if (can_read_now == window_->can_read_now) {
         return;
     }
@@ -56,8 +49,8 @@ void WindowKeeper::update(bool can_read_now, bool can_read_in_outcomes) {
 
 void WindowKeeper::update_time() {
     if (shard_ != nullptr) {
-        change(window_->ahead_ms, clock_.ahead_ms());
-        change(window_->noted_ahead_ms, shard_->state().clock_ahead_ms);
+        store_if_changed(window_->ahead_ms, clock_.ahead_ms());
+        store_if_changed(window_->noted_ahead_ms, shard_->state().clock_ahead_ms);
     }
 }
 

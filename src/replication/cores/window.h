@@ -36,6 +36,19 @@ struct Window {
     // Both follow a wall clock that is set within a tick.
     std::atomic<std::int64_t> ahead_ms = 0;
     std::atomic<std::int64_t> noted_ahead_ms = 0;  // mvcc::ShardState::clock_ahead_ms
+
+    // As of the last batch that was applied. Reads of rows leave this cache line alone.
+    alignas(64) std::atomic<Index> applied;
+    std::atomic<std::uint64_t> expired_count = 0;
+};
+
+// Where a shard lives on this node, with or without a replica.
+struct ShardPlace {
+    ShardId shard;
+    env::CoreId core;
+    // Differs for each place that a shard is given. A call that names another one is refused.
+    std::uint32_t epoch = 0;
+    std::shared_ptr<Window> window{};
 };
 
 // A replica's side of its window.

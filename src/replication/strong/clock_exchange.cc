@@ -59,7 +59,7 @@ private:
     MonotonicTime asked_;
 };
 
-ClockExchange::ClockExchange(env::Env& env, rpc::Transport& transport, NodeClock& clock)
+ClockExchange::ClockExchange(env::Env& env, rpc::Messenger& transport, NodeClock& clock)
     : env_(env),
       transport_(transport),
       clock_(clock),

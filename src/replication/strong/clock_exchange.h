@@ -32,7 +32,7 @@ Result<ClockAnswer> decode_clock(ByteView bytes);
 class ClockExchange final : private rpc::Service {
 public:
     // Serves wire::kClockTopic.
-    ClockExchange(env::Env& env, rpc::Transport& transport, NodeClock& clock);
+    ClockExchange(env::Env& env, rpc::Messenger& transport, NodeClock& clock);
     ClockExchange(const ClockExchange&) = delete;
     ClockExchange& operator=(const ClockExchange&) = delete;
     ~ClockExchange() override;
@@ -61,7 +61,7 @@ private:
                                          std::unique_ptr<rpc::IncomingStream> stream) override;
 
     env::Env& env_;
-    rpc::Transport& transport_;
+    rpc::Messenger& transport_;
     NodeClock& clock_;
     MonotonicTime look_at_{};
     std::map<NodeId, MonotonicTime> next_;  // when each is asked

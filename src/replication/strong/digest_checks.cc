@@ -25,7 +25,7 @@ Bytes request_of(ForwardKind kind, ShardId shard, ByteView body) {
 }  // namespace
 
 DigestChecks::DigestChecks(
-    env::Env& env, rpc::Transport& transport, NodeId self, metrics::Registry* registry, Find find)
+    env::Env& env, rpc::Messenger& transport, NodeId self, metrics::Registry* registry, Find find)
     : env_(env), transport_(transport), self_(self), find_(std::move(find)) {
     if (registry != nullptr) {
         checks_ = &registry->add_counter("kvstore_replication_digest_checks_total",

@@ -26,7 +26,7 @@ public:
 
     // `registry` may be null.
     DigestChecks(env::Env& env,
-                 rpc::Transport& transport,
+                 rpc::Messenger& transport,
                  NodeId self,
                  metrics::Registry* registry,
                  Find find);
@@ -50,7 +50,7 @@ private:
     [[nodiscard]] async::Deadline patience() const;
 
     env::Env& env_;
-    rpc::Transport& transport_;
+    rpc::Messenger& transport_;
     NodeId self_;
     Find find_;
     std::map<ShardId, Index> checked_;

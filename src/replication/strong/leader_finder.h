@@ -24,7 +24,7 @@ namespace kvstore::replication {
 struct RouteShared {
     env::Env& env;
     const NodeClock& clock;
-    rpc::Transport* transport = nullptr;  // null: there are no other nodes
+    rpc::Messenger* transport = nullptr;  // null: there are no other nodes
     NodeId self{1};
     Callback<std::vector<NodeId>(ShardId)> locate{};
     std::size_t bytes = 0;  // of what is on its way to other nodes, or waits for it

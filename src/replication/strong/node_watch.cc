@@ -33,7 +33,7 @@ Result<LifeSign> decode_life_signs(ByteView bytes) {
     return sign;
 }
 
-NodeWatch::NodeWatch(rpc::Transport& transport, WatchedNodes& owner, std::uint32_t election_ticks)
+NodeWatch::NodeWatch(rpc::Messenger& transport, WatchedNodes& owner, std::uint32_t election_ticks)
     : transport_(transport),
       owner_(owner),
       silence_ticks_(election_ticks),

@@ -54,7 +54,7 @@ protected:
 class NodeWatch final : private rpc::Service {
 public:
     // Serves wire::kLifeSignTopic.
-    NodeWatch(rpc::Transport& transport, WatchedNodes& owner, std::uint32_t election_ticks);
+    NodeWatch(rpc::Messenger& transport, WatchedNodes& owner, std::uint32_t election_ticks);
     NodeWatch(const NodeWatch&) = delete;
     NodeWatch& operator=(const NodeWatch&) = delete;
     ~NodeWatch() override = default;
@@ -76,7 +76,7 @@ private:
                                          Bytes header,
                                          std::unique_ptr<rpc::IncomingStream> stream) override;
 
-    rpc::Transport& transport_;
+    rpc::Messenger& transport_;
     WatchedNodes& owner_;
     std::uint32_t silence_ticks_;  // after so many a node is silent
     std::uint32_t sign_ticks_;     // between two signs

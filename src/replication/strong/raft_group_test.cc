@@ -197,7 +197,7 @@ protected:
     SlowEngineFaults faults_;
     NodeClock clock_{machine_.env().clock};
     Entries entries_;
-    std::unique_ptr<storage::Wal> wal_;
+    std::unique_ptr<storage::HomeWal> wal_;
     std::unique_ptr<GroupShared> shared_;
     std::unique_ptr<RaftGroup> group_;
     SlowEngine* engine_ = nullptr;

@@ -48,10 +48,8 @@ public:
     [[nodiscard]] std::uint64_t durable_write() const override { return gathering - 1; }
     Status drop(GroupId /*group*/) override { return {}; }
     void release(GroupId /*group*/, Index /*index*/) override {}
-    [[nodiscard]] std::optional<GroupId> find_laggard() override { return std::nullopt; }
     [[nodiscard]] bool is_backed_up() const override { return false; }
     [[nodiscard]] bool is_stalled() const override { return false; }
-    [[nodiscard]] storage::WalStatistics statistics() const override { return {}; }
     async::Task<Status> stop() override { co_return Status(); }
 
     std::size_t room = 1'000;  // for so many entries

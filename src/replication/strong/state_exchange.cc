@@ -73,7 +73,7 @@ async::Task<Status> settle_received_state(env::Disk* disk, ShardId shard) {
 
 StateExchange::StateExchange(env::Env& env,
                              StateOwner& owner,
-                             rpc::Transport& transport,
+                             rpc::Messenger& transport,
                              NodeId self)
     : env_(env),
       owner_(owner),

@@ -47,7 +47,7 @@ protected:
 // Runs on   One core.
 class StateExchange {
 public:
-    StateExchange(env::Env& env, StateOwner& owner, rpc::Transport& transport, NodeId self);
+    StateExchange(env::Env& env, StateOwner& owner, rpc::Messenger& transport, NodeId self);
 
     // Streams the shard's state, and tells the group how it went.
     void send(ShardId shard, NodeId to);
@@ -99,7 +99,7 @@ private:
 
     env::Env& env_;
     StateOwner& owner_;
-    rpc::Transport& transport_;
+    rpc::Messenger& transport_;
     NodeId self_;
     std::map<std::pair<ShardId, NodeId>, Sending> sending_;
     std::map<ShardId, Receiving> receiving_;

@@ -43,7 +43,7 @@ public:
     void crash(std::uint64_t member, sim::CrashKind kind = sim::CrashKind::kPowerLoss);
     [[nodiscard]] bool is_up(std::uint64_t member) const { return at(member).group != nullptr; }
     [[nodiscard]] RaftGroup& group(std::uint64_t member) { return *at(member).group; }
-    [[nodiscard]] storage::Wal& log(std::uint64_t member) { return *at(member).wal; }
+    [[nodiscard]] storage::HomeWal& log(std::uint64_t member) { return *at(member).wal; }
     [[nodiscard]] sim::Host& machine(std::uint64_t member) { return *at(member).machine; }
     [[nodiscard]] sim::World& world() { return world_; }
 
@@ -83,7 +83,7 @@ private:
         sim::Host* machine = nullptr;
         std::unique_ptr<NodeClock> clock;
         std::unique_ptr<Bus> link;
-        std::unique_ptr<storage::Wal> wal;
+        std::unique_ptr<storage::HomeWal> wal;
         std::unique_ptr<GroupShared> shared;
         std::unique_ptr<RaftGroup> group;
         std::shared_ptr<bool> is_ticking;

@@ -67,6 +67,7 @@ Fleet::Fleet(sim::World& world,
     server::Config common = common_config(random, founders + joiners);
     if (plan != nullptr) {
         draw_bounds(random, *plan, common);
+        cores_min_ = plan->cores_min;
         cores_max_ = plan->cores_max;
     }
     std::string list;
@@ -132,7 +133,11 @@ void Fleet::start(Member& member) {
         if (member.host->is_up()) {
             world_.crash(*member.host, sim::CrashKind::kKill);
         }
-        member.host->set_core_count(static_cast<std::uint32_t>(random_.between(1, cores_max_)));
+        member.host->set_core_count(
+            static_cast<std::uint32_t>(random_.between(cores_min_, cores_max_)));
+        // Only `shuffle` lets `default` live on another core than home.
+        member.config.connection_placement =
+            random_.chance(1, 4) ? server::Placement::kSpread : server::Placement::kShuffle;
     }
     if (!member.host->is_up()) {
         world_.restart(*member.host);

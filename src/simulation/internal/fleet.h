@@ -154,6 +154,7 @@ private:
     Random& random_;
     std::vector<std::unique_ptr<Member>> members_;
     std::vector<std::unique_ptr<Member>> lost_;
+    std::uint32_t cores_min_ = 1;
     std::uint32_t cores_max_ = 1;
     std::uint32_t twin_count_ = 0;
     std::string failure_;

@@ -20,7 +20,7 @@ std::vector<FaultKind> draw_faults(Random& random, const Options& options) {
             kinds.push_back(kind);
         }
     }
-    if (options.cores > 1 && random.chance(2, 3)) {
+    if (std::max(options.cores, options.cores_min) > 1 && random.chance(2, 3)) {
         kinds.push_back(FaultKind::kCoreStall);
     }
     return kinds;
@@ -71,7 +71,8 @@ bool Plan::has(FaultKind kind) const {
 Plan draw_plan(Random& random, const Options& options) {
     Plan plan;
     draw_scale(random, options, plan);
-    plan.cores_max = options.cores;
+    plan.cores_min = options.cores_min;
+    plan.cores_max = std::max(options.cores, options.cores_min);
     plan.bounds = options.bounds;
     plan.faults = draw_faults(random, options);
     const std::uint64_t count = options.keyspaces != 0 ? options.keyspaces : random.between(1, 3);

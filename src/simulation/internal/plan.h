@@ -32,6 +32,7 @@ struct Plan {
     // Of the largest value, and of all long ones together.
     std::uint64_t value_bytes_max = 0;
     std::uint64_t value_bytes_total = 0;
+    std::uint32_t cores_min = 1;
     std::uint32_t cores_max = 1;
     Bounds bounds;  // of nodes, as far as the seed is not to decide
     std::vector<FaultKind> faults;

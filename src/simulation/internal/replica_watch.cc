@@ -32,6 +32,22 @@ bool lists(const std::vector<NodeId>& nodes, NodeId node) {
     return std::ranges::find(nodes, node) != nodes.end();
 }
 
+Status verify_replicas(replication::Host& host) {
+    for (const replication::ShardDescription& shard : host.shards()) {
+        replication::Group* const group = host.find_group(shard.id);
+        if (group == nullptr || !group->health().ok()) {
+            continue;
+        }
+        const Status checked = group->read_at_once(
+            [](storage::View* view, const auto& /*facts*/) { return mvcc::Shard::verify(view); });
+        // Unavailable: the replica is being removed or replaced, or lives on another core.
+        if (!checked.ok() && checked.code() != Code::kUnavailable) {
+            return checked.with_context("shard " + std::to_string(shard.id.value()));
+        }
+    }
+    return {};
+}
+
 }  // namespace
 
 std::string ReplicaWatch::look(Fleet& fleet) {
@@ -137,23 +153,11 @@ std::string ReplicaWatch::find_unsettled(Fleet& fleet) {
 
 std::string ReplicaWatch::verify(Fleet& fleet) {
     for (const std::unique_ptr<Member>& member : fleet.members()) {
-        if (!member->is_up()) {
-            continue;
-        }
-        replication::Host& host = member->node->kv().host();
-        for (const replication::ShardDescription& shard : host.shards()) {
-            replication::Group* const group = host.find_group(shard.id);
-            if (group == nullptr || !group->health().ok()) {
-                continue;
-            }
-            const Status checked =
-                group->read_at_once([](storage::View* view, const auto& /*facts*/) {
-                    return mvcc::Shard::verify(view);
-                });
-            // Unavailable: the replica is being removed or replaced.
-            if (!checked.ok() && checked.code() != Code::kUnavailable) {
-                return "shard " + std::to_string(shard.id.value()) + " on " + member->name + ": " +
-                       checked.to_string();
+        for (std::uint32_t core = 0; member->is_up() && core < member->host->env().cores.count();
+             ++core) {
+            const Status checked = verify_replicas(member->node->kv(env::CoreId(core)).own_host());
+            if (!checked.ok()) {
+                return "on " + member->name + ", " + checked.to_string();
             }
         }
     }

@@ -1,4 +1,4 @@
-// The write-ahead log of one core: the entries of all its groups, one record a group commit.
+// The write-ahead log of a node: the entries of all its groups, one record a group commit.
 //
 // Every append of a turn goes into one record, written at the turn's end. While a record is on its
 // way to the disk the next one gathers; there is never more than one in flight, so at most the last
@@ -75,6 +75,8 @@ public:
     virtual Status on_released(GroupId /*group*/, Index /*last*/) { return {}; }
     // The group has gone from this node, or begins anew: nothing that was shown of it counts.
     virtual Status on_drop(GroupId group) = 0;
+    // Awaited before more of a file is read, so that a visitor can bound what it has passed on.
+    virtual async::Task<void> catch_up() { co_return; }
 };
 
 // A group, as the log's user. Called on the core, from the loop, never from inside append().
@@ -97,6 +99,10 @@ struct WalStatistics {
     Sequence last_sequence;
 };
 
+class HomeWal;
+
+// The log as one core uses it: the home core the log itself, any other its port (log_ports.h).
+//
 // Lifetime  Owned by the core's storage. stop() before destruction.
 // Runs on   One core.
 // Never     Acknowledges what is not as durable as promised; forgets a record that later ones
@@ -111,10 +117,10 @@ public:
     // Errors: kCorruption with file, offset and the command that can help: a damaged record that
     //         later ones continue, a missing segment, a segment of a newer version.
     //         kIoError, kDiskFull; the visitor's.
-    static async::Task<Result<std::unique_ptr<Wal>>> open(env::Env* env,
-                                                          std::string directory,
-                                                          WalOptions options,
-                                                          WalVisitor* visitor);
+    static async::Task<Result<std::unique_ptr<HomeWal>>> open(env::Env* env,
+                                                              std::string directory,
+                                                              WalOptions options,
+                                                              WalVisitor* visitor);
 
     // Puts an entry into the record of this turn. `data` is copied.
     // Requires: the client outlives the log or has called drop(); its indexes rise by one, or go
@@ -141,9 +147,6 @@ public:
     // Entries of `group` up to and including `index` are not needed any more. Segments in which
     // nobody needs anything are recycled.
     virtual void release(GroupId group, Index index) = 0;
-    // A group for which the oldest segment is kept; nullopt: it is kept for nobody, or is the only
-    // one. Who wants a shorter log makes this group release more.
-    [[nodiscard]] virtual std::optional<GroupId> find_laggard() = 0;
 
     // True while more is gathered than the disk takes: new proposals are refused with kOverloaded.
     [[nodiscard]] virtual bool is_backed_up() const = 0;
@@ -151,11 +154,39 @@ public:
     // Entries are refused meanwhile; states are not, so a group had better not ask for votes.
     [[nodiscard]] virtual bool is_stalled() const = 0;
 
-    [[nodiscard]] virtual WalStatistics statistics() const = 0;
-
     // Writes and syncs what was gathered, then ends.
     // Errors: of the last write or sync. kDiskFull: what waited for room was not written.
     virtual async::Task<Status> stop() = 0;
+};
+
+// Follows the log for the groups of other cores.
+class WalWatcher {
+public:
+    // durable_write(), is_stalled(), is_backed_up() or room() may have changed.
+    virtual void on_log_changed() = 0;
+    // As WalClient::on_log_failed().
+    virtual void on_log_failed(const Status& why) = 0;
+
+protected:
+    ~WalWatcher() = default;
+};
+
+// The log on the core that writes it.
+class HomeWal : public Wal {
+public:
+    // A group for which the oldest segment is kept; nullopt: it is kept for no group, or is the only
+    // one. To shorten the log, make this group release more.
+    [[nodiscard]] virtual std::optional<GroupId> find_laggard() = 0;
+    [[nodiscard]] virtual WalStatistics statistics() const = 0;
+
+    // ---- for the ports ----
+
+    // As append(), for an entry that a port has accepted. It waits for room where there is none.
+    virtual Status append_accepted(WalClient& client, const LogEntry& entry) = 0;
+    // How many bytes of entries the log would take now; UINT64_MAX while the disk has space.
+    [[nodiscard]] virtual std::uint64_t room() const = 0;
+    // Null: none any more.
+    virtual void set_watcher(WalWatcher* watcher) = 0;
 };
 
 // A log holds a group's entries from `first` on.

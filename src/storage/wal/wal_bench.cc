@@ -127,7 +127,7 @@ private:
 
     env::Env* env_;
     WaitingClient client_;
-    std::unique_ptr<Wal> wal_;
+    std::unique_ptr<HomeWal> wal_;
     Index last_;
     Bytes data_ = Bytes(100, 'x');
 };

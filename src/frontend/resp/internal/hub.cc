@@ -59,7 +59,7 @@ Hub::Hub(kv::Kv& kv,
     : kv_(kv),
       budget_(budget),
       options_(std::move(options)),
-      applies_at_once_(options_.durability == "memory" && kv.is_home()),
+      applies_at_once_(options_.durability == "memory"),
       configuration_(options_, kv.limits()),
       assembly_(home != nullptr ? home->assembly_
                                 : std::make_shared<Assembly>(kv.env(), turn_ms(), kv.now_ms())),
@@ -231,7 +231,7 @@ Bytes& Hub::scratch_reply() {
 // ---- coroutines ----
 
 void Hub::load(Slot& slot) {
-    if (kv_.is_home() || !send_read(slot, replication::ReadOrder::kAtOnce)) {
+    if (is_only() || !send_read(slot, replication::ReadOrder::kAtOnce)) {
         load_slowly(slot);
     }
 }

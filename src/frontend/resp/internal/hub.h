@@ -211,7 +211,7 @@ public:
 private:
     std::unique_ptr<Session> add_session(env::Connection& connection, std::uint64_t id);
     async::Task<bool> call_on_all_in_turn(Callback<void(Hub& hub)> work);
-    std::vector<MovingSession> release_sessions(env::MoveOrder order);
+    std::vector<MovingSession> release_sessions(env::CoreId to, env::MoveOrder order);
     void adopt(MovingSession moving);
     void resume_sessions();
     void end_overdue_requests();

@@ -1,4 +1,5 @@
 // A hub among those of the other cores: commands for all of them, and sessions that move.
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -46,8 +47,8 @@ async::Task<bool> Hub::call_on_all_in_turn(Callback<void(Hub& hub)> work) {
 async::Task<std::size_t> Hub::move_sessions(env::CoreId from,
                                             env::CoreId to,
                                             env::MoveOrder order) {
-    const auto release_there = [hub = assembly_->hubs[from.value()], order] {
-        return hub->release_sessions(order);
+    const auto release_there = [hub = assembly_->hubs[from.value()], to, order] {
+        return hub->release_sessions(to, order);
     };
     co_await assembly_->turn.acquire();
     std::vector<MovingSession> moving = co_await env::call_on_core(&env(), from, release_there);
@@ -65,7 +66,7 @@ async::Task<std::size_t> Hub::move_sessions(env::CoreId from,
     co_return count;
 }
 
-std::vector<MovingSession> Hub::release_sessions(env::MoveOrder order) {
+std::vector<MovingSession> Hub::release_sessions(env::CoreId to, env::MoveOrder order) {
     const auto since = std::chrono::floor<std::chrono::milliseconds>(order.used_since);
     const auto since_ms = static_cast<std::uint64_t>(since.time_since_epoch().count());
     std::vector<Session*> used;
@@ -73,6 +74,18 @@ std::vector<MovingSession> Hub::release_sessions(env::MoveOrder order) {
         if (session.facts().last_used_ms >= since_ms) {
             used.push_back(&session);
         }
+    });
+    // Requests cost least on the core of their shard: sessions that gain by the move go first.
+    const auto loss = [this, to](const Session* session) {
+        const kv::Keyspace& keyspace = *session->keyspace();
+        if (keyspace.shards().size() != 1) {
+            return 0;
+        }
+        const env::CoreId core = keyspace.group().far_core().value_or(env().cores.self());
+        return (core == env().cores.self() ? 1 : 0) - (core == to ? 1 : 0);
+    };
+    std::ranges::sort(used, {}, [&loss](const Session* session) {
+        return std::pair(loss(session), session->id());
     });
     std::vector<MovingSession> moving;
     for (Session* const session : used) {

@@ -296,7 +296,10 @@ void Session::hint_at_key(const Gathered& request) {
     }
     const auto at = static_cast<std::size_t>(request.spec->first_key);
     const ByteView key = gathered_arguments_[request.first + at];
-    keyspace_->shard_of(key)->group().hint(key);
+    kv::KeyspaceShard& shard = *keyspace_->shard_of(key);
+    if (request.spec->kind == CommandKind::kRead || !shard.is_far()) {
+        shard.group().hint(key);
+    }
 }
 
 // Returns: how many were taken; `taken` is behind the last of them. Fewer than were gathered: the
@@ -632,7 +635,8 @@ Slot& Session::push_read(const CommandSpec& spec, Arguments arguments, Slot::Sta
 void Session::defer(const CommandSpec& spec, Arguments arguments) {
     Slot& slot = push_read(spec, arguments, Slot::State::kDeferred);
     bool is_in_order = reads_in_order(*keyspace_);
-    if (is_in_order && !hub_.kv().is_home() && !planted_bug(PlantedBug::kCoreReadsTheNewest)) {
+    if (is_in_order && keyspace_->shards().front()->is_far() &&
+        !planted_bug(PlantedBug::kCoreReadsTheNewest)) {
         // An uncertain read before it may be a transaction that is not proposed yet.
         if (uncertain_reads_ == 0 && hub_.send_read(slot, replication::ReadOrder::kInTurn)) {
             slot.state = Slot::State::kRunning;

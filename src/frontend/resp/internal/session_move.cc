@@ -1,4 +1,4 @@
-// A session on another core than home, and one that moves between cores.
+// A session on another core than its shards, and one that moves between cores.
 #include <utility>
 
 #include "frontend/resp/internal/hub.h"
@@ -7,7 +7,7 @@
 namespace kvstore::resp {
 
 void Session::expect_across(Slot& slot, const mvcc::Command& command) {
-    if (hub_.kv().is_home()) {
+    if (hub_.is_only()) {
         return;
     }
     std::size_t bytes = slot.expected_bytes;

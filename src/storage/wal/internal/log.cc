@@ -73,25 +73,27 @@ Status Log::check_open() const {
     return {};
 }
 
-// Whether an entry of so many bytes will find its place.
-Status Log::check_room(std::size_t bytes) const {
-    const std::uint64_t gathered = full_bytes_ + filling_.buffer.size();
-    if (gathered > options_.buffer_bytes_max * kBufferHardFactor) {
+Status Log::check_room(const Fill& fill, std::uint64_t bytes) {
+    if (fill.gathered > fill.gathered_max * kBufferHardFactor) {
         return {Code::kUnavailable, "the log is far behind with its writes"};
     }
-    if (is_stalled_) {
+    if (fill.is_stalled) {
         return {Code::kDiskFull, "the disk has no space for what the log was given already"};
     }
-    if (!is_disk_full_ || next_) {
-        return {};
-    }
-    const std::uint64_t in_flight = is_writing_ ? writing_.buffer.size() : 0;
-    const std::uint64_t needed =
-        current_.offset + in_flight + gathered + bytes + kStateRoomBytes + kDirectAlignment;
-    if (needed > current_.capacity) {
+    if (bytes > fill.room) {
         return {Code::kDiskFull, "the disk has no space for another log segment"};
     }
     return {};
+}
+
+std::uint64_t Log::room() const {
+    if (!is_disk_full_ || next_) {
+        return UINT64_MAX;
+    }
+    const std::uint64_t in_flight = is_writing_ ? writing_.buffer.size() : 0;
+    const std::uint64_t taken = current_.offset + in_flight + full_bytes_ + filling_.buffer.size() +
+                                kStateRoomBytes + kDirectAlignment;
+    return current_.capacity - std::min(taken, current_.capacity);
 }
 
 Result<Log::Member*> Log::enter(WalClient& client, GroupId group) {
@@ -141,7 +143,7 @@ void Log::begin_gathering() {
 }
 
 // A place for one item. Begins another record when this one would grow beyond its bound.
-char* Log::room(std::size_t bytes_max) {
+char* Log::place_for(std::size_t bytes_max) {
     if (!filling_.is_empty() && filling_.buffer.payload_size() + bytes_max > kGatheredPayloadMax) {
         full_bytes_ += filling_.buffer.size();
         full_.push_back(std::move(filling_));
@@ -155,7 +157,11 @@ char* Log::room(std::size_t bytes_max) {
 Status Log::check_append(std::size_t bytes, std::size_t ahead) const {
     KVSTORE_TRY_OK(check_open());
     KVSTORE_TRY_OK(check_size(bytes));
-    return check_room(bytes + ahead + kEntryHeadBytesMax);
+    return check_room({.gathered = full_bytes_ + filling_.buffer.size(),
+                       .gathered_max = options_.buffer_bytes_max,
+                       .is_stalled = is_stalled_,
+                       .room = room()},
+                      bytes + ahead + kEntryHeadBytesMax);
 }
 
 Status Log::check_size(std::size_t bytes) {
@@ -169,15 +175,22 @@ Status Log::check_size(std::size_t bytes) {
 }
 
 Status Log::append(WalClient& client, const LogEntry& entry) {
-    KVSTORE_ASSERT(entry.index > Index());
+    KVSTORE_TRY_OK(check_append(entry.data.size(), /*ahead=*/0));
+    return gather(client, entry);
+}
+
+Status Log::append_accepted(WalClient& client, const LogEntry& entry) {
     KVSTORE_TRY_OK(check_open());
-    KVSTORE_TRY_OK(check_size(entry.data.size()));
+    return gather(client, entry);
+}
+
+Status Log::gather(WalClient& client, const LogEntry& entry) {
+    KVSTORE_ASSERT(entry.index > Index());
     const std::size_t size = kEntryHeadBytesMax + entry.data.size();
-    KVSTORE_TRY_OK(check_room(size));
     KVSTORE_TRY(Member * member, enter(client, entry.group));
     KVSTORE_ASSERT(member->last == Index() || entry.index <= member->last.next());
 
-    filling_.buffer.grown(store_entry(room(size), entry));
+    filling_.buffer.grown(store_entry(place_for(size), entry));
     filling_.entry_count += 1;
     Effect& effect = effect_of(entry.group, *member);
     effect.replaces = effect.replaces || entry.index <= member->last;
@@ -190,7 +203,7 @@ Status Log::append(WalClient& client, const LogEntry& entry) {
 Status Log::append_state(WalClient& client, const LogState& state) {
     KVSTORE_TRY_OK(check_open());
     KVSTORE_TRY(Member * member, enter(client, state.group));
-    filling_.buffer.grown(store_state(room(kStateBytesMax), state));
+    filling_.buffer.grown(store_state(place_for(kStateBytesMax), state));
     member->state = state;
     effect_of(state.group, *member).state = state;
     return {};
@@ -200,7 +213,7 @@ Status Log::append_start(WalClient& client, GroupId group, Term term, Index inde
     KVSTORE_TRY_OK(check_open());
     KVSTORE_TRY(Member * member, enter(client, group));
     // In one record, with its state: a crash leaves all of it or nothing.
-    char* to = room(kDropBytesMax + kStateBytesMax + kStartBytesMax);
+    char* to = place_for(kDropBytesMax + kStateBytesMax + kStartBytesMax);
     Effect& effect = effect_of(group, *member);
     if (index < member->last) {
         // What stands behind `index` was never committed. Nothing would say so before as many
@@ -223,7 +236,7 @@ Status Log::drop(GroupId group) {
     // Until the record is written the ledger still knows the old life, which a new one of the same
     // group must not take for its own.
     members_[group] = Member();
-    filling_.buffer.grown(store_drop(room(kDropBytesMax), group));
+    filling_.buffer.grown(store_drop(place_for(kDropBytesMax), group));
     filling_.effects.push_back(
         Effect{.group = group, .life = 0, .last = {}, .highest = {}, .state = {}, .start = {}});
     return {};
@@ -303,6 +316,7 @@ async::Task<Status> Log::wait_for_room(std::size_t record_size) {
         if (room == Room::kThere) {
             if (std::exchange(is_stalled_, false)) {
                 log_info("the log has room again, and goes on");
+                tell_watcher();
             }
             co_return Status();
         }
@@ -312,6 +326,7 @@ async::Task<Status> Log::wait_for_room(std::size_t record_size) {
         note_disk_full("a record finds no room");
         if (!std::exchange(is_stalled_, true)) {
             reach(Landmark::kLogStalled);
+            tell_watcher();
         }
         retry_later();
         space_asked_.reset();
@@ -450,12 +465,19 @@ void Log::take_effects() {
 
 void Log::acknowledge() {
     durable_write_ = writing_.id;
+    tell_watcher();  // first, so that other cores apply while this one does
     for (const Effect& effect : writing_.effects) {
         const auto member = members_.find(effect.group);
         // The group may have been dropped meanwhile, and even begun again.
         if (member != members_.end() && effect.life != 0 && member->second.life == effect.life) {
             member->second.client->on_durable(effect.last);
         }
+    }
+}
+
+void Log::tell_watcher() {
+    if (watcher_ != nullptr) {
+        watcher_->on_log_changed();
     }
 }
 
@@ -468,6 +490,9 @@ void Log::fail(const Status& why) {
     cancel_timers();
     pool_->stop();
     space_asked_.set();
+    if (watcher_ != nullptr) {
+        watcher_->on_log_failed(failure_);
+    }
     // A client may drop its group while it is told.
     std::vector<GroupId> groups;
     for (const auto& [group, member] : members_) {

@@ -37,8 +37,19 @@ struct LogEnd {
 //             what was appended is in exactly one of `full_`, `filling_`, `writing_`, or written
 //             after the first failure nothing is written, and nobody is told of success
 //             a record begins only where the segment has room for all of it
-class Log final : public Wal, private async::TurnEndHook {
+class Log final : public HomeWal, private async::TurnEndHook {
 public:
+    struct Fill {
+        std::uint64_t gathered = 0;
+        std::uint64_t gathered_max = 0;  // WalOptions::buffer_bytes_max
+        bool is_stalled = false;
+        std::uint64_t room = 0;
+    };
+    // Whether so many bytes will find their place. Errors: kDiskFull, kUnavailable.
+    static Status check_room(const Fill& fill, std::uint64_t bytes);
+    // Errors: kTooLarge: no record holds an entry of so many bytes.
+    static Status check_size(std::size_t bytes);
+
     struct Parts {
         env::Env* env;
         WalOptions options;
@@ -66,6 +77,9 @@ public:
     [[nodiscard]] std::uint64_t gathering_write() const override { return filling_.id; }
     [[nodiscard]] std::uint64_t durable_write() const override { return durable_write_; }
     [[nodiscard]] WalStatistics statistics() const override;
+    Status append_accepted(WalClient& client, const LogEntry& entry) override;
+    [[nodiscard]] std::uint64_t room() const override;
+    void set_watcher(WalWatcher* watcher) override { watcher_ = watcher; }
     async::Task<Status> stop() override;
 
 private:
@@ -106,11 +120,10 @@ private:
 
     // ---- gathering ----
     [[nodiscard]] Status check_open() const;
-    static Status check_size(std::size_t bytes);
-    [[nodiscard]] Status check_room(std::size_t bytes) const;
     Result<Member*> enter(WalClient& client, GroupId group);
     Effect& effect_of(GroupId group, Member& member);
-    char* room(std::size_t bytes_max);
+    Status gather(WalClient& client, const LogEntry& entry);
+    char* place_for(std::size_t bytes_max);
     void begin_gathering();
     [[nodiscard]] bool has_gathered() const { return !full_.empty() || !filling_.is_empty(); }
 
@@ -134,6 +147,7 @@ private:
     async::Task<Status> write_record(RecordBuffer* buffer);
     void take_effects();
     void acknowledge();
+    void tell_watcher();
     void fail(const Status& why);
 
     // ---- syncing, for Durability::kInterval ----
@@ -172,6 +186,7 @@ private:
     std::optional<OpenSegment> next_;
     LogEnd end_;
 
+    WalWatcher* watcher_ = nullptr;
     std::unordered_map<GroupId, Member> members_;
     std::uint64_t next_life_ = 1;
     std::uint64_t next_gathering_id_ = 1;

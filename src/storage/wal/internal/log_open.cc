@@ -198,10 +198,10 @@ bool has_items(const std::deque<TailRecord>& tail) {
 
 }  // namespace
 
-async::Task<Result<std::unique_ptr<Wal>>> Wal::open(env::Env* env,
-                                                    std::string directory,
-                                                    WalOptions options,
-                                                    WalVisitor* visitor) {
+async::Task<Result<std::unique_ptr<HomeWal>>> Wal::open(env::Env* env,
+                                                        std::string directory,
+                                                        WalOptions options,
+                                                        WalVisitor* visitor) {
     options.segment_bytes =
         round_up(std::max(options.segment_bytes, kSegmentBytesMin), env::kSectorSize);
     KVSTORE_CO_TRY_OK(co_await create_directory(&env->disk, directory));
@@ -247,7 +247,7 @@ async::Task<Result<std::unique_ptr<Wal>>> Wal::open(env::Env* env,
         KVSTORE_CO_TRY_OK(co_await log->stop());
         co_return started;
     }
-    co_return std::unique_ptr<Wal>(std::move(log));
+    co_return std::unique_ptr<HomeWal>(std::move(log));
 }
 
 namespace {

@@ -219,6 +219,7 @@ async::Task<Result<LogReader::End>> LogReader::read_segment(std::size_t slot) {
         // Most records stand whole in the buffer: no coroutine for those.
         RecordScanner::Found found = scanner.look();
         if (found != RecordScanner::Found::kRecord) {
+            co_await visitor_->catch_up();
             auto looked = co_await look_twice(&scanner);
             KVSTORE_CO_TRY(found, std::move(looked));
         }

@@ -56,6 +56,8 @@ class LogVisitor : public RecordVisitor {
 public:
     // The records that follow are of this segment. `opens_with_checkpoint` is about its first.
     virtual void on_segment(std::uint64_t number, bool opens_with_checkpoint) = 0;
+    // As WalVisitor::catch_up().
+    virtual async::Task<void> catch_up() { co_return; }
 };
 
 // Lifetime  In the frame of the coroutine that reads.

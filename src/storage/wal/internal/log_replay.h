@@ -53,6 +53,10 @@ public:
         return news.state ? visitor_->on_state(*checkpoint.state) : Status();
     }
 
+    async::Task<void> catch_up() override {
+        return visitor_ != nullptr ? visitor_->catch_up() : LogVisitor::catch_up();
+    }
+
     [[nodiscard]] std::uint64_t entry_count() const { return entry_count_; }
 
 private:

@@ -145,6 +145,7 @@ async::Task<void> Log::prepare_next() {
         KVSTORE_ASSERT(!next_ && wanted.number == current_.header.number + 1);
         next_ = *std::move(prepared);
         is_disk_full_ = false;
+        tell_watcher();
         space_asked_.set();
     } else if (prepared.status().code() == Code::kDiskFull) {
         note_disk_full(prepared.status().message());
@@ -158,6 +159,7 @@ async::Task<void> Log::prepare_next() {
 void Log::note_disk_full(std::string_view reason) {
     if (!std::exchange(is_disk_full_, true)) {
         log_warning("the disk has no space for the log", {{"reason", reason}});
+        tell_watcher();
     }
 }
 

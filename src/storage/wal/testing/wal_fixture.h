@@ -107,7 +107,7 @@ public:
     sim::Host& host;
     WalOptions options;
     LogModel recovered;
-    std::unique_ptr<Wal> wal;
+    std::unique_ptr<HomeWal> wal;
     std::unique_ptr<LogDriver> driver;
 
 private:

@@ -1,0 +1,69 @@
+#include "replication/cores/placement.h"
+
+#include <algorithm>
+#include <functional>
+#include <tuple>
+#include <utility>
+
+#include "base/assert.h"
+
+namespace kvstore::replication {
+
+Placement::Placement(std::uint32_t core_count, std::vector<ShardId> at_home)
+    : at_home_(std::move(at_home)), replicas_(core_count), routes_(core_count) {
+    KVSTORE_ASSERT(core_count > 0);
+    replicas_.front().count = 1;
+    routes_.front().count = 1;
+}
+
+bool Placement::is_at_home(ShardId shard) const {
+    return std::ranges::find(at_home_, shard) != at_home_.end();
+}
+
+void Placement::deal(std::vector<Shard> shards) {
+    std::ranges::sort(shards, std::greater<>(), [this](const Shard& shard) {
+        return std::tuple(is_at_home(shard.id), shard.bytes, ~shard.id.value());
+    });
+    for (const Shard& shard : shards) {
+        place(shard);
+    }
+}
+
+env::CoreId Placement::place(const Shard& shard) {
+    if (const std::optional<env::CoreId> known = find(shard.id)) {
+        return *known;
+    }
+    const std::vector<Load>& loads = loads_of(shard);
+    const auto least = static_cast<std::uint32_t>(std::ranges::min_element(loads) - loads.begin());
+    const env::CoreId core = is_at_home(shard.id) ? env::kHomeCore : env::CoreId(least);
+    place_on(core, shard);
+    return core;
+}
+
+void Placement::place_on(env::CoreId core, const Shard& shard) {
+    const bool is_new = placed_.emplace(shard.id, Placed{.core = core, .shard = shard}).second;
+    KVSTORE_ASSERT(is_new);
+    Load& load = loads_of(shard)[core.value()];
+    load.count += is_at_home(shard.id) ? 0U : 1U;
+    load.bytes += shard.bytes;
+    far_count_ += core != env::kHomeCore ? 1U : 0U;
+}
+
+void Placement::remove(ShardId shard) {
+    const auto node = placed_.extract(shard);
+    if (node.empty()) {
+        return;
+    }
+    const Placed& placed = node.mapped();
+    Load& load = loads_of(placed.shard)[placed.core.value()];
+    load.count -= is_at_home(shard) ? 0U : 1U;
+    load.bytes -= placed.shard.bytes;
+    far_count_ -= placed.core != env::kHomeCore ? 1U : 0U;
+}
+
+std::optional<env::CoreId> Placement::find(ShardId shard) const {
+    const auto found = placed_.find(shard);
+    return found != placed_.end() ? std::optional(found->second.core) : std::nullopt;
+}
+
+}  // namespace kvstore::replication
