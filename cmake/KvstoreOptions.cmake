@@ -62,6 +62,10 @@ if(KVSTORE_SANITIZE)
   target_link_options(kvstore_options INTERFACE -fsanitize=${KVSTORE_SANITIZE})
   target_compile_definitions(kvstore_options INTERFACE KVSTORE_SANITIZED=1)
 endif()
+if(KVSTORE_SANITIZE STREQUAL "thread")
+  # It finds races by their order, not by speed, and builds in half the time.
+  target_compile_options(kvstore_options INTERFACE -O0)
+endif()
 if(KVSTORE_FUZZ)
   # Some modules report coverage (KvstoreModule.cmake); the driver is linked by *_fuzz only.
   target_link_options(kvstore_options INTERFACE -fsanitize=fuzzer-no-link)

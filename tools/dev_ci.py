@@ -22,8 +22,10 @@ FAULT_TESTS = (
 FAULT_SETTINGS = {"KVSTORE_CHAOS_SECONDS": "300", "KVSTORE_LONG": "1"}
 # Those that stage_dev() leaves out, for want of KVSTORE_LONG.
 LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader"}
-# Where threads meet: the modules that the thread sanitizer is about.
+# The modules whose unit tests start threads. Those of all others run on the simulator's one thread,
+# so the thread sanitizer sees them through real servers on several cores.
 TSAN_MODULES = ("async", "metrics", "posix")
+TSAN_SCRIPT = "test_cores"
 SEEDS = 300
 CLUSTER_SEEDS = 500
 SEEDS_MINUTES = 40
@@ -87,7 +89,10 @@ def stage_asan():
 
 
 def stage_tsan():
-    return units("tsan", TSAN_MODULES)
+    counts = units("tsan", TSAN_MODULES)
+    if not counts.failures:
+        counts.add(test(TSAN_SCRIPT, preset="tsan"))
+    return counts
 
 
 def units(preset, modules):
@@ -96,11 +101,7 @@ def units(preset, modules):
     if not chosen:
         return Counts(skips=[(f"{preset} unit tests", "no module has tests yet")])
     build(preset, [target_of(module) for module in chosen])
-    counts = run_binaries(preset, chosen, None, test_settings(preset))
-    for module in test_modules():
-        if module not in chosen:
-            counts.add(Counts(skips=[(f"{preset} {module}", "not on the list of tools/dev_ci.py yet")]))
-    return counts
+    return run_binaries(preset, chosen, None, test_settings(preset))
 
 
 def stage_seeds():

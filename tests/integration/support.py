@@ -33,6 +33,7 @@ OK = 0
 ERROR = 1
 CONFIG_INVALID = 3
 CORRUPTION = 12
+DATA_RACE = 66  # the thread sanitizer ends a server with it
 
 
 def clean_environment():
@@ -123,8 +124,8 @@ class Server:
         """SIGKILL; the operating system keeps what was written."""
         if self.process and self.process.poll() is None:
             self.process.kill()
-        if self.process:
-            self.process.wait(STOP_SECONDS)
+        if self.process and self.process.wait(STOP_SECONDS) == DATA_RACE:
+            raise AssertionError(self.log())
 
     def terminate(self):
         """SIGTERM. Returns: the exit code."""

@@ -6,13 +6,15 @@ import itertools
 import os
 import re
 import resource
+import shutil
 import subprocess
 import threading
 import time
 import unittest
 
+from cluster_support import ClusterTestCase
 from support import (
-    BINARY, BROKEN_CONNECTION, CONFIG_INVALID, OK, RedisError, ServerTestCase, clean_environment,
+    BINARY, BROKEN_CONNECTION, CONFIG_INVALID, CORES, OK, RedisError, ServerTestCase, clean_environment,
     encode_command,
 )  # fmt: skip
 
@@ -40,6 +42,23 @@ def side_by_side(server, *clients):
 
     with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
         return list(pool.map(repeat, clients))
+
+
+def count_until_it_ends(server, database, begun):
+    """Returns: the last count that was acknowledged."""
+    last = 0
+    with contextlib.suppress(*BROKEN_CONNECTION, RedisError), server.redis() as redis:
+        redis("SELECT", database)
+        while True:
+            last = redis("INCR", "n")
+            begun.set()
+    return last
+
+
+def count_in(server, database):
+    with server.redis() as redis:
+        redis("SELECT", database)
+        return int(redis("GET", "n") or 0)
 
 
 class Order(ServerTestCase):
@@ -125,35 +144,26 @@ class Load(ServerTestCase):
 
 
 class StartAndStop(ServerTestCase):
-    def count_until_it_ends(self, server, key, begun):
-        """Returns: the last count that was acknowledged."""
-        last = 0
-        with contextlib.suppress(*BROKEN_CONNECTION, RedisError), server.redis() as redis:
-            while True:
-                last = redis("INCR", key)
-                begun.set()
-        return last
-
     def test_any_number_of_cores_finds_what_another_has_acknowledged(self):
         server = self.server("--connection-placement", "shuffle")
-        keys, counts = ["a", "b", "c"], [0, 0, 0]
+        databases, counts = range(4), [0] * 4
         for cores, is_killed in ((8, True), (1, False), (2, False), (8, False), (1, True)):
             server.start("--cores", str(cores))
-            with server.redis() as redis:
-                for value, count in zip(redis("MGET", *keys), counts, strict=True):
-                    self.assertIn(int(value or 0), (count, count + 1))
-            events = [threading.Event() for _ in keys]
-            with concurrent.futures.ThreadPoolExecutor(len(keys)) as pool:
-                counting = pool.map(self.count_until_it_ends, [server] * len(keys), keys, events)
+            for database, count in zip(databases, counts, strict=True):
+                self.assertIn(count_in(server, database), (count, count + 1))
+            events = [threading.Event() for _ in databases]
+            with concurrent.futures.ThreadPoolExecutor(len(databases)) as pool:
+                counting = pool.map(count_until_it_ends, itertools.repeat(server), databases, events)
                 has_begun = all(event.wait(30) for event in events)
                 code = server.kill() if is_killed else server.terminate()
                 counts = list(counting)
             self.assertTrue(has_begun)
             self.assertEqual(code, None if is_killed else OK)
 
-    def test_all_cores_are_the_cpus_that_the_process_may_use(self):
+    @unittest.skipIf(CORES, "the number of cores is given")
+    def test_the_default_cores_are_the_cpus_that_the_process_may_use(self):
         cpu = min(os.sched_getaffinity(0))
-        server = self.server("--cores", "all").start(preexec_fn=lambda: os.sched_setaffinity(0, {cpu}))
+        server = self.server().start(preexec_fn=lambda: os.sched_setaffinity(0, {cpu}))
 
         self.assertEqual(len(metric(server, "kvstore_core_busy_seconds_total")), 1)
 
@@ -162,6 +172,39 @@ class StartAndStop(ServerTestCase):
 
         self.assertIn("more cores than CPUs", server.log())
         self.assert_refuses_to_start(self.server("--cores", "0"), CONFIG_INVALID, "--cores", "1 to 256")
+
+
+class Cluster(ClusterTestCase):
+    def add_up(self, node, keys):
+        """Each of several clients adds one to every key, again and again. Returns: how often."""
+
+        def add(redis, _):
+            replies = redis.pipeline([("SELECT", 1), *[("INCR", key) for key in keys], ("MGET", *keys)])
+            self.assertEqual([reply for reply in replies if isinstance(reply, RedisError)], [])
+
+        return sum(side_by_side(node, add, add))
+
+    def test_shards_on_all_cores_replicate_and_fill_a_node_that_lost_them(self):
+        nodes = self.cluster(3, "--cores", "3", "--connection-placement", "shuffle")
+        self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "b,c,d", "--engine", "memory")
+        self.wait_replicas(*nodes, keyspace="redis/1")
+        self.wait_healthy(*nodes)
+        keys = ["a", "b", "c", "d"]
+        count = self.add_up(nodes[1], keys)
+
+        self.assertEqual(nodes[2].terminate(), OK)
+        shutil.rmtree(nodes[2].data_dir / "wal")
+        nodes[2].start("--cores", "2")
+
+        def shows_all():
+            with nodes[2].redis() as redis:
+                replies = redis.pipeline([("SELECT", 1), ("MGET", *keys)])
+            damaged = metric(nodes[2], "kvstore_replication_damaged_replicas")
+            here = [s for s in nodes[2].http("GET", "/v1/status").json()["shards"] if s["keyspace"] == "redis/1"]
+            return replies[1] == [b"%d" % count] * 4 and damaged == [0] and [s["keys"] for s in here] == [1] * 4
+
+        self.eventually(shows_all, seconds=90)
+        self.assertEqual([node.terminate() for node in nodes], [OK] * 3)
 
 
 if __name__ == "__main__":

@@ -79,7 +79,7 @@ class Ours(Measured):
             [binary, "server", "--data-dir", self.data, "--http-addr", any_port,
              "--grpc-addr", any_port, "--resp-addr", any_port, "--peer-addr", any_port,
              "--default-engine", engine, "--durability", durability, "--default-history", "0",
-             "--log-level", "warning"],
+             "--log-level", "warning", "--cores", "1"],
             folder,
         )  # fmt: skip
 
