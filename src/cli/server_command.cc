@@ -175,9 +175,19 @@ Status on_stop_signals(posix::Runtime& runtime, Action action) {
     return {};
 }
 
-std::uint32_t choose_core_count(const server::Config& config) {
+// Errors: kInvalidArgument: the cores would take more than a quarter of the open files.
+Result<std::uint32_t> choose_core_count(const server::Config& config, std::uint64_t files_max) {
+    constexpr std::uint64_t kFilesOfACoreMin = 4 * posix::kDescriptorsOfACore;
+    constexpr std::uint64_t kFilesOfACoreByDefault = 32;
     const std::uint32_t cpus = posix::usable_cpu_count();
-    const std::uint32_t cores = config.cores.value_or(cpus);
+    const std::uint32_t cores = config.cores.value_or(static_cast<std::uint32_t>(
+        std::clamp<std::uint64_t>(files_max / kFilesOfACoreByDefault, 1, cpus)));
+    if (cores > 1 && cores * kFilesOfACoreMin > files_max) {
+        return Status(Code::kInvalidArgument,
+                      std::to_string(cores) + " cores need a limit of " +
+                          std::to_string(cores * kFilesOfACoreMin) + " open files, and it is " +
+                          std::to_string(files_max) + "; lower --cores, or raise `ulimit -Hn`");
+    }
     if (cores > cpus) {
         log_warning(
             "there are more cores than CPUs that the process may use, which makes it slower",
@@ -252,12 +262,16 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         log_warning("~ or $ in the data directory's name is not expanded; write the whole path",
                     {{"data_dir", config->data_dir}});
     }
-    posix::raise_open_files_limit();
+    const Result<std::uint32_t> cores = choose_core_count(*config, posix::raise_open_files_limit());
+    if (!cores.ok()) {
+        write_error("kvstore server: " + std::string(cores.status().message()) + "\n");
+        return ExitCode::kConfigInvalid;
+    }
     posix::make_new_files_private();
     posix::RuntimeOptions runtime_options;
     runtime_options.root_directory = config->data_dir;
     runtime_options.use_io_uring = config->io_uring;
-    runtime_options.cores = choose_core_count(*config);
+    runtime_options.cores = *cores;
     // Each core's shards may have a batch for an engine, or a read, under way.
     runtime_options.blocking_threads += runtime_options.cores - 1;
     posix::Runtime runtime(runtime_options);

@@ -33,8 +33,12 @@ public:
         CallContext copy = *context;
         copy.session = session != nullptr ? std::make_shared<SessionToken>(before) : nullptr;
         const env::CoreId core = shard->group().far_core().value_or(here->env().cores.self());
-        async::Task<Result<T>> task = run_there(
-            &here->of(core), read, &copy, shard->id(), shard->keyspace_name(), std::move(arguments)...);
+        async::Task<Result<T>> task = run_there(&here->of(core),
+                                                read,
+                                                &copy,
+                                                shard->id(),
+                                                shard->keyspace_name(),
+                                                std::move(arguments)...);
         Result<T> result = co_await env::on_core(&here->env(), core, std::move(task));
         if (session != nullptr && *session == before) {
             *session = std::move(*copy.session);  // a merge would not take back a forgotten shard

@@ -310,14 +310,14 @@ bool Kv::send_read(const Keyspace& keyspace,
            shard.group().send_read(keys, order, read);
 }
 
-std::optional<std::uint64_t> Kv::find_key_count(const Keyspace& keyspace) {
+std::optional<std::uint64_t> Kv::find_key_count(const Keyspace& keyspace, Counter counter) {
     if (keyspace.is_dropped()) {
         return std::nullopt;
     }
     std::uint64_t count = 0;
     for (const ShardHandle& shard : keyspace.shards()) {
-        // A count that another core reads by itself can lag behind a row that it has read.
-        const bool may_lag = shard->is_far() && !core_shards_->caller().is_telling_command();
+        // The count of another core's shard can lag behind a row that this core has read.
+        const bool may_lag = shard->is_far() && counter != Counter::kTransaction;
         if (may_lag || !shard->group().can_read_now()) {
             return std::nullopt;
         }

@@ -154,8 +154,10 @@ public:
                    std::span<const ByteView> keys,
                    replication::ReadOrder order,
                    replication::KeysRead* read);
-    // As count_keys(); nullopt where that has to wait.
-    [[nodiscard]] std::optional<std::uint64_t> find_key_count(const Keyspace& keyspace);
+    // As count_keys(); nullopt where that has to wait. Only a transaction counts far shards here.
+    enum class Counter : std::uint8_t { kCommand, kTransaction };
+    [[nodiscard]] std::optional<std::uint64_t> find_key_count(const Keyspace& keyspace,
+                                                              Counter counter);
 
     // Checks limits and proposes. See Group::propose() for the outcome and the errors; and
     // kMemoryFull: the keyspace is on the memory engine, the operation may add data, and

@@ -202,19 +202,6 @@ void add_rows(mvcc::ScanPage page, mvcc::ScanRequest& request, mvcc::ScanPage& a
     }
 }
 
-// The statistics of another core's replica are up to a tick old, and a client expects to see its
-// last write in them.
-void take_newer(const replication::ReplicaFacts& facts, replication::ShardStatistics& shard) {
-    shard.state.revision = facts.revision;
-    shard.state.key_count = facts.key_count;
-    shard.state.expiring_key_count = facts.expiring_key_count;
-    shard.state.history_ms = facts.history_ms;
-    shard.applied = facts.applied;
-    if (facts.history_ms == 0) {
-        shard.state.compacted_revision = facts.revision;
-    }
-}
-
 }  // namespace
 
 storage::Lookup Kv::find(const CallContext& context,
@@ -638,13 +625,9 @@ std::vector<KeyspaceStatistics> Kv::statistics() {
         for (const ShardHandle& part : find_keyspace(info.name)->shards()) {
             const auto here = std::ranges::find(
                 shards, part->id(), [](const auto& shard) { return shard.description.id; });
-            if (here == shards.end()) {
-                continue;
+            if (here != shards.end()) {
+                all.push_back({.info = info, .shard = std::move(*here)});
             }
-            if (part->is_far() && part->group().has_replica()) {
-                take_newer(part->group().facts(), *here);
-            }
-            all.push_back({.info = info, .shard = std::move(*here)});
         }
     }
     return all;

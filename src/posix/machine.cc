@@ -143,12 +143,13 @@ env::ProcessUsage process_usage() {
     return used;
 }
 
-void raise_open_files_limit() {
+std::uint64_t raise_open_files_limit() {
     rlimit limit = {};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)::setrlimit(RLIMIT_NOFILE, &limit);
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) {
+        return UINT64_MAX;
     }
+    const rlimit most = {.rlim_cur = limit.rlim_max, .rlim_max = limit.rlim_max};
+    return ::setrlimit(RLIMIT_NOFILE, &most) == 0 ? most.rlim_cur : limit.rlim_cur;
 }
 
 }  // namespace kvstore::posix

@@ -22,7 +22,8 @@ namespace kvstore::posix {
 
 // Lets this process have as many files open as the system allows it. A shell usually gives 1,024,
 // of which each connection takes one, and so does each file of an engine.
-void raise_open_files_limit();
+// Returns: how many that is.
+std::uint64_t raise_open_files_limit();
 
 // The numbers under which other machines may find this one, the likeliest first: those of the
 // interface that leads everywhere (the default route) before others, and IPv4 before IPv6. None

@@ -1,5 +1,9 @@
 #include "posix/runtime.h"
 
+#include <cstdio>
+#include <cstdlib>
+#include <string>
+#include <system_error>
 #include <thread>
 #include <vector>
 
@@ -9,6 +13,26 @@
 #include "posix/internal/core_loop.h"
 
 namespace kvstore::posix {
+namespace {
+
+std::thread start_thread(CoreLoop* loop, std::uint32_t core) {
+    try {
+        return std::thread([loop, core] {
+            ::pthread_setname_np(::pthread_self(), ("core-" + std::to_string(core)).c_str());
+            loop->run();
+            loop->end();
+        });
+    } catch (const std::system_error& error) {
+        const std::string message = "kvstore: core " + std::to_string(core) +
+                                    " gets no thread: " + error.what() +
+                                    "; give --cores a lower number, or raise the process's limits "
+                                    "on threads and memory\n";
+        static_cast<void>(std::fputs(message.c_str(), stderr));
+        std::_Exit(EXIT_FAILURE);
+    }
+}
+
+}  // namespace
 
 struct Runtime::State {
     explicit State(unsigned blocking_threads) : shared(blocking_threads) {}
@@ -25,12 +49,10 @@ Runtime::Runtime(const RuntimeOptions& options)
     for (std::uint32_t core = 0; core < options.cores; ++core) {
         shared.loops.push_back(std::make_unique<CoreLoop>(options, shared, env::CoreId(core)));
     }
+    // Connections give way to them, so that files keep their share.
+    shared.connection_count = std::size_t{kDescriptorsOfACore} * (options.cores - 1);
     for (std::uint32_t core = 1; core < options.cores; ++core) {
-        state_->threads.emplace_back([loop = shared.loops[core].get(), core] {
-            ::pthread_setname_np(::pthread_self(), ("core-" + std::to_string(core)).c_str());
-            loop->run();
-            loop->end();
-        });
+        state_->threads.push_back(start_thread(shared.loops[core].get(), core));
     }
 }
 

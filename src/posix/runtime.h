@@ -17,6 +17,9 @@
 
 namespace kvstore::posix {
 
+// Of a core's loop: epoll, its wake-up and io_uring.
+inline constexpr std::uint32_t kDescriptorsOfACore = 3;
+
 struct RuntimeOptions {
     // The root folder of env().disk. Need not exist: create_directories("") makes it.
     std::string root_directory = ".";
@@ -46,6 +49,7 @@ struct RuntimeOptions {
 //   everything that sockets, timers, files and signals cause runs inside a turn of env().scheduler
 class Runtime {
 public:
+    // Ends the process, with a message and exit code 1, when the system refuses a core its thread.
     explicit Runtime(const RuntimeOptions& options);
     Runtime(const Runtime&) = delete;
     Runtime& operator=(const Runtime&) = delete;

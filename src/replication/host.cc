@@ -58,12 +58,18 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
       compacting_(env.scheduler, 1),
       tick_gate_(env.scheduler),
       is_needed_(is_home()) {
+    if (NodeSums* const sums = ties_.sums) {
+        shared_.proposal_bytes.share(&sums->proposal_bytes, shared_.proposal_bytes_max);
+        shared_.kept.bytes.share(&sums->kept_bytes, shared_.kept.bytes_max);
+        shared_.kept.unwritten.share(&sums->unwritten_kept_bytes, shared_.kept.unwritten_max);
+        routes_.share_bytes(&sums->forward_bytes);
+    }
     if (ties_.lsm == nullptr) {
         ties_.lsm = storage::make_lsm_shared(options_.lsm);
     }
     if (options_.transport != nullptr) {
         StateOwner& owner = *this;
-        exchange_.emplace(env, owner, *options_.transport, options_.self);
+        exchange_.emplace(env, owner, *options_.transport, options_.self, ties_.sums);
         digests_.emplace(
             env, *options_.transport, options_.self, options_.registry, [this](ShardId shard) {
                 return find_raft_group(shard);

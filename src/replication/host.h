@@ -167,6 +167,8 @@ public:
 
     // How other cores reach the shards (replication/cores/spread.h); null where the host has one core.
     [[nodiscard]] virtual Spread* spread() { return nullptr; }
+    // Suspends: until the facts of all cores are as new as the call.
+    virtual async::Task<void> refresh() { co_return; }
     // For the cluster's control loop.
     [[nodiscard]] virtual cluster::ShardActor& actor() = 0;
 

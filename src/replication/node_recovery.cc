@@ -181,8 +181,8 @@ async::Task<Status> HostRecovery::hand_out_log() {
     const auto take = [this, incarnation, is_used](NodeHost* host, std::size_t core) {
         host->shared_.incarnation = incarnation;
         if (is_used) {
-            host->shared_.wal = core == 0 ? home_.home_log_.get()
-                                          : &home_.log_ports_->of(host->env_.cores.self());
+            host->shared_.wal =
+                core == 0 ? home_.home_log_.get() : &home_.log_ports_->of(host->env_.cores.self());
         }
         return done();
     };

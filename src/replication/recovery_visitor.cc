@@ -65,7 +65,6 @@ Status RecoveryVisitor::on_drop(GroupId id) {
     return {};
 }
 
-
 RaftGroup* RecoveryVisitor::find(GroupId group) {
     const ShardId shard(group.value());
     if (failed_.contains(group) || host_.fenced_.contains(shard)) {
@@ -83,6 +82,5 @@ void RecoveryVisitor::note(GroupId group, const Status& replayed) {
         failed_.emplace(group, replayed);
     }
 }
-
 
 }  // namespace kvstore::replication

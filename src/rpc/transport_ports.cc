@@ -1,7 +1,9 @@
 #include "rpc/transport_ports.h"
 
 #include <algorithm>
-#include <list>
+#include <cstdint>
+#include <map>
+#include <string>
 #include <utility>
 
 #include "base/coding.h"
@@ -209,7 +211,7 @@ public:
     void stop() {
         link_.set_server(/*server=*/nullptr);
         while (!relayed_.empty()) {
-            relayed_.front()->give_up();
+            relayed_.begin()->second->give_up();
         }
     }
 
@@ -218,7 +220,9 @@ private:
     class Relayed final : public CallSink {
     public:
         Relayed(Desk& desk, const env::ReplyPath& path)
-            : desk_(&desk), path_(path), place_(desk.relayed_.insert(desk.relayed_.end(), this)) {}
+            : desk_(&desk), path_(path), number_(++desk.relayed_count_) {
+            desk.relayed_.emplace(number_, this);
+        }
         virtual ~Relayed() = default;
 
         void on_answer(Received answer) override {
@@ -239,21 +243,25 @@ private:
 
     private:
         env::CoreLink& leave() {
-            desk_->relayed_.erase(place_);
+            desk_->relayed_.erase(number_);
             return std::exchange(desk_, nullptr)->link_;
         }
 
         Desk* desk_;  // null: its core has been told
         env::ReplyPath path_;
-        std::list<Relayed*>::iterator place_;
+        std::uint64_t number_;
     };
 
     void on_call(ByteView request, const env::ReplyPath& path) override {
         Decoder call(request);
         const auto to = call.fixed<Envelope>();
         Relayed* const sink = std::make_unique<Relayed>(*this, path).release();
-        const Status started = start_call(to.peer, to.topic, call.rest(), {.at = to.deadline}, sink);
-        if (!started.ok()) {
+        const Status started =
+            start_call(to.peer, to.topic, call.rest(), {.at = to.deadline}, sink);
+        if (started.code() == Code::kOverloaded) {
+            // A caller would take that for the peer's answer, and give up.
+            sink->on_failed({Code::kUnavailable, std::string(started.message())});
+        } else if (!started.ok()) {
             sink->on_failed(started);
         }
     }
@@ -267,7 +275,8 @@ private:
 
     TransportPorts& all_;
     env::CoreLink& link_;
-    std::list<Relayed*> relayed_;
+    std::map<std::uint64_t, Relayed*> relayed_;  // under way, by their numbers
+    std::uint64_t relayed_count_ = 0;
 };
 
 TransportPorts::TransportPorts(env::Env& home, Messenger& transport, std::size_t bytes_max)
@@ -288,8 +297,8 @@ TransportPorts::TransportPorts(env::Env& home, Messenger& transport, std::size_t
 TransportPorts::~TransportPorts() = default;
 
 void TransportPorts::share(Topic topic, Sorter* sorter) {
-    transport_.add_service(topic,
-                           dealers_.emplace_back(std::make_unique<Dealer>(*this, topic, sorter)).get());
+    transport_.add_service(
+        topic, dealers_.emplace_back(std::make_unique<Dealer>(*this, topic, sorter)).get());
 }
 
 Messenger& TransportPorts::of(env::CoreId core) const {
@@ -300,9 +309,10 @@ Messenger& TransportPorts::of(env::CoreId core) const {
 }
 
 void TransportPorts::tell_peers(env::CoreId core) {
-    env_.cores.post(core, [port = ports_[core.value()].get(), peers = transport_.peers()]() mutable {
-        port->set_peers(std::move(peers));
-    });
+    env_.cores.post(core,
+                    [port = ports_[core.value()].get(), peers = transport_.peers()]() mutable {
+                        port->set_peers(std::move(peers));
+                    });
 }
 
 async::Task<void> TransportPorts::stop() {

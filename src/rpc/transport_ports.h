@@ -3,8 +3,9 @@
 // Messages, calls and answers cross between cores in the packets of a CoreLink, so those of one core
 // keep their order. A stream crosses chunk by chunk. Other nodes never learn of cores.
 //
-// A port differs from the transport in one point: it may accept a call that the transport then
-// refuses. The sink is told so, with effect none.
+// A port may accept a call that the transport then refuses. The sink is told so with effect none, and
+// kUnavailable stands for kOverloaded. A port takes any number of messages, which home drops as the
+// transport does; their senders' windows bound them while home stands still.
 #pragma once
 
 #include <cstddef>

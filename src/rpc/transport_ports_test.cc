@@ -58,8 +58,8 @@ protected:
             cluster_.host(1).env(), cluster_.transport(1), kBytesMax);
         ports_->share(kShared, &sorter_);
         for (std::uint32_t core = 0; core < 3; ++core) {
-            services_.push_back(
-                std::make_unique<testing::RecordingService>(cluster_.host(1).env(env::CoreId(core))));
+            services_.push_back(std::make_unique<testing::RecordingService>(
+                cluster_.host(1).env(env::CoreId(core))));
             port(core).add_service(kShared, services_.back().get());
         }
         EXPECT_TRUE(cluster_.connect(1, 2) && cluster_.connect(2, 1));
@@ -84,8 +84,8 @@ protected:
             work();
             return true;
         };
-        cluster_.world.block_on(cluster_.host(1),
-                                env::call_on_core(&cluster_.host(1).env(), env::CoreId(core), call));
+        cluster_.world.block_on(
+            cluster_.host(1), env::call_on_core(&cluster_.host(1).env(), env::CoreId(core), call));
     }
     void call_from(std::uint32_t core, ByteView request, Outcome& outcome) {
         call_on(core, [&] {
@@ -95,9 +95,10 @@ protected:
         });
     }
     Result<Bytes> call_to(Bytes request) {
-        auto call =
-            cluster_.transport(2).call(NodeId(1), kShared, std::move(request), cluster_.in(seconds(9)));
-        KVSTORE_TRY(const Received answer, cluster_.world.block_on(cluster_.host(2), std::move(call)));
+        auto call = cluster_.transport(2).call(
+            NodeId(1), kShared, std::move(request), cluster_.in(seconds(9)));
+        KVSTORE_TRY(const Received answer,
+                    cluster_.world.block_on(cluster_.host(2), std::move(call)));
         return Bytes(answer.bytes);
     }
     static Bytes heard(const testing::RecordingService& service) {
@@ -183,6 +184,23 @@ TEST_F(Ports, ACallOfACoreIsAnsweredOnce) {
     EXPECT_EQ(failed.failure.code(), Code::kConflict);
     EXPECT_EQ(failed.failure.effect(), Effect::kNone);
     EXPECT_EQ(answered.told + failed.told, 2);
+}
+
+TEST_F(Ports, ACallThatTheTransportHasNoRoomForMayBeTriedAgain) {
+    Outcome refused;
+    // The peer reads nothing, and the bytes for it pile up.
+    cluster_.host(2).stall(env::kHomeCore, seconds(2));
+    call_on(0, [&] {
+        while (Bytes* const buffer = port(0).message_buffer(NodeId(2), testing::kTopic)) {
+            buffer->append(8U << 20U, 'x');
+        }
+    });
+
+    call_from(1, Bytes(8U << 20U, 'x'), refused);
+    settle();
+
+    EXPECT_EQ(refused.failure.code(), Code::kUnavailable);
+    EXPECT_EQ(refused.failure.effect(), Effect::kNone);
 }
 
 TEST_F(Ports, AStopFailsTheCallsUnderWayAndRefusesNewOnes) {

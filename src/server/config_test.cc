@@ -42,7 +42,7 @@ constexpr Sample kSamples[] = {
     {"default_engine", "memory", "memory"},
     {"default_history", "1h30m", "1h30m"},
     {"zone", "rack-2", "rack-2"},
-    {"cores", "all", "all"},
+    {"cores", "3", "3"},
     {"connection_placement", "spread", "spread"},
     {"insecure", "True", "true"},
     {"limits.key_bytes_max", "1KiB", "1024"},

@@ -556,8 +556,10 @@ void Node::add_metrics() {
     registrations_.push_back(
         registry_.add_gauge_callback("kvstore_storage_keys", "Keys in all keyspaces.", {}, [this] {
             double keys = 0;
-            for (const kv::KeyspaceStatistics& keyspace : kv_->statistics()) {
-                keys += static_cast<double>(keyspace.shard.state.key_count);
+            for (const kv::KeyspaceInfo& info : kv_->keyspaces()) {
+                for (const kv::ShardHandle& shard : kv_->find_keyspace(info.name)->shards()) {
+                    keys += static_cast<double>(shard->group().facts().key_count);
+                }
             }
             return keys;
         }));

@@ -88,11 +88,47 @@ TEST_F(ShardsOnCores, CountsShowTheLastWrite) {
 
     EXPECT_THAT(ask(clients[1], "SET a 1;SET b 1 EX 100;INFO keyspace"),
                 HasSubstr("db1:keys=2,expires=1,"));
+    const Client web = web_client();
     clients[1]->send(lines("SET c 1"));
     world_.run_until([&] { return !clients[1]->take().empty(); });
-    EXPECT_THAT(node_->kv().statistics(), ::testing::Contains(::testing::Truly([](const auto& one) {
-                    return one.info.name == "redis/1" && one.shard.state.key_count == 3;
-                })));
+    EXPECT_EQ(metric("kvstore_storage_keys"), 3);
+    EXPECT_THAT(web->ask("GET /v1/status HTTP/1.1\r\n\r\n"), HasSubstr(R"("keys":3,)"));
+}
+
+TEST_F(ShardsOnCores, CountsInATransactionAreOfTheirPlace) {
+    const std::vector<Client> clients = start_with_databases();
+
+    const std::string reply = ask(clients[1], "MULTI;SET a 1 EX 100;INFO keyspace;DEL a;EXEC");
+
+    EXPECT_THAT(reply, HasSubstr("db1:keys=1,expires=1,"));
+}
+
+TEST_F(ShardsOnCores, DbsizeInATransactionCountsTheShardsOfAllCoresAtItsPlace) {
+    must_start();
+    const std::vector<Bytes> borders{"h", "p"};
+    const kv::KeyspaceOptions options = node_->kv().options().defaults;
+    ASSERT_TRUE(
+        world_.block_on(machine_, node_->kv().create_keyspace({}, "redis/1", options, borders))
+            .ok());
+
+    for (int core = 0; core < 3; ++core) {
+        EXPECT_THAT(ask(client(), "SELECT 1;SET z 1;MULTI;SET a 1;DBSIZE;DEL a;EXEC"),
+                    EndsWith("*3\r\n+OK\r\n:2\r\n:1\r\n"));
+    }
+}
+
+TEST_F(ShardsOnCores, WatchCountsItsHitsAndMissesWhenItHasToWait) {
+    const std::vector<Client> clients = start_with_databases();
+    ask(clients[1], "SET a 1");
+    // Only the shard's core says that a key has run out.
+    clients[1]->send(lines("SET late 1 PX 3"));
+    world_.run_until([&] { return !clients[1]->take().empty(); });
+    machine_.stall(env::CoreId(1), milliseconds(50));
+    world_.run_for(milliseconds(5));
+
+    const std::string info = ask(clients[1], "WATCH a late missing;INFO stats");
+
+    EXPECT_THAT(info, HasSubstr("keyspace_hits:1\r\nkeyspace_misses:2\r\n"));
 }
 
 TEST_F(ShardsOnCores, TheMemoryOfAllCoresCountsAgainstOneLimit) {
@@ -104,6 +140,22 @@ TEST_F(ShardsOnCores, TheMemoryOfAllCoresCountsAgainstOneLimit) {
     world_.run_for(milliseconds(300));
 
     EXPECT_THAT(ask(clients[0], "SET a 1"), StartsWith("-OOM"));
+}
+
+TEST_F(ShardsOnCores, TheWritesUnderWayOfAllCoresCountAgainstOneLimit) {
+    config_.proposal_bytes_max = 1U << 20U;
+    const std::vector<Client> clients = start_with_databases();
+    const std::string set = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n" + bulk(std::string(600'000, 'x'));
+    machine_.disk_faults().stall_chance = 1'000'000;
+    machine_.disk_faults().stall = seconds(2);
+
+    clients[1]->send(set);
+    world_.run_for(milliseconds(500));
+    clients[2]->send(set);
+    world_.run_for(milliseconds(500));
+
+    EXPECT_THAT(clients[2]->take(), StartsWith("-BUSY"));
+    machine_.disk_faults() = {};
 }
 
 TEST_F(ShardsOnCores, AShardOnAnotherCoreLetsTheLogGo) {
@@ -171,6 +223,7 @@ TEST_F(ShardsOnCores, ACrashAtAnyChangeOfTheDiskLosesNothingWithAnyNumberOfCores
         start_again(std::array{1U, 2U, 8U, 3U}[change % 4]);
         machine_.crash_at_change(change);
         auto started = world_.try_block_on(machine_, Node::start(&machine_.env(), config_, {}));
+        world_.run_for(milliseconds(1));  // a crash may be due
         if (!started || !machine_.is_up()) {
             sim::bury(std::make_unique<decltype(started)>(std::move(started)));
             continue;

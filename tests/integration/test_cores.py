@@ -7,6 +7,7 @@ import os
 import re
 import resource
 import shutil
+import socket
 import subprocess
 import threading
 import time
@@ -14,8 +15,8 @@ import unittest
 
 from cluster_support import ClusterTestCase
 from support import (
-    BINARY, BROKEN_CONNECTION, CONFIG_INVALID, CORES, OK, RedisError, ServerTestCase, clean_environment,
-    encode_command,
+    BINARY, BROKEN_CONNECTION, CONFIG_INVALID, CORES, OK, DidNotStart, RedisError, ServerTestCase,
+    clean_environment, encode_command,
 )  # fmt: skip
 
 SHUFFLED = ("--cores", "4", "--connection-placement", "shuffle")
@@ -166,6 +167,24 @@ class StartAndStop(ServerTestCase):
         server = self.server().start(preexec_fn=lambda: os.sched_setaffinity(0, {cpu}))
 
         self.assertEqual(len(metric(server, "kvstore_core_busy_seconds_total")), 1)
+
+    def test_cores_leave_the_files_their_share_of_descriptors(self):
+        def limit():
+            resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+
+        with self.assertRaises(DidNotStart) as refused:
+            self.server("--cores", "22").start(preexec_fn=limit)
+        self.assertEqual(refused.exception.code, CONFIG_INVALID)
+        self.assertIn("22 cores need a limit of 264 open files", refused.exception.output)
+
+        server = self.server("--cores", "21", "--default-engine", "memory").start(preexec_fn=limit)
+        with contextlib.ExitStack() as stack:
+            first = stack.enter_context(server.redis())
+            for _ in range(250):
+                stack.enter_context(socket.create_connection((server.host, server.resp_port)))
+            time.sleep(0.5)
+
+            self.assertEqual(first.pipeline([("SELECT", 9), ("SET", "a", 1), ("SAVE",)]), ["OK"] * 3)
 
     def test_more_cores_than_cpus_get_a_warning_and_none_are_refused(self):
         server = self.started("--cores", str(min(len(os.sched_getaffinity(0)) + 1, 256)))

@@ -148,8 +148,9 @@ mvcc::Command& Call::scratch_command() {
     return hub_.scratch_command();
 }
 
-Outcome Call::await(AwaitedHandler handler) {
+Outcome Call::await(AwaitedHandler handler, Bytes note) {
     if (step_ != nullptr) {
+        step_->note = std::move(note);
         step_->awaited = handler;
         return Outcome::kSubmitted;
     }

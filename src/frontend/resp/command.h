@@ -131,6 +131,7 @@ struct AwaitedCall {
     OwnedArguments owned;
     ReplyWriter reply;
     Slot* slot;
+    Bytes note{};  // see Call::await()
 
     [[nodiscard]] Arguments arguments() const { return owned.views(); }
     [[nodiscard]] Session* session() const;
@@ -192,7 +193,9 @@ public:
     // ---- wait ----
 
     // Runs `handler` once everything before it on this connection was answered.
-    Outcome await(AwaitedHandler handler);
+    // In a transaction that is behind its other commands; `note` then carries what the command saw at
+    // its own place.
+    Outcome await(AwaitedHandler handler, Bytes note = {});
 
     [[nodiscard]] bool is_in_transaction() const { return step_ != nullptr; }
 

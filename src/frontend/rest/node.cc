@@ -53,6 +53,7 @@ http::Response text_response(unsigned status, std::string_view type, std::string
 }  // namespace
 
 async::Task<http::Response> RestService::show_status(http::Request /*request*/) {
+    co_await kv_.host().refresh();
     json::array shards;
     for (const kv::KeyspaceStatistics& keyspace : kv_.statistics()) {
         shards.push_back(shard_body(keyspace));

@@ -29,8 +29,13 @@ struct CallHead {
     CallKind kind = CallKind::kOperation;
 };
 
+struct KeyCounts {
+    std::uint64_t all = 0;
+    std::uint64_t expiring = 0;
+};
+
 enum class ReplyItem : std::uint8_t {
-    kOperation,  // its result, and the shard's count of keys behind it
+    kOperation,  // its result, and the shard's KeyCounts behind it
     kCommand,    // its result
     kRecords,    // one for each key
     kMustWait,

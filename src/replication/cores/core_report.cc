@@ -31,7 +31,8 @@ CoreReport CoreReporter::make() {
                       .disk = host_.actor().disk(),
                       .memory_bytes = host_.memory_bytes(),
                       .sleepers = host_.sleepers()};
-    std::erase_if(kept_, [this](const auto& kept) { return !host_.replicas().contains(kept.first); });
+    std::erase_if(kept_,
+                  [this](const auto& kept) { return !host_.replicas().contains(kept.first); });
     for (const auto& [shard, replica] : host_.replicas()) {
         RaftGroup& group = *replica.group;
         const Mark mark(group.shard().applied_index(),

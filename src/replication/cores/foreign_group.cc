@@ -83,10 +83,10 @@ void ShardCaller::tell_outcome(CallHead head, Decoder reply, Proposal* proposal)
     auto item = reply.fixed<ReplyItem>();
     for (std::size_t at = 0; item == ReplyItem::kOperation; ++at) {
         const mvcc::OperationResult result = take_result(reply);
-        const auto key_count = reply.fixed<std::uint64_t>();
+        const auto keys = reply.fixed<KeyCounts>();
         KVSTORE_ASSERT(reply.ok());
         if (head.kind == CallKind::kCommand) {
-            told_ = {.shard = head.shard, .key_count = key_count};
+            told_ = {.shard = head.shard, .keys = keys};
         }
         proposal->on_operation(at, result);
         item = reply.fixed<ReplyItem>();
@@ -177,8 +177,9 @@ ReplicaFacts ForeignGroup::facts() {
         return facts;
     }
     facts.revision = revision();
-    facts.key_count = told && told->shard == shard_ ? told->key_count : window_->state.key_count();
-    facts.expiring_key_count = window_->state.expiring_key_count();
+    const bool is_told = told && told->shard == shard_;
+    facts.key_count = is_told ? told->keys.all : window_->state.key_count();
+    facts.expiring_key_count = is_told ? told->keys.expiring : window_->state.expiring_key_count();
     facts.history_ms = window_->state.history_ms();
     facts.applied = window_->applied;
     facts.expired_count = window_->expired_count;

@@ -36,16 +36,13 @@ public:
     // Milliseconds since 1970, as NodeClock::wall_ms().
     [[nodiscard]] std::uint64_t wall_ms() const { return clock_.wall_ms(env_.clock); }
     [[nodiscard]] std::uint64_t lag_ms() const { return clock_.lag_ms(env_.clock); }
-    // Whether the outcome of a command is being told. The facts of its group then stand as they did
-    // behind the operation that was told last.
-    [[nodiscard]] bool is_telling_command() const { return told_.has_value(); }
 
 private:
     friend class ForeignGroup;
     class Call;
     struct Told {
         ShardId shard;
-        std::uint64_t key_count = 0;
+        KeyCounts keys;
     };
 
     // Returns: the request so far, for the caller to go on with.
@@ -62,6 +59,8 @@ private:
     Bytes request_;
     Bytes row_;  // that find() has copied last
     std::vector<std::optional<mvcc::Record>> records_;
+    // Set while the outcome of a command is told. The facts of its group then stand as they did
+    // behind the operation that was told last.
     std::optional<Told> told_;
     std::vector<std::unique_ptr<Call>> spare_;
 };

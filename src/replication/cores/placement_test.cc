@@ -63,7 +63,8 @@ TEST(ShardPlacement, NoShardMovesAndReplicasStayEvenWhateverRoutesComeBetween) {
             replicas[core.value()] += is_new && shard.has_replica ? 1 : 0;
 
             ASSERT_EQ(first->second, core) << "seed " << seed;
-            ASSERT_LE(std::ranges::max(replicas) - std::ranges::min(replicas), 1) << "seed " << seed;
+            ASSERT_LE(std::ranges::max(replicas) - std::ranges::min(replicas), 1)
+                << "seed " << seed;
         }
     }
 }

@@ -54,7 +54,12 @@ public:
         Group* const group = queue->shard->group;
         put_fixed(bytes, ReplyItem::kOperation);
         put_result(bytes, result);
-        put_fixed(bytes, is_command && group != nullptr ? group->facts().key_count : 0);
+        KeyCounts counts;
+        if (is_command && group != nullptr) {
+            const ReplicaFacts facts = group->facts();
+            counts = {.all = facts.key_count, .expiring = facts.expiring_key_count};
+        }
+        put_fixed(bytes, counts);
     }
     void on_command(const mvcc::CommandResult& result) override {
         if (lacking_bytes > 0) {

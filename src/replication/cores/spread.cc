@@ -4,8 +4,12 @@
 
 namespace kvstore::replication {
 
-CoreShards::CoreShards(
-    env::Env& env, Host& host, storage::Durability durability, env::CoreLink& link, const SharedClock& clock, ReplyRoom& room)
+CoreShards::CoreShards(env::Env& env,
+                       Host& host,
+                       storage::Durability durability,
+                       env::CoreLink& link,
+                       const SharedClock& clock,
+                       ReplyRoom& room)
     : core_(env.cores.self()),
       host_(host),
       server_(link, env.cores.count(), durability, room),

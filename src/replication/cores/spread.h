@@ -23,7 +23,7 @@ class CoreShards {
 public:
     CoreShards(env::Env& env,
                Host& host,
- storage::Durability durability,
+               storage::Durability durability,
                env::CoreLink& link,
                const SharedClock& clock,
                ReplyRoom& room);

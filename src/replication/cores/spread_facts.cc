@@ -117,7 +117,8 @@ cluster::DiskState SpreadHost::disk() const {
     // The graver first, as HostShardActor::disk() ranks them.
     for (const DiskState state :
          {DiskState::kFailed, DiskState::kHung, DiskState::kFull, DiskState::kSlow}) {
-        if (own == state || std::ranges::find(reports_, state, &CoreReport::disk) != reports_.end()) {
+        if (own == state ||
+            std::ranges::find(reports_, state, &CoreReport::disk) != reports_.end()) {
             return state;
         }
     }

@@ -14,9 +14,10 @@ namespace {
 async::Task<std::uint64_t> measure_shard(env::Disk* disk, ShardId shard) {
     const std::string folder = shard_engine_folder(shard);
     const auto listed = co_await disk->list(folder);
+    const env::OpenOptions for_reading{.writable = false};
     std::uint64_t bytes = 0;
     for (std::size_t i = 0; listed.ok() && i < listed->size(); ++i) {
-        const auto file = co_await disk->open(folder + "/" + (*listed)[i].name, env::OpenOptions{.writable = false});
+        const auto file = co_await disk->open(folder + "/" + (*listed)[i].name, for_reading);
         if (file.ok()) {
             const auto size = co_await (*file)->size();
             bytes += size.ok() ? *size : 0;
@@ -34,6 +35,10 @@ async::Task<Status> status_of(async::Task<void> task) {
 async::Task<Status> status_of(async::Task<Result<Group*>> task) {
     const Result<Group*> group = co_await std::move(task);
     co_return group.status();
+}
+
+async::Task<Status> nothing() {
+    co_return Status();
 }
 
 template <typename T>
@@ -98,7 +103,7 @@ SpreadHost::SpreadHost(env::Env& env, HostOptions options)
         const env::CoreId core(number);
         HostOptions own{static_cast<const HostSettings&>(options)};
         own.transport = transport_ ? &transport_->of(core) : nullptr;
-        HostTies ties{.lsm = lsm};
+        HostTies ties{.lsm = lsm, .sums = &sums_};
         if (core == env::kHomeCore) {
             ties.others = this;
             own.reach_others = std::move(options.reach_others);
@@ -109,7 +114,8 @@ SpreadHost::SpreadHost(env::Env& env, HostOptions options)
         }
         if (locate_) {
             own.locate = [this, core](ShardId shard) {
-                return core == env::kHomeCore ? locate_(shard) : cores_[core.value()]->locate(shard);
+                return core == env::kHomeCore ? locate_(shard)
+                                              : cores_[core.value()]->locate(shard);
             };
         }
         auto make = [this, core, settings = std::move(own), its_ties = std::move(ties)]() mutable {
@@ -133,9 +139,10 @@ void SpreadHost::tell(env::CoreId core, Work work) {
     if (core == env::kHomeCore) {
         work(*cores_.front());
     } else if (!is_ending_) {
-        env_.cores.post(core, [there = cores_[core.value()].get(), told = std::move(work)]() mutable {
-            told(*there);
-        });
+        env_.cores.post(core,
+                        [there = cores_[core.value()].get(), told = std::move(work)]() mutable {
+                            told(*there);
+                        });
     }
 }
 
@@ -262,7 +269,8 @@ SpreadHost::Entry& SpreadHost::open(ShardId shard, bool has_replica) {
     if (entry.group == nullptr) {
         if (entry.place.core != env::kHomeCore) {
             post_news(entry.place.core);  // a core without shards has had none
-            tell(entry.place.core, [place = entry.place](Core& there) { there.shards.open(place); });
+            tell(entry.place.core,
+                 [place = entry.place](Core& there) { there.shards.open(place); });
         }
         entry.group = &shards_of(env::kHomeCore).open(entry.place);
     }
@@ -275,9 +283,8 @@ void SpreadHost::tell_location(Entry& entry) {
     }
     if (std::vector<NodeId> nodes = locate_(entry.place.shard); nodes != entry.location) {
         entry.location = nodes;
-        tell(entry.place.core, [shard = entry.place.shard, nodes](Core& there) {
-            there.locations[shard] = nodes;
-        });
+        tell(entry.place.core,
+             [shard = entry.place.shard, nodes](Core& there) { there.locations[shard] = nodes; });
     }
 }
 
@@ -308,7 +315,8 @@ void SpreadHost::forget_route(ShardId shard) {
 // While an action runs, a replica may be on its way of which no report tells yet.
 void SpreadHost::remove_if_gone(ShardId shard) {
     const auto found = entries_.find(shard);
-    if (found == entries_.end() || found->second.group != nullptr || found->second.action_count > 0) {
+    if (found == entries_.end() || found->second.group != nullptr ||
+        found->second.action_count > 0) {
         return;
     }
     const std::vector<ShardId> fenced = damaged_shards();
@@ -336,6 +344,16 @@ async::Task<Status> SpreadHost::change_replica(ShardId shard, async::Task<Status
 }
 
 async::Task<Result<Group*>> SpreadHost::create_shard(ShardDescription description) {
+    // The log cannot refuse a group that a port has accepted without failing the whole port.
+    std::size_t count = home().replicas().size() + damaged().size() + actions_.count();
+    for (const CoreReport& report : reports_) {
+        count += report.replicas.size();
+    }
+    if (count >= storage::wal_groups_max()) {
+        co_return Status(
+            Code::kUnavailable,
+            "a log holds at most " + std::to_string(storage::wal_groups_max()) + " groups");
+    }
     const ShardId shard = description.id;
     open(shard, /*has_replica=*/true);
     auto task = status_of(host_of(shard).create_shard(std::move(description)));
@@ -386,8 +404,8 @@ async::Task<Status> SpreadHost::persist_all() {
     Status first;
     async::Gate all(env_.scheduler);
     for (std::uint32_t core = 0; core < cores_.size(); ++core) {
-        all.spawn(
-            keep_first_failure(run_on(env::CoreId(core), cores_[core]->host.persist_all()), &first));
+        all.spawn(keep_first_failure(run_on(env::CoreId(core), cores_[core]->host.persist_all()),
+                                     &first));
     }
     co_await all.close();
     co_return first;
@@ -401,6 +419,17 @@ async::Task<Status> SpreadHost::compact_all() {
                                     &first);
     }
     co_return first;
+}
+
+async::Task<void> SpreadHost::refresh() {
+    async::Gate all(env_.scheduler);
+    Status ignored;
+    for (std::uint32_t core = 1; core < cores_.size(); ++core) {
+        if (!reports_[core].replicas.empty()) {
+            all.spawn(keep_first_failure(run_on(env::CoreId(core), nothing()), &ignored));
+        }
+    }
+    co_await all.close();
 }
 
 void SpreadHost::cancel_compactions() {

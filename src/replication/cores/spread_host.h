@@ -56,6 +56,7 @@ public:
     async::Task<std::optional<std::vector<MemberProgress>>> progress(ShardId shard) override;
     async::Task<void> pause(ShardId shard) override;
     async::Task<void> resume(ShardId shard) override;
+    async::Task<void> refresh() override;
     void forget_lost_log() override;
     async::Task<Status> fence_missing(ShardId shard, std::string why) override;
     async::Task<Result<Group*>> create_shard(ShardDescription description) override;
@@ -98,8 +99,8 @@ private:
     };
     struct Entry {
         ShardPlace place;
-        Group* group = nullptr;        // the home core's way; null: forgotten
-        std::vector<NodeId> location;  // as its core was told last
+        Group* group = nullptr;          // the home core's way; null: forgotten
+        std::vector<NodeId> location;    // as its core was told last
         std::uint32_t action_count = 0;  // of those under way that make or remove its replica
     };
 
@@ -158,6 +159,7 @@ private:
     ShardSorter sorter_;
     std::optional<rpc::TransportPorts> transport_;  // none without peers
     env::CoreLinks links_;
+    NodeSums sums_;
     SharedClock clock_;
     ReplyRoom room_;
     std::vector<std::unique_ptr<Core>> cores_;  // all but home's end with stop()

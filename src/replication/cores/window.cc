@@ -13,13 +13,14 @@ void WindowKeeper::show(std::shared_ptr<Window> window, mvcc::Shard* shard) {
     }
     window_ = std::move(window);
     clock_.publish_to(window_ != nullptr ? &window_->time_zero : nullptr);
-    if (window_ != nullptr) {
-        window_->has_replica = true;
-        shard_ = shard;
+    if (window_ == nullptr) {
+        return;
     }
+    shard_ = shard;
     if (shard_ != nullptr) {
         shard_->publish_to(&window_->state);
     }
+    window_->has_replica = true;  // last: a core that sees it takes the state for the replica's
 }
 
 void WindowKeeper::close() {

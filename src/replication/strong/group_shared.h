@@ -11,6 +11,7 @@
 #include "metrics/histogram.h"
 #include "raft/messages.h"
 #include "replication/node_clock.h"
+#include "replication/node_count.h"
 #include "replication/raft_timing.h"
 #include "replication/strong/raft_log.h"
 #include "storage/wal/wal.h"
@@ -54,7 +55,7 @@ struct GroupShared {
     RaftLink* link = nullptr;     // null: no peers
     storage::Wal* wal = nullptr;  // null: durability is `memory`
     storage::Durability durability = storage::Durability::kAlways;
-    std::size_t proposal_bytes = 0;
+    NodeCount proposal_bytes{};
     std::size_t proposal_bytes_max = 0;
     std::size_t gathered_bytes = 0;  // of entries that go to the log at the end of this turn
     // Bounds a group's entries that stay in memory for peers that are behind.

@@ -97,9 +97,9 @@ void KeptEntries::push(raft::Entry entry, Term before) {
     budget_.bytes += bytes;
     run.entries.push_back(std::move(entry));
     budget_.unwritten += bytes;
-    if (budget_.bytes > budget_.bytes_max) {
+    if (budget_.bytes.value() > budget_.bytes_max) {
         give_up("they have become too many");
-    } else if (budget_.unwritten > kGiveUpTimes * budget_.unwritten_max) {
+    } else if (budget_.unwritten.value() > kGiveUpTimes * budget_.unwritten_max) {
         give_up("the disk does not keep up");
     } else if (!is_writing_ && next_to_write() != nullptr) {
         is_writing_ = gate_.spawn(write_runs());
@@ -199,7 +199,7 @@ std::string KeptEntries::path_of(std::uint64_t number) const {
 }
 
 KeptEntries::Run* KeptEntries::next_to_write() {
-    if (empty() || budget_.unwritten <= budget_.unwritten_max) {
+    if (empty() || budget_.unwritten.value() <= budget_.unwritten_max) {
         return nullptr;
     }
     Run* const run = find_run(std::max(written_to_ + 1, runs_.front().number));

@@ -28,18 +28,19 @@
 #include "env/env.h"
 #include "raft/log_view.h"
 #include "raft/types.h"
+#include "replication/node_count.h"
 
 namespace kvstore::replication {
 
 // Below the shard's folder.
 [[nodiscard]] std::string kept_folder(ShardId shard);
 
-// The entries that all groups of a core keep together.
+// The entries that all groups of a node keep together.
 struct KeptBudget {
     std::uint64_t bytes_max = UINT64_MAX;      // Thresholds::kept_log_bytes_max
     std::uint64_t unwritten_max = 32U << 20U;  // Thresholds::kept_log_memory_max
-    std::uint64_t bytes = 0;
-    std::uint64_t unwritten = 0;  // of them in no file
+    NodeCount bytes{};
+    NodeCount unwritten{};  // of them in no file
 };
 
 // Lifetime    Owned by its group. stop() before destruction.

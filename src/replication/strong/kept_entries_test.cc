@@ -32,8 +32,8 @@ protected:
     ~KeptEntriesTest() override {
         world_.block_on(machine_, end(kept_.get()));
         kept_.reset();
-        EXPECT_EQ(budget_.bytes, 0U);
-        EXPECT_EQ(budget_.unwritten, 0U);
+        EXPECT_EQ(budget_.bytes.value(), 0U);
+        EXPECT_EQ(budget_.unwritten.value(), 0U);
         set_log_level(LogLevel::kInfo);
     }
     static async::Task<bool> end(KeptEntries* kept) {
@@ -134,7 +134,7 @@ TEST_F(KeptEntriesTest, GivesAllUpAboveItsBoundAndBeginsAnew) {
     push_to(0);
     kept_->push(entry(60, 3, 2 * kSize), Term(3));
     EXPECT_TRUE(kept_->empty());
-    EXPECT_EQ(budget_.bytes, 0U);
+    EXPECT_EQ(budget_.bytes.value(), 0U);
 
     kept_->push(entry(90, 4), Term(3));
     EXPECT_EQ(kept_->first_index(), Index(90));
@@ -173,7 +173,7 @@ TEST_F(KeptEntriesTest, GivesAllUpWhenAFileIsDamagedOrGone) {
 
         EXPECT_TRUE(read_from(11).empty());
         EXPECT_TRUE(kept_->empty());
-        EXPECT_EQ(budget_.bytes, 0U);
+        EXPECT_EQ(budget_.bytes.value(), 0U);
     }
 }
 

@@ -14,6 +14,7 @@
 #include "base/id.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "replication/node_count.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/raft_group.h"
 #include "rpc/transport.h"
@@ -27,7 +28,7 @@ struct RouteShared {
     rpc::Messenger* transport = nullptr;  // null: there are no other nodes
     NodeId self{1};
     Callback<std::vector<NodeId>(ShardId)> locate{};
-    std::size_t bytes = 0;  // of what is on its way to other nodes, or waits for it
+    NodeCount bytes{};  // of what is on its way to other nodes, or waits for it
     std::size_t bytes_max = 0;
 
     // The other nodes with a replica.

@@ -15,6 +15,7 @@
 #include "base/status.h"
 #include "raft/messages.h"
 #include "replication/group.h"
+#include "replication/node_count.h"
 
 namespace kvstore::replication {
 
@@ -26,7 +27,7 @@ namespace kvstore::replication {
 class PendingProposals {
 public:
     // `bytes` counts what is under way in all groups of the core.
-    explicit PendingProposals(std::size_t& bytes) : bytes_(bytes) {}
+    explicit PendingProposals(NodeCount& bytes) : bytes_(bytes) {}
     PendingProposals(const PendingProposals&) = delete;
     PendingProposals& operator=(const PendingProposals&) = delete;
     ~PendingProposals();
@@ -62,7 +63,7 @@ private:
     Pending take_first();
     void leave(const Pending& pending, const Status& why);
 
-    std::size_t& bytes_;
+    NodeCount& bytes_;
     std::deque<Pending> pending_;
     std::size_t gathered_ = 0;  // the last so many have no place yet
 };

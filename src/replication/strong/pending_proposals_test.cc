@@ -28,7 +28,7 @@ protected:
         return pending_.take(Index(index), Term(term));
     }
 
-    std::size_t bytes_ = 0;
+    NodeCount bytes_;
     std::deque<Told> told_;
     PendingProposals pending_{bytes_};
 };
@@ -39,7 +39,7 @@ TEST_F(Pending, EachWaitsForTheEntryAtItsPlace) {
     EXPECT_EQ(take(5, 1), &told_[0]);
     EXPECT_EQ(take(6, 1), &told_[1]);
     EXPECT_TRUE(pending_.empty());
-    EXPECT_EQ(bytes_, 0U);
+    EXPECT_EQ(bytes_.value(), 0U);
 }
 
 TEST_F(Pending, AnEntryOfALaterTermEndsAllThatWereProposedBeforeIt) {

@@ -90,7 +90,7 @@ Status RaftGroup::admit(std::size_t command_size) {
     if (node_ && !node_->is_leader()) {
         return not_leader();
     }
-    if (shared_.proposal_bytes + command_size > shared_.proposal_bytes_max ||
+    if (shared_.proposal_bytes.value() + command_size > shared_.proposal_bytes_max ||
         (shared_.wal != nullptr && shared_.wal->is_backed_up())) {
         return {Code::kOverloaded, "too many writes under way; try again"};
     }

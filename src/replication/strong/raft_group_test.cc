@@ -408,7 +408,7 @@ TEST_F(ReplicationGroup, RefusesMoreThanItMayHoldAndTakesMoreWhenThatIsDone) {
     EXPECT_EQ(told_[2].refusal.code(), Code::kOverloaded);
     EXPECT_EQ(told_[2].refusal.effect(), Effect::kNone);
     wait(told_[1]);
-    EXPECT_EQ(shared_->proposal_bytes, 0U);
+    EXPECT_EQ(shared_->proposal_bytes.value(), 0U);
     EXPECT_TRUE(put("k3", value).is_done());
 }
 
@@ -453,7 +453,7 @@ TEST_F(ReplicationGroup, AfterAFailedWriteItSaysWhatItCannotKnowAndRefusesTheRes
     EXPECT_EQ(later.refusal.code(), Code::kIoError);
     EXPECT_EQ(later.refusal.effect(), Effect::kNone);
     EXPECT_TRUE(group_->can_read_now());
-    EXPECT_EQ(shared_->proposal_bytes, 0U);
+    EXPECT_EQ(shared_->proposal_bytes.value(), 0U);
 }
 
 // What the log had on the device before it failed is still applied and told as done.
@@ -895,7 +895,7 @@ TEST_F(SlowReplicationGroup, AbandonedItFailsWhatIsUnderWayWithUnknownEffect) {
     EXPECT_TRUE(applying.is_over());
     EXPECT_EQ(waiting.failure.code(), Code::kUnavailable);
     EXPECT_EQ(waiting.failure.effect(), Effect::kUnknown);
-    EXPECT_EQ(shared_->proposal_bytes, 0U);
+    EXPECT_EQ(shared_->proposal_bytes.value(), 0U);
     (void)run(wal_->stop());
     group_.reset();
     wal_.reset();

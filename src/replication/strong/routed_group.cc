@@ -229,7 +229,7 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
         return {Code::kUnavailable, "this node has no replica of the shard, and knows no other"};
     }
     const std::size_t size = command.size() + kForwardOverhead;
-    if (shared_.bytes + size > shared_.bytes_max) {
+    if (shared_.bytes.value() + size > shared_.bytes_max) {
         return {Code::kOverloaded, "too many writes wait for other nodes; try again"};
     }
     shared_.bytes += size;
@@ -514,7 +514,7 @@ async::Task<Result<Bytes>> RoutedGroup::ask(Bytes request, AskWhom whom, async::
     if (shared_.transport == nullptr) {
         co_return Status(Code::kUnavailable, "there is no other node to ask");
     }
-    if (shared_.bytes + size > shared_.bytes_max) {
+    if (shared_.bytes.value() + size > shared_.bytes_max) {
         co_return Status(Code::kOverloaded, "too much waits for other nodes; try again");
     }
     if (is_refusing_) {

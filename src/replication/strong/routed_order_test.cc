@@ -38,7 +38,7 @@ protected:
         on_core([this] {
             route_.refuse({Code::kUnavailable, "the server is stopping"});
             EXPECT_TRUE(route_.is_idle());
-            EXPECT_EQ(shared_.bytes, 0U);
+            EXPECT_EQ(shared_.bytes.value(), 0U);
         });
     }
 

@@ -44,6 +44,10 @@ public:
     // Whether no other node has a replica of the shard, as far as is known.
     [[nodiscard]] bool is_only_here(ShardId shard);
 
+    // See NodeCount::share().
+    void share_bytes(std::atomic<std::uint64_t>* sum) {
+        shared_.bytes.share(sum, shared_.bytes_max);
+    }
     void set_ask_server(AskServer* server) { ask_server_ = server; }
     void tick();
     // Refuses what waits, and what comes.

@@ -15,6 +15,7 @@
 namespace kvstore::replication {
 namespace {
 
+constexpr Duration kStreamLook = std::chrono::milliseconds(10);
 constexpr Duration kOpenPatience = std::chrono::seconds(5);
 // Until the receiver has made everything durable and installed it.
 constexpr Duration kInstallPatience = std::chrono::minutes(10);
@@ -71,14 +72,13 @@ async::Task<Status> settle_received_state(env::Disk* disk, ShardId shard) {
     co_return Status();
 }
 
-StateExchange::StateExchange(env::Env& env,
-                             StateOwner& owner,
-                             rpc::Messenger& transport,
-                             NodeId self)
+StateExchange::StateExchange(
+    env::Env& env, StateOwner& owner, rpc::Messenger& transport, NodeId self, NodeSums* sums)
     : env_(env),
       owner_(owner),
       transport_(transport),
       self_(self),
+      node_streams_(sums != nullptr ? sums->state_streams : own_streams_),
       ended_(env.scheduler),
       slots_(env.scheduler, kStreamsMax),
       gate_(env.scheduler) {}
@@ -152,9 +152,11 @@ async::Task<void> StateExchange::send_and_report(ShardId shard, NodeId to) {
     co_await slots_.acquire();
     Sending& sending = sending_.at({shard, to});
     Status sent(Code::kUnavailable, "it was cancelled");
-    if (!sending.is_cancelled) {
+    const bool may_send = co_await take_stream_of_node(&sending);
+    if (may_send) {
         sending.is_running = true;
         sent = co_await send_state_of(shard, to);
+        --node_streams_;
     }
     const bool is_cancelled = sending.is_cancelled;
     slots_.release();
@@ -172,6 +174,19 @@ async::Task<void> StateExchange::send_and_report(ShardId shard, NodeId to) {
         group->on_snapshot_sent(
             to, sent.ok() ? raft::SnapshotOutcome::kArrived : raft::SnapshotOutcome::kFailed);
     }
+}
+
+// It looks again and again, so that a core that stops need not wait for another's stream.
+async::Task<bool> StateExchange::take_stream_of_node(const Sending* sending) {
+    while (!sending->is_cancelled) {
+        std::uint64_t count = node_streams_;
+        if (count >= kStreamsMax) {
+            co_await env_.clock.sleep(kStreamLook);
+        } else if (node_streams_.compare_exchange_strong(count, count + 1)) {
+            co_return true;
+        }
+    }
+    co_return false;
 }
 
 async::Task<Status> StateExchange::send_state_of(ShardId shard, NodeId to) {

@@ -25,6 +25,7 @@
 #include "base/status.h"
 #include "env/env.h"
 #include "replication/host.h"
+#include "replication/node_count.h"
 #include "replication/strong/raft_group.h"
 #include "replication/strong/state_transfer.h"
 #include "rpc/transport.h"
@@ -47,7 +48,9 @@ protected:
 // Runs on   One core.
 class StateExchange {
 public:
-    StateExchange(env::Env& env, StateOwner& owner, rpc::Messenger& transport, NodeId self);
+    // `sums` is null where the node has one core.
+    StateExchange(
+        env::Env& env, StateOwner& owner, rpc::Messenger& transport, NodeId self, NodeSums* sums);
 
     // Streams the shard's state, and tells the group how it went.
     void send(ShardId shard, NodeId to);
@@ -85,6 +88,8 @@ private:
     static constexpr std::size_t kStreamsMax = 2;
 
     async::Task<void> send_and_report(ShardId shard, NodeId to);
+    // Returns: false: `sending` was cancelled before the node had a stream to spare.
+    async::Task<bool> take_stream_of_node(const Sending* sending);
     async::Task<Status> send_state_of(ShardId shard, NodeId to);
     async::Task<Status> send_stream(storage::SnapshotSource* source,
                                     TransferHeader header,
@@ -101,6 +106,8 @@ private:
     StateOwner& owner_;
     rpc::Messenger& transport_;
     NodeId self_;
+    std::atomic<std::uint64_t> own_streams_ = 0;
+    std::atomic<std::uint64_t>& node_streams_;  // that all cores send; own_streams_ on one core
     std::map<std::pair<ShardId, NodeId>, Sending> sending_;
     std::map<ShardId, Receiving> receiving_;
     bool is_stopping_ = false;

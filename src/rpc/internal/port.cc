@@ -117,7 +117,8 @@ public:
     FarOutgoing(const FarOutgoing&) = delete;
     FarOutgoing& operator=(const FarOutgoing&) = delete;
     ~FarOutgoing() override {
-        env_.cores.post(env::kHomeCore, [stream = std::move(stream_)]() mutable { stream.reset(); });
+        env_.cores.post(env::kHomeCore,
+                        [stream = std::move(stream_)]() mutable { stream.reset(); });
     }
 
     async::Task<Status> write(Bytes chunk) override {
@@ -244,7 +245,8 @@ void Port::on_note(ByteView note) {
 }
 
 void Port::on_peer_state(Topic topic, NodeId peer, bool is_connected) {
-    if (const auto known = std::ranges::find(peers_, peer, &PeerStatus::id); known != peers_.end()) {
+    if (const auto known = std::ranges::find(peers_, peer, &PeerStatus::id);
+        known != peers_.end()) {
         known->is_connected = is_connected;
     }
     service(topic).on_peer_state(peer, is_connected);

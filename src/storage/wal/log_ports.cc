@@ -274,7 +274,10 @@ async::Task<Status> LogPorts::Port::stop() {
     is_stopping_ = true;
     members_.clear();
     run_at_turn_end();
-    co_await env::call_on_core(&env_, env::kHomeCore, [] { return true; });
+    const auto arrive = [] {
+        return true;
+    };
+    co_await env::call_on_core(&env_, env::kHomeCore, arrive);  // behind the last batch
     co_return failure_;
 }
 

@@ -99,6 +99,9 @@ struct WalStatistics {
     Sequence last_sequence;
 };
 
+// How many groups one log takes.
+[[nodiscard]] std::size_t wal_groups_max();
+
 class HomeWal;
 
 // The log as one core uses it: the home core the log itself, any other its port (log_ports.h).

@@ -245,8 +245,18 @@ constexpr auto kSections = std::to_array<Section>({
     {"Keyspace", "keyspace", true, add_keyspace},
 });
 
-// Runs on the home core.
-std::string info_text(Hub& hub, const Totals& totals, Arguments arguments) {
+std::string keyspace_section(Hub& hub) {
+    std::string text = "\r\n";  // the end of the title, so that it is never empty
+    Lines lines(text);
+    add_keyspace(hub, Totals(), lines);
+    return text;
+}
+
+// Runs on the home core. `keyspaces` is a keyspace_section() to show, or empty.
+std::string info_text(Hub& hub,
+                      const Totals& totals,
+                      Arguments arguments,
+                      ByteView keyspaces = {}) {
     bool wants_default = arguments.size() == 1;
     bool wants_all = false;
     std::set<std::string> wanted;
@@ -263,6 +273,10 @@ std::string info_text(Hub& hub, const Totals& totals, Arguments arguments) {
             wanted.contains(std::string(section.name))) {
             text += text.empty() ? "# " : "\r\n# ";
             text += section.title;
+            if (section.add == add_keyspace && !keyspaces.empty()) {
+                text += keyspaces;
+                continue;
+            }
             text += "\r\n";
             section.add(hub, totals, lines);
         }
@@ -283,7 +297,7 @@ async::Task<void> info_of_all_cores(AwaitedCall* call) {
         sum.add(other);
     }
     const auto write = [&sum, call] {
-        return info_text(call->hub.home(), sum, call->arguments());
+        return info_text(call->hub.home(), sum, call->arguments(), call->note);
     };
     const std::string text = co_await call->hub.call_at_home(write);
     call->reply.verbatim(text);
@@ -297,7 +311,8 @@ Outcome info_command(Call& call) {
         return Outcome::kNotNow;
     }
     if (!call.hub().is_only()) {
-        return call.await(info_of_all_cores);
+        return call.await(info_of_all_cores,
+                          call.is_in_transaction() ? keyspace_section(call.hub()) : Bytes());
     }
     call.reply().verbatim(info_text(call.hub(), call.hub().totals(), call.arguments()));
     return Outcome::kReplied;

@@ -27,7 +27,12 @@ async::Task<void> watch(AwaitedCall* call) {
             co_return;
         }
         const Revision revision = found->has_value() ? (*found)->record.mod_revision : Revision();
-        call->session()->transaction().watch(call->keyspace, call->arguments()[i], revision);
+        TransactionQueue& queue = call->session()->transaction();
+        if (!queue.watches(*call->keyspace, call->arguments()[i])) {  // else it was counted
+            Statistics& statistics = call->hub.statistics();
+            ++(found->has_value() ? statistics.hits : statistics.misses);
+        }
+        queue.watch(call->keyspace, call->arguments()[i], revision);
     }
     call->reply.ok();
 }

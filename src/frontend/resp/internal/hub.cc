@@ -395,7 +395,8 @@ async::Task<void> Hub::run_transaction_rest(Slot* slot) {
                         .context = context,
                         .owned = {},
                         .reply = ReplyWriter(step.reply, slot->answer.reply.protocol(), this),
-                        .slot = slot});
+                        .slot = slot,
+                        .note = std::move(step.note)});
         call->owned.assign(step.arguments.views());
         co_await step.awaited(call.get());
         slot->transaction->count_reply(step);

@@ -31,6 +31,7 @@ public:
     std::forward_list<Bytes> values;  // that the records show
     std::vector<LoadedRecord> records;
     AwaitedHandler awaited = nullptr;
+    Bytes note;  // for it
     Bytes reply;
     bool is_done = false;
     std::forward_list<Bytes> kept;  // that the operations show

@@ -27,6 +27,10 @@ constexpr std::uint64_t kGrowthBytes = 256U << 10U;
 
 }  // namespace
 
+std::size_t wal_groups_max() {
+    return kGroupCountMax;
+}
+
 Log::Log(Parts parts)
     : env_(parts.env),
       options_(parts.options),
