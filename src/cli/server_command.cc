@@ -177,7 +177,7 @@ Status on_stop_signals(posix::Runtime& runtime, Action action) {
 
 // Errors: kInvalidArgument: the cores would take more than a quarter of the open files.
 Result<std::uint32_t> choose_core_count(const server::Config& config, std::uint64_t files_max) {
-    constexpr std::uint64_t kFilesOfACoreMin = 4 * posix::kDescriptorsOfACore;
+    constexpr std::uint64_t kFilesOfACoreMin = std::uint64_t{4} * posix::kDescriptorsOfACore;
     constexpr std::uint64_t kFilesOfACoreByDefault = 32;
     const std::uint32_t cpus = posix::usable_cpu_count();
     const std::uint32_t cores = config.cores.value_or(static_cast<std::uint32_t>(

@@ -156,8 +156,8 @@ public:
                    replication::KeysRead* read);
     // As count_keys(); nullopt where that has to wait. Only a transaction counts far shards here.
     enum class Counter : std::uint8_t { kCommand, kTransaction };
-    [[nodiscard]] std::optional<std::uint64_t> find_key_count(const Keyspace& keyspace,
-                                                              Counter counter);
+    [[nodiscard]] static std::optional<std::uint64_t> find_key_count(const Keyspace& keyspace,
+                                                                     Counter counter);
 
     // Checks limits and proposes. See Group::propose() for the outcome and the errors; and
     // kMemoryFull: the keyspace is on the memory engine, the operation may add data, and

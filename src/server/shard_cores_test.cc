@@ -223,6 +223,7 @@ TEST_F(ShardsOnCores, ACrashAtAnyChangeOfTheDiskLosesNothingWithAnyNumberOfCores
         start_again(std::array{1U, 2U, 8U, 3U}[change % 4]);
         machine_.crash_at_change(change);
         auto started = world_.try_block_on(machine_, Node::start(&machine_.env(), config_, {}));
+        machine_.crash_at_change(0);
         world_.run_for(milliseconds(1));  // a crash may be due
         if (!started || !machine_.is_up()) {
             sim::bury(std::make_unique<decltype(started)>(std::move(started)));
@@ -230,7 +231,6 @@ TEST_F(ShardsOnCores, ACrashAtAnyChangeOfTheDiskLosesNothingWithAnyNumberOfCores
         }
         ASSERT_TRUE(started->ok()) << started->status().to_string();
         node_ = *std::move(*started);
-        machine_.crash_at_change(0);
         const Client one = client();
         machine_.crash_at_change(change);
         for (std::size_t step = 0; machine_.is_up(); ++step) {
@@ -255,9 +255,13 @@ TEST_F(ShardsOnCores, AStartOnAFullDiskOrOverDamageEndsAllCores) {
     machine_.disk_faults().capacity = 0;
     EXPECT_EQ(start().code(), Code::kDiskFull);
     machine_.disk_faults() = {};
+    world_.crash(machine_, sim::CrashKind::kKill);
     ASSERT_TRUE(machine_.move_path("shards/18/engine", "away").ok());
+    start_again(3);
     EXPECT_EQ(start().code(), Code::kCorruption);
+    world_.crash(machine_, sim::CrashKind::kKill);
     ASSERT_TRUE(machine_.move_path("away", "shards/18/engine").ok());
+    start_again(3);
 
     EXPECT_THAT(ask(start_with_databases()[2], "GET a"), EndsWith(bulk("1")));
 }

@@ -225,6 +225,21 @@ class Cluster(ClusterTestCase):
         self.eventually(shows_all, seconds=90)
         self.assertEqual([node.terminate() for node in nodes], [OK] * 3)
 
+    def test_a_node_sends_two_states_at_a_time_from_all_its_cores(self):
+        (first,) = self.cluster(1, "--cores", "4", "--default-engine", "memory", "--cluster-state-rate", "100000")
+        with first.redis() as redis:
+            for database in range(4):
+                redis.pipeline([("SELECT", database), ("SET", "k", os.urandom(2_000_000))])
+        joined = [self.node(name, "--join", first.peer_address).start() for name in ("n2", "n3")]
+
+        def count_streams():
+            return sum(len(list(node.data_dir.glob("shards/*/incoming"))) for node in joined)
+
+        self.eventually(lambda: count_streams() >= 2)
+        time.sleep(2)
+
+        self.assertEqual(count_streams(), 2)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -18,7 +18,7 @@ struct Item {
     NodeId vote{};
     std::uint32_t data_size = 0;
     std::uint8_t entry_kind = 0;
-    ItemKind kind;
+    ItemKind kind = ItemKind::kEntry;
 };
 
 Status show_item(const Item& item, ByteView data, WalVisitor& visitor) {

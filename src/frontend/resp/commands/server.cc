@@ -215,7 +215,7 @@ Outcome dbsize_command(Call& call) {
     }
     const auto counter =
         call.is_in_transaction() ? kv::Kv::Counter::kTransaction : kv::Kv::Counter::kCommand;
-    const std::optional<std::uint64_t> count = call.kv().find_key_count(*call.keyspace(), counter);
+    const std::optional<std::uint64_t> count = kv::Kv::find_key_count(*call.keyspace(), counter);
     return count ? call.integer(static_cast<std::int64_t>(*count)) : call.await(count_keys);
 }
 
