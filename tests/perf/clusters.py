@@ -106,7 +106,7 @@ class OurNode(Measured):
     def __init__(self, binary, folder, name, peer_port, engine, how):
         any_port = "127.0.0.1:0"
         super().__init__(
-            [binary, "server", "--id", name, "--data-dir", folder / "data", "--http-addr", any_port,
+            [binary, "server", "--cores", "1", "--id", name, "--data-dir", folder / "data", "--http-addr", any_port,
              "--grpc-addr", any_port, "--resp-addr", any_port, "--peer-addr", f"127.0.0.1:{peer_port}",
              "--default-engine", engine, "--durability", "always", "--default-history", "0",
              "--log-level", "warning", *how],
