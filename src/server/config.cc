@@ -505,7 +505,7 @@ const std::array kSettings{
                 return std::to_string(c.wal_segment_bytes);
             }},
     Setting{"cores",
-            "threads that serve clients and shards; all: one for each CPU that the process may use",
+            "threads for clients and shards; all: one for each CPU that the process may use",
             [](C& c, T t) { return set_cores(c.cores, t); },
             [](const C& c) {
                 return c.cores ? std::to_string(*c.cores) : "all";
