@@ -7,6 +7,7 @@
 
 #include "base/landmark.h"
 #include "base/log.h"
+#include "replication/status_tasks.h"
 #include "storage/wal/replay_dealer.h"
 
 namespace kvstore::replication {
@@ -27,14 +28,6 @@ async::Task<Status> check_log_exists(env::Disk* disk) {
     co_return Status(Code::kCorruption,
                      "the write-ahead log (wal/) is missing while there are shards; put it back "
                      "(docs/operate/recovery.md), or restore the data directory from a backup");
-}
-
-async::Task<void> keep_outcome(async::Task<Status> task, Status* outcome) {
-    *outcome = co_await std::move(task);
-}
-
-async::Task<Status> done() {
-    co_return Status();
 }
 
 }  // namespace
@@ -81,7 +74,7 @@ async::Task<Status> HostRecovery::on_all(Step step) {
     std::vector<Status> outcomes(hosts_.size());
     const auto work = [this, &step, &outcomes](env::Env* env) {
         const std::size_t core = env->cores.self().value();
-        return keep_outcome(step(hosts_[core], core), &outcomes[core]);
+        return keep_first_failure(step(hosts_[core], core), &outcomes[core]);
     };
     co_await env::run_on_all_cores(&home_.env_, work);
     const auto failed = std::ranges::find_if_not(outcomes, &Status::ok);
@@ -94,7 +87,7 @@ async::Task<bool> HostRecovery::is_true_of_any(bool (*holds)(const NodeHost& hos
         if (holds(*host)) {
             is_true = true;
         }
-        return done();
+        return do_nothing();
     };
     (void)co_await on_all(ask);
     co_return is_true.load();
@@ -184,7 +177,7 @@ async::Task<Status> HostRecovery::hand_out_log() {
             host->shared_.wal =
                 core == 0 ? home_.home_log_.get() : &home_.log_ports_->of(host->env_.cores.self());
         }
-        return done();
+        return do_nothing();
     };
     co_return co_await on_all(take);
 }

@@ -150,9 +150,7 @@ public:
 private:
     void pass_on(NodeId from, env::CoreId core, const Bytes& note) {
         if (core == env::kHomeCore) {
-            auto owner = std::make_shared<const Bytes>(note, sizeof(Envelope));
-            const ByteView bytes = *owner;
-            home_->on_messages(from, {.owner = std::move(owner), .bytes = bytes});
+            home_->on_messages(from, internal::copy_of(ByteView(note).substr(sizeof(Envelope))));
             return;
         }
         // Messages may be lost, and those for a core that does not keep up are.

@@ -37,6 +37,10 @@ public:
     void remove(ShardId shard);
 
     [[nodiscard]] std::optional<env::CoreId> find(ShardId shard) const;
+    // Home answers for a shard that has no core.
+    [[nodiscard]] env::CoreId core_of(ShardId shard) const {
+        return find(shard).value_or(env::kHomeCore);
+    }
     // Whether any shard lives on another core than home.
     [[nodiscard]] bool is_spread() const { return far_count_ > 0; }
 

@@ -11,17 +11,17 @@ env::CoreId ShardSorter::core_of_call(ByteView request) {
         return env::kHomeCore;
     }
     const Result<ForwardRequest> forward = decode_forward_request(request);
-    return forward.ok() ? core_of(forward->shard) : env::kHomeCore;
+    return forward.ok() ? placement_.core_of(forward->shard) : env::kHomeCore;
 }
 
 env::CoreId ShardSorter::core_of_stream(ByteView header) {
     const Result<TransferHeader> transfer = decode_transfer_header(header);
-    return transfer.ok() ? core_of(transfer->shard.id) : env::kHomeCore;
+    return transfer.ok() ? placement_.core_of(transfer->shard.id) : env::kHomeCore;
 }
 
 bool ShardSorter::slice(ByteView messages, TakeSlice& take) {
     const auto sort = [this, &take](GroupId group, ByteView message) {
-        take(core_of(ShardId(group.value())), message);
+        take(placement_.core_of(ShardId(group.value())), message);
     };
     return placement_.is_spread() && wire::slice_raft_messages(messages, sort).ok();
 }

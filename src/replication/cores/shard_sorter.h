@@ -20,10 +20,6 @@ public:
     bool slice(ByteView messages, TakeSlice& take) override;
 
 private:
-    [[nodiscard]] env::CoreId core_of(ShardId shard) const {
-        return placement_.find(shard).value_or(env::kHomeCore);
-    }
-
     const Placement& placement_;
 };
 

@@ -27,7 +27,7 @@ std::vector<T> with_reported(std::vector<T> all,
 }  // namespace
 
 ReplicaStanding SpreadHost::standing(ShardId shard) {
-    const env::CoreId core = core_of(shard);
+    const env::CoreId core = placement_.core_of(shard);
     if (core == env::kHomeCore) {
         return home().standing(shard);
     }

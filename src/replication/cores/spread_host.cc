@@ -5,6 +5,7 @@
 
 #include "cluster/records.h"
 #include "replication/node_recovery.h"
+#include "replication/status_tasks.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
@@ -37,21 +38,10 @@ async::Task<Status> status_of(async::Task<Result<Group*>> task) {
     co_return group.status();
 }
 
-async::Task<Status> nothing() {
-    co_return Status();
-}
-
 template <typename T>
 async::Task<Status> keep_in(T* result, async::Task<T> task) {
     *result = co_await std::move(task);
     co_return Status();
-}
-
-async::Task<void> keep_first_failure(async::Task<Status> task, Status* first) {
-    const Status outcome = co_await std::move(task);
-    if (first->ok()) {
-        *first = outcome;
-    }
 }
 
 }  // namespace
@@ -205,10 +195,11 @@ void SpreadHost::tell_of_node(void (NodeHost::*told)(NodeId), NodeId peer) {
 }
 
 bool SpreadHost::shorten_log_of(ShardId shard, bool is_very_long) {
-    if (core_of(shard) == env::kHomeCore) {
+    if (placement_.core_of(shard) == env::kHomeCore) {
         return false;
     }
-    tell(core_of(shard), [=](Core& there) { there.host.shorten_log_of(shard, is_very_long); });
+    tell(placement_.core_of(shard),
+         [=](Core& there) { there.host.shorten_log_of(shard, is_very_long); });
     return true;
 }
 
@@ -224,7 +215,8 @@ async::Task<Status> SpreadHost::recover() {
     for (const std::unique_ptr<Core>& core : cores_) {
         hosts.push_back(&core->host);
     }
-    HostRecovery recovery(std::move(hosts), [this](ShardId shard) { return core_of(shard); });
+    HostRecovery recovery(std::move(hosts),
+                          [this](ShardId shard) { return placement_.core_of(shard); });
     KVSTORE_CO_TRY_OK(co_await recovery.run(std::move(folders)));
     // Those of which only the log knew.
     for (const DamagedReplica& replica : home().damaged()) {
@@ -377,27 +369,29 @@ async::Task<Status> SpreadHost::drop_shard(ShardId shard) {
 
 async::Task<std::optional<std::vector<MemberProgress>>> SpreadHost::progress(ShardId shard) {
     std::optional<std::vector<MemberProgress>> members;
-    (void)co_await run_on(core_of(shard), keep_in(&members, host_of(shard).progress(shard)));
+    (void)co_await run_on(placement_.core_of(shard),
+                          keep_in(&members, host_of(shard).progress(shard)));
     co_return members;
 }
 
 async::Task<void> SpreadHost::pause(ShardId shard) {
-    (void)co_await run_on(core_of(shard), status_of(host_of(shard).pause(shard)));
+    (void)co_await run_on(placement_.core_of(shard), status_of(host_of(shard).pause(shard)));
 }
 
 async::Task<void> SpreadHost::resume(ShardId shard) {
-    (void)co_await run_on(core_of(shard), status_of(host_of(shard).resume(shard)));
+    (void)co_await run_on(placement_.core_of(shard), status_of(host_of(shard).resume(shard)));
 }
 
 async::Task<Status> SpreadHost::act(cluster::ActionKind kind,
                                     ShardId shard,
                                     NodeId node,
                                     async::Deadline deadline) {
-    return run_on(core_of(shard), host_of(shard).actor().act(kind, shard, node, deadline));
+    return run_on(placement_.core_of(shard),
+                  host_of(shard).actor().act(kind, shard, node, deadline));
 }
 
 async::Task<Status> SpreadHost::persist_shard(ShardId shard) {
-    return run_on(core_of(shard), host_of(shard).persist_shard(shard));
+    return run_on(placement_.core_of(shard), host_of(shard).persist_shard(shard));
 }
 
 async::Task<Status> SpreadHost::persist_all() {
@@ -426,7 +420,7 @@ async::Task<void> SpreadHost::refresh() {
     Status ignored;
     for (std::uint32_t core = 1; core < cores_.size(); ++core) {
         if (!reports_[core].replicas.empty()) {
-            all.spawn(keep_first_failure(run_on(env::CoreId(core), nothing()), &ignored));
+            all.spawn(keep_first_failure(run_on(env::CoreId(core), do_nothing()), &ignored));
         }
     }
     co_await all.close();

@@ -124,12 +124,9 @@ private:
     bool shorten_log_of(ShardId shard, bool is_very_long) override;
 
     [[nodiscard]] NodeHost& home() const { return cores_.front()->host; }
-    [[nodiscard]] env::CoreId core_of(ShardId shard) const {
-        return placement_.find(shard).value_or(env::kHomeCore);
-    }
     // The host of a shard's core. Only a coroutine of it may be called, to be given to run_on().
     [[nodiscard]] NodeHost& host_of(ShardId shard) const {
-        return cores_[core_of(shard).value()]->host;
+        return cores_[placement_.core_of(shard).value()]->host;
     }
     async::Task<void> deal(const ShardFolders* folders);
     Entry& open(ShardId shard, bool has_replica);

@@ -15,12 +15,6 @@ namespace {
 // A note is sent once it is this long, and its memory is kept up to twice as much.
 constexpr std::size_t kNoteBytes = 256U << 10U;
 
-Received copy_of(ByteView bytes) {
-    auto owner = std::make_shared<const Bytes>(bytes);
-    const ByteView view = *owner;
-    return {.owner = std::move(owner), .bytes = view};
-}
-
 // A call to a peer. Owns itself until home replies.
 class OutgoingCall final : public env::CoreCaller {
 public:
@@ -137,6 +131,12 @@ private:
 };
 
 }  // namespace
+
+Received copy_of(ByteView bytes) {
+    auto owner = std::make_shared<const Bytes>(bytes);
+    const ByteView view = *owner;
+    return {.owner = std::move(owner), .bytes = view};
+}
 
 void reply_with_answer(env::CoreLink& link, const env::ReplyPath& path, ByteView answer) {
     link.reply(path, Bytes(1, '\0').append(answer));

@@ -24,6 +24,8 @@ struct Envelope {
     Topic topic = 0;
 };
 
+[[nodiscard]] Received copy_of(ByteView bytes);
+
 // Sends the outcome of a call back to the core that relayed it.
 void reply_with_answer(env::CoreLink& link, const env::ReplyPath& path, ByteView answer);
 void reply_with_failure(env::CoreLink& link, const env::ReplyPath& path, const Status& why);

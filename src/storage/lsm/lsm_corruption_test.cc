@@ -53,6 +53,18 @@ protected:
         ASSERT_GE(tables_.size(), 3U);
     }
 
+    // Each has its own record in the manifest.
+    void make_two_tables() {
+        open();
+        for (std::uint64_t applied = 1; applied <= 2; ++applied) {
+            engine().put(Table::kCurrent, key_of(applied), "value");
+            commit(applied);
+            persist();
+        }
+        close();
+        std::filesystem::copy(directory(), spare_);
+    }
+
     void restore() {
         std::filesystem::remove_all(directory());
         std::filesystem::copy(spare_, directory());
@@ -240,14 +252,7 @@ TEST_F(LsmCorruptionTest, ATableCutShortIsToldAtOpen) {
 // RocksDB takes some damaged headers for the manifest's end, opens an older state, and removes the
 // tables of the newer one.
 TEST_F(LsmCorruptionTest, ADamagedHeaderInTheManifestIsToldAndCostsNoTable) {
-    open();
-    for (std::uint64_t applied = 1; applied <= 2; ++applied) {
-        engine().put(Table::kCurrent, key_of(applied), "value");
-        commit(applied);
-        persist();
-    }
-    close();
-    std::filesystem::copy(directory(), spare_);
+    make_two_tables();
     const auto manifest = files("MANIFEST").back();
     std::ifstream whole(spare_ / manifest.filename(), std::ios::binary);
     const Bytes bytes(std::istreambuf_iterator<char>(whole), {});
@@ -291,14 +296,7 @@ TEST_F(LsmCorruptionTest, AManifestWhoseLastWriteWasTornOpens) {
 }
 
 TEST_F(LsmCorruptionTest, AManifestThatWasCutAfterAPersistIsToldAndCostsNoTable) {
-    open();
-    for (std::uint64_t applied = 1; applied <= 2; ++applied) {
-        engine().put(Table::kCurrent, key_of(applied), "value");
-        commit(applied);
-        persist();
-    }
-    close();
-    std::filesystem::copy(directory(), spare_);
+    make_two_tables();
     const auto manifest = files("MANIFEST").back();
 
     for (std::uint64_t size = std::filesystem::file_size(manifest); size-- > 0 && !HasFailure();) {
