@@ -124,6 +124,19 @@ protected:
     MemberWorld world_{1};
 };
 
+TEST_F(ClusterUpgrade, IsEndedOnceSomeReplicaOfEachShardHasRisen) {
+    for (std::uint64_t number = 1; number <= 3; ++number) {
+        run_newer(number);
+        world_.truth.levels[world_.id(number)] = {{kSystemShardId, kFirstLevel},
+                                                  {ShardId(999), kFirstLevel}};  // dropped
+    }
+
+    EXPECT_EQ(end()->shards_below, 1U);
+    world_.truth.levels[world_.id(3)].front().level = kNewestLevel;
+
+    EXPECT_TRUE(look().is_ended());
+}
+
 TEST_F(ClusterUpgrade, EndsOnlyWhenEveryMemberRunsTheNewVersion) {
     run_newer(1);
     run_newer(2);

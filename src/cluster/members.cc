@@ -156,7 +156,7 @@ async::Task<Result<Program>> Members::own_program(Level rise_to) {
         const Status risen = co_await parts_.rise(rise_to);
         KVSTORE_CO_TRY_OK(risen);
     }
-    program.shards_below = parts_.actor.shards_below(parts_.directory.view()->level()).size();
+    program.replicas = parts_.actor.levels();
     co_return program;
 }
 

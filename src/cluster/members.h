@@ -49,8 +49,7 @@ struct NodeFacts {
 struct Program {
     Level newest = kFirstLevel;  // that it understands
     std::string version;
-    // How many of the shards that the node leads have not risen to the cluster's level.
-    std::uint64_t shards_below = 0;
+    std::vector<ReplicaLevel> replicas{};
 
     friend bool operator==(const Program&, const Program&) = default;
 };

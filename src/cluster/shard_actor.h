@@ -23,6 +23,14 @@ struct LedShard {
     bool is_changing = false;       // a change of members or a transfer is under way
 };
 
+// The level that a replica has applied.
+struct ReplicaLevel {
+    ShardId shard;
+    Level level;
+
+    friend bool operator==(const ReplicaLevel&, const ReplicaLevel&) = default;
+};
+
 // What a node says of its shards.
 struct ShardReport {
     std::vector<LedShard> led;
@@ -42,8 +50,8 @@ public:
     // The shards whose replica on this node is damaged, rising.
     [[nodiscard]] virtual std::vector<ShardId> damaged_shards() const = 0;
     [[nodiscard]] virtual DiskState disk() const = 0;
-    // Those of led_shards() that have not risen to `level` yet, rising.
-    [[nodiscard]] virtual std::vector<ShardId> shards_below(Level level) const = 0;
+    // Of every replica on this node, by shard.
+    [[nodiscard]] virtual std::vector<ReplicaLevel> levels() const = 0;
     // Carries one change of the members of a shard out, or a transfer of its leadership, where this
     // node leads it. kAddLearner on a learner, kRemove* on no member, kPromoteLearner on a voter,
     // kTransferLeader to this node: nothing is to be done.

@@ -5,6 +5,7 @@
 // wherever a shard has what the level brings, no older program can meet it. Whatever is cut short
 // may be asked again.
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -37,6 +38,21 @@ std::string hindrance_of(const MemberProgram& member, Level next) {
                ": it understands levels up to " + std::to_string(member.program.newest.value());
     }
     return {};
+}
+
+// A shard has risen once any replica shows it. Leaders would not do: one may move between two
+// questions, and a shard may have none.
+std::uint64_t count_shards_below(const std::vector<MemberProgram>& members,
+                                 const ClusterView& view) {
+    std::map<ShardId, Level> highest;
+    for (const MemberProgram& member : members) {
+        for (const ReplicaLevel& replica : member.program.replicas) {
+            highest[replica.shard] = std::max(highest[replica.shard], replica.level);
+        }
+    }
+    return static_cast<std::uint64_t>(std::ranges::count_if(highest, [&view](const auto& shard) {
+        return shard.second < view.level() && view.map->find(shard.first) != nullptr;
+    }));
 }
 
 // Whether it may be otherwise in a moment.
@@ -74,10 +90,10 @@ public:
             if (is_member(record.state)) {
                 MemberProgram member = co_await ask(record);
                 found_.next = std::max(found_.next, member.program.newest);
-                found_.shards_below += member.program.shards_below;
                 found_.members.push_back(std::move(member));
             }
         }
+        found_.shards_below = count_shards_below(found_.members, *view_);
         std::ranges::sort(
             found_.members, {}, [](const MemberProgram& member) { return member.record.id; });
         for (const MemberProgram& member : found_.members) {

@@ -130,15 +130,14 @@ std::vector<ShardId> HostShardActor::damaged_shards() const {
     return shards;
 }
 
-std::vector<ShardId> HostShardActor::shards_below(Level level) const {
-    std::vector<ShardId> shards;
+std::vector<cluster::ReplicaLevel> HostShardActor::levels() const {
+    std::vector<cluster::ReplicaLevel> levels;
     for (const ShardDescription& description : host_.shards()) {
-        RaftGroup* const group = host_.find_raft_group(description.id);
-        if (group != nullptr && group->is_leader() && !group->shard().allows(level)) {
-            shards.push_back(description.id);
+        if (RaftGroup* const group = host_.find_raft_group(description.id)) {
+            levels.push_back({.shard = description.id, .level = group->shard().state().level});
         }
     }
-    return shards;
+    return levels;
 }
 
 cluster::DiskState HostShardActor::disk() const {

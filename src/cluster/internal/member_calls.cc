@@ -348,7 +348,11 @@ Bytes encode_program(const Program& program) {
     Bytes to;
     put_varint(to, program.newest.value());
     put_length_prefixed(to, program.version);
-    put_varint(to, program.shards_below);
+    put_varint(to, program.replicas.size());
+    for (const ReplicaLevel& replica : program.replicas) {
+        put_varint(to, replica.shard.value());
+        put_varint(to, replica.level.value());
+    }
     return to;
 }
 
@@ -357,7 +361,10 @@ Result<Program> decode_program(ByteView bytes) {
     Program program;
     program.newest = read_level(decoder);
     program.version = decoder.length_prefixed();
-    program.shards_below = decoder.varint();
+    for (std::uint64_t left = decoder.varint(); left > 0 && decoder.ok(); --left) {
+        const ShardId shard(decoder.varint());
+        program.replicas.push_back({.shard = shard, .level = read_level(decoder)});
+    }
     if (!decoder.ok() || program.newest < kFirstLevel) {
         return corrupt(decoder.ok() ? "a program that understands nothing" : "cut short");
     }

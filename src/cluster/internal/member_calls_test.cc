@@ -158,10 +158,11 @@ TEST(MemberCalls, DamagedAnswersAreCorrupt) {
 }
 
 TEST(MemberCalls, AProgramReadsTheSameAndMayHaveMoreBehindIt) {
-    const Program program{.newest = Level(2), .version = "0.1.0", .shards_below = 300};
+    const Program program{
+        .newest = Level(2), .version = "0.1.0", .replicas = {{ShardId(300), Level(1)}}};
     const Bytes bytes = encode_program(program);
 
-    EXPECT_EQ(bytes, Bytes("\x02\x05") + "0.1.0" + "\xac\x02");
+    EXPECT_EQ(bytes, Bytes("\x02\x05") + "0.1.0" + "\x01\xac\x02\x01");
     EXPECT_EQ(*decode_program(bytes), program);
     EXPECT_EQ(*decode_program(bytes + "of a later version"), program);
     for (std::size_t size = 0; size < bytes.size(); ++size) {

@@ -230,7 +230,7 @@ TEST_F(RestCluster, ShowsAndEndsAnUpgrade) {
     upgrade.next = Level(2);
     upgrade.members.resize(2);
     upgrade.members[0].record.name = "n1";
-    upgrade.members[0].program = {.newest = Level(2), .version = "1.2", .shards_below = 0};
+    upgrade.members[0].program = {.newest = Level(2), .version = "1.2"};
     upgrade.members[1].record.name = "n2";
     upgrade.members[1].trouble = Status(Code::kUnavailable, "refused");
     upgrade.hindrances = {"n2 does not answer"};

@@ -103,12 +103,12 @@ std::vector<ShardId> SpreadHost::damaged_shards() const {
     return shards;
 }
 
-std::vector<ShardId> SpreadHost::shards_below(Level level) const {
-    const auto take = [level](const ReplicaReport& replica) {
-        const bool is_below = replica.standing.is_leader && replica.statistics.state.level < level;
-        return is_below ? std::optional(replica.statistics.description.id) : std::nullopt;
+std::vector<cluster::ReplicaLevel> SpreadHost::levels() const {
+    const auto take = [](const ReplicaReport& replica) {
+        return cluster::ReplicaLevel{.shard = replica.statistics.description.id,
+                                     .level = replica.statistics.state.level};
     };
-    return with_reported(home().actor().shards_below(level), reports_, take, std::identity());
+    return with_reported(home().actor().levels(), reports_, take, &cluster::ReplicaLevel::shard);
 }
 
 cluster::DiskState SpreadHost::disk() const {

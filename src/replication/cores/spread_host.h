@@ -114,7 +114,7 @@ private:
     [[nodiscard]] std::vector<cluster::LedShard> led_shards() const override;
     [[nodiscard]] std::vector<ShardId> damaged_shards() const override;
     [[nodiscard]] cluster::DiskState disk() const override;
-    [[nodiscard]] std::vector<ShardId> shards_below(Level level) const override;
+    [[nodiscard]] std::vector<cluster::ReplicaLevel> levels() const override;
     async::Task<Status> act(cluster::ActionKind kind,
                             ShardId shard,
                             NodeId node,
