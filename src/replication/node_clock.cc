@@ -68,7 +68,8 @@ NodeClock::Offset NodeClock::earliest_offset(MonotonicTime at) const {
 
 std::uint64_t NodeClock::earliest_ms() const {
     if (!knows_date()) {
-        return 0;
+        // Home may have heard a clock since the last copy.
+        return is_copy_ && shared_ != nullptr ? shared_->earliest_ms(counted()) : 0;
     }
     const MonotonicTime at = counted();
     return date(at, earliest_.believed(earliest_offset(at)));
@@ -80,8 +81,12 @@ void NodeClock::look() {
     if (knows_date()) {
         earliest_.look(earliest_offset(at), at);
     }
+    publish_date();
+}
+
+void NodeClock::publish_date() {
     if (shared_ != nullptr) {
-        shared_->set_date(wall_ms(), at);
+        shared_->set_date(wall_ms(), earliest_ms(), counted());
     }
 }
 
@@ -89,6 +94,7 @@ void NodeClock::follow(const NodeClock& copy) {
     const env::Clock* const own = clock_;
     *this = copy;
     clock_ = own;
+    is_copy_ = true;
 }
 
 std::int64_t NodeClock::distance_ms() const {

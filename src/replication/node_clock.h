@@ -71,6 +71,8 @@ public:
     }
     // Marks the moments that it counts in `shared` from now on, and sets its date with each look().
     void publish_to(SharedClock* shared) { shared_ = shared; }
+    // Sets that date at once.
+    void publish_date();
     // Takes over what the home core's clock knows, from a copy of it. Such a clock needs no look().
     void follow(const NodeClock& copy);
 
@@ -150,6 +152,7 @@ private:
     mutable MonotonicTime marked_;  // spares a shared cache line the calls of one turn
     std::map<NodeId, Peer> peers_;  // that were heard
     bool has_others_ = false;
+    bool is_copy_ = false;  // of the home core's
     SlowOffset wall_;
     SlowOffset earliest_;
     // The middle of all clocks lies between these two of the others, wherever the own one stands.

@@ -223,5 +223,20 @@ TEST_F(KnownClocks, SomebodyIsAlwaysRight) {
     }
 }
 
+TEST_F(KnownClocks, ACopyKnowsTheDateAsSoonAsTheHomeCoreDoes) {
+    SharedClock shared;
+    clock_.publish_to(&shared);
+    clock_.expect_peers();
+    clock_.look();
+    NodeClock copy(machine_.env().clock);
+    copy.follow(clock_);
+    ASSERT_EQ(copy.earliest_ms(), 0U);
+
+    hear(2, -seconds(5));
+    clock_.publish_date();
+
+    EXPECT_EQ(copy.earliest_ms(), static_cast<std::uint64_t>(truth_ms() - 5'000));
+}
+
 }  // namespace
 }  // namespace kvstore::replication

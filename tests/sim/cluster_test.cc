@@ -169,6 +169,9 @@ TEST_F(SimulatedCluster, SeedsThatOnceFailedHold) {
                                      820'009'395U}) {
         EXPECT_EQ(simulation::run(seed, workload("short")).violation, "") << seed;
     }
+    simulation::Options on_two_cores = workload("short");
+    on_two_cores.cores_min = 2;
+    EXPECT_EQ(simulation::run(92'001'923, on_two_cores).violation, "");
     EXPECT_EQ(simulation::run(811'001'279, workload("ci")).violation, "");
     EXPECT_EQ(simulation::run(331'768'229'751, workload("ci")).violation, "");
 }

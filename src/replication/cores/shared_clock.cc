@@ -35,8 +35,19 @@ std::uint64_t SharedClock::lag_ms(const env::Clock& own) const {
     return static_cast<std::uint64_t>(lag.count());
 }
 
-void SharedClock::set_date(std::uint64_t wall_ms, MonotonicTime counted) {
+std::uint64_t SharedClock::earliest_ms(MonotonicTime counted) const {
+    const std::int64_t offset = earliest_offset_ms_;
+    return offset == kUnknown
+               ? 0
+               : static_cast<std::uint64_t>(std::max<std::int64_t>(whole_ms(counted) + offset, 0));
+}
+
+void SharedClock::set_date(std::uint64_t wall_ms,
+                           std::uint64_t earliest_ms,
+                           MonotonicTime counted) {
     offset_ms_ = static_cast<std::int64_t>(wall_ms) - whole_ms(counted);
+    earliest_offset_ms_ =
+        earliest_ms == 0 ? kUnknown : static_cast<std::int64_t>(earliest_ms) - whole_ms(counted);
 }
 
 }  // namespace kvstore::replication

@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <limits>
 
 #include "base/time.h"
 #include "env/clock.h"
@@ -19,6 +20,8 @@ public:
     // As NodeClock::counted() and NodeClock::wall_ms().
     [[nodiscard]] MonotonicTime counted(const env::Clock& own) const;
     [[nodiscard]] std::uint64_t wall_ms(const env::Clock& own) const;
+    // As NodeClock::earliest_ms() on the home core, at the moment `counted`.
+    [[nodiscard]] std::uint64_t earliest_ms(MonotonicTime counted) const;
     // How far `own` is behind the mark. Rounded up, so that no key shows more time left than it was
     // given.
     [[nodiscard]] std::uint64_t lag_ms(const env::Clock& own) const;
@@ -28,12 +31,15 @@ public:
         while (counted > marked && !mark_.compare_exchange_weak(marked, counted)) {
         }
     }
-    // The node's date is `wall_ms` at the moment `counted`.
-    void set_date(std::uint64_t wall_ms, MonotonicTime counted);
+    // The node's date is `wall_ms` at the moment `counted`, and no earlier than `earliest_ms`.
+    void set_date(std::uint64_t wall_ms, std::uint64_t earliest_ms, MonotonicTime counted);
 
 private:
+    static constexpr std::int64_t kUnknown = std::numeric_limits<std::int64_t>::min();
+
     alignas(64) std::atomic<MonotonicTime> mark_;
     std::atomic<std::int64_t> offset_ms_ = 0;  // of the date, ahead of counted time
+    std::atomic<std::int64_t> earliest_offset_ms_ = kUnknown;
 };
 
 }  // namespace kvstore::replication

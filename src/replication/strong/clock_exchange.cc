@@ -119,6 +119,7 @@ void ClockExchange::on_answer(NodeId peer, MonotonicTime asked, ByteView answer)
     if (shares_doubt) {
         clock_.share_doubt(told->wall_ms - told->doubted_ms, asked + half);
     }
+    clock_.publish_date();
 }
 
 void ClockExchange::on_failed(NodeId peer, const Status& why) {
