@@ -11,6 +11,8 @@
 
 #include "base/planted_bug.h"
 #include "replication/cores/shard_server.h"
+#include "replication/status_tasks.h"
+#include "replication/strong/raft_group.h"
 #include "replication/testing/host_fixture.h"
 
 namespace kvstore::replication {
@@ -223,6 +225,31 @@ TEST_F(ForeignShard, AReadInTurnWaitsForEarlierCommandsAlsoBehindOneThatWasRefus
 
     EXPECT_EQ(refused.failure.effect(), Effect::kNone);
     EXPECT_FALSE(refused.failure.ok());
+    EXPECT_EQ(between.text, "first");
+}
+
+TEST_F(ForeignShard, AReadInTurnKeepsItWhenTheShardGainsALearnerMeanwhile) {
+    const std::vector<ByteView> keys{"x"};
+    testing::Told& first = told_.emplace_back();
+    testing::Told& later = told_.emplace_back();
+    KeysTold between;
+    raft::ConfChange change;
+    change.steps.push_back({.operation = raft::ConfOperation::kAddLearner, .node = NodeId(2)});
+    async::Gate changing(machine_.env().scheduler);
+    Status changed;
+
+    on_core([&] {
+        EXPECT_TRUE(foreign_->propose(put_of("x", "first"), &first).ok());
+        EXPECT_TRUE(foreign_->send_read(keys, ReadOrder::kInTurn, &between));
+        EXPECT_TRUE(foreign_->propose(put_of("x", "later"), &later).ok());
+        changing.spawn(keep_first_failure(
+            host_->find_raft_group(ShardId(7))->change_membership(change), &changed));
+    });
+    wait(later);
+    run(changing.close());
+
+    EXPECT_TRUE(changed.ok());
+    EXPECT_FALSE(foreign_->can_read_now());
     EXPECT_EQ(between.text, "first");
 }
 

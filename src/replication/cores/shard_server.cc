@@ -26,6 +26,19 @@ struct ShardServer::Queue {
     Served* shard = nullptr;
     Visit* first = nullptr;
     Visit* last = nullptr;
+    Revision answered{};  // the highest of the outcomes so far
+
+    // Whether a read that has left the queue sees all commands before it and none behind it, in a
+    // replica that has gained company since the read was sent.
+    //
+    // The sender saw can_read_now() after the read began, so the replica is fresh enough. But a
+    // command that was forwarded to a new leader is answered before or after it is applied here.
+    [[nodiscard]] bool shows_its_turn(Group& group) const {
+        if (!group.has_replica() || !group.health().ok() || group.facts().is_closed()) {
+            return false;
+        }
+        return first == nullptr ? group.revision() >= answered : group.revision() == answered;
+    }
 };
 
 struct ShardServer::Served {
@@ -62,6 +75,7 @@ public:
         put_fixed(bytes, counts);
     }
     void on_command(const mvcc::CommandResult& result) override {
+        queue->answered = std::max(queue->answered, result.revision);
         if (lacking_bytes > 0) {
             on_failed(server_.lack_of_room(lacking_bytes).with_unknown_effect());
             return;
@@ -163,13 +177,13 @@ void ShardServer::on_call(ByteView request, const env::ReplyPath& path) {
     Group* const group = served != nullptr ? served->group : nullptr;
     Queue* const queue = group != nullptr ? &served->queues[path.core.value()] : nullptr;
     if (head.kind == CallKind::kReadAtOnce) {
-        read(group, ReadOrder::kAtOnce, call, path);
+        read(group, /*turn=*/nullptr, call, path);
     } else if (head.kind == CallKind::kReadInTurn && queue != nullptr && queue->first != nullptr) {
         Visit& visit = push(*queue, path);
         visit.state = Visit::State::kRead;
         visit.bytes = call.rest();
     } else if (head.kind == CallKind::kReadInTurn) {
-        read(group, ReadOrder::kInTurn, call, path);
+        read(group, queue, call, path);
     } else if (queue != nullptr) {
         propose(*queue, head.kind, call, path);
     } else {
@@ -197,8 +211,9 @@ void ShardServer::propose(Queue& queue, CallKind kind, Decoder call, const env::
     }
 }
 
-void ShardServer::read(Group* group, ReadOrder order, Decoder keys, const env::ReplyPath& path) {
-    bool is_found = group != nullptr && group->can_read_now();
+void ShardServer::read(Group* group, const Queue* turn, Decoder keys, const env::ReplyPath& path) {
+    bool is_found = group != nullptr &&
+                    (group->can_read_now() || (turn != nullptr && turn->shows_its_turn(*group)));
     const std::uint64_t now_ms = is_found ? group->now_ms() : 0;
     std::size_t lacking_bytes = 0;
     put_fixed(reply_, ReplyItem::kRecords);
@@ -217,7 +232,7 @@ void ShardServer::read(Group* group, ReadOrder order, Decoder keys, const env::R
     }
     // A read that is tried again has lost its turn, and may see later commands.
     const bool has_lost_turn =
-        !is_found && order == ReadOrder::kInTurn && group != nullptr && group->health().ok();
+        !is_found && turn != nullptr && group != nullptr && group->health().ok();
     if (has_lost_turn && lacking_bytes > 0) {
         put_failure(reply_, lack_of_room(lacking_bytes));
     } else if (has_lost_turn) {
@@ -249,7 +264,7 @@ void ShardServer::drain(Queue& queue) {
     while (queue.first != nullptr && queue.first->state != Visit::State::kProposed) {
         std::unique_ptr<Visit> visit(std::exchange(queue.first, queue.first->next));
         if (visit->state == Visit::State::kRead) {
-            read(queue.shard->group, ReadOrder::kInTurn, Decoder(visit->bytes), visit->path);
+            read(queue.shard->group, &queue, Decoder(visit->bytes), visit->path);
             visit->bytes.clear();
         }
         if (spare_.size() < kSpareVisitsMax && visit->bytes.capacity() <= kSpareVisitBytesMax) {

@@ -48,7 +48,8 @@ private:
     void on_call_ahead(ByteView request) override;
     void on_call(ByteView request, const env::ReplyPath& path) override;
     void propose(Queue& queue, CallKind kind, Decoder call, const env::ReplyPath& path);
-    void read(Group* group, ReadOrder order, Decoder keys, const env::ReplyPath& path);
+    // `turn`: the queue in whose order it stands; null: in none.
+    void read(Group* group, const Queue* turn, Decoder keys, const env::ReplyPath& path);
     Visit& push(Queue& queue, const env::ReplyPath& path);
     void drain(Queue& queue);
     void send(const env::ReplyPath& path, Bytes& reply);
