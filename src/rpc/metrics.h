@@ -19,7 +19,8 @@ struct Instruments {
 
     metrics::Counter& messages_dropped = registry.add_counter(
         "kvstore_rpc_messages_dropped_total",
-        "Runs of messages to a peer that could not be reached or did not keep up.");
+        "Runs of messages to a peer that could not be reached, or to a peer or core that did not "
+        "keep up.");
     metrics::Counter& frames_sent =
         registry.add_counter("kvstore_rpc_frames_sent_total", "Frames sent to other nodes.");
     metrics::Counter& frames_received = registry.add_counter(

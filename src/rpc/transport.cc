@@ -7,6 +7,7 @@
 
 #include "async/sync.h"
 #include "base/assert.h"
+#include "rpc/internal/answer_shot.h"
 #include "rpc/internal/call_table.h"
 #include "rpc/internal/hub.h"
 #include "rpc/internal/link.h"
@@ -55,18 +56,6 @@ using internal::Peer;
 Status no_such_peer(NodeId peer) {
     return {Code::kUnavailable, "no address of node " + std::to_string(peer.value()) + " is known"};
 }
-
-// The answer to a call, for the coroutine in whose frame this stands.
-class AnswerShot final : public CallSink {
-public:
-    explicit AnswerShot(async::Scheduler& scheduler) : shot_(scheduler) {}
-    void on_answer(Received answer) override { shot_.set(std::move(answer)); }
-    void on_failed(const Status& why) override { shot_.set(Result<Received>(why)); }
-    [[nodiscard]] async::OneShot<Result<Received>>& shot() { return shot_; }
-
-private:
-    async::OneShot<Result<Received>> shot_;
-};
 
 class NodeTransport final : public Transport {
 public:
@@ -135,6 +124,8 @@ public:
         return all;
     }
 
+    void note_dropped(std::uint64_t runs) override { hub_.instruments.messages_dropped.add(runs); }
+
     Bytes* message_buffer(NodeId peer, Topic topic) override {
         Peer* known = find_peer(peer);
         if (known == nullptr) {
@@ -158,7 +149,7 @@ public:
                                        Topic topic,
                                        Bytes request,
                                        async::Deadline deadline) override {
-        AnswerShot sink(hub_.env.scheduler);
+        internal::AnswerShot sink(hub_.env.scheduler);
         KVSTORE_CO_TRY_OK(start_call(peer, topic, request, deadline, &sink));
         Result<Received> answer = co_await sink.shot();
         co_return answer;

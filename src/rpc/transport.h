@@ -203,6 +203,8 @@ public:
     // connected (it connects in the background) or more than Options::peer_output_max waits.
     // Valid until the next call of the transport.
     [[nodiscard]] virtual Bytes* message_buffer(NodeId peer, Topic topic) = 0;
+    // Counts runs of messages that were dropped between the cores of this node.
+    virtual void note_dropped(std::uint64_t /*runs*/) {}
 
     // Asks `peer`. `request` is copied. While a connection is being made for the first time the
     // call waits for it; while the peer is known to be unreachable it is refused at once.

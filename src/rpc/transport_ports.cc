@@ -158,6 +158,8 @@ private:
         if (waiting <= all_.bytes_max_) {
             waiting += note.size();
             all_.links_.of(env::kHomeCore).tell(core, note);
+        } else {
+            all_.transport_.note_dropped(1);
         }
     }
 
@@ -264,6 +266,11 @@ private:
         }
     }
     void on_note(ByteView note) override {
+        internal::Outflow& outflow = *all_.outflow_;
+        outflow.waiting_bytes -= note.size();
+        if (outflow.dropped_count != 0) {
+            all_.transport_.note_dropped(outflow.dropped_count.exchange(0));
+        }
         Decoder messages(note);
         const auto to = messages.fixed<Envelope>();
         if (Bytes* const buffer = message_buffer(to.peer, to.topic)) {
@@ -282,13 +289,14 @@ TransportPorts::TransportPorts(env::Env& home, Messenger& transport, std::size_t
       transport_(transport),
       bytes_max_(bytes_max),
       links_(home, bytes_max),
+      outflow_(std::make_unique<internal::Outflow>(bytes_max)),
       desk_(std::make_unique<Desk>(*this)),
       ports_(home.cores.count()),
       streams_(home.scheduler) {
     for (std::uint32_t number = 1; number < ports_.size(); ++number) {
         const env::CoreId core(number);
-        ports_[number] =
-            std::make_unique<internal::Port>(home.cores.env_of(core), links_.of(core), transport);
+        ports_[number] = std::make_unique<internal::Port>(
+            home.cores.env_of(core), links_.of(core), transport, *outflow_);
     }
 }
 

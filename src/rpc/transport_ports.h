@@ -4,8 +4,8 @@
 // keep their order. A stream crosses chunk by chunk. Other nodes never learn of cores.
 //
 // A port may accept a call that the transport then refuses. The sink is told so with effect none, and
-// kUnavailable stands for kOverloaded. A port takes any number of messages, which home drops as the
-// transport does; their senders' windows bound them while home stands still.
+// kUnavailable stands for kOverloaded. Messages to or from a core that does not keep up are dropped
+// and counted, as those to a peer are.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,8 @@ namespace kvstore::rpc {
 
 namespace internal {
 class Port;
-}
+struct Outflow;
+}  // namespace internal
 
 // Says which core serves what arrives on one topic. Home gets whatever cannot be read.
 //
@@ -77,6 +78,7 @@ private:
     Messenger& transport_;
     const std::size_t bytes_max_;
     env::CoreLinks links_;
+    std::unique_ptr<internal::Outflow> outflow_;
     std::unique_ptr<Desk> desk_;
     std::vector<std::unique_ptr<internal::Port>> ports_;  // by core; null for home
     std::vector<std::unique_ptr<Dealer>> dealers_;

@@ -148,6 +148,28 @@ TEST_F(Ports, MessagesForACoreThatStandsStillAreBounded) {
 
     EXPECT_EQ(heard(*services_[1]), Bytes(20, '1'));
     EXPECT_EQ(heard(*services_[2]), Bytes(kBytesMax, 'a') + "z");
+    EXPECT_GE(cluster_.transport(1).statistics().messages_dropped, 18U);
+}
+
+TEST_F(Ports, MessagesThatHomeHasNotTakenAreBounded) {
+    const std::uint64_t before = cluster_.transport(1).statistics().messages_dropped;
+    int taken = 0;
+
+    call_on(1, [&] {
+        for (int i = 0; i < 20; ++i) {
+            // Another topic begins another note.
+            const Topic topic = i % 2 == 0 ? testing::kTopic : kShared;
+            if (Bytes* const buffer = port(1).message_buffer(NodeId(2), topic)) {
+                buffer->append(kBytesMax / 2, 'a');
+                ++taken;
+            }
+        }
+    });
+    settle();
+
+    EXPECT_EQ(taken, 2);
+    EXPECT_EQ(cluster_.transport(1).statistics().messages_dropped, before + 18);
+    call_on(1, [&] { EXPECT_NE(port(1).message_buffer(NodeId(2), kShared), nullptr); });
 }
 
 TEST_F(Ports, MessagesOfACoreReachTheirTopicsInOrder) {

@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "async/sync.h"
 #include "base/coding.h"
 #include "env/on_core.h"
+#include "rpc/internal/answer_shot.h"
 
 namespace kvstore::rpc::internal {
 namespace {
@@ -37,17 +37,6 @@ public:
 
 private:
     CallSink* sink_;
-};
-
-class AwaitedCall final : public CallSink {
-public:
-    explicit AwaitedCall(async::Scheduler& scheduler) : outcome(scheduler) {}
-    virtual ~AwaitedCall() = default;
-
-    void on_answer(Received answer) override { outcome.set(std::move(answer)); }
-    void on_failed(const Status& why) override { outcome.set(why); }
-
-    async::OneShot<Result<Received>> outcome;
 };
 
 // Answers one call of a peer, through home.
@@ -160,8 +149,8 @@ std::unique_ptr<IncomingStream> read_from_afar(env::Env& env, IncomingStream* st
     return std::make_unique<FarIncoming>(env, stream);
 }
 
-Port::Port(env::Env& env, env::CoreLink& link, Messenger& transport)
-    : env_(env), link_(link), transport_(transport) {
+Port::Port(env::Env& env, env::CoreLink& link, Messenger& transport, Outflow& outflow)
+    : env_(env), link_(link), transport_(transport), outflow_(outflow) {
     link.set_server(this);
 }
 
@@ -172,6 +161,10 @@ Bytes* Port::message_buffer(NodeId peer, Topic topic) {
         run_at_turn_end();
     }
     if (messages_.empty()) {
+        if (outflow_.waiting_bytes > outflow_.bytes_max) {
+            ++outflow_.dropped_count;
+            return nullptr;
+        }
         open_ = {.peer = peer, .topic = topic};
         put_fixed(messages_, open_);
         env_.scheduler.at_turn_end(*this, Phase::kSubmit);
@@ -181,6 +174,7 @@ Bytes* Port::message_buffer(NodeId peer, Topic topic) {
 
 void Port::run_at_turn_end() {
     if (messages_.size() > sizeof(Envelope)) {
+        outflow_.waiting_bytes += messages_.size();
         link_.tell(env::kHomeCore, messages_);
     }
     if (messages_.capacity() > 2 * kNoteBytes) {
@@ -209,9 +203,9 @@ async::Task<Result<Received>> Port::call(NodeId peer,
                                          Topic topic,
                                          Bytes request,
                                          async::Deadline deadline) {
-    AwaitedCall awaited(env_.scheduler);
+    AnswerShot awaited(env_.scheduler);
     KVSTORE_CO_TRY_OK(start_call(peer, topic, request, deadline, &awaited));
-    co_return co_await awaited.outcome;
+    co_return co_await awaited.shot();
 }
 
 async::Task<Result<std::unique_ptr<OutgoingStream>>> Port::open_stream(NodeId peer,

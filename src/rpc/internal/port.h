@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <vector>
@@ -35,10 +36,19 @@ Result<ByteView> read_reply(ByteView reply);
 // Stands for a stream of the home core. Requires: `stream` outlives the posts of its reader.
 [[nodiscard]] std::unique_ptr<IncomingStream> read_from_afar(env::Env& env, IncomingStream* stream);
 
+// The messages of all ports that home has not taken yet.
+//
+// Runs on   Any core.
+struct alignas(64) Outflow {
+    const std::size_t bytes_max;  // beyond it, ports refuse messages
+    std::atomic<std::size_t> waiting_bytes = 0;
+    std::atomic<std::uint64_t> dropped_count = 0;  // that home has not counted yet
+};
+
 // Runs on   Its core, but where said.
 class Port final : public Messenger, private env::CoreServer, private async::TurnEndHook {
 public:
-    Port(env::Env& env, env::CoreLink& link, Messenger& transport);
+    Port(env::Env& env, env::CoreLink& link, Messenger& transport, Outflow& outflow);
 
     void add_service(Topic topic, Service* service) override { services_.emplace(topic, service); }
     [[nodiscard]] std::vector<PeerStatus> peers() const override { return peers_; }
@@ -73,6 +83,7 @@ private:
     env::Env& env_;
     env::CoreLink& link_;
     Messenger& transport_;  // of the home core
+    Outflow& outflow_;
     std::map<Topic, Service*> services_;
     std::vector<PeerStatus> peers_;
     Envelope open_;   // of messages_
