@@ -122,12 +122,17 @@ std::vector<cluster::LedShard> HostShardActor::led_shards() const {
     return all;
 }
 
-std::vector<ShardId> HostShardActor::damaged_shards() const {
+std::vector<ShardId> shards_of_damaged(const std::vector<DamagedReplica>& damaged) {
     std::vector<ShardId> shards;
-    for (const DamagedReplica& replica : host_.damaged()) {
+    shards.reserve(damaged.size());
+    for (const DamagedReplica& replica : damaged) {
         shards.push_back(replica.shard);
     }
     return shards;
+}
+
+std::vector<ShardId> HostShardActor::damaged_shards() const {
+    return shards_of_damaged(host_.damaged());
 }
 
 std::vector<cluster::ReplicaLevel> HostShardActor::levels() const {

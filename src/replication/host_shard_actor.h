@@ -30,4 +30,6 @@ private:
     LocalHost& host_;
 };
 
+[[nodiscard]] std::vector<ShardId> shards_of_damaged(const std::vector<DamagedReplica>& damaged);
+
 }  // namespace kvstore::replication

@@ -96,11 +96,7 @@ std::vector<cluster::LedShard> SpreadHost::led_shards() const {
 }
 
 std::vector<ShardId> SpreadHost::damaged_shards() const {
-    std::vector<ShardId> shards;
-    for (const DamagedReplica& replica : damaged()) {
-        shards.push_back(replica.shard);
-    }
-    return shards;
+    return shards_of_damaged(damaged());
 }
 
 std::vector<cluster::ReplicaLevel> SpreadHost::levels() const {

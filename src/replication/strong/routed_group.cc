@@ -225,6 +225,10 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
         return closed_status();
     }
     KVSTORE_TRY_OK(check_somewhere());
+    if (replica_ != nullptr && !replica_->health().ok() && shared_.others(shard_).empty()) {
+        return {Code::kUnavailable,
+                std::string(replica_->health().message())};  // no leader will come
+    }
     if (shared_.transport == nullptr) {
         return {Code::kUnavailable, "this node has no replica of the shard, and knows no other"};
     }

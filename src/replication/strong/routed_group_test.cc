@@ -282,6 +282,18 @@ TEST_F(Routing, WithoutALeaderAProposalFailsWithoutEffectWhenItsPatienceEnds) {
     }
 }
 
+TEST_F(Routing, AProposalWaitsForNoLeaderWhereTheOnlyReplicaHasLostItsLog) {
+    cluster_.located = {NodeId(leader_)};
+    cluster_.machine(leader_).disk_faults().is_read_only = true;
+    write(leader_, put_of("k", "v"));
+
+    const Told& told = cluster_.propose(leader_, put_of("k", "w"));
+
+    EXPECT_EQ(told.refusal.code(), Code::kUnavailable);
+    EXPECT_EQ(told.refusal.effect(), Effect::kNone);
+    cluster_.crash(leader_);  // it cannot stop cleanly
+}
+
 TEST_F(Routing, WhatWaitsIsBoundedAndTheRoomComesBack) {
     cluster_.stop(kOutside);
     cluster_.settings.proposal_bytes_max = 20'000;
