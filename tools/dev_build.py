@@ -3,9 +3,12 @@
 import json
 import os
 import shutil
+import threading
+from collections.abc import Sequence
 
-from dev_common import BIN, BUILD, ROOT, Failure, jobs, locked, run, say
+from dev_common import BIN, BUILD, IN_IDLE_TIME, ROOT, Failure, jobs, locked, run, run_captured, say
 
+IDLE_BUILD_SECONDS = 3600
 LINKS = ("kvstore-cli", "kv_store")
 
 
@@ -23,6 +26,16 @@ def build(preset="release", targets=()):
         run([*command, *(["--target", *targets] if targets else [])])
         if preset == "release":
             fill_bin()
+
+
+def build_in_idle_time(preset: str, targets: Sequence[str], stopped: threading.Event) -> None:
+    """Builds ahead of need. A later build() reports failures, since it repeats what failed."""
+    if stopped.is_set():
+        return
+    with locked(preset):
+        configure(preset)
+        command = ["cmake", "--build", BUILD / preset, "-j", jobs(), "--target", *targets]
+        run_captured([*IN_IDLE_TIME, *command], IDLE_BUILD_SECONDS)
 
 
 def configure(preset):

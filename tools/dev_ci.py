@@ -9,7 +9,7 @@ import dev_lint
 import dev_raft
 import dev_sim
 import dev_tidy
-from dev_build import build
+from dev_build import build, build_in_idle_time
 from dev_common import ROOT, Counts, Failure, say, seed_of_tree
 from dev_setup import setup
 from dev_test import run_binaries, run_scripts, target_of, test, test_modules, test_settings
@@ -36,7 +36,7 @@ TIDY_MINUTES = 75
 def ci():
     """Runs the stages; returns the summed Counts.
 
-    clang-tidy runs beside them, in the CPU time that tests of real processes leave idle.
+    Tests of real processes leave CPU time idle. It goes to the builds of later stages, then to clang-tidy.
     """
     begin = time.monotonic()
     total = run_stages(FIRST_STAGES)
@@ -44,6 +44,9 @@ def ci():
         stopped = threading.Event()
         new_code = dev_tidy.new_code(dev_lint.RELEASED, None)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            pool.submit(build_in_idle_time, "fuzz", ["all"], stopped)
+            pool.submit(build_in_idle_time, "tsan", ["kvstore", *map(target_of, TSAN_MODULES)], stopped)
+            pool.submit(build_in_idle_time, "release", ["kvstore"], stopped)
             tidy = pool.submit(dev_tidy.tidy, new_code, TIDY_MINUTES, idle_until=stopped)
             try:
                 total.add(run_stages([*STAGES, ("clang-tidy", tidy.result)]))
