@@ -262,7 +262,7 @@ public:
 
     // Sets Limits::memory_bytes_max; 0: to what it was at the start.
     void limit_memory(std::uint64_t bytes);
-
+    [[nodiscard]] bool is_memory_full() const { return home_.memory_.is_full; }
     // Refuses every operation from now on with `why`, and ends the part of its replicas: this node
     // is none of its cluster any more, and what it holds may be old. Requires: `why` has no effect.
     void exclude(Status why);

@@ -496,19 +496,6 @@ TEST_F(KvOperations, WhenMemoryIsFullDataCanStillBeReadDeletedAndKeyspacesDroppe
     EXPECT_TRUE(run(kv_->drop_keyspace({}, "other")).ok());
 }
 
-TEST_F(KvOperations, AWriteRightAfterADeleteOfAllKeysFindsTheRoom) {
-    keyspace_ = create("cache", /*history=*/Duration());
-    for (int i = 0; i < 20; ++i) {
-        put("k" + std::to_string(i), Bytes(1U << 20U, 'v'));
-    }
-    on_core([&] { kv_->limit_memory(10U << 20U); });
-    ASSERT_EQ(execute(put_of("k", "v")).status().code(), Code::kMemoryFull);
-
-    ASSERT_TRUE(run(kv_->delete_range({}, keyspace_, "", "")).ok());
-
-    EXPECT_TRUE(execute(put_of("k", "v")).ok());
-}
-
 // ---- deadlines ----
 
 TEST_F(KvOperations, ADeadlineThatHasPassedBeforeTheCallHasNoEffect) {

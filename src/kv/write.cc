@@ -1,7 +1,5 @@
 // The writes of Kv: limits, and the way of commands to their shards.
 #include <algorithm>
-#include <atomic>
-#include <chrono>
 #include <limits>
 #include <utility>
 
@@ -147,19 +145,6 @@ bool deletes_whole(const KeyspaceShard& shard, const mvcc::Command& command) {
     return only.kind == mvcc::OperationKind::kDeleteRange &&
            only.condition.kind == mvcc::ConditionKind::kNone && only.key == first_in(shard, {}) &&
            only.argument == shard.range_end();
-}
-
-// Memory is freed in the background and measured now and then. A client that emptied a keyspace
-// to make room expects its next write to be taken.
-async::Task<void> wait_for_room(env::Clock* clock,
-                                const std::atomic<bool>* is_full,
-                                async::Deadline deadline) {
-    constexpr Duration kPatience = std::chrono::seconds(1);
-    constexpr Duration kStep = Kv::kMemoryCheckInterval / 10;
-    const MonotonicTime end = std::min(deadline.at - 2 * kStep, clock->now() + kPatience);
-    while (*is_full && clock->now() < end) {
-        co_await clock->sleep(kStep);
-    }
 }
 
 }  // namespace
@@ -455,9 +440,6 @@ async::Task<Result<std::uint64_t>> Kv::delete_range(CallContext context,
     for (;;) {
         const auto deleted = co_await delete_range_in(&context, keyspace, from, to);
         if (deleted.ok()) {
-            if (from.empty() && to.empty() && *deleted > 0) {
-                co_await wait_for_room(&env_.clock, &home_.memory_.is_full, context.deadline);
-            }
             co_return deleted;
         }
         KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, deleted.status()));

@@ -1,5 +1,6 @@
 """Redis commands that operators, dashboards and browsers send: each does what it says, or is refused."""
 
+import time
 import unittest
 
 from cluster_support import ClusterTestCase
@@ -41,6 +42,21 @@ class RedisProtocol(ClusterTestCase):
                 self.assertIsInstance(redis.pipeline([("CONFIG", "SET", name, value)])[0], RedisError, name)
             redis("CONFIG", "SET", "maxmemory", "1mb")
             self.eventually(lambda: "OOM" in str(redis.pipeline([("APPEND", "k", bytes(200_000))])))
+
+    def test_a_write_right_after_a_flush_finds_the_room(self) -> None:
+        with self.started("--default-engine", "memory", "--default-history", "0").redis() as redis:
+            for flush in ("FLUSHALL", "FLUSHDB"):
+                redis("CONFIG", "SET", "maxmemory", "0")
+                for database in range(10):
+                    redis("SELECT", database)
+                    redis("SET", "small", "v")
+                for number in range(80):
+                    redis("SET", number, bytes(1 << 20))
+                redis("CONFIG", "SET", "maxmemory", "64mb")
+                self.eventually(lambda: "OOM" in str(redis.pipeline([("SET", "k", "v")])))
+                began = time.monotonic()
+                self.assertEqual((redis(flush), redis("SET", "k", "v")), ("OK", "OK"))
+                self.assertLess(time.monotonic() - began, 8, "it waited for each database")
 
     def test_select_finds_a_database_that_was_dropped_and_made_anew(self) -> None:
         node = self.in_memory()

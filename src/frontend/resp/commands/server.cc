@@ -36,10 +36,28 @@ bool flush_arguments_suit(Call& call) {
                                                      equals_ignoring_case(call[1], "sync")));
 }
 
+bool holds_full_memory(const kv::Kv& kv, const kv::KeyspaceInfo& info) {
+    return kv.is_memory_full() && info.options.engine == replication::EngineKind::kMemory;
+}
+
+// Memory is freed in the background and measured now and then. A client that flushed to make room
+// expects its next write to be taken.
+async::Task<void> wait_for_room(kv::Kv* kv) {
+    constexpr Duration kPatience = std::chrono::seconds(1);
+    env::Clock& clock = kv->env().clock;
+    const MonotonicTime end = clock.now() + kPatience;
+    while (kv->is_memory_full() && clock.now() < end) {
+        co_await clock.sleep(kv::Kv::kMemoryCheckInterval / 10);
+    }
+}
+
 async::Task<void> flush_database(AwaitedCall* call) {
     const auto deleted =
         co_await call->hub.kv().delete_range(call->context, call->keyspace, Bytes(), Bytes());
     if (deleted.ok()) {
+        if (*deleted > 0 && holds_full_memory(call->hub.kv(), call->keyspace->info())) {
+            co_await wait_for_room(&call->hub.kv());
+        }
         call->reply.ok();
     } else {
         call->reply.status(deleted.status());
@@ -64,6 +82,7 @@ async::Task<void> flush_all_but(AwaitedCall* call, std::string spared) {
         co_return;
     }
     const std::vector<kv::KeyspaceInfo> all = kv.keyspaces();
+    bool frees_memory = false;
     for (const kv::KeyspaceInfo& info : all) {
         const kv::KeyspaceHandle keyspace =
             is_database(info.name) && info.name != spared ? kv.find_keyspace(info.name) : nullptr;
@@ -75,6 +94,10 @@ async::Task<void> flush_all_but(AwaitedCall* call, std::string spared) {
             call->reply.status(deleted.status());
             co_return;
         }
+        frees_memory = frees_memory || (*deleted > 0 && holds_full_memory(kv, info));
+    }
+    if (frees_memory) {
+        co_await wait_for_room(&kv);
     }
     call->reply.ok();
 }
@@ -223,8 +246,10 @@ Outcome flushdb_command(Call& call) {
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
     }
-    const bool is_divided = call.keyspace()->shards().size() > 1 && !call.is_in_transaction();
-    return is_divided ? call.await(flush_database) : call.write(delete_everything(), kReplyOk);
+    const bool must_wait = call.keyspace()->shards().size() > 1 ||
+                           holds_full_memory(call.hub().kv(), call.keyspace()->info());
+    return must_wait && !call.is_in_transaction() ? call.await(flush_database)
+                                                  : call.write(delete_everything(), kReplyOk);
 }
 
 Outcome flushall_command(Call& call) {
