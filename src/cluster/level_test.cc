@@ -131,8 +131,15 @@ TEST_F(ClusterUpgrade, IsEndedOnceSomeReplicaOfEachShardHasRisen) {
                                                   {ShardId(999), kFirstLevel}};  // dropped
     }
 
-    EXPECT_EQ(end()->shards_below, 1U);
+    const std::size_t count = world_.truth.metadata().shards.size();
+
+    EXPECT_EQ(end()->shards_below, count);
     world_.truth.levels[world_.id(3)].front().level = kNewestLevel;
+    EXPECT_EQ(look().shards_below, count - 1);
+    world_.truth.levels[world_.id(1)] = world_.truth.levels[world_.id(2)] = {};
+    world_.truth.levels[world_.id(3)] = {};
+    EXPECT_EQ(look().shards_below, count) << "no replica answers";
+    world_.truth.levels.erase(world_.id(2));
 
     EXPECT_TRUE(look().is_ended());
 }

@@ -41,7 +41,7 @@ std::string hindrance_of(const MemberProgram& member, Level next) {
 }
 
 // A shard has risen once any replica shows it. Leaders would not do: one may move between two
-// questions, and a shard may have none.
+// questions, and a shard may have none. One whose replicas all are silent is not known to have risen.
 std::uint64_t count_shards_below(const std::vector<MemberProgram>& members,
                                  const ClusterView& view) {
     std::map<ShardId, Level> highest;
@@ -50,9 +50,10 @@ std::uint64_t count_shards_below(const std::vector<MemberProgram>& members,
             highest[replica.shard] = std::max(highest[replica.shard], replica.level);
         }
     }
-    return static_cast<std::uint64_t>(std::ranges::count_if(highest, [&view](const auto& shard) {
-        return shard.second < view.level() && view.map->find(shard.first) != nullptr;
-    }));
+    const auto is_below = [&](const ShardRecord& shard) {
+        return std::max(highest[shard.id], kFirstLevel) < view.level();
+    };
+    return static_cast<std::uint64_t>(std::ranges::count_if(view.map->shards(), is_below));
 }
 
 // Whether it may be otherwise in a moment.

@@ -366,6 +366,18 @@ std::vector<LedShard> TruthShards::led_shards() const {
     return led;
 }
 
+std::vector<ReplicaLevel> TruthShards::levels() const {
+    if (truth_.levels.contains(self_)) {
+        return truth_.levels.at(self_);
+    }
+    std::vector<ReplicaLevel> risen;
+    const Metadata metadata = truth_.metadata();
+    for (const ShardRecord& shard : metadata.shards) {
+        risen.push_back({.shard = shard.id, .level = kNewestLevel});
+    }
+    return risen;
+}
+
 std::vector<ShardId> TruthShards::damaged_shards() const {
     std::vector<ShardId> damaged;
     for (const auto& [id, group] : truth_.groups()) {

@@ -70,7 +70,7 @@ public:
     // Writes and changes of groups so far; `on_step` is called after each.
     std::uint64_t steps = 0;
     Callback<void()> on_step;
-    std::map<NodeId, std::vector<ReplicaLevel>> levels;  // that each node reports
+    std::map<NodeId, std::vector<ReplicaLevel>> levels;  // that a node reports, if not all as risen
     std::vector<std::string> violations;
     // Learners of groups whose records do not list them. Only a controller that was paused for so
     // long that others have taken its step back can leave one (docs/internals/membership.md).
@@ -156,7 +156,7 @@ public:
     [[nodiscard]] std::vector<LedShard> led_shards() const override;
     [[nodiscard]] std::vector<ShardId> damaged_shards() const override;
     [[nodiscard]] DiskState disk() const override { return truth_.disk(self_); }
-    [[nodiscard]] std::vector<ReplicaLevel> levels() const override { return truth_.levels[self_]; }
+    [[nodiscard]] std::vector<ReplicaLevel> levels() const override;
     async::Task<Status> act(ActionKind kind,
                             ShardId shard,
                             NodeId node,
