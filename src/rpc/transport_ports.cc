@@ -16,6 +16,8 @@ namespace {
 using internal::Envelope;
 
 constexpr std::size_t kKeptSliceBytesMax = 512U << 10U;
+// A command leaves once for each follower and learner of its shard.
+constexpr std::size_t kCopiesMax = 8;
 
 Status stopping() {
     return {Code::kUnavailable, "the server is stopping"};
@@ -289,7 +291,7 @@ TransportPorts::TransportPorts(env::Env& home, Messenger& transport, std::size_t
       transport_(transport),
       bytes_max_(bytes_max),
       links_(home, bytes_max),
-      outflow_(std::make_unique<internal::Outflow>(bytes_max)),
+      outflow_(std::make_unique<internal::Outflow>(kCopiesMax * bytes_max)),
       desk_(std::make_unique<Desk>(*this)),
       ports_(home.cores.count()),
       streams_(home.scheduler) {

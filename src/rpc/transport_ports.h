@@ -48,7 +48,8 @@ protected:
 // Runs on   The home core, but for of().
 class TransportPorts {
 public:
-    // `bytes_max` bounds the calls under way between two cores, and the messages that wait for one.
+    // `bytes_max` bounds the calls under way between two cores, and the messages that wait for
+    // one. Eight times as many may wait for home.
     TransportPorts(env::Env& home, Messenger& transport, std::size_t bytes_max);
     TransportPorts(const TransportPorts&) = delete;
     TransportPorts& operator=(const TransportPorts&) = delete;

@@ -167,8 +167,8 @@ TEST_F(Ports, MessagesThatHomeHasNotTakenAreBounded) {
     });
     settle();
 
-    EXPECT_EQ(taken, 2);
-    EXPECT_EQ(cluster_.transport(1).statistics().messages_dropped, before + 18);
+    EXPECT_EQ(taken, 16);
+    EXPECT_EQ(cluster_.transport(1).statistics().messages_dropped, before + 4);
     call_on(1, [&] { EXPECT_NE(port(1).message_buffer(NodeId(2), kShared), nullptr); });
 }
 
