@@ -103,9 +103,11 @@ Status check_manifest(const std::string& directory) {
 }
 
 void note_manifest_end(const std::string& directory, std::string_view name, std::uint64_t size) {
-    rocksdb::WriteStringToFile(
-        rocksdb::Env::Default(), encode_end(name, size), directory + kEndFile)
-        .PermitUncheckedError();
+    rocksdb::Env* const env = rocksdb::Env::Default();
+    const std::string aside = directory + kEndFile + ".new";
+    if (rocksdb::WriteStringToFile(env, encode_end(name, size), aside).ok()) {
+        env->RenameFile(aside, directory + kEndFile).PermitUncheckedError();
+    }
 }
 
 }  // namespace kvstore::storage::lsm

@@ -6,8 +6,8 @@
 //
 //     size (8 bytes), the manifest's name, CRC-32C of both (4 bytes)
 //
-// That file is written after the manifest is durable, and is not synced. One that is missing, torn or
-// of another manifest says nothing.
+// That file is replaced by a rename after the manifest is durable, and is not synced. One that is
+// missing, torn or of another manifest says nothing.
 #pragma once
 
 #include <cstdint>
