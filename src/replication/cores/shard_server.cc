@@ -26,7 +26,7 @@ struct ShardServer::Queue {
     Served* shard = nullptr;
     Visit* first = nullptr;
     Visit* last = nullptr;
-    Revision answered{};  // the highest of the outcomes so far
+    Revision answered{};  // the highest of the outcomes that have left it
 
     // Whether a read that has left the queue sees all commands before it and none behind it, in a
     // replica that has gained company since the read was sent.
@@ -75,7 +75,7 @@ public:
         put_fixed(bytes, counts);
     }
     void on_command(const mvcc::CommandResult& result) override {
-        queue->answered = std::max(queue->answered, result.revision);
+        revision = result.revision;
         if (lacking_bytes > 0) {
             on_failed(server_.lack_of_room(lacking_bytes).with_unknown_effect());
             return;
@@ -93,6 +93,7 @@ public:
     Visit* next = nullptr;
     env::ReplyPath path;
     State state = State::kProposed;
+    Revision revision;              // of its outcome
     bool is_command = false;        // and not a single operation
     std::size_t lacking_bytes = 0;  // of an outcome that found no room
     Bytes bytes;                    // the outcome so far, or the keys of a read
@@ -254,6 +255,7 @@ ShardServer::Visit& ShardServer::push(Queue& queue, const env::ReplyPath& path) 
     visit->next = nullptr;
     visit->path = path;
     visit->lacking_bytes = 0;
+    visit->revision = {};
     (queue.first != nullptr ? queue.last->next : queue.first) = visit;
     queue.last = visit;
     return *visit;
@@ -263,6 +265,7 @@ ShardServer::Visit& ShardServer::push(Queue& queue, const env::ReplyPath& path) 
 void ShardServer::drain(Queue& queue) {
     while (queue.first != nullptr && queue.first->state != Visit::State::kProposed) {
         std::unique_ptr<Visit> visit(std::exchange(queue.first, queue.first->next));
+        queue.answered = std::max(queue.answered, visit->revision);
         if (visit->state == Visit::State::kRead) {
             read(queue.shard->group, &queue, Decoder(visit->bytes), visit->path);
             visit->bytes.clear();
