@@ -372,6 +372,7 @@ std::vector<ReplicaLevel> TruthShards::levels() const {
     }
     std::vector<ReplicaLevel> risen;
     const Metadata metadata = truth_.metadata();
+    risen.reserve(metadata.shards.size());
     for (const ShardRecord& shard : metadata.shards) {
         risen.push_back({.shard = shard.id, .level = kNewestLevel});
     }
