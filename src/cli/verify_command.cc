@@ -15,6 +15,7 @@
 #include "posix/runtime.h"
 #include "replication/shard_folder.h"
 #include "storage/engines.h"
+#include "storage/history/change_log.h"
 
 namespace kvstore::cli {
 namespace {
@@ -66,6 +67,7 @@ async::Task<Status> verify_engine(env::Env* env, storage::Engine* engine, ShardR
     if (!opened.ok()) {
         co_return opened.status();
     }
+    KVSTORE_CO_TRY_OK(co_await engine->changes()->verify());
     report->key_count = (*opened)->state().key_count;
     report->revision = (*opened)->state().revision;
     report->durable = engine->durable_index();

@@ -180,6 +180,31 @@ Status borrow(env::ReadLoan* loan, std::size_t bytes) {
     return loan != nullptr ? loan->grow(bytes) : Status();
 }
 
+async::Task<Result<mvcc::ScanPage>> read_page(replication::Group* group,
+                                              const mvcc::ScanRequest* request,
+                                              const CallContext* context) {
+    mvcc::ScanPage page;
+    const auto borrow_for_page = [&page, loan = context->loan] {
+        std::size_t bytes = 0;
+        for (const mvcc::ScanRow& row : page.rows) {
+            bytes += row.key.size() + row.value.size();
+        }
+        return borrow(loan, bytes);
+    };
+    if (request->as_of != Revision()) {
+        KVSTORE_CO_TRY(page, co_await group->scan_past(*request, context->deadline));
+        KVSTORE_CO_TRY_OK(borrow_for_page());
+        co_return page;
+    }
+    replication::ViewWork find = [&](storage::View* view,
+                                     const replication::ReplicaFacts& /*facts*/) -> Status {
+        KVSTORE_TRY(page, mvcc::Shard::scan(view, *request));
+        return borrow_for_page();
+    };
+    KVSTORE_CO_TRY_OK(co_await group->read(std::move(find)));
+    co_return page;
+}
+
 // Adds what a shard gave to the page of all, as far as there is room for: a shard gives one row
 // whatever its size. Lowers `bytes_max`.
 void add_rows(mvcc::ScanPage page, mvcc::ScanRequest& request, mvcc::ScanPage& all) {
@@ -254,19 +279,13 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
     }
     const ShardId id = shard->id();
     if (as_of != Revision()) {
+        mvcc::ScanRequest only{.from = *key, .to = *key + '\0', .as_of = as_of};
+        KVSTORE_CO_TRY(mvcc::ScanPage page,
+                       co_await shard->group().scan_past(std::move(only), context->deadline));
         MaybeRecord past;
-        replication::ViewWork find = [key, as_of, &past](
-                                         storage::View* view,
-                                         const replication::ReplicaFacts& /*facts*/) -> Status {
-            Bytes value;
-            KVSTORE_TRY(const auto found, mvcc::Shard::find_as_of(view, *key, as_of, &value));
-            if (found.has_value()) {
-                past = OwnedRecord{.value = std::move(value), .record = *found};
-                past->record.value = {};
-            }
-            return {};
-        };
-        KVSTORE_CO_TRY_OK(co_await shard->group().read(std::move(find)));
+        for (mvcc::ScanRow& row : page.rows) {
+            past = OwnedRecord{.value = std::move(row.value), .record = row.record};
+        }
         note_seen(*context, id, as_of);
         co_return past;
     }
@@ -371,20 +390,9 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
     }
     const std::size_t rows_max = options_.limits.scan_rows_max;
     request.limit = request.limit == 0 ? rows_max : std::min(request.limit, rows_max);
-    mvcc::ScanPage page;
-    replication::ViewWork find = [&request, &page, loan = context->loan](
-                                     storage::View* view,
-                                     const replication::ReplicaFacts& /*facts*/) -> Status {
-        KVSTORE_TRY(page, mvcc::Shard::scan(view, request));
-        std::size_t bytes = 0;
-        for (const mvcc::ScanRow& row : page.rows) {
-            bytes += row.key.size() + row.value.size();
-        }
-        return borrow(loan, bytes);
-    };
-    const Status read = co_await shard->group().read(std::move(find));
+    auto read = co_await read_page(&shard->group(), &request, context);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    KVSTORE_CO_TRY_OK(read);
+    KVSTORE_CO_TRY(mvcc::ScanPage page, std::move(read));
     note_seen(*context, shard->id(), page.revision);
     for (mvcc::ScanRow& row : page.rows) {
         replication::show_end(row.record, shard->group());

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <array>
 
 #include "base/assert.h"
@@ -108,6 +109,10 @@ Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
 Status Applier::apply_operations(const std::vector<Operation>& operations, ApplySink* sink) {
     if (operations.size() > 1) {
         writer_.hide_rows();
+        if (std::ranges::find(operations, OperationKind::kDeleteRange, &Operation::kind) !=
+            operations.end()) {
+            writer_.collect_own_keys();
+        }
     }
     std::size_t at = 0;
     for (const Operation& operation : operations) {

@@ -160,8 +160,8 @@ Status Applier::erase_all() {
 
 // A clearing spares the records of its own revision, which the command may write behind it.
 Status Applier::erase_own_writes() {
-    std::vector<Bytes> keys;
-    {
+    std::vector<Bytes> keys = writer_.take_own_keys();
+    if (!writer_.history().filed_after()) {
         const auto view = engine_.view();
         const auto log = view->cursor(Table::kLog);
         Bytes first;

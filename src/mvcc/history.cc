@@ -65,11 +65,15 @@ Result<std::optional<Record>> Shard::find_as_of(storage::View* view,
                                                 Revision revision,
                                                 Bytes* value) {
     KVSTORE_TRY(const ShardState state, internal::read_state(*view));
-    KVSTORE_TRY_OK(internal::check_retained(state, revision));
+    KVSTORE_TRY_OK(internal::check_in_tables(*view, state, revision));
     KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(*view, revision));
     const auto index = view->cursor(Table::kIndex);
     Bytes scratch;
-    KVSTORE_TRY(PastRecord past, internal::read_past(*view, *index, key, revision, scratch));
+    PastRecord past;
+    KVSTORE_TRY(const auto filed_after, internal::read_filed_after(*view));
+    if (!filed_after || revision < *filed_after) {
+        KVSTORE_TRY(past, internal::read_past(*view, *index, key, revision, scratch));
+    }
     if (past.answer == PastRecord::Answer::kAbsent) {
         return std::optional<Record>();
     }
@@ -94,12 +98,7 @@ Result<std::vector<Change>> Shard::changes(storage::View* view,
                                            Revision from,
                                            std::size_t bytes_max) {
     KVSTORE_TRY(const ShardState state, internal::read_state(*view));
-    if (from <= state.compacted_revision) {
-        return Status(Code::kCompacted,
-                      "changes from revision " + std::to_string(from.value()) +
-                          " on are no longer retained; the oldest is " +
-                          std::to_string(state.compacted_revision.value() + 1));
-    }
+    KVSTORE_TRY_OK(internal::check_changes_retained(state.compacted_revision, from));
     KVSTORE_TRY(const auto clearings, internal::Clearings::read(*view));
     const auto unlogged =
         std::ranges::lower_bound(clearings.list(), from, {}, &internal::Clearing::revision);
@@ -132,7 +131,8 @@ Result<std::optional<Revision>> Shard::revision_before(storage::View* view,
     KVSTORE_TRY(const ShardState state, internal::read_state(*view));
     const auto log = view->cursor(Table::kLog);
     Revision older = state.compacted_revision;
-    Revision not_older = state.revision.next();
+    KVSTORE_TRY(const auto filed_after, internal::read_filed_after(*view));
+    Revision not_older = filed_after.value_or(state.revision).next();
     while (older.next() < not_older) {
         const Revision middle(older.value() + ((not_older.value() - older.value()) / 2));
         KVSTORE_TRY(const std::uint64_t time_ms, change_time_ms(*view, *log, middle));

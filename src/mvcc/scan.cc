@@ -83,7 +83,15 @@ Status fill_page(Walk& walk, const ScanRequest& request, ScanPage& page) {
 }  // namespace
 
 Result<ScanPage> Shard::scan(storage::View* view, const ScanRequest& request) {
-    KVSTORE_TRY(const ShardState state, internal::read_state(*view));
+    if (request.as_of != Revision()) {
+        KVSTORE_TRY(const ShardState state, internal::read_state(*view));
+        KVSTORE_TRY_OK(internal::check_in_tables(*view, state, request.as_of));
+    }
+    return internal::scan_tables(*view, request);
+}
+
+Result<ScanPage> internal::scan_tables(storage::View& view, const ScanRequest& request) {
+    KVSTORE_TRY(const ShardState state, internal::read_state(view));
     const bool is_past = request.as_of != Revision();
     ScanPage page;
     page.revision = is_past ? request.as_of : state.revision;
@@ -91,15 +99,20 @@ Result<ScanPage> Shard::scan(storage::View* view, const ScanRequest& request) {
         KVSTORE_TRY_OK(internal::check_retained(state, request.as_of));
     }
     if (request.count_only && !is_past && request.from.empty() && request.to.empty()) {
-        KVSTORE_TRY(page.count, count_all(*view, state, request.now_ms));
+        KVSTORE_TRY(page.count, count_all(view, state, request.now_ms));
         return page;
     }
-    KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(*view, page.revision));
+    KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(view, page.revision));
     if (!is_past && cleared != Revision() && state.key_count == 0) {
         return page;
     }
-    const auto walk = is_past ? internal::walk_past(*view, request, cleared)
-                              : internal::walk_current(*view, request, cleared);
+    std::optional<Revision> filed_after;
+    if (is_past) {
+        KVSTORE_TRY(filed_after, internal::read_filed_after(view));
+    }
+    const bool is_indexed = is_past && (!filed_after || request.as_of < *filed_after);
+    const auto walk = is_indexed ? internal::walk_past(view, request, cleared)
+                                 : internal::walk_current(view, request, cleared);
     if (request.count_only) {
         KVSTORE_TRY(page.count, count_records(*walk));
         return page;

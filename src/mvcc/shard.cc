@@ -1,5 +1,6 @@
 #include "mvcc/shard.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -8,6 +9,8 @@
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
+#include "mvcc/internal/reading.h"
+#include "storage/history/change_log.h"
 
 namespace kvstore::mvcc {
 
@@ -63,6 +66,7 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
     }
     KVSTORE_CO_TRY(shard->applier_->writer().clearings(),
                    co_await internal::Clearings::load(engine));
+    KVSTORE_CO_TRY_OK(co_await shard->applier_->writer().history().load());
     co_return shard;
 }
 
@@ -89,6 +93,17 @@ void Shard::publish_to(PublishedState* published) {
     if (failure_.ok()) {
         applier_->writer().publish();
     }
+}
+
+std::optional<Revision> Shard::filed_after() const {
+    return applier_->writer().history().filed_after();
+}
+
+Revision Shard::retained_from() const {
+    const std::optional<Revision> filed = filed_after();
+    const Revision floor =
+        filed && engine_.changes()->floor() > *filed ? engine_.changes()->floor() : Revision();
+    return std::max(state_.compacted_revision, floor);
 }
 
 std::uint64_t Shard::expired_count() const {
@@ -120,6 +135,7 @@ void Shard::apply_nothing(Index index) {
 
 Status Shard::finish_batch() {
     KVSTORE_TRY_OK(write_sweep());
+    applier_->writer().history().store();
     store_state();
     if (planted_bug(PlantedBug::kMvccForgetAppliedIndex) &&
         applied_ > engine_.applied_index().next()) {
@@ -130,8 +146,12 @@ Status Shard::finish_batch() {
 
 async::Task<Status> Shard::finish_batch_when_ready() {
     KVSTORE_CO_TRY_OK(write_sweep());
+    applier_->writer().history().store();
     store_state();
     Status committed = co_await engine_.commit_when_ready(applied_);
+    if (committed.ok() && filed_after()) {
+        co_await engine_.changes()->wait_for_room();
+    }
     co_return note_commit(std::move(committed));
 }
 
@@ -145,8 +165,13 @@ Status Shard::note_commit(Status committed) {
 
 bool Shard::is_batch_full() const {
     constexpr std::uint64_t kBatchBytesMax = 16U << 20U;
-    return applier_->writer().written_bytes() - committed_bytes_ >= kBatchBytesMax &&
-           engine_.view_blocks();
+    const internal::RecordWriter& writer = applier_->writer();
+    return (writer.written_bytes() - committed_bytes_ >= kBatchBytesMax && engine_.view_blocks()) ||
+           is_history_behind();
+}
+
+bool Shard::is_history_behind() const {
+    return applier_->writer().history().is_backed_up();
 }
 
 void Shard::store_state() {

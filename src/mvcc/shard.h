@@ -8,7 +8,11 @@
 //               "clock"                           -> its clock_ahead_ms, where that was ever said
 //               "cleared"...                      -> deletes of all records that are being swept
 //
-// kLog and kIndex are written only while history is kept, and reach back to compacted_revision:
+//               "filed"                           -> the revision after which history is in files
+//               "history"...                      -> of those files (storage/history/catalog.h)
+//
+// From level 2 on, history goes to files (past.h). Below it, and on an engine without files,
+// kLog and kIndex are written while history is kept, and reach back to compacted_revision:
 // what a record was before that is kept in kIndex only where it has changed since (a base, see
 // docs/internals/mvcc.md), and in kCurrent where it has not. So history costs memory for what
 // changes, and none for what stays.
@@ -70,7 +74,7 @@ struct ShardState {
 
 // One change, as it stands in the log table.
 struct Change {
-    enum class Kind : std::uint8_t { kPut = 1, kDelete = 2, kExpire = 3 };
+    enum class Kind : std::uint8_t { kPut = 1, kDelete = 2, kExpire = 3, kClear = 4 };
     Kind kind = Kind::kPut;
     Revision revision;
     std::uint32_t number = 0;  // within its revision
@@ -171,6 +175,9 @@ public:
     // Whether the open batch should end before the next command. A short command such as APPEND can
     // write a long value, and an engine on disk holds its whole batch in memory.
     [[nodiscard]] bool is_batch_full() const;
+    // The history files are far behind. The batch counts as full, also when it has ended, until
+    // finish_batch_when_ready() has waited for them.
+    [[nodiscard]] bool is_history_behind() const;
 
     // ---- reads at the newest state ----
 
@@ -191,6 +198,13 @@ public:
     // The last index given to apply() or apply_nothing().
     [[nodiscard]] Index applied_index() const { return applied_; }
 
+    // The revision after which history stands in files; 0: the tables hold none. Nullopt: they
+    // hold all of it.
+    [[nodiscard]] std::optional<Revision> filed_after() const;
+    // The oldest revision that this replica can show: the compacted one, or a later one where it
+    // has given history up.
+    [[nodiscard]] Revision retained_from() const;
+
     // Keeps `published` up to date from now on; null: none any more.
     // Requires: no command is being applied.
     void publish_to(PublishedState* published);
@@ -203,9 +217,10 @@ public:
     [[nodiscard]] std::unique_ptr<storage::View> view();
 
     // ---- reads over a view: may run where the view may (View's contract) ----
+    // They know the past as far as the tables hold it. Past (past.h) knows all of it.
 
     // Expired records are hidden in the newest state only; as of a revision the log decides.
-    // Errors: kCompacted, kFutureRevision, kCorruption, kIoError.
+    // Errors: kCompacted, kFutureRevision, kUnimplemented (needs files), kCorruption, kIoError.
     static Result<ScanPage> scan(storage::View* view, const ScanRequest& request);
     // As of `revision`; the record's value is in `*value`. Nullopt: absent then.
     // Errors: as scan().
@@ -245,7 +260,7 @@ public:
     // It is not part of the logged state: reads find the same before, between and after.
 
     [[nodiscard]] bool has_compaction_due() const {
-        return state_.history_ms != 0 && state_.compacted_revision > swept_;
+        return state_.history_ms != 0 && state_.compacted_revision > swept_ && !filed_after();
     }
     [[nodiscard]] bool has_sweep_due() const {
         return has_compaction_due() || cleared_below() != Revision();

@@ -24,8 +24,13 @@ public:
 
     Status run() {
         KVSTORE_TRY(clearings_, internal::Clearings::read(view_));
+        KVSTORE_TRY(const auto filed_after, internal::read_filed_after(view_));
+        is_filed_ = filed_after.has_value();
         KVSTORE_TRY_OK(check_records());
         KVSTORE_TRY_OK(check_expiries());
+        if (is_filed_) {
+            return {};  // what is left in kLog and kIndex fits an earlier kCurrent
+        }
         KVSTORE_TRY_OK(check_log());
         return check_index();
     }
@@ -82,7 +87,7 @@ private:
             }
             ++expiring_count_;
         }
-        if (record.mod_revision > state_.compacted_revision) {
+        if (record.mod_revision > state_.compacted_revision && !is_filed_) {
             internal::make_index_key(key, record.mod_revision, scratch_);
             KVSTORE_TRY(const bool found, has(Table::kIndex, scratch_));
             if (!found) {
@@ -253,6 +258,7 @@ private:
     internal::Clearings clearings_;
     std::size_t passed_clearings_ = 0;
     std::uint64_t expiring_count_ = 0;
+    bool is_filed_ = false;
     bool any_indexed_ = false;
     Bytes scratch_;
 };

@@ -43,7 +43,10 @@ public:
             if (!record) {
                 return corruption("unreadable record of key", cursor_->key());
             }
-            if (!record->has_expired(request_.now_ms) && record->mod_revision >= cleared_below_) {
+            const bool is_shown = request_.as_of == Revision()
+                                      ? !record->has_expired(request_.now_ms)
+                                      : record->mod_revision <= request_.as_of;
+            if (is_shown && record->mod_revision >= cleared_below_) {
                 record_ = *record;
                 return true;
             }

@@ -165,6 +165,10 @@ public:
                                                    Bytes* stored) = 0;
     // Runs `work` over the newest state. Suspends and fails as load(), or with the error of `work`.
     virtual async::Task<Status> read(ViewWork work) = 0;
+    // As mvcc::Past::scan(). Suspends and fails as load(), or with kCompacted,
+    // kFutureRevision or kDeadlineExceeded.
+    virtual async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
+                                                          async::Deadline deadline) = 0;
     // Runs `work` within the call. Errors: kUnavailable where read() would wait; those of `work`.
     virtual Status read_at_once(ViewWork work) = 0;
 

@@ -448,8 +448,10 @@ std::uint64_t NodeHost::memory_bytes() const {
 ShardStatistics NodeHost::statistics_of(const Replica& replica) {
     RaftGroup& group = *replica.group;
     const std::optional<raft::NodeStatus> raft = group.raft_status();
+    mvcc::ShardState state = group.shard().state();
+    state.compacted_revision = group.shard().retained_from();
     return {.description = replica.description,
-            .state = group.shard().state(),
+            .state = state,
             .applied = group.shard().applied_index(),
             .durable = group.engine().durable_index(),
             .engine = group.engine().statistics(),

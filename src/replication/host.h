@@ -73,6 +73,7 @@ struct Thresholds {
     std::uint64_t kept_log_memory_max = 32U << 20U;  // more of them go to files
     // A learner that lacks no more entries than this could vote now.
     std::uint64_t caught_up_entries = 256;
+    storage::HistoryOptions history{};
     // The first state of a group. Every founder of a group has the same.
     Index first_index{1};
     Term first_term{1};
@@ -87,6 +88,7 @@ struct HostSettings : Thresholds {
     // Between comparisons of the digests of a shard that has changed; 0: never.
     Duration digest_interval = std::chrono::seconds(10);
     Duration snapshot_interval = std::chrono::seconds(300);  // 0: only when the log grows long
+    std::uint64_t history_bytes_max = 0;  // of all shards; 0: a tenth of the volume
     storage::LsmSharedOptions lsm;
     storage::Compression compression = storage::Compression::kLz4;
     // Bytes of proposals under way here, and as many on their way to other nodes, above which

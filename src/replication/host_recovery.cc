@@ -19,12 +19,14 @@ async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
         storage::MemoryEngineOptions memory_options;
         memory_options.shard = description.id;
         memory_options.must_hold_data = must_hold_data;
+        memory_options.history = options_.history;
         co_return co_await storage::open_memory_engine(&env_, folder, memory_options);
     }
     storage::LsmEngineOptions lsm_options;
     lsm_options.shard = description.id;
     lsm_options.must_hold_data = must_hold_data;
     lsm_options.compression = options_.compression;
+    lsm_options.history = options_.history;
     lsm_options.shared = ties_.lsm;
     co_return co_await storage::open_lsm_engine(&env_, folder, lsm_options);
 }

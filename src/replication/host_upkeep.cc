@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "replication/history_budget.h"
 #include "replication/node_host.h"
 
 namespace kvstore::replication {
@@ -187,6 +188,11 @@ void NodeHost::on_node_changed(NodeId peer) {
 }
 
 async::Task<void> NodeHost::release_loop() {
+    HistoryBudget history(
+        {.bytes_max = options_.history_bytes_max,
+         .reserve_bytes = options_.wal.disk_reserve_bytes + options_.wal.segment_bytes,
+         .core_count = static_cast<std::uint32_t>(env_.cores.count())},
+        ties_.sums != nullptr ? &ties_.sums->history_bytes : nullptr);
     MonotonicTime next = env_.clock.now() + kReleaseInterval;
     while (!is_stopping_) {
         co_await env_.clock.sleep(std::chrono::milliseconds(100));
@@ -205,7 +211,18 @@ async::Task<void> NodeHost::release_loop() {
         count_damaged();
         const auto space = co_await env_.disk.space();
         shared_.free_bytes = space.ok() ? space->available : UINT64_MAX;
+        history.keep(tend_histories(), space.ok() ? *space : env::DiskSpace());
     }
+}
+
+std::vector<storage::ChangeLog*> NodeHost::tend_histories() {
+    std::vector<storage::ChangeLog*> logs;
+    for (auto& [id, replica] : replicas_) {
+        if (storage::ChangeLog* const log = replica.group->tend_history()) {
+            logs.push_back(log);
+        }
+    }
+    return logs;
 }
 
 void NodeHost::count_damaged() {

@@ -2,9 +2,44 @@
 
 #include <utility>
 
+#include "mvcc/past.h"
 #include "replication/read_view.h"
 
 namespace kvstore::replication {
+namespace {
+
+// Keeps the shard alive.
+class GroupViews final : public mvcc::ViewRunner {
+public:
+    GroupViews(LocalGroup& group, const env::Clock& clock, async::Deadline deadline)
+        : group_(group), gate_(group.gate()), guard_(gate_), clock_(clock), deadline_(deadline) {}
+    virtual ~GroupViews() = default;
+
+    [[nodiscard]] Status check() const override {
+        if (gate_.is_closing()) {
+            return {Code::kUnavailable, "the shard is closing"};
+        }
+        if (deadline_.has_passed(clock_.now())) {
+            return {Code::kDeadlineExceeded, "the deadline has passed"};
+        }
+        return {};
+    }
+    async::Task<Status> run(Work work) override {
+        ViewWork with_facts = [&work](storage::View* view, const ReplicaFacts& /*facts*/) {
+            return work(view);
+        };
+        co_return co_await group_.read(std::move(with_facts));
+    }
+
+private:
+    LocalGroup& group_;
+    async::Gate& gate_;
+    async::GateGuard guard_;
+    const env::Clock& clock_;
+    async::Deadline deadline_;
+};
+
+}  // namespace
 
 ReplicaFacts LocalGroup::facts() {
     if (!has_replica()) {
@@ -49,6 +84,21 @@ async::Task<Status> LocalGroup::read(ViewWork work) {
     };
     const Result<bool> done = co_await read_view<bool>(&env_, this, run);
     co_return done.status();
+}
+
+async::Task<Result<mvcc::ScanPage>> LocalGroup::scan_past(mvcc::ScanRequest request,
+                                                          async::Deadline deadline) {
+    GroupViews views(*this, env_.clock, deadline);
+    KVSTORE_CO_TRY_OK(views.check());
+    mvcc::Past past(shard(), views);
+    co_return co_await past.scan(std::move(request));
+}
+
+async::Task<Result<std::optional<Revision>>> LocalGroup::revision_before(std::uint64_t before_ms) {
+    GroupViews views(*this, env_.clock, async::Deadline::never());
+    KVSTORE_CO_TRY_OK(views.check());
+    mvcc::Past past(shard(), views);
+    co_return co_await past.revision_before(before_ms);
 }
 
 Status LocalGroup::read_at_once(ViewWork work) {

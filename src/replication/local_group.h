@@ -32,7 +32,11 @@ public:
     storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) override;
     async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
     async::Task<Status> read(ViewWork work) override;
+    async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
+                                                  async::Deadline deadline) override;
     Status read_at_once(ViewWork work) override;
+    // As mvcc::Past::revision_before(). Suspends and fails as load().
+    async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
 
 protected:
     explicit LocalGroup(env::Env& env) : env_(env) {}

@@ -52,6 +52,7 @@ struct alignas(64) NodeSums {
     std::atomic<std::uint64_t> kept_bytes = 0;
     std::atomic<std::uint64_t> unwritten_kept_bytes = 0;
     std::atomic<std::uint64_t> state_streams = 0;
+    std::atomic<std::uint64_t> history_bytes = 0;
 };
 
 }  // namespace kvstore::replication

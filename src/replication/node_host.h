@@ -207,6 +207,7 @@ private:
     async::Task<void> release_loop();
     async::Task<void> digest_loop();
     void count_damaged();
+    std::vector<storage::ChangeLog*> tend_histories();
     async::Task<void> shorten_log();
     async::Task<void> free_log_of(ShardId shard, bool is_very_long);
     async::Task<Status> forget_fenced(ShardId shard);

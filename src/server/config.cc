@@ -413,6 +413,12 @@ const std::array kSettings{
             [](const C& c) {
                 return format_duration(c.default_history);
             }},
+    Setting{"history_bytes_max",
+            "disk space for old revisions; 0: a tenth of the volume",
+            [](C& c, T t) { return set_size(c.history_bytes_max, t, 0, 1024 * kTiB); },
+            [](const C& c) {
+                return std::to_string(c.history_bytes_max);
+            }},
     Setting{"insecure",
             "allow public addresses without TLS and authentication",
             [](C& c, T t) { return set_bool(c.insecure, t); },

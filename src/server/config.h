@@ -61,6 +61,7 @@ struct Config {
     storage::Durability durability = storage::Durability::kAlways;
     replication::EngineKind default_engine = replication::EngineKind::kLsm;
     Duration default_history = std::chrono::minutes(10);
+    std::uint64_t history_bytes_max = 0;  // 0: a tenth of the volume
 
     // By which clients may call this node besides, and from which web pages may use it.
     std::string http_allowed_hosts;

@@ -26,6 +26,7 @@ replication::HostOptions host_options(const Config& config, metrics::Registry& r
     options.wal.buffer_bytes_max =
         std::max(options.wal.buffer_bytes_max, config.proposal_bytes_max);
     options.snapshot_interval = config.snapshot_interval;
+    options.history_bytes_max = config.history_bytes_max;
     options.lsm.cache_bytes = config.lsm_cache_bytes;
     options.lsm.write_buffer_bytes = config.lsm_write_buffer_bytes;
     options.compression = config.lsm_compression;

@@ -23,6 +23,8 @@
 
 namespace kvstore::storage {
 
+class ChangeLog;
+
 // Each table is an ordered space of keys of its own. What they hold is mvcc's business; the memory
 // engine also keeps a hash over kCurrent, where point reads go.
 enum class Table : std::uint8_t {
@@ -31,6 +33,8 @@ enum class Table : std::uint8_t {
     kLog,      // revision -> change
     kIndex,    // key and revision -> presence
     kExpiry,   // expiry time and key -> nothing
+    // No table: parts of history files, in a state for another replica (ChangeLog::with_files()).
+    kHistory,
 };
 inline constexpr std::size_t kTableCount = 5;
 
@@ -122,7 +126,8 @@ public:
 struct EngineStatistics {
     std::uint64_t key_count = 0;     // of kCurrent; an estimate for lsm
     std::uint64_t memory_bytes = 0;  // held in memory for this shard
-    std::uint64_t disk_bytes = 0;
+    std::uint64_t disk_bytes = 0;    // with history_bytes
+    std::uint64_t history_bytes = 0;
     std::uint64_t load_count = 0;           // reads that had to go to the disk
     std::uint64_t blocking_read_count = 0;  // reads that blocked the core (see find_blocking)
     std::uint64_t compaction_count = 0;
@@ -195,6 +200,9 @@ public:
     //          kIoError, kCorruption, kDiskFull: this replica must not be used any more.
     virtual Status commit(Index applied) = 0;
     virtual async::Task<Status> commit_when_ready(Index applied) = 0;
+
+    // The files of changes in the engine's folder. Null: it has no folder.
+    [[nodiscard]] virtual ChangeLog* changes() { return nullptr; }
 
     // ---- durability ----
 

@@ -10,6 +10,7 @@
 #include "base/status.h"
 #include "env/env.h"
 #include "storage/engine.h"
+#include "storage/history/options.h"
 
 namespace kvstore::storage {
 
@@ -19,6 +20,7 @@ struct MemoryEngineOptions {
     ShardId shard;
     bool must_hold_data = false;
     std::uint64_t snapshot_bytes_per_second = 0;  // 0: no limit
+    HistoryOptions history{};
     // Snapshots that fail their checks are never used; an older one is not silently taken instead.
 };
 
@@ -47,6 +49,7 @@ struct LsmEngineOptions {
     Compression compression = Compression::kLz4;
     std::uint64_t write_buffer_bytes = 64ULL << 20U;
     std::shared_ptr<LsmShared> shared;
+    HistoryOptions history{};
 };
 
 // Of RocksDB, "7.8.3".

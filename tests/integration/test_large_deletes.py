@@ -64,16 +64,18 @@ class LargeDeletes(ClusterTestCase):
                 self.assertEqual(client("MGET", "key1", "key9999"), [None, None])
                 self.assertEqual(client("DBSIZE"), 0)
 
-    def test_old_history_is_read_off_the_event_loop(self) -> None:
+    def test_old_history_goes_for_less_than_it_cost_to_write(self) -> None:
         node = self.started()
+        time.sleep(1.5)
+        began = cpu_seconds(node)
         with node.redis() as client:
             load(client)
             client("SAVE")
-        loop, whole = loop_seconds(node), cpu_seconds(node)
+        loaded = cpu_seconds(node)
         self.assertEqual(node.http("PATCH", "/v1/keyspaces/default", {"history": "1s"}).status, 200)
         self.eventually(lambda: node.http("GET", "/v1/keys/key1?revision=1").status != 200)
         time.sleep(2)
-        self.assertLess(loop_seconds(node) - loop, (cpu_seconds(node) - whole) / 2)
+        self.assertLess(cpu_seconds(node) - loaded, (loaded - began) / 2)
 
 
 if __name__ == "__main__":

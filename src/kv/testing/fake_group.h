@@ -57,6 +57,10 @@ public:
         wait_for_disk();
         return real_.read(std::move(work));
     }
+    async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
+                                                  async::Deadline deadline) override {
+        return real_.scan_past(std::move(request), deadline);
+    }
     Status read_at_once(replication::ViewWork work) override {
         return real_.read_at_once(std::move(work));
     }

@@ -20,6 +20,7 @@ namespace kvstore::mvcc::internal {
 inline constexpr ByteView kStateKey = "shard";
 inline constexpr ByteView kSweepKey = "sweep";
 inline constexpr ByteView kClockKey = "clock";
+inline constexpr ByteView kFiledKey = "filed";
 inline constexpr ByteView kClearedKey = "cleared";
 
 struct LogPosition {

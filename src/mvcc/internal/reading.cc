@@ -1,5 +1,6 @@
 #include "mvcc/internal/reading.h"
 
+#include "base/coding.h"
 #include "mvcc/internal/entries.h"
 
 namespace kvstore::mvcc::internal {
@@ -34,6 +35,44 @@ Result<ShardState> read_state(storage::View& view) {
     }
     KVSTORE_TRY(const StoredState stored, decode_state(value));
     return stored.state;
+}
+
+Result<Revision> decode_filed_after(ByteView stored) {
+    Decoder decoder(stored);
+    const Revision revision(decoder.varint());
+    if (!decoder.at_end()) {
+        return Status(Code::kCorruption, "the note of where history files begin is unreadable");
+    }
+    return revision;
+}
+
+Result<std::optional<Revision>> read_filed_after(storage::View& view) {
+    ByteView stored;
+    KVSTORE_TRY(const bool found, view.find(Table::kMeta, kFiledKey, &stored));
+    if (!found) {
+        return std::optional<Revision>();
+    }
+    KVSTORE_TRY(const Revision revision, decode_filed_after(stored));
+    return std::optional(revision);
+}
+
+Status check_in_tables(storage::View& view, const ShardState& state, Revision as_of) {
+    KVSTORE_TRY_OK(check_retained(state, as_of));
+    KVSTORE_TRY(const auto filed_after, read_filed_after(view));
+    if (filed_after && *filed_after < state.revision && as_of < state.revision) {
+        return {Code::kUnimplemented, "this shard's past stands in files, which a view lacks"};
+    }
+    return {};
+}
+
+Status check_changes_retained(Revision compacted, Revision from) {
+    if (from <= compacted) {
+        return {Code::kCompacted,
+                "changes from revision " + std::to_string(from.value()) +
+                    " on are no longer retained; the oldest is " +
+                    std::to_string(compacted.value() + 1)};
+    }
+    return {};
 }
 
 Status check_retained(const ShardState& state, Revision as_of) {

@@ -1,6 +1,8 @@
 // Reading the tables of a view: the state, and what a key was at a revision.
 #pragma once
 
+#include <optional>
+
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
@@ -14,6 +16,19 @@ namespace kvstore::mvcc::internal {
 // Errors: kCorruption, kIoError.
 Result<ShardState> read_state(storage::View& view);
 
+// The revision after which history stands in files; nullopt: all of it stands in the tables.
+// Errors: kCorruption, kIoError.
+Result<std::optional<Revision>> read_filed_after(storage::View& view);
+Result<Revision> decode_filed_after(ByteView stored);
+
+// As Shard::scan(), without the records that only the files have.
+Result<ScanPage> scan_tables(storage::View& view, const ScanRequest& request);
+
+// Errors: kUnimplemented: the tables alone do not show that revision. kCorruption, kIoError.
+Status check_in_tables(storage::View& view, const ShardState& state, Revision as_of);
+
+// Errors: kCompacted.
+Status check_changes_retained(Revision compacted, Revision from);
 // Errors: kCompacted, kFutureRevision.
 Status check_retained(const ShardState& state, Revision as_of);
 

@@ -37,6 +37,15 @@ void RecordWriter::begin_command(Version stamp) {
     }
     changed_ = false;
     number_ = 0;
+    if (is_collecting_) {
+        is_collecting_ = false;
+        own_keys_ = std::vector<Bytes>();
+    }
+    // A clearing that was begun in the tables has to log its deletes there.
+    if (history_.is_due() && clearings_.empty()) [[unlikely]] {
+        end_tracking();
+        history_.begin();
+    }
 }
 
 void RecordWriter::publish_to(PublishedState* published) {
@@ -92,7 +101,7 @@ void RecordWriter::put(ByteView key, const Found& old, Record record) {
         ++state_.key_count;
     }
     // From the first write to the engine on, the bytes that `old` views are gone; its numbers stay.
-    if (keeps_history() && old.exists) {
+    if (keeps_tables() && old.exists) {
         keep_base(key, old);
         if (!old.present) {
             log_removal(Change::Kind::kExpire, key, old);
@@ -102,11 +111,20 @@ void RecordWriter::put(ByteView key, const Found& old, Record record) {
     record.mod_revision = state_.revision;
     record.create_revision = old.present ? old.record.create_revision : state_.revision;
     record.version_count = old.present ? old.record.version_count + 1 : 1;
-    if (keeps_history()) {
+    const RecordHead head(record);
+    if (keeps_files()) {
+        if (old.exists && !old.present) {
+            file_removal(Change::Kind::kExpire, key, old);
+        }
+        file_change(
+            Change::Kind::kPut, key, head.bytes(), record.value, old.present ? &old : nullptr);
+    } else if (keeps_history()) {
         log_change(Change::Kind::kPut, key, record, number_++);
     }
+    if (is_collecting_ && keeps_files()) {
+        own_keys_.emplace_back(key);
+    }
     move_expiry(key, old.exists ? old.record.expires_at_ms : 0, record.expires_at_ms);
-    const RecordHead head(record);
     state_.digest += entry_hash(old.key_hash, head.bytes(), record.value);
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
     written_bytes_ += record.value.size();
@@ -119,7 +137,9 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind) {
     expired_count_ += old.present ? 0U : 1U;
     state_.digest -= hash_of(old);
     --state_.key_count;
-    if (keeps_history()) {
+    if (keeps_files()) {
+        file_removal(kind, key, old);
+    } else if (keeps_history()) {
         keep_base(key, old);
         log_removal(kind, key, old);
     }
@@ -129,6 +149,9 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind) {
 
 void RecordWriter::erase_all() {
     begin_change();
+    if (keeps_files()) {
+        file_removal(Change::Kind::kClear, {}, Found());
+    }
     if (keeps_history()) {
         const std::uint32_t first = number_;
         number_ += static_cast<std::uint32_t>(state_.key_count);
@@ -181,7 +204,14 @@ Status RecordWriter::remove_cleared(ByteView key, const Found& old, Clearing& cl
     const std::uint32_t number = clearing.next_number++;
     const bool had_expired = old.record.has_expired(clearing.stamp.milliseconds());
     expired_count_ += had_expired ? 1U : 0U;
-    if (keeps_history()) {
+    if (keeps_files()) {
+        storage::history::Entry ended;
+        ended.revision = clearing.revision;
+        ended.key = key;
+        ended.born = old.record.mod_revision;
+        ended.replaced = old.stored;
+        history_.append(ended);
+    } else if (keeps_history()) {
         keep_base(key, old);
         log_change(had_expired ? Change::Kind::kExpire : Change::Kind::kDelete,
                    key,
@@ -205,7 +235,9 @@ void RecordWriter::end_tracking() {
 }
 
 void RecordWriter::keep_history(std::uint64_t history_ms) {
-    if (history_ms == 0 && keeps_history()) {
+    if (history_ms == 0 && keeps_files()) {
+        state_.compacted_revision = state_.revision;
+    } else if (history_ms == 0 && keeps_history()) {
         // At once and not in slices: entries of before must not be met by readers of a history that
         // begins again later, after changes that were not logged.
         engine_.erase_range(Table::kLog, {}, {});
@@ -257,6 +289,28 @@ void RecordWriter::keep_base(ByteView key, const Found& old) {
     make_index_key(key, old.record.mod_revision, table_key_);
     engine_.put(Table::kIndex, table_key_, kBaseHead, entry_);
     written_bytes_ += entry_.size();
+}
+
+void RecordWriter::file_change(
+    Change::Kind kind, ByteView key, ByteView head, ByteView value, const Found* old) {
+    storage::history::Entry entry;
+    entry.kind = static_cast<std::uint8_t>(kind);
+    entry.revision = state_.revision;
+    entry.time_ms = state_.last_stamp.milliseconds();
+    entry.key = key;
+    entry.head = head;
+    entry.tail = value;
+    if (old != nullptr) {
+        entry.born = old->record.mod_revision;
+        entry.replaced = old->stored;
+    }
+    history_.append(entry);
+    written_bytes_ += value.size() + entry.replaced.size();
+}
+
+void RecordWriter::file_removal(Change::Kind kind, ByteView key, const Found& old) {
+    const RecordHead head(removal_of(old, state_.last_stamp, state_.revision));
+    file_change(kind, key, head.bytes(), {}, old.exists ? &old : nullptr);
 }
 
 void RecordWriter::log_removal(Change::Kind kind, ByteView key, const Found& old) {

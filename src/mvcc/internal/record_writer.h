@@ -4,12 +4,14 @@
 
 #include <cstdint>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/hlc.h"
 #include "base/status.h"
 #include "mvcc/internal/clearing.h"
+#include "mvcc/internal/filed_history.h"
 #include "mvcc/internal/sweep_slice.h"
 #include "mvcc/published_state.h"
 #include "mvcc/record.h"
@@ -36,7 +38,8 @@ struct Found {
 //   every change of a command has the command's one revision; the log numbers them from 0
 class RecordWriter {
 public:
-    RecordWriter(storage::Engine& engine, ShardState& state) : engine_(engine), state_(state) {}
+    RecordWriter(storage::Engine& engine, ShardState& state)
+        : engine_(engine), state_(state), history_(engine, state) {}
 
     // Begins a command: its time is `stamp`, raised above the last command's where it is not.
     void begin_command(Version stamp);
@@ -81,6 +84,12 @@ public:
         }
     }
 
+    [[nodiscard]] FiledHistory& history() { return history_; }
+    [[nodiscard]] const FiledHistory& history() const { return history_; }
+    // Remembers the keys that the command puts from now on, where history goes to files.
+    void collect_own_keys() { is_collecting_ = true; }
+    [[nodiscard]] std::vector<Bytes> take_own_keys() { return std::exchange(own_keys_, {}); }
+
     [[nodiscard]] Clearings& clearings() { return clearings_; }
     // Removes cleared records that the sweep has read, except those that commands removed since.
     // Errors: kCorruption.
@@ -112,9 +121,18 @@ private:
     Status remove_cleared(ByteView key, const Found& old, Clearing& clearing);
     void log_change(Change::Kind kind, ByteView key, const Record& record, std::uint32_t number);
     void log_removal(Change::Kind kind, ByteView key, const Found& old);
+    [[nodiscard]] bool keeps_tables() const { return keeps_history() && !history_.filed_after(); }
+    [[nodiscard]] bool keeps_files() const { return keeps_history() && history_.filed_after(); }
+    // `old`: the record that it ends; null: none. Requires: the engine was not written since.
+    void file_change(
+        Change::Kind kind, ByteView key, ByteView head, ByteView value, const Found* old);
+    void file_removal(Change::Kind kind, ByteView key, const Found& old);
 
     storage::Engine& engine_;
     ShardState& state_;
+    FiledHistory history_;
+    bool is_collecting_ = false;
+    std::vector<Bytes> own_keys_;
     PublishedState* published_ = nullptr;
     std::uint64_t now_ms_ = 0;
     bool changed_ = false;

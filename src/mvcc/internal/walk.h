@@ -26,6 +26,7 @@ public:
 };
 
 // Both skip records with a mod_revision below `cleared_below`.
+// With request.as_of, the first shows the records that are not newer.
 [[nodiscard]] std::unique_ptr<Walk> walk_current(storage::View& view,
                                                  const ScanRequest& request,
                                                  Revision cleared_below);

@@ -242,6 +242,11 @@ async::Task<Status> ForeignGroup::read(ViewWork /*work*/) {
     co_return on_another_core();
 }
 
+async::Task<Result<mvcc::ScanPage>> ForeignGroup::scan_past(mvcc::ScanRequest /*request*/,
+                                                            async::Deadline /*deadline*/) {
+    co_return on_another_core();
+}
+
 Status ForeignGroup::read_at_once(ViewWork /*work*/) {
     return on_another_core();
 }

@@ -100,6 +100,8 @@ public:
     async::Task<Status> wait_applied(Revision revision, async::Deadline deadline) override;
     async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
     async::Task<Status> read(ViewWork work) override;
+    async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
+                                                  async::Deadline deadline) override;
     Status read_at_once(ViewWork work) override;
 
 private:

@@ -249,10 +249,7 @@ async::Task<void> Maintenance::compact_history() {
     if (history == 0 || history >= now) {
         co_return;
     }
-    auto find = [before = now - history](storage::View* view) {
-        return mvcc::Shard::revision_before(view, before);
-    };
-    auto found = co_await read_view<std::optional<Revision>>(&env_, &group_, find);
+    auto found = co_await group_.revision_before(now - history);
     if (!found.ok()) {
         if (!is_stopping_) {
             log_warning("looking for old history failed",

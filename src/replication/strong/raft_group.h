@@ -171,6 +171,8 @@ public:
     // What is here cannot be trusted: it takes no part any more, and shows nothing.
     [[nodiscard]] bool is_quarantined() const { return standing_ == Standing::kQuarantined; }
     void quarantine(const Status& why);
+    // As ChangeLog::tend(). Returns: null unless its history is in files and may be changed now.
+    storage::ChangeLog* tend_history();
     // All that was proposed here is applied.
     [[nodiscard]] bool has_nothing_under_way() const {
         return is_idle() && last_index() == apply_.applied();

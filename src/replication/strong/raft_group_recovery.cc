@@ -151,7 +151,8 @@ Status RaftGroup::replay_committed(Index commit) {
     }
     while (apply_.applied() < log_.last_index() && (is_alone_ || apply_.applied() < commit)) {
         // replay_all() waits for the engine, and reports its failures.
-        if (shard_->is_batch_full() && !unless_disk_full(shard_->finish_batch()).ok()) {
+        if (shard_->is_batch_full() &&
+            (!unless_disk_full(shard_->finish_batch()).ok() || shard_->is_history_behind())) {
             break;
         }
         const raft::Entry* const entry = log_.find(apply_.applied().next());

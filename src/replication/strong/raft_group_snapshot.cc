@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "replication/strong/raft_group.h"
+#include "storage/history/change_log.h"
 
 namespace kvstore::replication {
 
@@ -19,7 +20,23 @@ Result<std::unique_ptr<storage::SnapshotSource>> RaftGroup::snapshot_source() {
         }
         return Status(Code::kUnavailable, std::string(committed.message()));
     }
-    return engine_->snapshot_source();
+    std::unique_ptr<storage::SnapshotSource> state = engine_->snapshot_source();
+    return shard_->filed_after() ? engine_->changes()->with_files(std::move(state))
+                                 : std::move(state);
+}
+
+storage::ChangeLog* RaftGroup::tend_history() {
+    if (engine_state_ != EngineState::kOpen || life_ != Life::kRunning || is_quarantined() ||
+        !shard_->filed_after()) {
+        return nullptr;
+    }
+    storage::ChangeLog* const log = engine_->changes();
+    log->tend();
+    // Rows of pieces that are durable count as memory, and a full memory lets no batch come.
+    if (log->has_news()) {
+        apply_.commit_later();
+    }
+    return log;
 }
 
 async::Task<Result<std::unique_ptr<storage::SnapshotSource>>>

@@ -150,6 +150,12 @@ async::Task<Status> RoutedGroup::read(ViewWork work) {
                                : LocalGroup::read(std::move(work));
 }
 
+async::Task<Result<mvcc::ScanPage>> RoutedGroup::scan_past(mvcc::ScanRequest request,
+                                                           async::Deadline deadline) {
+    return replica_ != nullptr ? replica_->scan_past(std::move(request), deadline)
+                               : LocalGroup::scan_past(std::move(request), deadline);
+}
+
 void RoutedGroup::note_damage(const Status& why) {
     if (replica_ != nullptr) {
         replica_->note_damage(why);

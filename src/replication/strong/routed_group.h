@@ -71,6 +71,8 @@ public:
     // A route can end while a read waits, so the replica itself serves these.
     async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
     async::Task<Status> read(ViewWork work) override;
+    async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
+                                                  async::Deadline deadline) override;
     void note_damage(const Status& why) override;
     void show_in(const std::shared_ptr<Window>& window) override;
     [[nodiscard]] const Status& health() const override;

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/planted_bug.h"
 #include "replication/shard_folder.h"
+#include "storage/history/change_log.h"
 
 namespace kvstore::replication {
 namespace {
@@ -83,10 +84,17 @@ Status StateReceiver::take_rows(ByteView rows) {
         const auto table = decoder.fixed<std::uint8_t>();
         const ByteView key = decoder.length_prefixed();
         const ByteView value = decoder.length_prefixed();
-        if (!decoder.ok() || table >= storage::kTableCount) {
+        const bool is_history = static_cast<storage::Table>(table) == storage::Table::kHistory &&
+                                engine_->changes() != nullptr;
+        if (!decoder.ok() || (table >= storage::kTableCount && !is_history)) {
             return unreadable("row");
         }
-        engine_->put(static_cast<storage::Table>(table), key, value);
+        if (is_history) {
+            history_.push_back(
+                {.table = storage::Table::kHistory, .key = Bytes(key), .value = Bytes(value)});
+        } else {
+            engine_->put(static_cast<storage::Table>(table), key, value);
+        }
         ++row_count_;
     }
     return {};
@@ -134,6 +142,10 @@ async::Task<Status> receive_state(rpc::IncomingStream* stream,
             break;
         }
         KVSTORE_CO_TRY_OK(receiver.take(chunk));
+        for (storage::SnapshotSource::Row& row : receiver.take_history()) {
+            auto written = engine->changes()->receive(std::move(row.key), std::move(row.value));
+            KVSTORE_CO_TRY_OK(co_await std::move(written));
+        }
         // Nobody uses what is not complete, so each part may be committed as if it were all.
         KVSTORE_CO_TRY_OK(co_await engine->commit_when_ready(applied));
     }

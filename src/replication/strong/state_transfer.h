@@ -5,7 +5,7 @@
 // chunks of rows in table and key order, and an end that counts and hashes them. The transport
 // checks each chunk; the end finds what is missing, doubled or out of order. The rows include what
 // the engine keeps of the group (group_meta.h), so the receiver knows term and configuration from
-// the state itself.
+// the state itself. From level 2 on, parts of history files follow as rows of Table::kHistory.
 //
 //     header  format (1 byte: 1), sender, term, applied index (varints), the shard's description
 //             (shard_folder.h; length-prefixed)
@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "async/task.h"
@@ -51,6 +52,10 @@ public:
     Status take(ByteView chunk);
     // Whether the end has come, and was right.
     [[nodiscard]] bool is_complete() const { return is_complete_; }
+    // The rows of Table::kHistory since the last call, which no engine takes.
+    [[nodiscard]] std::vector<storage::SnapshotSource::Row> take_history() {
+        return std::exchange(history_, {});
+    }
     [[nodiscard]] std::uint64_t row_count() const { return row_count_; }
 
 private:
@@ -58,6 +63,7 @@ private:
     Status take_end(ByteView end);
 
     storage::Engine* engine_;
+    std::vector<storage::SnapshotSource::Row> history_;
     std::uint64_t row_count_ = 0;
     std::uint64_t digest_ = 0;
     bool is_complete_ = false;

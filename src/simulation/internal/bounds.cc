@@ -69,6 +69,8 @@ void draw_bounds(Random& random, const Plan& plan, server::Config& config) {
     if (random.chance(1, 2)) {
         draw_some(random, plan, config);
     }
+    config.thresholds.history =
+        storage::HistoryOptions::with_files_of(draw_size(random, 1U << 10U, 1U << 20U));
     const Bounds& named = plan.bounds;
     replication::Thresholds& thresholds = config.thresholds;
     thresholds.log_bytes_max = named.log_bytes.value_or(thresholds.log_bytes_max);

@@ -67,7 +67,7 @@ async::Task<Result<std::unique_ptr<Engine>>> open_lsm_engine(env::Env* env,
     KVSTORE_ASSERT(opened.has_value());
     KVSTORE_CO_TRY(std::unique_ptr<lsm::Database> database, *std::move(opened));
 
-    auto engine = std::make_unique<lsm::LsmEngine>(env, std::move(database), options.shared);
+    auto engine = std::make_unique<lsm::LsmEngine>(env, std::move(database), directory, options);
     engine->resume_purges();
     co_return std::unique_ptr<Engine>(std::move(engine));
 }

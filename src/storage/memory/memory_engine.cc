@@ -47,6 +47,7 @@ MemoryEngine::MemoryEngine(env::Env* env, std::string directory, MemoryEngineOpt
       directory_(std::move(directory)),
       options_(options),
       tables_(env->entropy.next()),
+      changes_(*env, *this, directory_, options.history),
       gate_(env->scheduler),
       persist_turn_(env->scheduler, 1) {}
 
@@ -250,8 +251,9 @@ async::Task<Status> MemoryEngine::compact() {
 EngineStatistics MemoryEngine::statistics() const {
     EngineStatistics statistics;
     statistics.key_count = tables_.rows(Table::kCurrent).key_count();
-    statistics.memory_bytes = tables_.memory_bytes() + side_bytes_;
-    statistics.disk_bytes = disk_bytes_;
+    statistics.memory_bytes = tables_.memory_bytes() + side_bytes_ + changes_.memory_bytes();
+    statistics.history_bytes = changes_.size_bytes();
+    statistics.disk_bytes = disk_bytes_ + statistics.history_bytes;
     return statistics;
 }
 
@@ -268,6 +270,7 @@ async::Task<Status> MemoryEngine::close() {
         persisting_->cancel();
     }
     co_await gate_.close();
+    co_await changes_.close();
     is_closed_ = true;
     co_return Status();
 }

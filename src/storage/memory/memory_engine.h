@@ -15,6 +15,7 @@
 #include "env/env.h"
 #include "storage/engine.h"
 #include "storage/engines.h"
+#include "storage/history/change_log.h"
 #include "storage/memory/memory_snapshot.h"
 #include "storage/memory/table_set.h"
 
@@ -53,6 +54,7 @@ public:
     void erase_range(Table table, ByteView from, ByteView to) override;
     Status commit(Index applied) override;
     async::Task<Status> commit_when_ready(Index applied) override;
+    [[nodiscard]] ChangeLog* changes() override { return &changes_; }
 
     [[nodiscard]] Index applied_index() const override { return tables_.applied(); }
     [[nodiscard]] Index durable_index() const override { return durable_; }
@@ -77,6 +79,7 @@ private:
     std::string directory_;
     MemoryEngineOptions options_;
     memory::TableSet tables_;
+    ChangeLog changes_;
     std::uint64_t side_bytes_ = 0;
     Index durable_;                         // of the newest snapshot
     std::uint64_t durable_generation_ = 0;  // of the tables that the newest snapshot shows

@@ -29,12 +29,14 @@ void assign_key(Bytes& to, std::uint8_t prefix, ByteView key) {
 
 LsmEngine::LsmEngine(env::Env* env,
                      std::unique_ptr<Database> database,
-                     std::shared_ptr<LsmShared> shared)
+                     const std::string& directory,
+                     const LsmEngineOptions& options)
     : env_(env),
-      shared_(std::move(shared)),
+      shared_(options.shared),
       database_(std::move(database)),
       gate_(env->scheduler),
       compaction_(*env, *database_),
+      history_(*env, *this, directory, options.history),
       state_(database_->opened_state()),
       applied_(state_.applied),
       committed_prefixes_(state_.prefixes),
@@ -454,8 +456,9 @@ EngineStatistics LsmEngine::statistics() const {
         .key_count = database_->property("rocksdb.estimate-num-keys"),
         .memory_bytes = database_->property("rocksdb.cur-size-all-mem-tables") +
                         database_->property("rocksdb.estimate-table-readers-mem") +
-                        batch_->size_bytes() + cache_.size_bytes(),
-        .disk_bytes = database_->property("rocksdb.total-sst-files-size"),
+                        batch_->size_bytes() + cache_.size_bytes() + history_.memory_bytes(),
+        .disk_bytes = database_->property("rocksdb.total-sst-files-size") + history_.size_bytes(),
+        .history_bytes = history_.size_bytes(),
         .load_count = load_count_,
         .blocking_read_count = blocking_read_count_,
         .compaction_count = events.compaction_count.load(std::memory_order_relaxed),
@@ -510,6 +513,7 @@ async::Task<Status> LsmEngine::close() {
     KVSTORE_ASSERT(!is_closed_);
     is_closing_.store(true);
     compaction_.cancel();
+    co_await history_.close();
     co_await gate_.close();
     co_await compaction_.stop();
     pinned_.Reset();

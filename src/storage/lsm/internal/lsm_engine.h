@@ -25,6 +25,7 @@
 #include "storage/engine.h"
 #include "storage/engines.h"
 #include "storage/hint_ring.h"
+#include "storage/history/change_log.h"
 #include "storage/lsm/internal/change_tracker.h"
 #include "storage/lsm/internal/database.h"
 #include "storage/lsm/internal/durability.h"
@@ -41,7 +42,10 @@ namespace kvstore::storage::lsm {
 //   nothing of a batch is in RocksDB before commit, everything after it
 class LsmEngine final : public Engine {
 public:
-    LsmEngine(env::Env* env, std::unique_ptr<Database> database, std::shared_ptr<LsmShared> shared);
+    LsmEngine(env::Env* env,
+              std::unique_ptr<Database> database,
+              const std::string& directory,
+              const LsmEngineOptions& options);
     LsmEngine(const LsmEngine&) = delete;
     LsmEngine& operator=(const LsmEngine&) = delete;
     ~LsmEngine() override;
@@ -62,6 +66,7 @@ public:
 
     Status commit(Index applied) override;
     async::Task<Status> commit_when_ready(Index applied) override;
+    [[nodiscard]] ChangeLog* changes() override { return &history_; }
 
     [[nodiscard]] Index applied_index() const override { return applied_; }
     [[nodiscard]] Index durable_index() const override;
@@ -112,6 +117,7 @@ private:
     std::unique_ptr<Database> database_;
     async::Gate gate_;
     ManualCompaction compaction_;
+    ChangeLog history_;
     std::atomic<bool> is_closing_{false};
     bool is_closed_ = false;
 

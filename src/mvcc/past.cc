@@ -1,0 +1,221 @@
+#include "mvcc/past.h"
+
+#include <algorithm>
+#include <iterator>
+#include <limits>
+#include <utility>
+
+#include "mvcc/internal/entries.h"
+#include "mvcc/internal/reading.h"
+#include "storage/history/change_log.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+constexpr std::size_t kCountedRowsMax = 65'536;  // at a time
+// Of the table, in one part of a page.
+constexpr std::size_t kPartKeysMax = 65'536;
+constexpr std::size_t kPartKeysGrowth = 8;
+
+// Of the files, for the keys that `page` covers.
+storage::history::PastQuery query_beside(const ScanPage& page, const ScanRequest& request) {
+    storage::history::PastQuery query{
+        .at = request.as_of, .from = request.from, .to = request.to, .is_reverse = request.reverse};
+    if (page.has_more) {
+        (request.reverse ? query.from : query.to) = page.next;
+    }
+    query.count_max = request.limit == 0 ? std::numeric_limits<std::size_t>::max() : request.limit;
+    query.bytes_max = request.bytes_max;
+    query.head_bytes_max = sizeof(RecordHead);
+    query.has_heads_only = request.keys_only;
+    return query;
+}
+
+Result<std::vector<ScanRow>> decode_rows(std::vector<storage::PastRow> past, bool keys_only) {
+    std::vector<ScanRow> rows;
+    rows.reserve(past.size());
+    for (storage::PastRow& row : past) {
+        std::optional<Record> record = decode_record(row.record);
+        if (!record) {
+            return internal::corruption("unreadable record in the history of key", row.key);
+        }
+        const ByteView value = std::exchange(record->value, {});
+        rows.push_back({.key = std::move(row.key),
+                        .value = keys_only ? Bytes() : Bytes(value),
+                        .record = *record});
+    }
+    return rows;
+}
+
+// Ends the page at the request's bounds.
+void cut_page(const ScanRequest& request, ScanPage& page) {
+    std::size_t bytes = 0;
+    for (std::size_t count = 0; count < page.rows.size(); ++count) {
+        bytes += page.rows[count].key.size() + page.rows[count].value.size();
+        if (count > 0 && (count == request.limit || bytes > request.bytes_max)) {
+            page.has_more = true;
+            page.next = page.rows[request.reverse ? count - 1 : count].key;
+            page.rows.resize(count);
+        }
+    }
+    page.count = page.rows.size();
+}
+
+// A record that was replaced between the two reads is in both.
+void merge_rows(std::vector<ScanRow> replaced, const ScanRequest& request, ScanPage& page) {
+    std::vector<ScanRow> all;
+    const auto comes_first = [&request](const ScanRow& one, const ScanRow& other) {
+        return request.reverse ? one.key > other.key : one.key < other.key;
+    };
+    std::set_union(std::move_iterator(page.rows.begin()),
+                   std::move_iterator(page.rows.end()),
+                   std::move_iterator(replaced.begin()),
+                   std::move_iterator(replaced.end()),
+                   std::back_inserter(all),
+                   comes_first);
+    page.rows = std::move(all);
+    cut_page(request, page);
+}
+
+// Narrows the range to about `count` keys of kCurrent.
+Status narrow(storage::View& view, std::size_t count, ScanRequest& part) {
+    const auto rows = view.cursor(storage::Table::kCurrent);
+    if (!part.reverse) {
+        rows->seek(part.from);
+    } else if (part.to.empty()) {
+        rows->seek_to_last();
+    } else {
+        rows->seek_before(part.to);
+    }
+    const auto is_within = [&] {
+        // A range that ends at the empty key would have no end.
+        return rows->valid() &&
+               (part.reverse ? rows->key() > part.from : part.to.empty() || rows->key() < part.to);
+    };
+    for (; count > 0 && is_within(); --count) {
+        part.reverse ? rows->previous() : rows->next();
+    }
+    if (is_within()) {
+        (part.reverse ? part.from : part.to) = rows->key();
+    }
+    return rows->status();
+}
+
+}  // namespace
+
+async::Task<Result<ScanPage>> Past::scan(ScanRequest request) {
+    if (request.count_only) {
+        co_return co_await count(std::move(request));
+    }
+    co_return co_await read_page(&request);
+}
+
+// In parts of the range: where most records are newer than the revision, one walk over the table
+// would go to its end for every page.
+async::Task<Result<ScanPage>> Past::read_page(const ScanRequest* request) {
+    ScanPage page;
+    ScanRequest rest = *request;
+    std::size_t keys = std::clamp<std::size_t>(request->limit, 1, kPartKeysMax / 2) * 2;
+    for (bool is_narrowed = true; is_narrowed && !page.has_more;) {
+        KVSTORE_CO_TRY_OK(views_.check());
+        ScanRequest part = rest;
+        KVSTORE_CO_TRY(ScanPage more, co_await read_part(&part, keys));
+        is_narrowed = part.from != rest.from || part.to != rest.to;
+        more.rows.insert(more.rows.begin(),
+                         std::move_iterator(page.rows.begin()),
+                         std::move_iterator(page.rows.end()));
+        page = std::move(more);
+        cut_page(*request, page);
+        (rest.reverse ? rest.to : rest.from) = rest.reverse ? part.from : part.to;
+        keys = std::min(kPartKeysGrowth * keys, kPartKeysMax);
+    }
+    co_return page;
+}
+
+async::Task<Result<ScanPage>> Past::read_part(ScanRequest* part, std::size_t keys) {
+    ScanPage page;
+    std::optional<Revision> filed_after;
+    ViewRunner::Work scan_tables = [&](storage::View* view) -> Status {
+        KVSTORE_TRY(filed_after, internal::read_filed_after(*view));
+        KVSTORE_TRY_OK(narrow(*view, keys, *part));
+        KVSTORE_TRY(page, internal::scan_tables(*view, *part));
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await views_.run(std::move(scan_tables)));
+    storage::history::PastQuery query = query_beside(page, *part);
+    if (!filed_after || (query.is_of_one_key() && !page.rows.empty())) {
+        co_return page;
+    }
+    Callback<Status()> go_on = [this] {
+        return views_.check();
+    };
+    auto search = shard_.engine().changes()->find_past(
+        std::move(query), std::max(part->as_of, *filed_after), std::move(go_on));
+    KVSTORE_CO_TRY(std::vector<storage::PastRow> past, co_await std::move(search));
+    KVSTORE_CO_TRY(std::vector<ScanRow> replaced, decode_rows(std::move(past), part->keys_only));
+    merge_rows(std::move(replaced), *part, page);
+    co_return page;
+}
+
+async::Task<Result<ScanPage>> Past::count(ScanRequest request) {
+    request.count_only = false;
+    request.keys_only = true;
+    request.reverse = false;
+    request.limit = kCountedRowsMax;
+    request.bytes_max = ScanRequest().bytes_max;
+    ScanPage counted;
+    counted.revision = request.as_of;
+    for (bool has_more = true; has_more;) {
+        KVSTORE_CO_TRY(ScanPage page, co_await read_page(&request));
+        counted.count += page.count;
+        has_more = page.has_more;
+        request.from = std::move(page.next);
+    }
+    co_return counted;
+}
+
+async::Task<Result<std::vector<Change>>> Past::changes(Revision from, std::size_t bytes_max) {
+    std::vector<Change> changes;
+    const std::optional<Revision> filed_after = shard_.filed_after();
+    KVSTORE_CO_TRY_OK(internal::check_changes_retained(shard_.retained_from(), from));
+    if (!filed_after || from <= *filed_after) {
+        ViewRunner::Work read = [&](storage::View* view) -> Status {
+            KVSTORE_TRY(changes, Shard::changes(view, from, bytes_max));
+            return {};
+        };
+        KVSTORE_CO_TRY_OK(co_await views_.run(std::move(read)));
+        co_return changes;
+    }
+    KVSTORE_CO_TRY(auto logged, co_await shard_.engine().changes()->read_changes(from, bytes_max));
+    for (storage::LoggedChange& change : logged) {
+        const bool goes_on = !changes.empty() && changes.back().revision == change.revision;
+        changes.push_back({.kind = static_cast<Change::Kind>(change.kind),
+                           .revision = change.revision,
+                           .number = goes_on ? changes.back().number + 1 : 0,
+                           .key = std::move(change.key),
+                           .stored_record = std::move(change.record)});
+    }
+    co_return changes;
+}
+
+async::Task<Result<std::optional<Revision>>> Past::revision_before(std::uint64_t before_ms) {
+    std::optional<Revision> found;
+    if (const std::optional<Revision> filed_after = shard_.filed_after()) {
+        KVSTORE_CO_TRY(found, co_await shard_.engine().changes()->revision_before(before_ms));
+        // History that was given up has no time any more, and goes with the last stamp.
+        if (shard_.state().last_stamp.milliseconds() < before_ms) {
+            found = shard_.state().revision;
+        }
+        if (found || shard_.state().compacted_revision >= *filed_after) {
+            co_return found > shard_.state().compacted_revision ? found : std::nullopt;
+        }
+    }
+    ViewRunner::Work find = [&](storage::View* view) -> Status {
+        KVSTORE_TRY(found, Shard::revision_before(view, before_ms));
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await views_.run(std::move(find)));
+    co_return found;
+}
+
+}  // namespace kvstore::mvcc

@@ -1,0 +1,37 @@
+// The rows of kMeta that say what the files of changes hold. They are written with the engine's
+// batches, so after any crash they fit its records.
+//
+//     "history"               -> the catalogue
+//     "history/" + n (BE64)   -> a piece that was not durable in its file: the file's number
+//                                (varint), then the piece. They follow `first_piece` without a gap.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/id.h"
+#include "base/status.h"
+#include "storage/history/change_file.h"
+
+namespace kvstore::storage::history {
+
+inline constexpr ByteView kCatalogKey = "history";
+inline constexpr std::uint8_t kCatalogFormat = 1;
+
+struct Catalog {
+    Revision floor;  // see ChangeLog::floor()
+    std::uint64_t next_file = 1;
+    std::uint64_t first_piece = 0;
+    std::vector<FileFacts> files;  // rising
+
+    friend bool operator==(const Catalog&, const Catalog&) = default;
+};
+
+[[nodiscard]] Bytes encode_catalog(const Catalog& catalog);
+// Errors: kCorruption.
+Result<Catalog> decode_catalog(ByteView stored);
+
+void make_piece_key(std::uint64_t number, Bytes& to);
+
+}  // namespace kvstore::storage::history

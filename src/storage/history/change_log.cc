@@ -1,0 +1,265 @@
+// The change log in memory and in the engine's rows. change_log_disk.cc writes its files, and
+// change_log_read.cc reads them.
+#include "storage/history/change_log.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/coding.h"
+#include "base/log.h"
+#include "storage/history/catalog.h"
+
+namespace kvstore::storage {
+
+ChangeLog::ChangeLog(env::Env& env,
+                     Engine& engine,
+                     const std::string& engine_directory,
+                     HistoryOptions options)
+    : env_(env),
+      engine_(engine),
+      directory_(engine_directory + "/history"),
+      options_(options),
+      file_bytes_(options.file_bytes),
+      progress_(env.scheduler),
+      indexing_(env.scheduler, 1),
+      gate_(env.scheduler) {}
+
+async::Task<void> ChangeLog::close() {
+    co_await gate_.close();
+}
+
+// ---- appending ----
+
+void ChangeLog::append(history::Entry entry) {
+    if (entry.revision <= floor_) {
+        return;
+    }
+    if (!open_) {
+        open_piece(entry);
+    }
+    history::ChangeFile& file = *files_.back();
+    if (entry.kind != 0) {
+        KVSTORE_ASSERT(entry.revision >= last_);
+        file.last = last_ = entry.revision;
+        entry.time_ms = last_ms_ = std::max(last_ms_, entry.time_ms);
+    }
+    entry.holds_replaced = entry.born <= std::max(floor_, reference_floor_);
+    history::put_entry(file.tail, open_base_, entry);
+    open_->note(entry);
+    if (file.durable_size + file.tail.size() - file.size >= options_.piece_bytes) {
+        seal_piece();
+    }
+}
+
+void ChangeLog::open_piece(const history::Entry& first) {
+    // A file that the floor has reached takes no more, or a quiet shard would keep it for days.
+    if (files_.empty() || files_.back()->size >= file_bytes_ || files_.back()->base < floor_) {
+        auto file = std::make_shared<history::ChangeFile>();
+        file->number = next_file_++;
+        file->salt = env_.entropy.next();
+        file->base = file->last = last_;
+        file->path = directory_ + "/" + history::change_file_name(file->number);
+        files_.push_back(std::move(file));
+        has_news_ = true;
+    }
+    reference_floor_ = files_[files_.size() - std::min<std::size_t>(files_.size(), 2)]->base;
+    last_ms_ = std::max(last_ms_, first.time_ms);
+    open_base_ = {.revision = last_, .time_ms = last_ms_};
+    open_.emplace().offset = files_.back()->size;
+    history::begin_piece(files_.back()->tail, open_base_);
+}
+
+void ChangeLog::seal_piece() {
+    if (!open_) {
+        return;
+    }
+    history::ChangeFile& file = *files_.back();
+    const std::size_t begin = file.size - file.durable_size;
+    history::seal_piece(file.tail, begin, {.salt = file.salt, .offset = file.size});
+    open_->size = file.tail.size() - begin;
+    add_piece(file, *std::exchange(open_, std::nullopt));
+}
+
+void ChangeLog::add_piece(history::ChangeFile& file, const history::Span& piece) {
+    KVSTORE_ASSERT(piece.offset == file.size);
+    history::add_to_spans(file.spans, piece, options_.span_bytes);
+    file.size += piece.size;
+    file.last = std::max(file.last, piece.last);
+    file.first_ms = file.first_ms != 0 ? file.first_ms : piece.first_ms;
+    pieces_.push_back({.file = &file, .offset = piece.offset, .size = piece.size});
+    tail_bytes_ += piece.size;
+}
+
+void ChangeLog::store() {
+    seal_piece();
+    if (is_failing_ && tail_bytes_ > options_.tail_bytes_max) {
+        log_warning("history is given up, since its files cannot be written",
+                    {{"directory", directory_}, {"up to revision", last_.value()}});
+        give_up_to(last_);
+    }
+    for (; stored_from_ < std::min(first_piece_, stored_end_); ++stored_from_) {
+        history::make_piece_key(stored_from_, row_key_);
+        engine_.erase(Table::kMeta, row_key_);
+    }
+    stored_from_ = first_piece_;
+    stored_end_ = std::max(stored_end_, first_piece_);
+    for (; stored_end_ < first_piece_ + pieces_.size(); ++stored_end_) {
+        const TailPiece& piece = pieces_[stored_end_ - first_piece_];
+        const ByteView tail = piece.file->tail;
+        Bytes head;
+        put_varint(head, piece.file->number);
+        history::make_piece_key(stored_end_, row_key_);
+        engine_.put(Table::kMeta,
+                    row_key_,
+                    head,
+                    tail.substr(piece.offset - piece.file->durable_size, piece.size));
+    }
+    if (std::exchange(has_news_, false)) {
+        history::Catalog catalog{
+            .floor = floor_, .next_file = next_file_, .first_piece = first_piece_, .files = {}};
+        for (const FilePtr& file : files_) {
+            catalog.files.push_back(*file);
+        }
+        engine_.put(Table::kMeta, history::kCatalogKey, history::encode_catalog(catalog));
+    }
+    if (!is_failing_ && (tail_bytes_ >= options_.flush_bytes || !doomed_.empty())) {
+        start_writing();
+    }
+}
+
+// ---- letting go ----
+
+void ChangeLog::give_up_to(Revision floor) {
+    seal_piece();
+    floor_ = std::max(floor_, floor);
+    last_ = std::max(last_, floor_);
+    has_news_ = true;
+    // The file behind it may name its changes.
+    while (!files_.empty() && files_[files_.size() > 1 ? 1 : 0]->last <= floor_) {
+        FilePtr file = std::move(files_.front());
+        files_.pop_front();
+        file->is_removed = true;
+        drop_settled_pieces();
+        if (has_directory_ || is_writing_ || is_failing_ || file->durable_size > 0) {
+            doomed_.push_back(std::move(file));
+        }
+    }
+}
+
+void ChangeLog::give_up_file(const history::ChangeFile& file) {
+    const auto behind = std::ranges::upper_bound(
+        files_, file.number, {}, [](const FilePtr& other) { return other->number; });
+    if (file.first_ms != 0) {
+        lost_times_.emplace_back(file.base, file.first_ms);
+    }
+    constexpr std::size_t kLostTimesMax = 4096;
+    if (lost_times_.size() > kLostTimesMax) {
+        // Every second one goes, so that they reach as far back as before.
+        for (std::size_t kept = 0; 2 * kept <= kLostTimesMax; ++kept) {
+            lost_times_[kept] = lost_times_[2 * kept];
+        }
+        lost_times_.resize((kLostTimesMax / 2) + 1);
+    }
+    give_up_to(behind != files_.end() ? (*behind)->last : last_);
+}
+
+void ChangeLog::limit_file_bytes(std::uint64_t bytes) {
+    file_bytes_ = std::min(options_.file_bytes, std::max(bytes, options_.piece_bytes));
+}
+
+void ChangeLog::give_up_oldest_file() {
+    if (!files_.empty()) {
+        give_up_file(*files_.front());
+        start_writing();
+    }
+}
+
+void ChangeLog::drop_settled_pieces() {
+    while (!pieces_.empty()) {
+        const TailPiece& piece = pieces_.front();
+        if (!piece.file->is_removed && piece.offset >= piece.file->durable_size) {
+            break;
+        }
+        tail_bytes_ -= piece.size;
+        pieces_.pop_front();
+        ++first_piece_;
+        has_news_ = true;
+    }
+}
+
+std::uint64_t ChangeLog::size_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const FilePtr& file : files_) {
+        bytes += file->size;
+    }
+    return bytes;
+}
+
+std::uint64_t ChangeLog::memory_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const FilePtr& file : files_) {
+        bytes += file->tail.capacity() + (file->spans.capacity() * sizeof(history::Span));
+    }
+    return bytes;
+}
+
+// ---- the start ----
+
+async::Task<Status> ChangeLog::recover() {
+    KVSTORE_ASSERT(files_.empty());
+    KVSTORE_CO_TRY(const auto stored,
+                   co_await engine_.load(Table::kMeta, Bytes(history::kCatalogKey)));
+    KVSTORE_CO_TRY(const history::Catalog catalog,
+                   stored ? history::decode_catalog(*stored) : history::Catalog());
+    last_ = floor_ = catalog.floor;
+    next_file_ = catalog.next_file;
+    stored_from_ = stored_end_ = first_piece_ = catalog.first_piece;
+    for (const history::FileFacts& facts : catalog.files) {
+        auto file = std::make_shared<history::ChangeFile>();
+        static_cast<history::FileFacts&>(*file) = facts;
+        file->path = directory_ + "/" + history::change_file_name(facts.number);
+        file->size = facts.durable_size;
+        files_.push_back(std::move(file));
+    }
+    for (; !files_.empty(); ++stored_end_) {
+        history::make_piece_key(stored_end_, row_key_);
+        KVSTORE_CO_TRY(const auto row, co_await engine_.load(Table::kMeta, row_key_));
+        if (!row) {
+            last_ = std::max(last_, files_.back()->last);
+            break;
+        }
+        KVSTORE_CO_TRY_OK(restore_piece(*row));
+    }
+    const Result<bool> exists = co_await env_.disk.exists(directory_);
+    may_have_strays_ = !exists.ok() || *exists;
+    co_return co_await check_files();
+}
+
+Status ChangeLog::restore_piece(ByteView row) {
+    Decoder from(row);
+    const auto found =
+        std::ranges::find(files_, from.varint(), [](const FilePtr& file) { return file->number; });
+    const bool is_in_order = found != files_.end() &&
+                             (pieces_.empty() || pieces_.back().file->number <= (*found)->number);
+    if (!from.ok() || !is_in_order) {
+        return {Code::kCorruption, "a piece of history names no file of its catalogue"};
+    }
+    history::ChangeFile& file = **found;
+    history::Span piece;
+    piece.offset = file.size;
+    piece.size = from.rest().size();
+    history::EntryVisitor note = [&piece](std::uint64_t /*offset*/, const history::Entry& entry) {
+        piece.note(entry);
+    };
+    const Status visited =
+        history::visit_pieces(from.rest(), {.salt = file.salt, .offset = file.size}, note);
+    if (!visited.ok()) {
+        return visited.with_context("the engine's copy of " + file.path);
+    }
+    file.tail.append(from.rest());
+    add_piece(file, piece);
+    return {};
+}
+
+}  // namespace kvstore::storage

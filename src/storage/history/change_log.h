@@ -1,0 +1,196 @@
+// The history of one replica: changes in the order of their revisions, in files that are appended
+// to and removed whole.
+//
+// A change holds the record that it replaced, unless that record's own change stands in the same
+// file or the one before. So the records that stood at any retained revision are those of the
+// engine that are old enough, and those that find_past() brings.
+//
+// The newest pieces are rows of the engine until their file is synced (catalog.h). The engine may
+// therefore become durable whenever it likes, and history is never behind it.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "base/bytes.h"
+#include "base/id.h"
+#include "base/status.h"
+#include "env/env.h"
+#include "storage/engine.h"
+#include "storage/history/change_file.h"
+#include "storage/history/options.h"
+#include "storage/history/piece.h"
+#include "storage/history/selection.h"
+
+namespace kvstore::storage {
+
+struct PastRow {
+    Bytes key;
+    Bytes record;
+};
+
+struct LoggedChange {
+    std::uint8_t kind = 0;
+    Revision revision;
+    Bytes key;
+    Bytes record;
+};
+
+// Lifetime  Owned by its engine. close() before destruction.
+// Runs on   The engine's core.
+// Never     Fails a write, or serves bytes that failed their check: it gives history up instead.
+//
+// Invariants
+//   every change above floor() is in the files or their tails
+//   floor() never falls, and last() is not below it
+class ChangeLog {
+public:
+    // Its files stand in the folder `history` of `engine_directory`.
+    ChangeLog(env::Env& env,
+              Engine& engine,
+              const std::string& engine_directory,
+              HistoryOptions options);
+
+    // Reads the engine's rows and looks at the files. Changes nothing on the disk.
+    // Errors: kCorruption: those rows are unreadable. kIoError.
+    async::Task<Status> recover();
+    async::Task<void> close();
+
+    // ---- writes ----
+
+    // The log decides `holds_replaced`. An entry at or below floor() is passed over.
+    // Requires: changes come in the order of revisions and times. A replaced record that was born
+    //           above floor() is what the last change of its key wrote.
+    void append(history::Entry entry);
+    // Puts what the log needs after a crash into the engine's open batch. Before every commit.
+    void store();
+
+    // Whether store() has rows to erase or to change, although nothing was appended.
+    [[nodiscard]] bool has_news() const { return has_news_; }
+
+    // Reads of older revisions, and of its own changes, are not answered.
+    [[nodiscard]] Revision floor() const { return floor_; }
+    [[nodiscard]] Revision last() const { return last_; }
+    void raise_floor(Revision floor) {
+        if (floor > floor_) {
+            give_up_to(floor);
+        }
+    }
+    // Raises the floor until the oldest file goes.
+    void give_up_oldest_file();
+    // Makes files smaller than the options say, down to the size of a piece.
+    void limit_file_bytes(std::uint64_t bytes);
+    [[nodiscard]] bool is_empty() const { return files_.empty(); }
+    [[nodiscard]] std::uint64_t size_bytes() const;
+    [[nodiscard]] std::uint64_t memory_bytes() const;
+
+    // Writes what an idle shard has left in memory, and tries again what failed. Now and then.
+    void tend();
+    [[nodiscard]] bool is_backed_up() const {
+        return tail_bytes_ > options_.tail_bytes_max && !is_failing_;
+    }
+    // Suspends: while is_backed_up().
+    async::Task<void> wait_for_room();
+
+    // ---- reads; appends go on meanwhile ----
+    // Errors: kCompacted: the floor is too high, also because this read met damage.
+    //         kUnavailable: it is closing, or no file can be opened now.
+
+    // In the query's order. `needed_floor` is the highest floor() with which the answer is whole.
+    // `go_on` is asked before each file, and its error ends the read.
+    async::Task<Result<std::vector<PastRow>>> find_past(history::PastQuery query,
+                                                        Revision needed_floor,
+                                                        Callback<Status()> go_on);
+    // Whole revisions from `from` on, about `bytes_max` of them; none when it is still to come.
+    async::Task<Result<std::vector<LoggedChange>>> read_changes(Revision from,
+                                                                std::size_t bytes_max);
+    // The newest revision that is known to have been made before `before_ms`.
+    async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
+    // Reads every file. Errors: kCorruption with file and offset, kIoError.
+    async::Task<Status> verify();
+
+    // ---- a state for another replica ----
+
+    // The rows of `state`, then the files as rows of Table::kHistory.
+    [[nodiscard]] std::unique_ptr<SnapshotSource> with_files(std::unique_ptr<SnapshotSource> state);
+    // Writes such a row durably, or gives all files up. Requires: the log was not recovered.
+    // Errors: kCorruption: it is none.
+    async::Task<Status> receive(Bytes key, Bytes value);
+
+private:
+    using FilePtr = std::shared_ptr<history::ChangeFile>;
+    class Reader;
+
+    // A sealed piece that is not durable in its file.
+    struct TailPiece {
+        history::ChangeFile* file = nullptr;
+        std::uint64_t offset = 0;
+        std::uint64_t size = 0;
+    };
+
+    void open_piece(const history::Entry& first);
+    void seal_piece();
+    void add_piece(history::ChangeFile& file, const history::Span& piece);
+    void give_up_to(Revision floor);
+    void give_up_file(const history::ChangeFile& file);
+    // Forgets the pieces at the front that are durable, or whose file is gone.
+    void drop_settled_pieces();
+    Status restore_piece(ByteView row);
+    async::Task<Status> check_files();
+
+    void start_writing();
+    async::Task<void> write_in_background();
+    async::Task<Status> write_round();
+    async::Task<Status> make_directory();
+    async::Task<Status> write_tail(FilePtr file);
+    async::Task<Status> write_received(std::uint64_t number, std::uint64_t offset, Bytes value);
+    async::Task<Status> remove_strays();
+
+    env::Env& env_;
+    Engine& engine_;
+    const std::string directory_;
+    const HistoryOptions options_;
+
+    std::uint64_t file_bytes_;
+    std::deque<FilePtr> files_;
+    // Of files that were given up: a revision, and a time that it is not younger than. The other
+    // replicas may still have it, and wait for the leader to compact it.
+    std::vector<std::pair<Revision, std::uint64_t>> lost_times_;
+    std::uint64_t next_file_ = 1;
+    Revision floor_;
+    Revision last_;
+    bool has_news_ = false;  // the catalogue in the engine is out of date
+
+    std::optional<history::Span> open_;  // the piece at the end of the last file's tail
+    history::PieceBase open_base_;
+    Revision reference_floor_;  // a record that was born above it is in the last two files
+    std::uint64_t last_ms_ = 0;
+
+    std::deque<TailPiece> pieces_;
+    std::uint64_t first_piece_ = 0;  // the number of pieces_.front()
+    std::uint64_t tail_bytes_ = 0;   // of pieces_
+    // The pieces that are rows of the engine.
+    std::uint64_t stored_from_ = 0;
+    std::uint64_t stored_end_ = 0;
+    Bytes row_key_;
+
+    std::vector<FilePtr> doomed_;   // removed, and still on the disk
+    bool may_have_strays_ = false;  // on the disk: what the catalogue does not name
+    bool has_directory_ = false;    // durably
+    bool is_writing_ = false;
+    bool is_flush_due_ = false;
+    bool is_failing_ = false;       // the last round of writes failed
+    std::uint64_t tended_end_ = 0;  // the number behind the last piece, at the last tend()
+    async::Event progress_;         // of the writes
+    async::Semaphore indexing_;
+    async::Gate gate_;
+};
+
+}  // namespace kvstore::storage

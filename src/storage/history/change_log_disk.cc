@@ -1,0 +1,181 @@
+// Writing and removing the files of a change log.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/log.h"
+#include "storage/history/change_log.h"
+
+namespace kvstore::storage {
+namespace {
+
+// Copied out of a tail in one turn.
+constexpr std::uint64_t kWriteBytesMax = 1U << 20U;
+
+async::Task<Result<std::uint64_t>> load_size(env::Disk* disk, std::string path) {
+    const env::OpenOptions for_reading{.writable = false};
+    KVSTORE_CO_TRY(const auto file, co_await disk->open(std::move(path), for_reading));
+    co_return co_await file->size();
+}
+
+}  // namespace
+
+void ChangeLog::tend() {
+    const std::uint64_t end = first_piece_ + pieces_.size();
+    const bool is_idle = std::exchange(tended_end_, end) == end;
+    if (is_idle && !files_.empty() && files_.back()->tail.size() < options_.span_bytes) {
+        files_.back()->tail.shrink_to_fit();
+    }
+    is_flush_due_ = is_flush_due_ || is_failing_ || (is_idle && tail_bytes_ >= options_.span_bytes);
+    if (is_flush_due_ || may_have_strays_ || !doomed_.empty()) {
+        start_writing();
+    }
+}
+
+async::Task<void> ChangeLog::wait_for_room() {
+    while (is_backed_up() && !gate_.is_closing()) {
+        progress_.reset();
+        start_writing();
+        co_await progress_;
+    }
+}
+
+void ChangeLog::start_writing() {
+    if (!is_writing_) {
+        is_writing_ = true;
+        if (!gate_.spawn(write_in_background())) {
+            is_writing_ = false;
+        }
+    }
+}
+
+async::Task<void> ChangeLog::write_in_background() {
+    co_await async::yield(env_.scheduler);  // the caller is in the middle of a commit
+    for (bool has_work = true; has_work && !gate_.is_closing();) {
+        const Status written = co_await write_round();
+        if (!written.ok() && !is_failing_) {
+            log_warning("history cannot be written; it stays in memory for a while",
+                        {{"reason", written.to_string()}});
+        }
+        is_failing_ = !written.ok();
+        has_directory_ = has_directory_ && written.ok();
+        has_work = written.ok() && (tail_bytes_ >= options_.flush_bytes || !doomed_.empty());
+        progress_.set();
+    }
+    is_writing_ = false;
+    progress_.set();
+}
+
+async::Task<Status> ChangeLog::write_round() {
+    if (may_have_strays_) {
+        KVSTORE_CO_TRY_OK(co_await remove_strays());
+        may_have_strays_ = false;
+    }
+    while (!doomed_.empty()) {
+        const FilePtr file = doomed_.front();
+        KVSTORE_CO_TRY_OK(co_await env_.disk.remove(file->index_path()));
+        KVSTORE_CO_TRY_OK(co_await env_.disk.remove(file->path));
+        doomed_.erase(doomed_.begin());
+    }
+    if (!std::exchange(is_flush_due_, false) && tail_bytes_ < options_.flush_bytes) {
+        co_return Status();
+    }
+    // In order, since the pieces that are rows of the engine follow each other without a gap.
+    const std::deque<FilePtr> files = files_;
+    for (const FilePtr& file : files) {
+        while (!file->is_removed && file->durable_size < file->size && !gate_.is_closing()) {
+            KVSTORE_CO_TRY_OK(co_await write_tail(file));
+            if (file == files.back()) {
+                break;
+            }
+        }
+    }
+    co_return Status();
+}
+
+async::Task<Status> ChangeLog::make_directory() {
+    if (!has_directory_) {
+        const std::string parent = directory_.substr(0, directory_.rfind('/'));
+        KVSTORE_CO_TRY_OK(co_await env_.disk.create_directories(directory_));
+        KVSTORE_CO_TRY_OK(co_await env_.disk.sync_directory(parent));
+        has_directory_ = true;
+    }
+    co_return Status();
+}
+
+// A failed write or sync is repeated whole, from the bytes in memory.
+async::Task<Status> ChangeLog::write_tail(FilePtr file) {
+    KVSTORE_CO_TRY_OK(co_await make_directory());
+    const std::uint64_t begin = file->durable_size;
+    const std::uint64_t end = file->size;
+    const env::OpenOptions creating{.create = true};
+    auto opened = co_await env_.disk.open(file->path, creating);
+    KVSTORE_CO_TRY(const std::unique_ptr<env::File> out, std::move(opened));
+    for (std::uint64_t offset = begin; offset < end; offset += kWriteBytesMax) {
+        // A copy, since appends may move the tail.
+        const Bytes bytes =
+            file->tail.substr(offset - begin, std::min(kWriteBytesMax, end - offset));
+        KVSTORE_CO_TRY_OK(co_await out->write(offset, bytes));
+    }
+    KVSTORE_CO_TRY_OK(co_await out->sync());
+    if (begin == 0) {
+        KVSTORE_CO_TRY_OK(co_await env_.disk.sync_directory(directory_));
+    }
+    file->tail.erase(0, end - begin);
+    file->durable_size = end;
+    if (file->is_removed || file != files_.back() || end - begin > 2 * options_.flush_bytes) {
+        file->tail.shrink_to_fit();
+    }
+    drop_settled_pieces();
+    co_return Status();
+}
+
+// After a crash the files may be ahead of the engine, and they need not grow again the same way.
+async::Task<Status> ChangeLog::remove_strays() {
+    KVSTORE_CO_TRY_OK(co_await make_directory());
+    KVSTORE_CO_TRY(const auto entries, co_await env_.disk.list(directory_));
+    const std::deque<FilePtr> files = files_;
+    std::set<std::string> named;
+    for (const FilePtr& file : files) {
+        if (file->durable_size > 0) {
+            named.insert(file->path);
+        }
+        if (file->durable_size == file->size && file != files.back()) {
+            named.insert(file->index_path());
+        }
+    }
+    for (const env::DirectoryEntry& entry : entries) {
+        if (std::string path = directory_ + "/" + entry.name; !named.contains(path)) {
+            KVSTORE_CO_TRY_OK(co_await env_.disk.remove(std::move(path)));
+        }
+    }
+    for (const FilePtr& file : files) {
+        if (named.contains(file->path) && !named.contains(file->index_path())) {
+            const env::OpenOptions writing{.create = true};
+            KVSTORE_CO_TRY(const auto out, co_await env_.disk.open(file->path, writing));
+            KVSTORE_CO_TRY_OK(co_await out->truncate(file->durable_size));
+            KVSTORE_CO_TRY_OK(co_await out->sync());
+        }
+    }
+    co_return co_await env_.disk.sync_directory(directory_);
+}
+
+// Files are removed before the engine makes that durable, and a state that was sent may lack some.
+async::Task<Status> ChangeLog::check_files() {
+    const std::deque<FilePtr> files = files_;
+    for (const FilePtr& file : files) {
+        if (file->is_removed || file->durable_size == 0) {
+            continue;
+        }
+        const Result<std::uint64_t> size = co_await load_size(&env_.disk, file->path);
+        // Out of descriptors: the file may well be sound, and a read will tell.
+        if (size.status().code() != Code::kDiskFull && (!size.ok() || *size < file->durable_size)) {
+            give_up_file(*file);
+            log_info("history begins later, since a file of it is gone, short or unreadable",
+                     {{"file", file->path}, {"revision", floor_.value()}});
+        }
+    }
+    co_return Status();
+}
+
+}  // namespace kvstore::storage

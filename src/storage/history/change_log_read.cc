@@ -1,0 +1,330 @@
+// Reading the files of a change log.
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/log.h"
+#include "storage/history/change_log.h"
+#include "storage/history/key_index.h"
+
+namespace kvstore::storage {
+
+using history::ChangeFile;
+using history::Selection;
+using history::Span;
+
+// One read, over the files as they stood at its beginning.
+//
+// Lifetime  In the frame of its read.
+class ChangeLog::Reader {
+public:
+    using SpanFilter = Callback<bool(const Span& span)>;
+
+    Reader(ChangeLog& log, Revision needed_floor)
+        : log_(log), guard_(log.gate_), needed_floor_(needed_floor) {
+        log.seal_piece();
+        files_ = log.files_;
+    }
+
+    [[nodiscard]] const std::deque<FilePtr>& files() const { return files_; }
+
+    Status check() const {
+        if (log_.gate_.is_closing()) {
+            return {Code::kUnavailable, "the engine is closing"};
+        }
+        if (log_.floor_ > needed_floor_) {
+            return {Code::kCompacted,
+                    "that history is no longer retained; the oldest revision is " +
+                        std::to_string(log_.floor_.value())};
+        }
+        return {};
+    }
+
+    async::Task<Status> know_spans(ChangeFile* file) {
+        KVSTORE_CO_TRY_OK(check());
+        const Status loaded =
+            co_await history::load_spans(&log_.env_, file, log_.options_.span_bytes);
+        co_return judge(*file, loaded);
+    }
+
+    async::Task<Status> visit(ChangeFile* file, SpanFilter wanted, history::EntryVisitor visitor) {
+        KVSTORE_CO_TRY_OK(co_await know_spans(file));
+        std::vector<Span> spans;
+        for (const Span& span : file->spans) {
+            if (wanted(span)) {
+                spans.push_back(span);
+            }
+        }
+        const Status visited =
+            co_await history::visit_spans(&log_.env_, file, std::move(spans), std::move(visitor));
+        co_return judge(*file, visited);
+    }
+
+    // Offers the lifetimes that `file` ends.
+    async::Task<Status> search(ChangeFile* file, Selection* selection) {
+        if (is_worth_an_index(*file, selection->query().at)) {
+            Status searched = co_await history::search_index(&log_.env_.disk, file, selection);
+            if (!searched.ok()) {
+                KVSTORE_CO_TRY_OK(co_await make_index(file));
+                searched = co_await history::search_index(&log_.env_.disk, file, selection);
+            }
+            if (searched.ok()) {
+                co_return check();
+            }
+        }
+        SpanFilter ends_later = [at = selection->query().at](const Span& span) {
+            return span.ended_max > at;
+        };
+        history::EntryVisitor offer = [=](std::uint64_t offset, const history::Entry& entry) {
+            if (const auto lifetime = history::lifetime_in(offset, entry)) {
+                selection->offer(entry.key, *lifetime, file->number);
+            }
+        };
+        co_return co_await visit(file, std::move(ends_later), std::move(offer));
+    }
+
+    // Fills in the chosen records that `file` holds.
+    async::Task<Status> fetch(ChangeFile* file, Selection* selection) {
+        std::vector<std::uint64_t> offsets;
+        std::vector<Revision> births;
+        for (const auto& [key, chosen] : selection->chosen()) {
+            const history::Lifetime& lifetime = chosen.lifetime;
+            if (lifetime.piece_offset && chosen.file == file->number) {
+                offsets.push_back(*lifetime.piece_offset);
+            } else if (!lifetime.piece_offset && lifetime.born >= file->base &&
+                       lifetime.born <= file->last) {
+                births.push_back(lifetime.born);
+            }
+        }
+        if (offsets.empty() && births.empty()) {
+            co_return Status();
+        }
+        std::ranges::sort(offsets);
+        std::ranges::sort(births);
+        SpanFilter holds_one = [&](const Span& span) {
+            const auto offset = std::ranges::lower_bound(offsets, span.offset);
+            const auto born = std::ranges::lower_bound(births, span.first);
+            return (offset != offsets.end() && *offset < span.offset + span.size) ||
+                   (born != births.end() && *born <= span.last);
+        };
+        history::EntryVisitor take = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
+            if (entry.holds_replaced || std::ranges::binary_search(births, entry.revision)) {
+                take_record(entry, *selection);
+            }
+        };
+        co_return co_await visit(file, std::move(holds_one), std::move(take));
+    }
+
+    // A file that is damaged or cannot be read costs history, and nothing else.
+    Status judge(const ChangeFile& file, const Status& read) {
+        const bool is_out_of_descriptors = read.code() == Code::kDiskFull;
+        if (!read.ok() && !is_out_of_descriptors && !file.is_removed) {
+            log_.give_up_file(file);
+            log_error("history is damaged, and begins later now",
+                      {{"error", read.to_string()}, {"revision", log_.floor_.value()}});
+        }
+        KVSTORE_TRY_OK(check());
+        return read.ok() ? Status()
+                         : Status(Code::kUnavailable,
+                                  "history cannot be read now; try again: " +
+                                      std::string(read.message()));
+    }
+
+private:
+    // A revision may change a key twice, and its last change counts.
+    static void take_record(const history::Entry& entry, Selection& selection) {
+        const auto found = selection.chosen().find(entry.key);
+        if (found == selection.chosen().end()) {
+            return;
+        }
+        const history::Lifetime& lifetime = found->second.lifetime;
+        const std::size_t bytes_max = selection.query().given_size(lifetime.size);
+        if (!lifetime.piece_offset && entry.kind != 0 && entry.revision == lifetime.born) {
+            found->second.record.emplace(entry.head.substr(0, bytes_max));
+        } else if (lifetime.piece_offset && entry.holds_replaced &&
+                   entry.revision == lifetime.ended && entry.born == lifetime.born) {
+            found->second.record.emplace(entry.replaced.substr(0, bytes_max));
+        }
+    }
+
+    [[nodiscard]] bool is_worth_an_index(const ChangeFile& file, Revision at) const {
+        // An index of an earlier life may fit a file that has grown again in another way.
+        if (&file == files_.back().get() || file.durable_size < file.size ||
+            log_.may_have_strays_) {
+            return false;
+        }
+        if (file.has_no_index) {
+            return false;
+        }
+        std::uint64_t bytes = file.unknown_size();
+        for (const Span& span : file.spans) {
+            bytes += span.ended_max > at ? span.size : 0;
+        }
+        return bytes >= log_.options_.indexed_bytes_min;
+    }
+
+    // One at a time, since each takes about half the file's size in memory. An index that cannot
+    // be written is no error: the file is read instead.
+    async::Task<Status> make_index(ChangeFile* file) {
+        const bool is_first = log_.indexing_.try_acquire();
+        if (!is_first) {
+            co_await log_.indexing_.acquire();
+        }
+        const auto exists = co_await log_.env_.disk.exists(file->index_path());
+        Status made;
+        if (is_first || !exists.ok() || !*exists) {
+            made = co_await write_index(file);
+        }
+        log_.indexing_.release();
+        co_return made;
+    }
+
+    async::Task<Status> write_index(ChangeFile* file) {
+        history::IndexBuilder builder(log_.options_.index_block_bytes);
+        SpanFilter all = [](const Span& /*span*/) {
+            return true;
+        };
+        history::EntryVisitor add = [&builder](std::uint64_t offset, const history::Entry& entry) {
+            if (const auto lifetime = history::lifetime_in(offset, entry)) {
+                builder.add(entry.key, *lifetime);
+            }
+        };
+        KVSTORE_CO_TRY_OK(co_await visit(file, std::move(all), std::move(add)));
+        Bytes index;
+        Callback<void()> finish = [&builder, &index, salt = file->salt, size = file->size] {
+            index = builder.finish(salt, size);
+        };
+        env::Disk& disk = log_.env_.disk;
+        co_await disk.run_blocking(std::move(finish));
+        const Status written =
+            co_await env::write_file_atomically(&disk, file->index_path(), std::move(index));
+        if (!written.ok()) {
+            file->has_no_index = true;
+            (void)co_await disk.remove(file->index_path() + ".new");
+        }
+        if (file->is_removed) {
+            (void)co_await disk.remove(file->index_path());
+        }
+        co_return check();
+    }
+
+    ChangeLog& log_;
+    async::GateGuard guard_;
+    Revision needed_floor_;
+    std::deque<FilePtr> files_;
+};
+
+async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuery query,
+                                                               Revision needed_floor,
+                                                               Callback<Status()> go_on) {
+    Reader reader(*this, needed_floor);
+    KVSTORE_CO_TRY_OK(reader.check());
+    Selection selection(query);
+    for (const FilePtr& file : reader.files()) {
+        if (file->last > query.at && !selection.is_complete()) {
+            KVSTORE_CO_TRY_OK(go_on());
+            KVSTORE_CO_TRY_OK(co_await reader.search(file.get(), &selection));
+        }
+    }
+    for (const FilePtr& file : reader.files()) {
+        KVSTORE_CO_TRY_OK(go_on());
+        KVSTORE_CO_TRY_OK(co_await reader.fetch(file.get(), &selection));
+    }
+    std::vector<PastRow> rows;
+    for (auto& [key, chosen] : selection.chosen()) {
+        const std::uint64_t size = query.given_size(chosen.lifetime.size);
+        if (!chosen.record || chosen.record->size() != size) {
+            const Status lacking(Code::kCorruption, directory_ + " names a record that it lacks");
+            co_return reader.judge(*reader.files().back(), lacking);
+        }
+        rows.push_back({.key = key, .record = *std::move(chosen.record)});
+    }
+    if (query.is_reverse) {
+        std::ranges::reverse(rows);
+    }
+    co_return rows;
+}
+
+async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision from,
+                                                                       std::size_t bytes_max) {
+    Reader reader(*this, Revision(std::max<std::uint64_t>(from.value(), 1) - 1));
+    KVSTORE_CO_TRY_OK(reader.check());
+    std::vector<LoggedChange> changes;
+    Revision until = last_;  // falls to the revision that fills the answer
+    std::uint64_t bytes = 0;
+    for (const FilePtr& file : reader.files()) {
+        if (file->last < from || file->base > until) {
+            continue;
+        }
+        Reader::SpanFilter is_next = [&](const Span& span) {
+            if (span.last < from || span.first == Revision() || span.first > until) {
+                return false;
+            }
+            bytes += span.size;
+            until = bytes >= bytes_max ? std::min(until, span.last) : until;
+            return true;
+        };
+        history::EntryVisitor take = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
+            if (entry.kind != 0 && entry.revision >= from && entry.revision <= until) {
+                changes.push_back({.kind = entry.kind,
+                                   .revision = entry.revision,
+                                   .key = Bytes(entry.key),
+                                   .record = Bytes(entry.head)});
+            }
+        };
+        KVSTORE_CO_TRY_OK(co_await reader.visit(file.get(), std::move(is_next), std::move(take)));
+    }
+    co_return changes;
+}
+
+async::Task<Result<std::optional<Revision>>> ChangeLog::revision_before(std::uint64_t before_ms) {
+    Reader reader(*this, Revision(~std::uint64_t{0}));
+    const auto is_older = [before_ms](std::uint64_t first_ms) {
+        return first_ms != 0 && first_ms < before_ms;
+    };
+    ChangeFile* newest = nullptr;
+    for (const FilePtr& file : reader.files()) {
+        newest = is_older(file->first_ms) ? file.get() : newest;
+    }
+    std::optional<Revision> found;
+    for (const auto& [revision, time_ms] : lost_times_) {
+        found = is_older(time_ms) ? revision : found;
+    }
+    std::erase_if(lost_times_, [&found](const auto& lost) { return lost.first < found; });
+    if (newest == nullptr) {
+        co_return found;
+    }
+    KVSTORE_CO_TRY_OK(co_await reader.know_spans(newest));
+    std::uint64_t offset = 0;
+    for (const Span& span : newest->spans) {
+        offset = is_older(span.first_ms) ? span.offset : offset;
+    }
+    Reader::SpanFilter is_that = [offset](const Span& span) {
+        return span.offset == offset;
+    };
+    history::EntryVisitor note = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
+        if (entry.kind != 0 && entry.time_ms < before_ms) {
+            found = entry.revision;
+        }
+    };
+    KVSTORE_CO_TRY_OK(co_await reader.visit(newest, std::move(is_that), std::move(note)));
+    co_return found;
+}
+
+async::Task<Status> ChangeLog::verify() {
+    const Reader reader(*this, Revision(~std::uint64_t{0}));
+    for (const FilePtr& file : reader.files()) {
+        KVSTORE_CO_TRY_OK(reader.check());
+        ChangeFile on_disk;
+        static_cast<history::FileFacts&>(on_disk) = *file;
+        on_disk.path = file->path;
+        on_disk.size = file->durable_size;
+        const Status read = co_await history::load_spans(&env_, &on_disk, options_.span_bytes);
+        if (!read.ok() && !file->is_removed) {
+            co_return read;
+        }
+    }
+    co_return Status();
+}
+
+}  // namespace kvstore::storage
