@@ -132,6 +132,10 @@ bool Scheduler::run_hooks(TurnEndHook::Phase phase) {
 bool Scheduler::run_turn() {
     Scheduler* outer = std::exchange(current_scheduler(), this);
     take_remote_work();
+    for (Callback<void()>& work : later_) {
+        ready_.push_back(std::move(work));
+    }
+    later_.clear();
     std::size_t count = run_ready(kTurnWorkMax);
     bool any = run_hooks(TurnEndHook::Phase::kPropose);
     any = run_hooks(TurnEndHook::Phase::kSubmit) || any;
@@ -142,8 +146,9 @@ bool Scheduler::run_turn() {
 }
 
 bool Scheduler::has_work() const {
-    return !ready_.empty() || remote_.load(std::memory_order_relaxed) != nullptr ||
-           hooks_[0].head != nullptr || hooks_[1].head != nullptr || hooks_[2].head != nullptr;
+    return !ready_.empty() || !later_.empty() ||
+           remote_.load(std::memory_order_relaxed) != nullptr || hooks_[0].head != nullptr ||
+           hooks_[1].head != nullptr || hooks_[2].head != nullptr;
 }
 
 }  // namespace kvstore::async

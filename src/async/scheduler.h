@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <vector>
 
 #include "base/callback.h"
 
@@ -55,6 +56,9 @@ public:
     // Runs `work` later in this turn, or in the next one.
     void post(Callback<void()> work) { ready_.push_back(std::move(work)); }
 
+    // Runs `work` in the next turn, after the loop has looked at its sockets and timers.
+    void post_for_next_turn(Callback<void()> work) { later_.push_back(std::move(work)); }
+
     // As post(), from any thread: work of one thread runs in the order it was posted. Lock-free.
     void post_from_any_thread(Callback<void()> work);
 
@@ -89,6 +93,7 @@ private:
     void disarm(TurnEndHook& hook);
 
     std::deque<Callback<void()>> ready_;
+    std::vector<Callback<void()>> later_;
     // One list for each phase, and kRunningHooks for those of the phase that runs.
     static constexpr std::size_t kRunningHooks = 3;
     std::array<HookList, 4> hooks_;

@@ -66,6 +66,21 @@ TEST_F(SchedulerTurn, RunsWhatItsWorkPostsInTheSameTurn) {
     EXPECT_EQ(order, "abc");
 }
 
+TEST_F(SchedulerTurn, KeepsWorkForTheNextTurn) {
+    scheduler.post([this] {
+        scheduler.post_for_next_turn(mark('b'));
+        scheduler.post(mark('a'));
+    });
+
+    scheduler.run_turn();
+    EXPECT_EQ(order, "a");
+    EXPECT_TRUE(scheduler.has_work());
+
+    scheduler.run_turn();
+    EXPECT_EQ(order, "ab");
+    EXPECT_FALSE(scheduler.has_work());
+}
+
 TEST_F(SchedulerTurn, EndsAlthoughItsWorkAlwaysMakesMore) {
     struct Forever {
         void run() {

@@ -17,7 +17,7 @@
 
 namespace kvstore::async {
 
-// Lets everything else that is ready run first. For loops over user data.
+// Lets everything else that is ready run first. The turn goes on, so nothing new comes in.
 struct YieldAwaiter {
     Scheduler& scheduler;
     [[nodiscard]] static bool await_ready() noexcept { return false; }
@@ -28,6 +28,19 @@ struct YieldAwaiter {
 };
 [[nodiscard]] inline YieldAwaiter yield(Scheduler& scheduler) {
     return YieldAwaiter{scheduler};
+}
+
+// Lets the loop serve its sockets and timers first. For loops over user data.
+struct NextTurnAwaiter {
+    Scheduler& scheduler;
+    [[nodiscard]] static bool await_ready() noexcept { return false; }
+    void await_suspend(std::coroutine_handle<> awaiting) const {
+        scheduler.post_for_next_turn([awaiting] { awaiting.resume(); });
+    }
+    static void await_resume() noexcept {}
+};
+[[nodiscard]] inline NextTurnAwaiter next_turn(Scheduler& scheduler) {
+    return NextTurnAwaiter{scheduler};
 }
 
 namespace internal {

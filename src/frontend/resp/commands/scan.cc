@@ -160,7 +160,7 @@ async::Task<void> keys(AwaitedCall* call) {
             break;
         }
         from = std::move(page->next);
-        co_await async::yield(call->hub.env().scheduler);
+        co_await async::next_turn(call->hub.env().scheduler);
     }
     call->reply.array(count);
     call->reply.raw(found);
