@@ -21,27 +21,26 @@ namespace kvstore::resp {
 // Runs on   Any core.
 class AccessTimes {
 public:
-    explicit AccessTimes(std::uint64_t now_ms) : places_(kPlaces), began_ms_(now_ms) {}
+    AccessTimes(std::uint64_t now_ms, std::size_t core_count)
+        : places_(kPlaces * core_count), began_ms_(now_ms) {}
 
-    // `is_shared`: other cores note too.
-    void note(ByteView key, std::uint64_t now_ms, bool is_shared) {
+    // Each core has its own places and only stores: a load waits for the cache, a store does not.
+    void note(ByteView key, std::uint64_t now_ms, std::size_t core) {
         const auto time = static_cast<std::uint32_t>((now_ms - began_ms_) / kUnitMs) + 1;
-        std::atomic<std::uint32_t>& place = places_[place_of(key)];
-        // A key that all cores read is written once in each unit, not by every read. One core only
-        // stores, since a load waits for the cache and a store does not.
-        if (!is_shared || place.load(std::memory_order_relaxed) < time) {
-            place.store(time, std::memory_order_relaxed);
-        }
+        places_[(core * kPlaces) + place_of(key)].store(time, std::memory_order_relaxed);
     }
     // Not longer than it is since the key was last read, or since these times began.
     [[nodiscard]] std::uint64_t idle_ms(ByteView key, std::uint64_t now_ms) const {
-        const std::uint64_t since = began_ms_ + (places_[place_of(key)] * kUnitMs);
-        return now_ms - std::min(now_ms, since);
+        std::uint64_t newest = 0;
+        for (std::size_t place = place_of(key); place < places_.size(); place += kPlaces) {
+            newest = std::max<std::uint64_t>(newest, places_[place]);
+        }
+        return now_ms - std::min(now_ms, began_ms_ + (newest * kUnitMs));
     }
 
 private:
     static constexpr std::uint64_t kUnitMs = 256;
-    // 256 KiB, of which the processor's cache holds those of the keys that are in use.
+    // 256 KiB a core, of which the processor's cache holds those of the keys that are in use.
     static constexpr std::size_t kPlaces = 64U << 10U;
 
     static std::size_t place_of(ByteView key) { return hash64(key) % kPlaces; }

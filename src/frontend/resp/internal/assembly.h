@@ -22,7 +22,7 @@ class Hub;
 struct Assembly {
     Assembly(env::Env& home, std::uint64_t turn_ms, std::uint64_t now_ms)
         : hubs(home.cores.count()),
-          accesses(turn_ms),
+          accesses(turn_ms, home.cores.count()),
           last_save_ms(now_ms),
           turn(home.scheduler, 1) {}
 
