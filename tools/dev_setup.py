@@ -14,7 +14,7 @@ libboost1.81-dev libboost-json1.81-dev liburing-dev librocksdb-dev libzstd-dev l
 libisal-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcsv-dev zlib1g-dev
 libgtest-dev libgmock-dev libbenchmark-dev
-redis-server redis-tools python3-redis python3-yaml tcl dpkg-dev nftables iproute2
+redis-server redis-tools python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace
 flake8 mypy
 """.split()
 

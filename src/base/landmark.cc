@@ -22,6 +22,9 @@ constexpr std::array<std::string_view, kLandmarks> kLandmarkNames = {
     "log-lost",
     "dead-node-replaced",
     "history-compacted",
+    "writes-wait-for-cut",
+    "rows-evicted",
+    "rows-read-back",
 };
 static_assert(!kLandmarkNames.back().empty(), "every landmark has a name");
 

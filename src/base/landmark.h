@@ -26,6 +26,9 @@ enum class Landmark : std::uint8_t {
     kLogLost,               // a start finds the log damaged or gone, and goes on without it
     kDeadNodeReplaced,      // a replica is made elsewhere, since its node stays dead
     kHistoryCompacted,      // old revisions were forgotten
+    kWritesWaitForCut,      // changed rows take all the memory that they may
+    kRowsEvicted,           // rows leave memory
+    kRowsReadBack,          // a shard that did not fit is whole in memory again
     kCount,
 };
 inline constexpr std::size_t kLandmarks = static_cast<std::size_t>(Landmark::kCount);

@@ -38,7 +38,12 @@ enum class PlantedBug : std::uint8_t {
     kGroupAcknowledgesBeforeDurable,  // applied and answered when appended, before the disk has it
     kGroupForgetsAppliedIndex,        // replays what the engine holds already
     kSleepersMissLeadersDeath,        // groups that sleep are not woken when their leader is gone
-    // ---- memory engine ----
+    // ---- engine ----
+    kEngineCutShowsLaterWrites,     // a row that is replaced during a cut is left out of it
+    kEngineEvictsChangedRows,       // rows leave memory before the files have them
+    kEngineForgetsErasures,         // an erased row is read from the files until the next cut
+    kEngineKeepsStaleLoads,         // a row that was read before a cut is kept after it
+    kEngineTakesEvictedForAbsent,   // by a reader on another core
     kMemorySnapshotMissesPreimage,  // writes during a snapshot show up in it
     kMemoryForgetsAppliedIndex,     // opens a snapshot and applies the whole log again
     // ---- the state machine of a shard ----

@@ -218,7 +218,8 @@ Result<server::Config> read_server_config(const std::vector<std::string>& argume
     KVSTORE_TRY(const ServerFlags flags, read_flags(arguments));
     server::Config config;
     // Room is left for the rest of the server and for the machine.
-    config.limits.memory_bytes_max = posix::usable_memory_bytes() / 4 * 3;
+    config.usable_memory_bytes = posix::usable_memory_bytes();
+    config.limits.memory_bytes_max = config.usable_memory_bytes / 4 * 3;
     config.process_usage = posix::process_usage;
     config.host_names = posix::own_host_names();
     config.own_hosts = posix::own_addresses();

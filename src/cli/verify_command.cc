@@ -25,29 +25,28 @@ constexpr std::array<FlagSpec, 2> kFlags{{
     {.name = "h", .value = "", .help = "this text"},
 }};
 
+constexpr std::uint64_t kVerifyingBytes = 64U << 20U;
+
 constexpr std::string_view kUsage =
     "Usage: kvstore verify-data DIR\n\n"
     "Reads the log and every shard of a data directory that no server uses, and checks all\n"
     "checksums and every table against the others. Exit code 12: something is damaged.\n";
 
-async::Task<Result<std::unique_ptr<storage::Engine>>> open_engine(
+async::Task<Result<std::unique_ptr<storage::Engine>>> open_shard_engine(
     env::Env* env, replication::ShardDescription description) {
     std::string folder = replication::shard_engine_folder(description.id);
     auto made = co_await replication::has_made_engine(&env->disk, description.id);
     if (!made.ok()) {
         co_return made.status();
     }
-    if (description.engine == replication::EngineKind::kMemory) {
-        storage::MemoryEngineOptions options;
-        options.shard = description.id;
-        options.must_hold_data = *made;
-        co_return co_await storage::open_memory_engine(env, std::move(folder), options);
-    }
-    storage::LsmEngineOptions options;
-    options.shard = description.id;
-    options.must_hold_data = *made;
-    options.shared = storage::make_lsm_shared({});
-    co_return co_await storage::open_lsm_engine(env, std::move(folder), options);
+    // At the first level nothing is converted. A shard is read through its files where it is large.
+    const storage::EngineOptions options{
+        .shard = description.id,
+        .evicts = description.engine == replication::EngineKind::kLsm,
+        .must_hold_data = *made,
+        .level = kFirstLevel,
+        .memory = storage::make_shared_memory(kVerifyingBytes)};
+    co_return co_await storage::open_engine(env, std::move(folder), options);
 }
 
 async::Task<Status> verify_tables(env::Env* env, storage::Engine* engine) {
@@ -80,7 +79,7 @@ async::Task<Status> verify_engine(env::Env* env, storage::Engine* engine, ShardR
 
 async::Task<ShardReport> verify_shard(env::Env* env, replication::ShardDescription description) {
     ShardReport report{.description = description, .revision = {}, .durable = {}, .status = {}};
-    auto opened = co_await open_engine(env, std::move(description));
+    auto opened = co_await open_shard_engine(env, std::move(description));
     if (!opened.ok()) {
         report.status = opened.status();
         co_return report;

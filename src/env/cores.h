@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "async/task.h"
 #include "base/callback.h"
@@ -30,6 +31,10 @@ public:
 
     // How long `core` has spent inside turns since the start. Does not wake it.
     [[nodiscard]] virtual Duration busy_time(CoreId core) const = 0;
+    // How long its thread has been ready to run without a CPU. Nullopt: the system does not tell.
+    [[nodiscard]] virtual std::optional<Duration> find_waiting_time(CoreId /*core*/) const {
+        return std::nullopt;
+    }
 
     // Runs `work` in a later turn of `core`, after the work that this core posted there before.
     // The work sees everything that this core wrote before the call. Never waits and has no bound:

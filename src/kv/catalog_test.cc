@@ -212,12 +212,12 @@ TEST_F(Catalog, OfManyWhoCreateTheSameAtOnceOneDoes) {
 // What its engine could not open is no keyspace, and is gone after a restart.
 TEST_F(Catalog, ACreationWhoseShardCannotOpenLeavesNothing) {
     must_open();
-    KeyspaceOptions lsm = memory_options();
-    lsm.engine = replication::EngineKind::kLsm;  // which needs a real disk
+    machine_.disk_faults().path_prefix = "shards";
+    machine_.disk_faults().on(sim::DiskCall::kCreateDirectory).nth = 2;  // the engine's
 
-    const auto created = run(kv_->create_keyspace({}, "k", lsm));
+    const auto created = run(kv_->create_keyspace({}, "k", memory_options()));
 
-    EXPECT_EQ(created.status().code(), Code::kUnimplemented);
+    EXPECT_EQ(created.status().code(), Code::kIoError);
     EXPECT_EQ(kv_->find_keyspace("k"), nullptr);
     EXPECT_TRUE(try_create("k").ok()) << "the name is free";
 }

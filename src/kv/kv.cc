@@ -288,7 +288,11 @@ storage::Lookup Kv::find(Keyspace& keyspace, ByteView key, mvcc::Record* record)
     if (!group.can_read_now()) {
         return storage::Lookup::kMustWait;
     }
-    const storage::Lookup found = group.find(key, group.now_ms(), record);
+    // Reading the clock costs more than a second look, and most records have no end.
+    storage::Lookup found = group.find(key, /*now_ms=*/0, record);
+    if (found == storage::Lookup::kFound && record->expires_at_ms != 0) {
+        found = group.find(key, group.now_ms(), record);
+    }
     if (found == storage::Lookup::kFound) {
         replication::show_end(*record, group);
     }
@@ -321,7 +325,11 @@ std::optional<std::uint64_t> Kv::find_key_count(const Keyspace& keyspace, Counte
         if (may_lag || !shard->group().can_read_now()) {
             return std::nullopt;
         }
-        count += shard->group().facts().key_count;
+        const replication::ReplicaFacts facts = shard->group().facts();
+        if (facts.is_in_command) {
+            return std::nullopt;
+        }
+        count += facts.key_count;
     }
     return count;
 }

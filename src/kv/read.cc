@@ -227,6 +227,33 @@ void add_rows(mvcc::ScanPage page, mvcc::ScanRequest& request, mvcc::ScanPage& a
     }
 }
 
+// Nullopt: one of them has to be waited for.
+Result<std::optional<std::vector<MaybeRecord>>> find_all(const CallContext& context,
+                                                         replication::Group& group,
+                                                         const std::vector<Bytes>& keys,
+                                                         std::uint64_t now_ms,
+                                                         std::size_t values_bytes_max) {
+    std::vector<MaybeRecord> records(keys.size());
+    std::size_t bytes = 0;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        mvcc::Record record;
+        const storage::Lookup found = group.find(keys[i], now_ms, &record);
+        if (found == storage::Lookup::kMustWait) {
+            return std::optional<std::vector<MaybeRecord>>();
+        }
+        if (found == storage::Lookup::kFound) {
+            bytes += record.value.size();
+            if (bytes > values_bytes_max) {
+                return too_many_values(values_bytes_max);
+            }
+            KVSTORE_TRY_OK(borrow(context.loan, record.value.size()));
+            replication::show_end(record, group);
+            records[i] = OwnedRecord::copy_of(record);
+        }
+    }
+    return std::optional(std::move(records));
+}
+
 }  // namespace
 
 storage::Lookup Kv::find(const CallContext& context,
@@ -326,6 +353,16 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
             context, std::move(shard), keys, Revision(), values_bytes_max);
     }
     const std::uint64_t now = hiding_time(env_, shard->group(), began);
+    const bool is_at_hand = co_await shard->group().bring(keys);
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    if (is_at_hand) {
+        KVSTORE_CO_TRY(auto found,
+                       find_all(*context, shard->group(), *keys, now, values_bytes_max));
+        if (found) {
+            note_seen(*context, shard->id(), shard->group().revision());
+            co_return *std::move(found);
+        }
+    }
     Records records;
     Revision revision;
     replication::ViewWork find =
@@ -407,7 +444,16 @@ async::Task<Result<std::uint64_t>> Kv::count_in(const CallContext* context, Shar
     }
     KVSTORE_CO_TRY(const Place place, co_await find_place(this, context, shard));
     if (place == Place::kHere) {
-        co_return shard->group().facts().key_count;
+        const replication::ReplicaFacts facts = shard->group().facts();
+        std::uint64_t count = facts.key_count;
+        if (facts.is_in_command) {
+            replication::ViewWork after = [&count](storage::View* /*view*/, const auto& whole) {
+                count = whole.key_count;
+                return Status();
+            };
+            KVSTORE_CO_TRY_OK(co_await shard->group().read(std::move(after)));
+        }
+        co_return count;
     }
     mvcc::ScanRequest request;
     request.count_only = true;

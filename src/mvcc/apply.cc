@@ -45,7 +45,7 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
 
 // Before anything is decoded: where the level is above that of this program, nobody here could, and
 // all replicas must come to the same.
-Status Applier::apply(ByteView encoded, ApplySink* sink) {
+Status Applier::apply(ByteView encoded, ApplySink* sink, std::optional<LongDelete>& unfinished) {
     if (const Level needed = encoded_level(encoded); needed > state_.level) {
         refuse_above(needed, sink);
         return {};
@@ -53,9 +53,25 @@ Status Applier::apply(ByteView encoded, ApplySink* sink) {
     KVSTORE_TRY_OK(decode_command(encoded, command_));
     writer_.begin_command(command_.stamp);
     KVSTORE_TRY(const bool hold, all_hold(command_.conditions));
-    KVSTORE_TRY_OK(apply_operations(hold ? command_.operations : command_.else_operations, sink));
+    const std::vector<Operation>& operations =
+        hold ? command_.operations : command_.else_operations;
+    // A sink is told all results of a command in one turn.
+    unfinished_ = has_long_deletes_ && operations.size() == 1 ? &unfinished : nullptr;
+    KVSTORE_TRY_OK(apply_operations(operations, sink));
+    if (unfinished) [[unlikely]] {
+        unfinished->conditions_held = hold;
+        unfinished->sink = sink;
+        return {};
+    }
     end_command(hold, sink);
     return {};
+}
+
+void Applier::end_long_delete(const LongDelete& ended) {
+    if (ended.sink != nullptr) {
+        ended.sink->on_operation(0, result_);
+    }
+    end_command(ended.conditions_held, ended.sink);
 }
 
 Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink) {
@@ -64,6 +80,7 @@ Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink
         return {};
     }
     writer_.begin_command(stamp);
+    unfinished_ = nullptr;
     result_ = OperationResult();
     KVSTORE_TRY_OK(apply_operation(operation));
     if (sink != nullptr) {
@@ -118,7 +135,7 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
     for (const Operation& operation : operations) {
         result_ = OperationResult();
         KVSTORE_TRY_OK(apply_operation(operation));
-        if (sink != nullptr) {
+        if (sink != nullptr && (unfinished_ == nullptr || !unfinished_->has_value())) {
             sink->on_operation(at, result_);
         }
         ++at;

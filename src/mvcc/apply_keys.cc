@@ -14,10 +14,6 @@ namespace {
 
 using storage::Table;
 
-// A range is removed in slices, since a view must not stand while the engine is written.
-constexpr std::size_t kSliceKeysMax = 1024;
-constexpr std::size_t kSliceBytesMax = 1U << 20U;
-
 }  // namespace
 
 Status Applier::erase(const Operation& operation) {
@@ -129,10 +125,24 @@ Status Applier::erase_range(const Operation& operation) {
     if (is_everything && can_erase_all()) {
         return erase_all();
     }
-    Bytes from(operation.key);
-    for (bool done = false; !done;) {
-        KVSTORE_TRY_OK(erase_slice(from, operation.argument, &done));
+    // In slices, since a view must not stand while the engine is written.
+    const ShardState before = state_;
+    Bytes next(operation.key);
+    for (bool may_go_on = !engine_.view_blocks(); unfinished_ == nullptr || may_go_on;
+         may_go_on = false) {
+        auto read = storage::read_slice(
+            *engine_.view(), next, operation.argument, slice_bounds_, /*values=*/nullptr);
+        KVSTORE_TRY(const storage::KeySlice slice, std::move(read));
+        KVSTORE_TRY_OK(erase_keys(slice.keys));
+        if (!slice.has_more) {
+            return {};
+        }
+        next = slice.keys.back() + '\0';
     }
+    *unfinished_ = LongDelete{.before = before,
+                              .from = Bytes(operation.key),
+                              .to = Bytes(operation.argument),
+                              .next = std::move(next)};
     return {};
 }
 
@@ -192,31 +202,13 @@ void Applier::erase_found(ByteView key) {
     }
 }
 
-Status Applier::erase_slice(Bytes& from, ByteView to, bool* done) {
-    slice_.clear();
-    {
-        const auto view = engine_.view();
-        const auto cursor = view->cursor(Table::kCurrent);
-        std::size_t bytes = 0;
-        cursor->seek(from);
-        while (cursor->valid() && (to.empty() || cursor->key() < to) &&
-               slice_.size() < kSliceKeysMax && bytes < kSliceBytesMax) {
-            bytes += cursor->key().size();
-            slice_.emplace_back(cursor->key());
-            cursor->next();
-        }
-        KVSTORE_TRY_OK(cursor->status());
-        *done = !cursor->valid() || (!to.empty() && cursor->key() >= to);
-    }
-    for (const Bytes& key : slice_) {
+Status Applier::erase_keys(const std::vector<Bytes>& keys) {
+    for (const Bytes& key : keys) {
         KVSTORE_TRY_OK(writer_.look_up(key, found_));
         if (!found_.exists && !found_.was_cleared) {
             return corruption("a view shows a key that the engine does not find:", key);
         }
         erase_found(key);
-    }
-    if (!slice_.empty()) {
-        from = slice_.back();  // itself gone by now
     }
     return {};
 }

@@ -475,7 +475,8 @@ TEST(BoundaryConditions, AValueGrowsToItsLimitAndNoFurther) {
         Bytes encoded;
         encode_command(Version(), operation, encoded);
         Outcome outcome;
-        EXPECT_TRUE(applier.apply(encoded, &outcome).ok());
+        std::optional<LongDelete> unfinished;
+        EXPECT_TRUE(applier.apply(encoded, &outcome, unfinished).ok());
         return outcome.only().result;
     };
     EXPECT_EQ(run(OperationKind::kAppend, 0, "eleven byte").code, Code::kTooLarge);

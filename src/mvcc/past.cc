@@ -176,6 +176,13 @@ async::Task<Result<ScanPage>> Past::count(ScanRequest request) {
 
 async::Task<Result<std::vector<Change>>> Past::changes(Revision from, std::size_t bytes_max) {
     std::vector<Change> changes;
+    // The files show a part of a long delete already, and a view waits for its end.
+    while (shard_.is_in_command()) {
+        ViewRunner::Work nothing = [](storage::View* /*view*/) {
+            return Status();
+        };
+        KVSTORE_CO_TRY_OK(co_await views_.run(std::move(nothing)));
+    }
     const std::optional<Revision> filed_after = shard_.filed_after();
     KVSTORE_CO_TRY_OK(internal::check_changes_retained(shard_.retained_from(), from));
     if (!filed_after || from <= *filed_after) {

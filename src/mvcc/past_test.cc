@@ -26,11 +26,13 @@ class FiledShard final : private ViewRunner {
 public:
     static constexpr const char* kFolder = "engine/history";
 
-    FiledShard(std::uint64_t seed, std::uint64_t file_bytes)
+    FiledShard(std::uint64_t seed, std::uint64_t file_bytes, std::uint64_t budget_bytes = 1U << 30U)
         : world(seed),
+          budget_bytes_(budget_bytes),
           options_{.shard = ShardId(1),
                    .history = storage::HistoryOptions::with_files_of(file_bytes)} {
         set_log_level(LogLevel::kOff);
+        options_.cuts = storage::CutOptions::with_cuts_of(budget_bytes);
         open();
     }
     FiledShard(const FiledShard&) = delete;
@@ -81,7 +83,7 @@ public:
     // Through the rows of a state, into an empty engine in another folder.
     void move_to(std::string folder) {
         commit();
-        auto to = wait(storage::open_memory_engine(&host.env(), folder, options_)).value();
+        auto to = wait(storage::open_engine(&host.env(), folder, options_)).value();
         auto source = engine->changes()->with_files(engine->snapshot_source());
         for (auto rows = wait(source->next(100)).value(); !rows.empty();
              rows = wait(source->next(100)).value()) {
@@ -93,7 +95,8 @@ public:
                 }
             }
         }
-        EXPECT_TRUE(to->commit(source->applied_index()).ok() && wait(to->persist()).ok());
+        EXPECT_TRUE(wait(to->commit_when_ready(source->applied_index())).ok() &&
+                    wait(to->persist()).ok());
         source.reset();
         EXPECT_TRUE(wait(to->close()).ok());
         folder_ = std::move(folder);
@@ -131,18 +134,24 @@ private:
             const Index applied = shard->applied_index();
             KVSTORE_CO_TRY_OK(
                 shard->apply(applied.next(), log_[applied.value()], /*sink=*/nullptr));
+            while (shard->is_in_command()) {
+                KVSTORE_CO_TRY_OK(co_await shard->apply_slice());
+            }
         }
         co_return Status();
     }
     void open() {
-        engine = wait(storage::open_memory_engine(&host.env(), folder_, options_)).value();
+        options_.memory = storage::make_shared_memory(budget_bytes_);
+        engine = wait(storage::open_engine(&host.env(), folder_, options_)).value();
         auto opened = wait(Shard::open(engine.get(), 1000));
         ASSERT_TRUE(opened.ok()) << opened.status().to_string();
         shard = std::move(opened).value();
+        shard->delete_in_slices({.count_max = 2});
         ASSERT_TRUE(wait(replay()).ok());
     }
 
-    storage::MemoryEngineOptions options_;
+    std::uint64_t budget_bytes_;
+    storage::EngineOptions options_;
     std::string folder_ = "engine";
     std::vector<Bytes> log_;
 };
@@ -210,6 +219,11 @@ void expect_filed_changes(FiledShard& filed, Random& random) {
     }
 }
 
+async::Task<bool> tend(storage::Engine* engine) {
+    engine->tend();
+    co_return true;
+}
+
 void disturb(FiledShard& filed, Random& random, int step) {
     if (random.chance(1, 4) && filed.shard->has_sweep_due()) {
         ASSERT_TRUE(filed.shard->sweep_compacted(1 + random.below(4)).ok());
@@ -221,6 +235,9 @@ void disturb(FiledShard& filed, Random& random, int step) {
     if (random.chance(1, 20)) {
         filed.commit();
         ASSERT_TRUE(filed.wait(filed.engine->persist()).ok());
+    }
+    if (random.chance(1, 10)) {
+        filed.world.block_on(filed.host, tend(filed.engine.get()));
     }
     if (random.chance(1, 30)) {
         filed.lose_power();
@@ -235,7 +252,7 @@ void run_filed_against_model(std::uint64_t seed) {
     SCOPED_TRACE(seed);
     Random random(seed);
     testing::Commands commands(seed + 1);
-    FiledShard filed(seed, std::uint64_t{64} << random.below(7));
+    FiledShard filed(seed, std::uint64_t{64} << random.below(7), std::uint64_t{1024} << (seed % 8));
     const auto rise_at = static_cast<int>(random.chance(1, 2) ? 0 : random.below(100));
     for (int step = 0; step < 300 && !::testing::Test::HasFailure(); ++step) {
         if (step == rise_at) {

@@ -10,14 +10,14 @@ storage::Lookup PublishedState::find(storage::PointReader& rows,
                                      Record* record) const {
     const std::uint64_t word = word_.load(std::memory_order_acquire);
     const Revision cleared_below(cleared_below_.load(std::memory_order_acquire));
-    const bool exists = rows.find(key, stored);
+    const storage::Lookup found = rows.find(key, stored);
     // The reader's loads acquire, so one that saw a row of a command sees its odd word here.
     const bool is_whole = word % 2 == 0 && word_.load(std::memory_order_acquire) == word;
     if (!is_whole && !planted_bug(PlantedBug::kCoreIgnoresOddWord)) {
         return storage::Lookup::kMustWait;
     }
-    if (!exists) {
-        return storage::Lookup::kAbsent;
+    if (found != storage::Lookup::kFound) {
+        return found;
     }
     const std::optional<Record> decoded = decode_record(*stored);
     if (!decoded) {

@@ -76,7 +76,44 @@ Status Shard::apply(Index index, ByteView encoded, ApplySink* sink) {
         return failure_;
     }
     stored_ = false;  // at once: `sink` may take a view
-    return note_applied(index, applier_->apply(encoded, sink));
+    KVSTORE_ASSERT(!is_in_command());
+    const Status applied = applier_->apply(encoded, sink, long_delete_);
+    if (is_in_command()) [[unlikely]] {
+        long_delete_->index = index;
+        return {};
+    }
+    return note_applied(index, applied);
+}
+
+void Shard::delete_in_slices(storage::SliceBounds bounds) {
+    applier_->delete_in_slices(bounds);
+}
+
+async::Task<Status> Shard::apply_slice() {
+    KVSTORE_ASSERT(is_in_command());
+    if (filed_after()) {
+        engine_.changes()->end_piece();
+        co_await engine_.changes()->wait_for_room();
+    }
+    const Index index = long_delete_->index;
+    const Result<storage::KeySlice> slice = co_await engine_.prefetch_range(
+        long_delete_->next, long_delete_->to, applier_->slice_bounds());
+    const Status erased = slice.ok() ? applier_->erase_keys(slice->keys) : slice.status();
+    if (!erased.ok()) {
+        co_return note_applied(index, erased);
+    }
+    if (slice->has_more) {
+        long_delete_->next = slice->keys.back() + '\0';
+        co_return Status();
+    }
+    const LongDelete ended = *std::exchange(long_delete_, std::nullopt);
+    applier_->end_long_delete(ended);
+    co_return note_applied(index, {});
+}
+
+bool Shard::is_being_deleted(ByteView key) const {
+    return long_delete_ && state_.revision != long_delete_->before.revision &&
+           key >= long_delete_->from && (long_delete_->to.empty() || key < long_delete_->to);
 }
 
 Status Shard::apply(Index index, Version stamp, const Operation& operation, ApplySink* sink) {
@@ -90,7 +127,7 @@ Status Shard::apply(Index index, Version stamp, const Operation& operation, Appl
 
 void Shard::publish_to(PublishedState* published) {
     applier_->writer().publish_to(published);
-    if (failure_.ok()) {
+    if (failure_.ok() && !is_in_command()) {
         applier_->writer().publish();
     }
 }
@@ -157,6 +194,7 @@ async::Task<Status> Shard::finish_batch_when_ready() {
 
 Status Shard::note_commit(Status committed) {
     // A full disk may last for days, and a start has to replay its log all the same.
+    is_engine_behind_ = committed.code() == Code::kUnavailable;
     if (committed.ok() || committed.code() == Code::kDiskFull) {
         committed_bytes_ = applier_->writer().written_bytes();
     }
@@ -166,7 +204,7 @@ Status Shard::note_commit(Status committed) {
 bool Shard::is_batch_full() const {
     constexpr std::uint64_t kBatchBytesMax = 16U << 20U;
     const internal::RecordWriter& writer = applier_->writer();
-    return (writer.written_bytes() - committed_bytes_ >= kBatchBytesMax && engine_.view_blocks()) ||
+    return writer.written_bytes() - committed_bytes_ >= kBatchBytesMax || is_engine_behind_ ||
            is_history_behind();
 }
 
@@ -175,6 +213,7 @@ bool Shard::is_history_behind() const {
 }
 
 void Shard::store_state() {
+    KVSTORE_ASSERT(!is_in_command());
     if (stored_) {
         return;
     }
@@ -189,6 +228,9 @@ Status Shard::fail(Status failure) {
 }
 
 Lookup Shard::find(ByteView key, std::uint64_t now_ms, Record* record) {
+    if (is_being_deleted(key)) [[unlikely]] {
+        return Lookup::kAbsent;
+    }
     ByteView stored;
     const Lookup found = engine_.find(Table::kCurrent, key, &stored);
     if (found != Lookup::kFound) {
@@ -208,6 +250,9 @@ Lookup Shard::find(ByteView key, std::uint64_t now_ms, Record* record) {
 async::Task<Result<std::optional<Record>>> Shard::load(Bytes key,
                                                        std::uint64_t now_ms,
                                                        Bytes* stored) {
+    if (is_being_deleted(key)) {
+        co_return std::optional<Record>();
+    }
     // Before the read: the sweep may finish meanwhile, and the read still bring a cleared record.
     const Revision cleared = cleared_below();
     KVSTORE_CO_TRY(auto loaded, co_await engine_.load(Table::kCurrent, key));

@@ -127,6 +127,17 @@ struct DatedKeys {
     Bytes next;  // where to go on; empty: these were the last
 };
 
+// A delete of a range that is not finished.
+struct LongDelete {
+    ShardState before;
+    Bytes from;
+    Bytes to;
+    Bytes next;  // the keys before it are gone
+    Index index{};
+    bool conditions_held = true;
+    ApplySink* sink = nullptr;
+};
+
 // Lifetime   Owned by its group, over an engine that outlives it.
 // Runs on    The core of its group.
 // Never      Decides by anything but the command and its own state.
@@ -161,6 +172,15 @@ public:
     // The same for one operation that was never encoded, since no log has to hold it.
     // Requires: its views are not bytes of the engine, and within the limits of a command.
     Status apply(Index index, Version stamp, const Operation& operation, ApplySink* sink);
+
+    // From now on, an encoded command that only deletes a range is left unfinished by apply() where
+    // that is longer than a slice or needs the disk. Its sink is told when it ends. Meanwhile point
+    // reads go on; nothing may be applied or committed, and no view taken.
+    void delete_in_slices(storage::SliceBounds bounds);
+    [[nodiscard]] bool is_in_command() const { return long_delete_.has_value(); }
+    // Requires: is_in_command(). Errors: as apply(); the command is never finished then.
+    async::Task<Status> apply_slice();
+
     // The revision of the first change to come.
     // Requires: nothing was ever applied.
     void begin_at(Revision first);
@@ -168,12 +188,13 @@ public:
     void apply_nothing(Index index);
 
     // Ends a batch of applied commands: they become atomic in the engine.
+    // Requires: not is_in_command(), unless that has failed.
     // Errors: as Engine::commit(). kUnavailable: call finish_batch_when_ready(). That of apply(),
     //         where it failed.
     Status finish_batch();
     async::Task<Status> finish_batch_when_ready();
     // Whether the open batch should end before the next command. A short command such as APPEND can
-    // write a long value, and an engine on disk holds its whole batch in memory.
+    // write a long value, and an engine that evicts holds a copy of each until the next cut.
     [[nodiscard]] bool is_batch_full() const;
     // The history files are far behind. The batch counts as full, also when it has ended, until
     // finish_batch_when_ready() has waited for them.
@@ -190,7 +211,12 @@ public:
     // reads the table itself must skip them.
     [[nodiscard]] Revision cleared_below() const;
 
-    [[nodiscard]] const ShardState& state() const { return state_; }
+    // As of the last whole command.
+    [[nodiscard]] const ShardState& state() const {
+        return long_delete_ ? long_delete_->before : state_;
+    }
+    // That point reads show. They see all of a long delete from its first change on.
+    [[nodiscard]] Revision shown_revision() const { return state_.revision; }
     // Whether the shard takes a command that needs `level` (level_of()). A leader proposes no
     // other: a member of an older version would take it for damage.
     [[nodiscard]] bool allows(Level level) const { return level <= state_.level; }
@@ -206,7 +232,7 @@ public:
     [[nodiscard]] Revision retained_from() const;
 
     // Keeps `published` up to date from now on; null: none any more.
-    // Requires: no command is being applied.
+    // Requires: no call that applies is under way.
     void publish_to(PublishedState* published);
 
     // Records that have expired and went, here and since this object was made.
@@ -293,15 +319,18 @@ private:
     Status note_commit(Status committed);
     Status fail(Status failure);
     Status note_applied(Index index, const Status& applied);
+    [[nodiscard]] bool is_being_deleted(ByteView key) const;
 
     storage::Engine& engine_;
     ShardState state_;
     Index applied_;
-    Revision swept_;      // of compaction: everything at and below is gone
-    Bytes sweep_from_;    // the log key at which the next slice begins
-    bool stored_ = true;  // kMeta has state_
-    Status failure_;      // of apply() or the sweep; final
+    Revision swept_;                 // of compaction: everything at and below is gone
+    Bytes sweep_from_;               // the log key at which the next slice begins
+    bool stored_ = true;             // kMeta has state_
+    bool is_engine_behind_ = false;  // said its last commit
+    Status failure_;                 // of apply() or the sweep; final
     std::unique_ptr<internal::Applier> applier_;
+    std::optional<LongDelete> long_delete_;
     std::uint64_t committed_bytes_ = 0;  // of the values written before the open batch
     std::shared_ptr<SweepSlice> unwritten_;
     Bytes clear_from_;  // the key at which the next slice of cleared records begins

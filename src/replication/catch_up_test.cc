@@ -143,8 +143,13 @@ TEST_F(CatchingUp, ACrashRightAfterAStateArrivedRevivesNoUncommittedEntry) {
     const std::uint64_t before = times_reached(Landmark::kLogNotContinued);
 
     cluster_.start(former);
+    sim::DiskFaults& faults = cluster_.machine(former).disk_faults();
+    faults.path_prefix = "wal";  // so that the log does not yet say where it begins
+    faults.stall_chance = 1'000'000;
+    faults.stall = milliseconds(200);
     ASSERT_TRUE(catches_up(former));
     cluster_.crash(former);
+    faults = {};
     cluster_.start(former);
 
     EXPECT_EQ(times_reached(Landmark::kLogNotContinued), before + 1);

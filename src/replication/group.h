@@ -52,6 +52,8 @@ struct ReplicaFacts : mvcc::ShardState {
     Index applied;
     Revision cleared_below;           // see mvcc::Shard
     std::uint64_t expired_count = 0;  // since the replica was opened
+    // The facts are of before a long command that point reads may show already. read() waits for it.
+    bool is_in_command = false;
 };
 
 // Reads a view, and gets the facts of the view's moment. It may run on any thread.
@@ -156,6 +158,9 @@ public:
     // As mvcc::Shard::find(). Answers kMustWait also when the replica is closing or gone.
     virtual storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) = 0;
 
+    // Brings the records of these keys into memory, if the replica has evicted rows and they are
+    // not too large. Returns: whether find() is likely to answer for all of them in this turn.
+    virtual async::Task<bool> bring(const std::vector<Bytes>* /*keys*/) { co_return false; }
     // Reads a record for which find() answered kMustWait. The record views `*stored`.
     // Suspends: until it is read. The replica stays until then, and can go right after.
     // Errors:   kUnavailable (the replica is closing or gone), kIoError, kCorruption (which also

@@ -64,8 +64,8 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
         shared_.kept.unwritten.share(&sums->unwritten_kept_bytes, shared_.kept.unwritten_max);
         routes_.share_bytes(&sums->forward_bytes);
     }
-    if (ties_.lsm == nullptr) {
-        ties_.lsm = storage::make_lsm_shared(options_.lsm);
+    if (ties_.memory == nullptr) {
+        ties_.memory = storage::make_shared_memory(options_.engine_memory_bytes);
     }
     if (options_.transport != nullptr) {
         StateOwner& owner = *this;

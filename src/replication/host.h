@@ -74,6 +74,7 @@ struct Thresholds {
     // A learner that lacks no more entries than this could vote now.
     std::uint64_t caught_up_entries = 256;
     storage::HistoryOptions history{};
+    storage::CutOptions cuts{};
     // The first state of a group. Every founder of a group has the same.
     Index first_index{1};
     Term first_term{1};
@@ -89,7 +90,9 @@ struct HostSettings : Thresholds {
     Duration digest_interval = std::chrono::seconds(10);
     Duration snapshot_interval = std::chrono::seconds(300);  // 0: only when the log grows long
     std::uint64_t history_bytes_max = 0;  // of all shards; 0: a tenth of the volume
-    storage::LsmSharedOptions lsm;
+    std::uint64_t engine_memory_bytes = storage::kDefaultSharedBytes;  // of all shards
+    // Of the data directory at the start; later that of the cluster counts too.
+    Level directory_level = kNewestLevel;
     storage::Compression compression = storage::Compression::kLz4;
     // Bytes of proposals under way here, and as many on their way to other nodes, above which
     // propose() answers kOverloaded.

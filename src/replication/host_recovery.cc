@@ -15,20 +15,15 @@ async::Task<Result<std::unique_ptr<storage::Engine>>> NodeHost::open_engine(
     if (folder == shard_engine_folder(description.id)) {
         KVSTORE_CO_TRY(must_hold_data, co_await has_made_engine(&env_.disk, description.id));
     }
-    if (description.engine == EngineKind::kMemory) {
-        storage::MemoryEngineOptions memory_options;
-        memory_options.shard = description.id;
-        memory_options.must_hold_data = must_hold_data;
-        memory_options.history = options_.history;
-        co_return co_await storage::open_memory_engine(&env_, folder, memory_options);
-    }
-    storage::LsmEngineOptions lsm_options;
-    lsm_options.shard = description.id;
-    lsm_options.must_hold_data = must_hold_data;
-    lsm_options.compression = options_.compression;
-    lsm_options.history = options_.history;
-    lsm_options.shared = ties_.lsm;
-    co_return co_await storage::open_lsm_engine(&env_, folder, lsm_options);
+    const storage::EngineOptions options{.shard = description.id,
+                                         .evicts = description.engine == EngineKind::kLsm,
+                                         .must_hold_data = must_hold_data,
+                                         .level = std::max(options_.directory_level, shared_.level),
+                                         .compression = options_.compression,
+                                         .memory = ties_.memory,
+                                         .cuts = options_.cuts,
+                                         .history = options_.history};
+    co_return co_await storage::open_engine(&env_, folder, options);
 }
 
 async::Task<Result<std::unique_ptr<RaftGroup>>> NodeHost::open_group(ShardDescription description) {
@@ -55,9 +50,10 @@ async::Task<Result<std::unique_ptr<RaftGroup>>> NodeHost::open_group(ShardDescri
     co_return group;
 }
 
-// The memory engine has no file before it persists, RocksDB has one from the beginning.
+// Only the kind `lsm` has a file before its first cut, and only on a real disk.
 async::Task<void> NodeHost::note_engine(ShardDescription description, Index durable) {
-    if (description.engine == EngineKind::kMemory && durable == Index()) {
+    if (durable == Index() &&
+        (description.engine == EngineKind::kMemory || env_.disk.native_path("").empty())) {
         co_return;
     }
     const auto made = co_await has_made_engine(&env_.disk, description.id);

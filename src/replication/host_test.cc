@@ -525,7 +525,8 @@ TEST_F(ReplicationHost, NamesTheShardWhoseSnapshotVanishedThoughNothingFollowsIn
         remove("shards/16/engine/" + name);
     }
 
-    EXPECT_THAT(open().to_string(), HasSubstr("shards/16/engine: all snapshots are missing"));
+    EXPECT_THAT(open().to_string(),
+                HasSubstr("shards/16/engine: all files of the shard are missing"));
     remove("shards/16/made");  // as an older program left it
     EXPECT_THAT(open().to_string(), HasSubstr("shard 16: the log begins after index 2"));
     EXPECT_EQ(open().code(), Code::kCorruption);

@@ -218,7 +218,7 @@ async::Task<void> NodeHost::release_loop() {
 std::vector<storage::ChangeLog*> NodeHost::tend_histories() {
     std::vector<storage::ChangeLog*> logs;
     for (auto& [id, replica] : replicas_) {
-        if (storage::ChangeLog* const log = replica.group->tend_history()) {
+        if (storage::ChangeLog* const log = replica.group->tend()) {
             logs.push_back(log);
         }
     }

@@ -46,11 +46,15 @@ ReplicaFacts LocalGroup::facts() {
         return {};
     }
     const mvcc::Shard& here = shard();
-    return {here.state(), here.applied_index(), here.cleared_below(), here.expired_count()};
+    return {here.state(),
+            here.applied_index(),
+            here.cleared_below(),
+            here.expired_count(),
+            here.is_in_command()};
 }
 
 Revision LocalGroup::revision() {
-    return has_replica() ? shard().state().revision : Revision();
+    return has_replica() ? shard().shown_revision() : Revision();
 }
 
 void LocalGroup::hint(ByteView key) {
@@ -74,10 +78,24 @@ async::Task<Result<LoadedRecord>> LocalGroup::load(Bytes key, std::uint64_t now_
         note_damage(loaded.status());
     }
     KVSTORE_CO_TRY_OK(loaded.status());
-    co_return LoadedRecord{.record = *loaded, .revision = here.state().revision};
+    co_return LoadedRecord{.record = *loaded, .revision = here.shown_revision()};
+}
+
+// A failure shows again in the read that follows.
+async::Task<bool> LocalGroup::bring(const std::vector<Bytes>* keys) {
+    constexpr std::size_t kBroughtKeysMax = 1024;
+    constexpr std::size_t kBroughtBytesMax = 1U << 20U;
+    async::Gate& entered = gate();
+    const async::GateGuard guard(entered);
+    if (!guard.is_inside() || !shard().engine().view_blocks() || keys->size() > kBroughtKeysMax) {
+        co_return false;
+    }
+    const Status brought = co_await shard().engine().prefetch(*keys, kBroughtBytesMax);
+    co_return brought.ok() && !entered.is_closing();
 }
 
 async::Task<Status> LocalGroup::read(ViewWork work) {
+    KVSTORE_CO_TRY_OK(co_await wait_for_whole_state(this));
     auto run = [&work, now = facts()](storage::View* view) -> Result<bool> {
         KVSTORE_TRY_OK(work(view, now));
         return true;
@@ -102,7 +120,9 @@ async::Task<Result<std::optional<Revision>>> LocalGroup::revision_before(std::ui
 }
 
 Status LocalGroup::read_at_once(ViewWork work) {
-    if (gate().is_closing() || shard().engine().view_blocks()) {
+    const storage::Engine& engine = shard().engine();
+    if (gate().is_closing() || (engine.view_blocks() && !engine.holds_rows()) ||
+        shard().is_in_command()) {
         return {Code::kUnavailable, "the shard cannot be read without waiting"};
     }
     const auto view = shard().view();

@@ -26,11 +26,16 @@ public:
     // Reports that a read found the replica damaged. If other nodes hold its data, it stops serving.
     virtual void note_damage(const Status& why) = 0;
 
+    // Requires: the caller is inside gate(), and the shard is in a command.
+    // Suspends: until that has ended. Errors: kUnavailable: it never will.
+    virtual async::Task<Status> wait_for_command() = 0;
+
     [[nodiscard]] ReplicaFacts facts() override;
     [[nodiscard]] Revision revision() override;
     void hint(ByteView key) override;
     storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) override;
     async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
+    async::Task<bool> bring(const std::vector<Bytes>* keys) override;
     async::Task<Status> read(ViewWork work) override;
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override;

@@ -72,7 +72,7 @@ protected:
 
 // What ties a core's host to those of the other cores. A host that has no others needs none of it.
 struct HostTies {
-    std::shared_ptr<storage::LsmShared> lsm{};
+    std::shared_ptr<storage::SharedMemory> memory{};
     NodeSums* sums = nullptr;
     OtherHosts* others = nullptr;  // on the home core
     // On the other cores. Called after each tick, and at once for news that cannot wait.

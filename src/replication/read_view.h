@@ -15,6 +15,16 @@
 
 namespace kvstore::replication {
 
+// Suspends: while the shard is in the middle of a long command.
+// Errors:   kUnavailable: the shard is closing.
+inline async::Task<Status> wait_for_whole_state(LocalGroup* group) {
+    const async::GateGuard guard(group->gate());
+    if (guard.is_inside() && group->shard().is_in_command()) {
+        co_return co_await group->wait_for_command();
+    }
+    co_return Status();
+}
+
 // Runs `work(storage::View*)`, which returns Result<T> and may touch nothing of the core. May be
 // called at any time, also while a batch is open or from inside an outcome: the view is the
 // shard's, in which records and state are of one moment, and not the engine's.
@@ -24,6 +34,7 @@ namespace kvstore::replication {
 //           to the group.
 template <typename T, typename Work>
 async::Task<Result<T>> read_view(env::Env* env, LocalGroup* group, Work work) {
+    KVSTORE_CO_TRY_OK(co_await wait_for_whole_state(group));
     async::Gate& gate = group->gate();
     if (!gate.try_enter()) {
         co_return Status(Code::kUnavailable, "the shard is closing");

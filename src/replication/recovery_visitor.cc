@@ -25,6 +25,9 @@ Status RecoveryVisitor::on_entry(const storage::LogEntry& entry) {
             missing_.erase(entry.group);  // it replaced what the log lacks
         }
         note(entry.group, group->replay_entry(entry));
+        if (group->shard().is_in_command() || group->shard().is_batch_full()) {
+            stalled_.insert(entry.group);
+        }
     }
     return {};
 }
@@ -63,6 +66,16 @@ Status RecoveryVisitor::on_drop(GroupId id) {
         group->replay_drop();
     }
     return {};
+}
+
+async::Task<void> RecoveryVisitor::catch_up() {
+    while (!stalled_.empty()) {
+        const GroupId id = stalled_.extract(stalled_.begin()).value();
+        if (RaftGroup* const group = find(id)) {
+            const Status caught_up = co_await group->catch_up();
+            note(id, caught_up);
+        }
+    }
 }
 
 RaftGroup* RecoveryVisitor::find(GroupId group) {

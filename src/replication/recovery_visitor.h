@@ -22,6 +22,7 @@ public:
     Status on_start(GroupId id, Term term, Index index) override;
     Status on_released(GroupId id, Index last) override;
     Status on_drop(GroupId id) override;
+    async::Task<void> catch_up() override;
 
     // Groups in the log whose folders hold nothing: they were dropped, and a crash came before the
     // log's note of it, or there was no log then; or the folder is lost, or its volume not mounted.
@@ -39,6 +40,7 @@ private:
 
     NodeHost& host_;
     std::set<GroupId> ownerless_;
+    std::set<GroupId> stalled_;  // they apply nothing more until catch_up()
     std::map<GroupId, Status> failed_;
     std::map<GroupId, Status> missing_;  // unless it turns out that they were replaced
 };

@@ -2,6 +2,9 @@
 //
 // A request that crosses cores costs more, and a sleeping core has to be woken for it. So a node
 // with little to do keeps all connections on the home core.
+//
+// Crossing also gains nothing where the cores wait for CPUs, as beside a busy client. One core after
+// the other then *rests*: it serves no connections for a while, which doubles each time.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +19,7 @@ enum class Placement : std::uint8_t {
     kLoad,     // by the load of the cores
     kSpread,   // on each core in turn, where they stay
     kShuffle,  // the same, and they keep moving: for tests
+    kEager,    // as kLoad, and no core rests
 };
 
 // Runs on   Any core; a state machine without a clock.
@@ -35,14 +39,32 @@ public:
     // Returns: the core for a new connection.
     env::CoreId place();
     // Takes the share of time, from 0 to 1, that each core was busy since the last look.
-    std::optional<Move> look(std::vector<double> loads);
+    // `waited`: how long all of them together waited for a CPU, in the same unit.
+    std::optional<Move> look(std::vector<double> loads, double waited = 0);
 
 private:
     env::CoreId next_in_turn();
+    // Of those that do not rest.
     [[nodiscard]] env::CoreId idlest() const;
+    [[nodiscard]] env::CoreId busiest() const;
+    void note_crowding(bool is_crowded);
+    // Connections that were in the middle of a request are still on a core that rests.
+    std::optional<Move> find_move_from_rest();
+
+    // In looks.
+    struct Rest {
+        std::uint32_t left = 0;
+        std::uint32_t taken = 0;
+        std::uint32_t length = 0;   // of the last one
+        std::uint32_t awake = 0;    // since that
+        std::uint32_t refused = 0;  // its shards keep it busy, so it takes none for so long
+    };
 
     const Placement placement_;
     std::vector<double> loads_;  // by core, with a guess for the connections placed since
+    std::vector<Rest> rests_;
+    std::uint32_t crowded_looks_ = 0;
+    std::uint32_t look_count_ = 0;
     bool is_busy_ = false;
     std::uint32_t calm_looks_ = 0;
     std::uint32_t turn_ = 0;

@@ -41,6 +41,48 @@ TEST(CoreBalance, DealsABurstOfNewConnectionsToAllCoresButABusyOne) {
     EXPECT_EQ(chosen, (std::set{CoreId(0), CoreId(2), CoreId(3)}));
 }
 
+// Returns: how many looks it takes until connections move from home again.
+int looks_of_rest(Balance& balance) {
+    int looks = 0;
+    while (looks < 10'000 && !balance.look({1, 0}).has_value()) {
+        EXPECT_EQ(balance.place(), env::kHomeCore);
+        ++looks;
+    }
+    return looks;
+}
+
+TEST(CoreBalance, ACoreRestsLongerEachTimeThatCoresWaitForCpus) {
+    Balance balance(2, Placement::kLoad);
+
+    for (const int length : {100, 200, 400, 600, 600}) {
+        EXPECT_EQ(balance.look({0.8, 0.8}, 0.4), std::nullopt);
+        EXPECT_EQ(balance.look({0.8, 0.8}, 0.4), std::nullopt);
+        EXPECT_EQ(balance.look({0.8, 0.8}, 0.4), (Balance::Move{CoreId(1), CoreId(0), 1}));
+        EXPECT_NEAR(looks_of_rest(balance), length, 1);
+    }
+}
+
+TEST(CoreBalance, NoCoreRestsForAShortWaitOrWhenToldSo) {
+    Balance usual(2, Placement::kLoad);
+    Balance eager(2, Placement::kEager);
+
+    for (int look = 0; look < 100; ++look) {
+        ASSERT_EQ(usual.look({0.8, 0.8}, look % 3 == 0 ? 0.05 : 0.4), std::nullopt);
+        ASSERT_EQ(eager.look({0.8, 0.8}, 0.4), std::nullopt);
+    }
+}
+
+TEST(CoreBalance, ACoreThatItsShardsKeepBusyDoesNotRest) {
+    Balance balance(2, Placement::kLoad);
+    for (int look = 0; look < 10; ++look) {
+        static_cast<void>(balance.look({0.8, 0.8}, 0.4));
+    }
+
+    for (int look = 0; look < 50; ++look) {
+        ASSERT_EQ(balance.look({1, 0.5}, 0.4), (Balance::Move{CoreId(0), CoreId(1), 0.25}));
+    }
+}
+
 TEST(CoreBalance, BringsConnectionsHomeAfterASecondOfCalm) {
     Balance balance(3, Placement::kLoad);
     for (int i = 0; i < 9; ++i) {

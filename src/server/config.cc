@@ -248,12 +248,12 @@ Status set_cores(std::optional<std::uint32_t>& to, std::string_view text) {
 }
 
 // In the order of the enum.
-constexpr std::array<std::string_view, 3> kPlacements{"load", "spread", "shuffle"};
+constexpr std::array<std::string_view, 4> kPlacements{"load", "spread", "shuffle", "eager"};
 
 Status set_placement(Placement& to, std::string_view text) {
     const auto* const found = std::ranges::find(kPlacements, text);
     if (found == kPlacements.end()) {
-        return invalid(quoted(text) + " is no placement: write load, spread or shuffle");
+        return invalid(quoted(text) + " is no placement: write load, eager, spread or shuffle");
     }
     to = static_cast<Placement>(found - kPlacements.begin());
     return {};
@@ -486,15 +486,27 @@ const std::array kSettings{
             [](const C& c) {
                 return std::to_string(c.proposal_bytes_max);
             }},
+    Setting{"lsm.memory_bytes",
+            "memory for rows; lsm keyspaces evict above it (0: half of all memory)",
+            [](C& c, T t) { return set_size(c.lsm_memory_bytes, t, t == "0" ? 0 : kMiB, kTiB); },
+            [](const C& c) {
+                return std::to_string(c.lsm_memory_bytes);
+            }},
     Setting{"lsm.cache_bytes",
-            "block cache shared by all lsm keyspaces",
-            [](C& c, T t) { return set_size(c.lsm_cache_bytes, t, kMiB, kTiB); },
+            "with lsm.write_buffer_bytes, the default of lsm.memory_bytes if set",
+            [](C& c, T t) {
+                c.has_lsm_parts = true;
+                return set_size(c.lsm_cache_bytes, t, kMiB, kTiB);
+            },
             [](const C& c) {
                 return std::to_string(c.lsm_cache_bytes);
             }},
     Setting{"lsm.write_buffer_bytes",
-            "memory for unflushed writes of all lsm keyspaces",
-            [](C& c, T t) { return set_size(c.lsm_write_buffer_bytes, t, kMiB, kTiB); },
+            "see lsm.cache_bytes",
+            [](C& c, T t) {
+                c.has_lsm_parts = true;
+                return set_size(c.lsm_write_buffer_bytes, t, kMiB, kTiB);
+            },
             [](const C& c) {
                 return std::to_string(c.lsm_write_buffer_bytes);
             }},
@@ -517,7 +529,7 @@ const std::array kSettings{
                 return c.cores ? std::to_string(*c.cores) : "all";
             }},
     Setting{"connection_placement",
-            "which core serves a connection: load, spread or shuffle",
+            "which core serves a connection: load, eager, spread or shuffle",
             [](C& c, T t) { return set_placement(c.connection_placement, t); },
             [](const C& c) {
                 return std::string(kPlacements[static_cast<std::size_t>(c.connection_placement)]);
@@ -684,6 +696,15 @@ Status check_config(const Config& config) {
         KVSTORE_TRY_OK(parse_peers(config.peers).status());
     }
     return {};
+}
+
+std::uint64_t engine_memory_bytes(const Config& config) {
+    if (config.lsm_memory_bytes != 0) {
+        return config.lsm_memory_bytes;
+    }
+    return config.has_lsm_parts || config.usable_memory_bytes == 0
+               ? config.lsm_cache_bytes + config.lsm_write_buffer_bytes
+               : config.usable_memory_bytes / 2;
 }
 
 }  // namespace kvstore::server

@@ -74,6 +74,9 @@ struct Config {
     // The memory for requests and replies; 0: derived from the limit in `process_usage`.
     std::uint64_t client_bytes_max = 0;
     std::uint64_t proposal_bytes_max = 256ULL << 20U;
+    std::uint64_t lsm_memory_bytes = 0;     // 0: see engine_memory_bytes()
+    std::uint64_t usable_memory_bytes = 0;  // of the process; 0: not known
+    bool has_lsm_parts = false;             // one of the next two was set
     std::uint64_t lsm_cache_bytes = 256ULL << 20U;
     std::uint64_t lsm_write_buffer_bytes = 256ULL << 20U;
     storage::Compression lsm_compression = storage::Compression::kLz4;
@@ -134,5 +137,9 @@ Status check_config(const Config& config);
 [[nodiscard]] std::string_view durability_name(storage::Durability durability);
 [[nodiscard]] std::string_view engine_name(replication::EngineKind engine);
 Result<replication::EngineKind> parse_engine(std::string_view text);
+
+// The budget of all engines: `lsm.memory_bytes`; else the sum of its two older parts, where one of
+// them is set; else half of the memory that the process may use.
+[[nodiscard]] std::uint64_t engine_memory_bytes(const Config& config);
 
 }  // namespace kvstore::server

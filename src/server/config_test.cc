@@ -38,6 +38,7 @@ constexpr Sample kSamples[] = {
     {"cluster.state_rate", "64MiB", "67108864"},
     {"replication_factor", "5", "5"},
     {"snapshot_interval", "90", "1m30s"},
+    {"history_bytes_max", "2GiB", "2147483648"},
     {"durability", "interval", "interval"},
     {"default_engine", "memory", "memory"},
     {"default_history", "1h30m", "1h30m"},
@@ -54,6 +55,7 @@ constexpr Sample kSamples[] = {
     {"limits.connections_max", "10", "10"},
     {"limits.request_timeout", "5s", "5s"},
     {"limits.proposal_bytes_max", "2MiB", "2097152"},
+    {"lsm.memory_bytes", "5MiB", "5242880"},
     {"lsm.cache_bytes", "3MiB", "3145728"},
     {"lsm.write_buffer_bytes", "4MiB", "4194304"},
     {"lsm.compression", "zstd", "zstd"},
@@ -474,6 +476,19 @@ TEST_F(Configuration, AMemberOfAClusterMustNotForgetWhatItAcknowledged) {
     EXPECT_TRUE(check_config(config_).ok());
     config_.join = "a:1";
     EXPECT_THAT(std::string(check_config(config_).message()), HasSubstr("durability memory"));
+}
+
+TEST(EngineBudget, TheEnginesGetHalfOfTheMemoryUnlessASettingSaysOtherwise) {
+    Config config;
+    config.usable_memory_bytes = 8ULL << 30U;
+    EXPECT_EQ(engine_memory_bytes(config), 4ULL << 30U);
+
+    ASSERT_TRUE(apply_yaml(config, "lsm:\n  cache_bytes: 16MiB\n", "file").ok());
+    EXPECT_EQ(engine_memory_bytes(config), (16U + 256U) << 20U);
+
+    ASSERT_TRUE(apply_yaml(config, "lsm:\n  memory_bytes: 100MiB\n", "file").ok());
+    EXPECT_EQ(engine_memory_bytes(config), 100U << 20U);
+    EXPECT_FALSE(apply_yaml(config, "lsm:\n  memory_bytes: 100\n", "file").ok());
 }
 
 }  // namespace

@@ -13,6 +13,7 @@ FrontCores::FrontCores(env::Env& env, HomeFrontEnds home, Placement placement)
       home_(std::move(home)),
       cores_(env.cores.count()),
       balance_(env.cores.count(), placement),
+      waited_before_(env.cores.count()),
       timer_(env.clock),
       moves_(env.scheduler),
       moved_total_(home_.registry.add_counter("kvstore_core_connections_moved_total",
@@ -73,6 +74,25 @@ std::unique_ptr<env::ConnectionHandler> FrontCores::accept_on(env::CoreId core,
 
 // ---- connections that move ----
 
+// Asking costs system calls, which a node is spared while it serves on home alone.
+Duration FrontCores::look_at_waiting(const std::vector<double>& loads) {
+    constexpr double kWorkingLoad = 0.05;
+    const auto is_working = [](double load) {
+        return load > kWorkingLoad;
+    };
+    const bool has_guests = std::any_of(loads.begin() + 1, loads.end(), is_working);
+    Duration waited{};
+    for (std::uint32_t core = 0; core < cores_.size(); ++core) {
+        std::optional<Duration> now;
+        if (has_guests && is_working(loads[core])) {
+            now = env_.cores.find_waiting_time(env::CoreId(core));
+        }
+        const std::optional<Duration> before = std::exchange(waited_before_[core], now);
+        waited += now && before ? *now - *before : Duration();
+    }
+    return waited;
+}
+
 void FrontCores::look() {
     const MonotonicTime now = env_.clock.now();
     const std::chrono::duration<double> span = now - std::exchange(looked_at_, now);
@@ -82,8 +102,9 @@ void FrontCores::look() {
         loads.push_back(
             std::clamp((busy - std::exchange(busy_before_[core], busy)) / span, 0.0, 1.0));
     }
+    const double waited = look_at_waiting(loads) / span;
     // A move waits for its cores. The looks go on, so that new connections avoid one that is stuck.
-    const std::optional<Balance::Move> move = balance_.look(std::move(loads));
+    const std::optional<Balance::Move> move = balance_.look(std::move(loads), waited);
     if (move && moves_.count() == 0) {
         moves_.spawn(carry_out(*move));
     }

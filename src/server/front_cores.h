@@ -50,6 +50,8 @@ private:
                                                       Protocol protocol,
                                                       env::Connection& connection) const;
     void look();
+    // How long the cores have waited for a CPU since the last look.
+    Duration look_at_waiting(const std::vector<double>& loads);
     async::Task<void> carry_out(Balance::Move move);
     [[nodiscard]] async::Task<void> stop_here(env::Env* env) const;
 
@@ -58,6 +60,7 @@ private:
     std::vector<std::unique_ptr<NodeCore>> cores_;  // by core; null for home
     Balance balance_;
     std::vector<Duration> busy_before_;  // by core, at the last look
+    std::vector<std::optional<Duration>> waited_before_;
     MonotonicTime looked_at_;
     env::Timer timer_;
     async::Gate moves_;

@@ -27,8 +27,7 @@ replication::HostOptions host_options(const Config& config, metrics::Registry& r
         std::max(options.wal.buffer_bytes_max, config.proposal_bytes_max);
     options.snapshot_interval = config.snapshot_interval;
     options.history_bytes_max = config.history_bytes_max;
-    options.lsm.cache_bytes = config.lsm_cache_bytes;
-    options.lsm.write_buffer_bytes = config.lsm_write_buffer_bytes;
+    options.engine_memory_bytes = engine_memory_bytes(config);
     options.compression = config.lsm_compression;
     options.proposal_bytes_max = config.proposal_bytes_max;
     // `default` lives beside the log and the connections of a calm node, unless a test wants it away.
@@ -112,6 +111,7 @@ async::Task<Status> Node::open() {
     make_front_ends();
     add_metrics();
     add_budget_metrics();
+    add_engine_metrics();
     add_core_metrics();
     if (env_.cores.count() > 1) {
         co_await start_other_cores();
@@ -164,6 +164,7 @@ async::Task<Status> Node::open_storage() {
     }
     replication::HostOptions options = host_options(config_, registry_);
     options.self = directory_.number;
+    options.directory_level = directory_.level;
     options.reply_bytes_max = budget_.bytes_max();
     // Health is answered from here on, however long others are waited for.
     KVSTORE_CO_TRY_OK(listen());
@@ -586,6 +587,37 @@ void Node::add_budget_metrics() {
         "Requests that were refused because the memory for clients had no room for them.",
         {},
         [this] { return static_cast<double>(budget_.refusal_count()); }));
+}
+
+void Node::add_engine_metrics() {
+    const auto sum_of = [this](std::uint64_t storage::EngineStatistics::* field) {
+        return [this, field] {
+            double sum = 0;
+            for (const replication::ShardStatistics& shard : host_->statistics()) {
+                sum += static_cast<double>(shard.engine.*field);
+            }
+            return sum;
+        };
+    };
+    registry_
+        .add_gauge("kvstore_storage_memory_budget_bytes",
+                   "The memory above which rows are evicted.")
+        .set(static_cast<std::int64_t>(engine_memory_bytes(config_)));
+    registrations_.push_back(
+        registry_.add_gauge_callback("kvstore_storage_memory_bytes",
+                                     "The memory that the engines hold now.",
+                                     {},
+                                     sum_of(&storage::EngineStatistics::memory_bytes)));
+    registrations_.push_back(
+        registry_.add_gauge_callback("kvstore_storage_history_bytes",
+                                     "The size of the files of history.",
+                                     {},
+                                     sum_of(&storage::EngineStatistics::history_bytes)));
+    registrations_.push_back(
+        registry_.add_counter_callback("kvstore_storage_cold_reads_total",
+                                       "Keys that were looked up on the disk.",
+                                       {},
+                                       sum_of(&storage::EngineStatistics::load_count)));
 }
 
 void Node::add_core_metrics() {

@@ -91,6 +91,7 @@ private:
     Status listen_for_redis();
     void add_metrics();
     void add_budget_metrics();
+    void add_engine_metrics();
     void add_core_metrics();
     std::vector<rest::ReadyCheck> ready_checks();
     Status fenced_replicas();

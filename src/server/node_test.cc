@@ -77,6 +77,10 @@ TEST_F(NodeOnSim, ShowsTheMetricsThatArePromised) {
                              "kvstore_wal_syncs_total ",
                              "kvstore_http_connections_open 1\n",
                              "kvstore_http_refused_total 0\n",
+                             "kvstore_storage_memory_budget_bytes ",
+                             "kvstore_storage_memory_bytes ",
+                             "kvstore_storage_history_bytes ",
+                             "kvstore_storage_cold_reads_total 0\n",
                              "kvstore_storage_keys 1\n"}) {
         EXPECT_THAT(metrics, HasSubstr("\n" + std::string(name))) << name;
     }

@@ -32,6 +32,7 @@ constexpr Duration kMemberPatience = std::chrono::seconds(2);
 replication::HostOptions offline_options(const DataDirectory& directory) {
     replication::HostOptions options;
     options.self = directory.number;
+    options.directory_level = directory.level;
     options.has_others = true;  // one damaged replica must not keep the rest closed
     return options;
 }

@@ -5,8 +5,7 @@
 // the write-ahead log, every entry above durable_index(); entries at or below applied_index() are
 // never applied twice.
 //
-// Two engines stand behind this interface: memory/ (everything in memory, snapshots on disk) and
-// lsm/ (RocksDB, data larger than memory).
+// tiered/ implements it; engines.h opens one.
 #pragma once
 
 #include <cstddef>
@@ -25,8 +24,8 @@ namespace kvstore::storage {
 
 class ChangeLog;
 
-// Each table is an ordered space of keys of its own. What they hold is mvcc's business; the memory
-// engine also keeps a hash over kCurrent, where point reads go.
+// Each table is an ordered space of keys of its own. What they hold is mvcc's business. Point reads
+// go to kCurrent, and kMeta is always in memory.
 enum class Table : std::uint8_t {
     kMeta,     // a few small facts about the shard
     kCurrent,  // key -> newest record
@@ -64,6 +63,8 @@ public:
     // Requires: valid(). Views last until the cursor moves.
     [[nodiscard]] virtual ByteView key() const = 0;
     [[nodiscard]] virtual ByteView value() const = 0;
+    // The row hides an older one and has no value. No cursor of a view shows such rows.
+    [[nodiscard]] virtual bool is_erased() const { return false; }
 
     // Errors: kCorruption, kIoError.
     [[nodiscard]] virtual Status status() const = 0;
@@ -71,9 +72,9 @@ public:
 
 // The tables as they stood at one moment.
 //
-// Runs on   Where Engine::view_blocks() is true: one thread of any kind at a time, and it may block
-//           on the disk. Where it is false: the engine's core, without suspending between its
-//           creation and its end, since the next write invalidates it (asserted).
+// Runs on   Where Engine::view_blocks() was true at its creation: one thread of any kind at a time,
+//           and it may block on the disk. Otherwise the engine's core, without suspending between
+//           its creation and its end, since the next write invalidates it (asserted).
 class View {
 public:
     virtual ~View() = default;
@@ -88,7 +89,7 @@ public:
 // Rows of a consistent state, in table order and key order; for snapshots to files and to peers.
 // Writes go on while it is read.
 //
-// Lifetime  At most one a time for the memory engine. Ended by destroying it.
+// Lifetime  Ends before its engine is closed.
 // Runs on   The engine's core.
 class SnapshotSource {
 public:
@@ -104,7 +105,7 @@ public:
     [[nodiscard]] virtual Index applied_index() const = 0;
 
     // The next rows, about `bytes_max` of them; empty at the end.
-    // Errors: kCorruption, kIoError.
+    // Errors: kCorruption, kIoError. kUnavailable: the rows have left memory; take another source.
     virtual async::Task<Result<std::vector<Row>>> next(std::size_t bytes_max) = 0;
 };
 
@@ -117,14 +118,29 @@ class PointReader {
 public:
     virtual ~PointReader() = default;
 
-    // Returns: whether `key` exists; `*value` is a copy of its value then.
-    virtual bool find(ByteView key, Bytes* value) = 0;
+    // With kFound, `*value` is a copy of the value. With kMustWait, ask the engine's core.
+    virtual Lookup find(ByteView key, Bytes* value) = 0;
     // As Engine::hint().
     virtual void hint(ByteView key) = 0;
 };
 
+struct SliceBounds {
+    std::size_t count_max = 1024;
+    std::size_t bytes_max = 4U << 20U;  // of keys and values
+};
+
+// The first keys of a range.
+struct KeySlice {
+    std::vector<Bytes> keys;
+    bool has_more = false;
+};
+
+// Of kCurrent. `values` may be null. Errors: kCorruption, kIoError.
+Result<KeySlice> read_slice(
+    const View& view, ByteView from, ByteView to, SliceBounds bounds, std::vector<Bytes>* values);
+
 struct EngineStatistics {
-    std::uint64_t key_count = 0;     // of kCurrent; an estimate for lsm
+    std::uint64_t key_count = 0;     // of kCurrent; an estimate where rows were evicted
     std::uint64_t memory_bytes = 0;  // held in memory for this shard
     std::uint64_t disk_bytes = 0;    // with history_bytes
     std::uint64_t history_bytes = 0;
@@ -149,8 +165,7 @@ public:
 
     // ---- reads: what was put is seen at once, before commit ----
 
-    // Never blocks and never allocates on the memory engine. `*value` lasts until the next call on
-    // this engine or the end of the turn.
+    // Never blocks. `*value` lasts until the next call on this engine or the end of the turn.
     virtual Lookup find(Table table, ByteView key, ByteView* value) = 0;
 
     // Says that `key` will soon be looked up or written, so that memory can fetch it meanwhile. For
@@ -164,12 +179,22 @@ public:
     // True when find() would not answer kMustWait for any key of kCurrent now: prefetch() has
     // nothing to do.
     [[nodiscard]] virtual bool is_resident() const = 0;
+    // While rows are held, an engine that was resident may cease to say so, but find() still
+    // answers. It evicts nothing below twice its budget; above that, find() and views may block.
+    virtual void hold_rows(bool /*are_held*/) {}
+    [[nodiscard]] virtual bool holds_rows() const { return false; }
 
-    // Brings the records of these keys of kCurrent to where find() sees them, until the next
-    // commit, so that applying commands does not block.
+    // Brings the records of these keys of kCurrent to where find() sees them, at least until the
+    // next commit or the end of the turn, so that applying commands does not block.
     // Errors: kTooLarge: those on the disk have more than `bytes_max`; none was brought.
     //         kCorruption, kIoError.
     virtual async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) = 0;
+
+    // The first keys of a range of kCurrent, as in erase_range(), with their records brought as by
+    // prefetch(). There is at least one, unless the range is empty.
+    // Requires: kCurrent is not written until it returns.
+    // Errors:   kCorruption, kIoError.
+    virtual async::Task<Result<KeySlice>> prefetch_range(Bytes from, Bytes to, SliceBounds bounds);
 
     // As find(), and blocks the core on the disk where it must (counted): the last resort of apply
     // when a prefetched record was dropped again.
@@ -194,10 +219,10 @@ public:
     virtual void erase_range(Table table, ByteView from, ByteView to) = 0;
 
     // Ends the batch: everything since the last commit is there with `applied`, or none of it,
-    // after any crash. The engine may not make it durable before persist(). Errors:  kUnavailable:
-    // it would block (the engine is behind with its flushes). The batch stays
-    //            open; wait in commit_when_ready() instead. Effect is none.
-    //          kIoError, kCorruption, kDiskFull: this replica must not be used any more.
+    // after any crash. The engine may make it durable at any time from now on.
+    // Errors: kUnavailable, kDiskFull: too much waits to be written, or finds no room. Nothing is
+    //           lost; apply no more until commit_when_ready() has succeeded.
+    //         kIoError, kCorruption: this replica must not be used any more.
     virtual Status commit(Index applied) = 0;
     virtual async::Task<Status> commit_when_ready(Index applied) = 0;
 
@@ -210,11 +235,15 @@ public:
     // The log up to here is no longer needed by this engine.
     [[nodiscard]] virtual Index durable_index() const = 0;
 
-    // Makes everything applied at the call durable without the log: a snapshot, or a flush. Writes
-    // go on meanwhile.
-    // Errors: kDiskFull, kIoError: nothing is lost, the log is still needed.
+    // Makes everything that was committed at the call durable without the log. Writes go on
+    // meanwhile. An open batch has to end first.
+    // Errors: kDiskFull, kIoError, kUnavailable: nothing is lost, the log is still needed.
     virtual async::Task<Status> persist() = 0;
 
+    // Repeats what failed, and yields memory to other engines. About once a second.
+    virtual void tend() {}
+
+    // Requires: no batch is open.
     [[nodiscard]] virtual std::unique_ptr<SnapshotSource> snapshot_source() = 0;
 
     // Reads everything stored and checks it. Errors: kCorruption with the place.

@@ -7,6 +7,7 @@
 
 #include "async/task.h"
 #include "base/id.h"
+#include "base/level.h"
 #include "base/status.h"
 #include "env/env.h"
 #include "storage/engine.h"
@@ -14,52 +15,57 @@
 
 namespace kvstore::storage {
 
-// `must_hold_data`: the engine is known to have had files in its folder. Where there are none, they
-// were lost, and it does not open empty.
-struct MemoryEngineOptions {
-    ShardId shard;
-    bool must_hold_data = false;
-    std::uint64_t snapshot_bytes_per_second = 0;  // 0: no limit
-    HistoryOptions history{};
-    // Snapshots that fail their checks are never used; an older one is not silently taken instead.
-};
-
-// Opens the engine in `directory` from its newest snapshot, or empty.
-// Errors: kCorruption with file and offset, also for a snapshot that is missing; kIoError.
-async::Task<Result<std::unique_ptr<Engine>>> open_memory_engine(env::Env* env,
-                                                                std::string directory,
-                                                                MemoryEngineOptions options);
-
 enum class Compression : std::uint8_t { kNone, kLz4, kZstd };
 
-// What the LSM engines of a node share: block cache and write buffer budget.
-class LsmShared;
+// The memory that the engines of a node share, for rows and for blocks of files.
+class SharedMemory;
 
-struct LsmSharedOptions {
-    std::uint64_t cache_bytes = 256ULL << 20U;
-    std::uint64_t write_buffer_bytes = 256ULL << 20U;
-    unsigned background_threads = 2;
+inline constexpr std::uint64_t kDefaultSharedBytes = 512U << 20U;
+[[nodiscard]] std::shared_ptr<SharedMemory> make_shared_memory(std::uint64_t bytes);
+
+// The sizes by which an engine writes and reads its files. Tests and the simulator make them small.
+struct CutOptions {
+    // A cut begins with so many bytes of changed rows, or sooner where memory is short.
+    std::uint64_t changed_bytes = 64U << 20U;
+    // Or once so many were written, however few keys they hit: a start has to apply them again.
+    std::uint64_t written_bytes = 192U << 20U;
+    std::uint64_t file_bytes = 64U << 20U;
+    // An engine that evicts reads so many before it serves, and the rest while it serves.
+    std::uint64_t opening_bytes = 32U << 20U;
+
+    // All sizes follow that of a cut.
+    [[nodiscard]] static constexpr CutOptions with_cuts_of(std::uint64_t bytes) {
+        return {.changed_bytes = bytes,
+                .written_bytes = 3 * bytes,
+                .file_bytes = bytes,
+                .opening_bytes = bytes / 2};
+    }
 };
 
-[[nodiscard]] std::shared_ptr<LsmShared> make_lsm_shared(const LsmSharedOptions& options);
+// Older programs expect snapshots in the folder of a shard that never evicts.
+inline constexpr Level kSortedFilesLevel{2};
 
-struct LsmEngineOptions {
+struct EngineOptions {
     ShardId shard;
+    bool evicts = true;  // the kind `lsm`; `memory` does not
+    // The engine is known to have had files in its folder. Where there are none, they were lost,
+    // and it does not open empty.
     bool must_hold_data = false;
+    Level level = kNewestLevel;  // that every program understands which may open the folder
     Compression compression = Compression::kLz4;
-    std::uint64_t write_buffer_bytes = 64ULL << 20U;
-    std::shared_ptr<LsmShared> shared;
+    std::shared_ptr<SharedMemory> memory{};  // null: kDefaultSharedBytes of its own
+    CutOptions cuts{};
     HistoryOptions history{};
 };
 
 // Of RocksDB, "7.8.3".
 [[nodiscard]] std::string lsm_library_version();
 
-// Opens RocksDB in `directory`. Requires: env->disk has a native path.
-// Errors: kCorruption with RocksDB's words and the directory, or with the file that is missing;
-//         kIoError; kDiskFull.
-async::Task<Result<std::unique_ptr<Engine>>> open_lsm_engine(env::Env* env,
-                                                             std::string directory,
-                                                             LsmEngineOptions options);
+// Opens the engine in `directory` at its last cut, or empty. Files that fail their checks are never
+// used, and no older state is silently taken instead.
+// Errors: kCorruption with the file that is damaged or missing; kIoError; kDiskFull.
+async::Task<Result<std::unique_ptr<Engine>>> open_engine(env::Env* env,
+                                                         std::string directory,
+                                                         EngineOptions options);
 
 }  // namespace kvstore::storage

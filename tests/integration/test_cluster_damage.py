@@ -183,12 +183,12 @@ class ClusterDamage(ClusterTestCase):
                 redis("SET", f"more{i % 5}", b"x" * 8000)
         self.hurt_and_heal(nodes, damage)
 
-    def test_a_damaged_snapshot(self):
+    def test_a_damaged_table_of_the_memory_engine(self):
         def damage(_, folder):
-            snapshots = [p for p in folder.rglob("snapshot-*") if value_of(7) in p.read_bytes()]
-            flip_value(snapshots[-1], 7)
+            tables = [p for p in folder.rglob("*.sst") if value_of(7) in p.read_bytes()]
+            flip_value(tables[-1], 7)
 
-        nodes = self.filled()
+        nodes = self.filled(*FLAGS, "--lsm-compression", "none")
         self.assertEqual(nodes[2].http("POST", "/v1/admin/save").status, 200)
         self.hurt_and_heal(nodes, damage)
 

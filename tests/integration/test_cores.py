@@ -120,7 +120,7 @@ class Load(ServerTestCase):
     def test_connections_that_all_came_to_one_core_spread_when_it_gets_busy(self):
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-        server = self.started("--cores", "2", "--connection-placement", "load", *IN_MEMORY)
+        server = self.started("--cores", "2", "--connection-placement", "eager", *IN_MEMORY)
         with contextlib.ExitStack() as stack:
             clients = [stack.enter_context(server.redis()) for _ in range(min(9_000, most // 2))]
             busy = clients[:8]

@@ -73,26 +73,26 @@ class Damage(ServerTestCase):
         segments[len(segments) // 2].unlink()
         self.assert_refuses_to_start(server, CORRUPTION)
 
-    def test_a_bit_flipped_in_a_snapshot_is_found_and_the_file_named(self):
-        server = self.filled("--default-engine", "memory")
+    def test_a_bit_flipped_in_a_table_of_the_memory_engine_is_found_and_the_file_named(self):
+        server = self.filled("--default-engine", "memory", "--lsm-compression", "none")
         answer = server.http("POST", "/v1/admin/save")
         self.assertEqual(answer.status, 200, answer.data)
         server.kill()
-        snapshots = sorted(p for p in server.data_dir.rglob("snapshot-*") if value_of(7) in p.read_bytes())
-        self.assertTrue(snapshots, "no snapshot holds the keys")
-        snapshot = snapshots[-1]
-        content = snapshot.read_bytes()
-        for offset in (3, content.index(value_of(7)) + 5, len(content) // 2, len(content) - 1):
+        tables = sorted(p for p in server.data_dir.rglob("*.sst") if value_of(7) in p.read_bytes())
+        self.assertTrue(tables, "no table holds the keys")
+        table = tables[-1]
+        content = table.read_bytes()
+        for offset in (3, content.index(value_of(7)) + 5, content.index(value_of(250)) + 9, len(content) - 1):
             with self.subTest(offset=offset):
-                self.flip(snapshot, offset)
+                self.flip(table, offset)
                 outcome, said = self.assert_never_served(server)
                 self.assertEqual(outcome, "refused")
-                self.assertIn(snapshot.name, said)
-                snapshot.write_bytes(content)
+                self.assertIn(table.name, said)
+                table.write_bytes(content)
         with self.subTest("cut short"):
-            snapshot.write_bytes(content[: len(content) * 2 // 3])
+            table.write_bytes(content[: len(content) * 2 // 3])
             self.assertEqual(self.assert_never_served(server)[0], "refused")
-            snapshot.write_bytes(content)
+            table.write_bytes(content)
         self.assertEqual(self.assert_never_served(server), ("served", 0))
 
     def test_a_bit_flipped_in_a_table_of_the_lsm_engine_is_never_served(self):
@@ -135,8 +135,8 @@ class Damage(ServerTestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(self.assert_never_served(server), ("served", 0))
 
-    def test_a_lost_snapshot_of_an_idle_shard_is_named(self):
-        self.check_lost_file("memory", "snapshot-*")
+    def test_a_lost_table_of_an_idle_shard_is_named(self):
+        self.check_lost_file("memory", "*.sst")
 
     def test_a_lost_current_file_of_an_idle_shard_is_named(self):
         self.check_lost_file("lsm", "CURRENT")

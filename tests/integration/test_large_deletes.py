@@ -69,7 +69,8 @@ class LargeDeletes(ClusterTestCase):
         time.sleep(1.5)
         began = cpu_seconds(node)
         with node.redis() as client:
-            load(client)
+            for _ in range(15):  # far more than the node spends on waiting
+                load(client)
             client("SAVE")
         loaded = cpu_seconds(node)
         self.assertEqual(node.http("PATCH", "/v1/keyspaces/default", {"history": "1s"}).status, 200)

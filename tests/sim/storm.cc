@@ -38,7 +38,8 @@ public:
         : options_(options),
           world_(seed),
           random_(seed ^ 0x5704d3ULL),
-          node_(&world_.add_host("n1")) {
+          node_(&world_.add_host("n1")),
+          level_(seed % 2 == 1 ? kFirstLevel : kNewestLevel) {
         for (std::uint32_t i = 0; i < options.client_count; ++i) {
             ClientModel& client = clients_.emplace_back();
             const std::string prefix = "c" + std::to_string(i) + "/";
@@ -84,6 +85,7 @@ private:
         host_options.wal.segment_bytes = segment_bytes_;
         host_options.wal.recycled_segments_max = 2;
         host_options.wal.disk_reserve_bytes = 1U << 20U;
+        host_options.directory_level = level_;
         host_options.snapshot_interval = snapshot_interval_;
         auto host = co_await replication::LocalHost::open(&node_->env(), std::move(host_options));
         if (!host.ok()) {
@@ -496,6 +498,7 @@ private:
     sim::World world_;
     Random random_;
     sim::Host* node_;
+    Level level_;  // the first persists by snapshots, later ones by cuts
     Life life_;
     std::vector<ClientModel> clients_;
     std::uint32_t running_ = 0;

@@ -719,6 +719,7 @@ TEST_F(RestNode, SavesAndCompactsOnRequest) {
     EXPECT_EQ(post("/v1/admin/compact").body, R"({"compacted":true})");
     EXPECT_EQ(get("/v1/keys/a").text("value"), "1");
 
+    put("/v1/keys/a", R"({"value":"2"})");
     machine_.disk_faults().on(sim::DiskCall::kWrite).chance = 1'000'000;
     EXPECT_GE(post("/v1/admin/save").status, 500);
     machine_.disk_faults() = {};

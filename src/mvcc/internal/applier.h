@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/bytes.h"
@@ -24,9 +25,20 @@ public:
 
     // Applies one encoded command and tells `sink` (may be null) what came of it.
     // Errors: kCorruption, kIoError; the command may be half done then.
-    Status apply(ByteView encoded, ApplySink* sink);
+    // A long delete is left in `unfinished`, which is empty.
+    Status apply(ByteView encoded, ApplySink* sink, std::optional<LongDelete>& unfinished);
     // The same for a command of one operation without conditions, not encoded.
     Status apply(Version stamp, const Operation& operation, ApplySink* sink);
+
+    // See Shard::delete_in_slices().
+    void delete_in_slices(storage::SliceBounds bounds) {
+        slice_bounds_ = bounds;
+        has_long_deletes_ = true;
+    }
+    [[nodiscard]] storage::SliceBounds slice_bounds() const { return slice_bounds_; }
+    // The next keys of the range that is being deleted. Errors: kCorruption, kIoError.
+    Status erase_keys(const std::vector<Bytes>& keys);
+    void end_long_delete(const LongDelete& ended);
 
     [[nodiscard]] RecordWriter& writer() { return writer_; }
 
@@ -73,7 +85,6 @@ private:
     Status erase_all();
     Status erase_own_writes();
     void erase_found(ByteView key);
-    Status erase_slice(Bytes& from, ByteView to, bool* done);
     Result<std::uint64_t> count_expired();
     Status compact(const Operation& operation);
     Status configure(const Operation& operation);
@@ -88,7 +99,9 @@ private:
     Found found_;
     Bytes previous_;  // the stored record before, while its value is shown
     Bytes value_;     // the value to write, where it is made from parts
-    std::vector<Bytes> slice_;
+    storage::SliceBounds slice_bounds_;
+    bool has_long_deletes_ = false;
+    std::optional<LongDelete>* unfinished_ = nullptr;  // null: the command must be done at once
     LogPosition erased_until_;  // erase_own_writes() has dealt with the changes before it
     // Five kilobytes that few shards need.
     std::unique_ptr<FloatText> float_text_;

@@ -62,7 +62,7 @@ void FiledHistory::store() {
         filed_after_ = Revision();
         put_filed_after(engine_, Revision());
     }
-    log_->store();
+    log_->end_piece();
 }
 
 }  // namespace kvstore::mvcc::internal

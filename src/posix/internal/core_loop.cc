@@ -1,6 +1,10 @@
 #include "posix/internal/core_loop.h"
 
+#include <fstream>
+#include <string>
 #include <utility>
+
+#include <unistd.h>
 
 #include "base/assert.h"
 
@@ -41,6 +45,8 @@ CoreLoop::CoreLoop(const RuntimeOptions& options, SharedByCores& shared, env::Co
 void CoreLoop::run_until(const bool* is_done) {
     KVSTORE_ASSERT(!is_running_);
     is_running_ = true;
+    thread_local const int kOwnThreadId = ::gettid();
+    thread_id_.store(kOwnThreadId, std::memory_order_relaxed);
     clock_.refresh();
     while (!*is_done) {
         run_turn();
@@ -64,6 +70,15 @@ void CoreLoop::end() {
 Duration CoreLoop::busy_time(env::CoreId core) const {
     const Duration word(shared_.loops[core.value()]->busy_.load(std::memory_order_relaxed));
     return word >= Duration::zero() ? word : clock_.now().time_since_epoch() + word;
+}
+
+// The file holds nanoseconds on a CPU, nanoseconds in a run queue, and a count.
+std::optional<Duration> CoreLoop::find_waiting_time(env::CoreId core) const {
+    const int thread = shared_.loops[core.value()]->thread_id_.load(std::memory_order_relaxed);
+    std::ifstream file("/proc/self/task/" + std::to_string(thread) + "/schedstat");
+    Duration::rep running = 0;
+    Duration::rep waiting = 0;
+    return file >> running >> waiting ? std::optional(Duration(waiting)) : std::nullopt;
 }
 
 void CoreLoop::note_sleep() {

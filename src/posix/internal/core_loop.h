@@ -62,6 +62,7 @@ private:
         return shared_.loops[core.value()]->env_;
     }
     [[nodiscard]] Duration busy_time(env::CoreId core) const override;
+    [[nodiscard]] std::optional<Duration> find_waiting_time(env::CoreId core) const override;
     void post(env::CoreId core, Callback<void()> work) override;
 
     // Waits for events, unless there is work at hand, and runs one turn.
@@ -88,6 +89,7 @@ private:
     // it was busy. While it is awake, it is minus the moment from which that time would count had
     // it never slept.
     std::atomic<Duration::rep> busy_ = 0;
+    std::atomic<int> thread_id_ = 0;  // the kernel's, of the thread that ran it last
     bool is_running_ = false;
     bool is_stopped_ = false;
 };

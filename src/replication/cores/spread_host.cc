@@ -88,12 +88,12 @@ SpreadHost::SpreadHost(env::Env& env, HostOptions options)
         transport_->share(wire::kRaftTopic, &sorter_);
         transport_->share(wire::kForwardTopic, &sorter_);
     }
-    const std::shared_ptr<storage::LsmShared> lsm = storage::make_lsm_shared(options.lsm);
+    const auto memory = storage::make_shared_memory(options.engine_memory_bytes);
     for (std::uint32_t number = 0; number < env.cores.count(); ++number) {
         const env::CoreId core(number);
         HostOptions own{static_cast<const HostSettings&>(options)};
         own.transport = transport_ ? &transport_->of(core) : nullptr;
-        HostTies ties{.lsm = lsm, .sums = &sums_};
+        HostTies ties{.memory = memory, .sums = &sums_};
         if (core == env::kHomeCore) {
             ties.others = this;
             own.reach_others = std::move(options.reach_others);

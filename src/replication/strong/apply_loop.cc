@@ -12,7 +12,12 @@
 namespace kvstore::replication {
 
 ApplyLoop::ApplyLoop(env::Env& env, ApplyOwner& owner)
-    : env_(env), owner_(owner), quiet_(env.scheduler), gate_(env.scheduler) {}
+    : env_(env),
+      owner_(owner),
+      quiet_(env.scheduler),
+      command_ended_(env.scheduler),
+      has_read_(env.scheduler),
+      gate_(env.scheduler) {}
 
 ApplyLoop::~ApplyLoop() {
     KVSTORE_ASSERT(queue_.empty());
@@ -22,6 +27,7 @@ void ApplyLoop::attach(storage::Engine* engine, mvcc::Shard* shard, GroupMeta me
     KVSTORE_ASSERT(is_quiet());
     engine_ = engine;
     shard_ = shard;
+    shard_->delete_in_slices({});
     meta_ = std::move(meta);
     applied_ = shard->applied_index();
     digests_.clear();
@@ -49,74 +55,159 @@ void ApplyLoop::start_applying() {
 // Applies everything at once. Outcomes and the owner may push more, which joins the queue.
 void ApplyLoop::apply_resident() {
     is_applying_ = true;
-    while (!queue_.empty() && !is_halted_ && !shard_->is_batch_full()) {
+    while (can_apply_next()) {
         if (queue_.size() > 1) {
             for (std::size_t i = 0; i < kLookAhead; ++i) {
                 hint_at(i);
             }
         }
-        while (!queue_.empty() && !is_halted_ && !shard_->is_batch_full()) {
+        while (can_apply_next()) {
             hint_at(kLookAhead);
             if (!apply_front()) {
                 break;
             }
         }
-        if (!is_halted_) {
+        if (!is_halted_ && !is_in_command()) {
             owner_.on_applied(applied_);
         }
     }
     is_applying_ = false;
-    if (!queue_.empty()) {
-        start_applying();  // the batch is full, and its commit may have to wait
+    if (!queue_.empty() || is_in_command()) {
+        start_applying();  // the batch is full or a command is long, and either may have to wait
         return;
     }
     commit_later();
     note_idle();
 }
 
-// As apply_resident(), for an engine that may have to go to the disk: the records that a batch
-// reads are brought in before it is applied, so that applying does not block the core.
-async::Task<void> ApplyLoop::apply_with_prefetch() {
-    mvcc::Command command;
-    std::size_t count_max = kBatchCommandsMax;
-    while (!queue_.empty() && !is_halted_ && !is_paused_ && gap_waiters_ == 0) {
+void ApplyLoop::collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys) {
+    // A command that cannot be read is told when it is applied.
+    if (entry.kind == raft::EntryKind::kCommand &&
+        mvcc::decode_command(peek_command(entry.data.view()), command_).ok()) {
+        mvcc::collect_keys(command_, keys);
+    }
+    if (command_.operations.capacity() + command_.conditions.capacity() > kBatchCommandsMax) {
+        command_ = {};
+    }
+}
+
+void ApplyLoop::read_ahead(const RaftLog& log, Index after) {
+    // Rows that are read long before their turn would be evicted again.
+    if (engine_->is_resident() || is_halted_ || is_paused_ || queue_.size() > kBatchCommandsMax) {
+        return;
+    }
+    after = std::max(after, applied_);  // a state that arrived may lie far ahead
+    while (after < log.last_index() && read_ahead_.size() < kReadsAheadMax) {
+        const Index first = after.next();
         std::vector<Bytes> keys;
-        std::size_t count = 0;
-        for (; count < queue_.size() && count < count_max; ++count) {
-            const raft::Entry& entry = queue_[count];
-            // A command that cannot be read is told when it is applied.
-            if (entry.kind == raft::EntryKind::kCommand &&
-                mvcc::decode_command(peek_command(entry.data.view()), command).ok()) {
-                mvcc::collect_keys(command, keys);
+        for (; after < log.last_index() && keys.size() < kBatchCommandsMax; after = after.next()) {
+            if (const raft::Entry* const entry = log.find(after.next())) {
+                collect_keys(*entry, keys);
             }
         }
-        // One command is applied whole, whatever it reads.
-        const std::size_t bytes_max = count > 1 ? kPrefetchBytesMax : SIZE_MAX;
-        const Status fetched = co_await engine_->prefetch(std::move(keys), bytes_max);
-        if (fetched.code() == Code::kTooLarge && count > 1) {
-            count_max = std::max<std::size_t>(count / 4, 1);
-            continue;
+        gate_.spawn(fetch_ahead(first, std::move(keys)));
+    }
+}
+
+// A failure shows again when the entries are applied.
+async::Task<void> ApplyLoop::fetch_ahead(Index first, std::vector<Bytes> keys) {
+    const auto noted = read_ahead_.insert(first);
+    (void)co_await engine_->prefetch(std::move(keys), kPrefetchBytesMax / kReadsAheadMax);
+    read_ahead_.erase(noted);
+    has_read_.set();
+}
+
+async::Task<void> ApplyLoop::wait_for_reads(Index last) {
+    while (!read_ahead_.empty() && *read_ahead_.begin() <= last) {
+        has_read_.reset();
+        co_await has_read_;
+    }
+}
+
+// Applies up to `*count_max` commands, and adapts that number to the sizes of their records.
+async::Task<Status> ApplyLoop::prefetch_and_apply(std::size_t* count_max) {
+    std::size_t count = std::min(queue_.size(), *count_max);
+    co_await wait_for_reads(Index(applied_.value() + count));
+    count = std::min(queue_.size(), count);
+    std::vector<Bytes> keys;
+    for (std::size_t i = 0; i < count; ++i) {
+        collect_keys(queue_[i], keys);
+    }
+    // One command is applied whole, whatever it reads.
+    const std::size_t bytes_max = count > 1 ? kPrefetchBytesMax : SIZE_MAX;
+    const Status fetched = co_await engine_->prefetch(std::move(keys), bytes_max);
+    if (fetched.code() == Code::kTooLarge && count > 1) {
+        *count_max = std::max<std::size_t>(count / 4, 1);
+        co_return Status();
+    }
+    KVSTORE_CO_TRY_OK(fetched);
+    const Index before = applied_;
+    while (count > 0 && !queue_.empty() && !is_halted_ && apply_front()) {
+        count = shard_->is_batch_full() || is_in_command() ? 0 : count - 1;
+    }
+    // Records that were fetched for the commands behind a full batch are fetched again.
+    *count_max = shard_->is_batch_full() || is_in_command()
+                     ? applied_.value() - before.value() + 1
+                     : std::min(2 * *count_max, kBatchCommandsMax);
+    co_return Status();
+}
+
+async::Task<Status> ApplyLoop::finish_command() {
+    Status applied;
+    while (applied.ok() && is_in_command()) {
+        co_await async::next_turn(env_.scheduler);
+        applied = Status(Code::kUnavailable, "the replica ended in the middle of a command");
+        if (!is_halted_) {
+            applied = co_await shard_->apply_slice();
         }
-        if (!fetched.ok()) {
-            fail(fetched);
-            break;
+    }
+    has_given_up_ = !applied.ok();
+    command_ended_.set();
+    Proposal* const proposal = std::exchange(unfinished_, nullptr);
+    if (applied.ok()) {
+        note_digest();
+        co_await async::yield(env_.scheduler);  // those who waited come before the next command
+    } else if (proposal != nullptr) {
+        proposal->on_failed(applied.with_unknown_effect());
+    }
+    co_return applied;
+}
+
+async::Task<Status> ApplyLoop::wait_for_command() {
+    while (is_in_command()) {
+        if (has_given_up_) {
+            co_return Status(Code::kUnavailable, "the replica ended in the middle of a command");
         }
-        const Index before = applied_;
-        while (count > 0 && !queue_.empty() && !is_halted_ && apply_front()) {
-            count = shard_->is_batch_full() ? 0 : count - 1;
+        command_ended_.reset();
+        co_await command_ended_;
+    }
+    co_return Status();
+}
+
+// As apply_resident(), where that would block the core or hold it for long.
+async::Task<void> ApplyLoop::apply_with_prefetch() {
+    std::size_t count_max = kBatchCommandsMax;
+    while (is_in_command() ||
+           (!queue_.empty() && !is_halted_ && !is_paused_ && gap_waiters_ == 0)) {
+        Status applied;
+        if (!is_in_command()) {
+            applied = co_await prefetch_and_apply(&count_max);
+        }
+        if (is_in_command()) {
+            applied = co_await finish_command();
+        }
+        if (!applied.ok()) {
+            fail(applied);
         }
         if (is_halted_) {
             break;
         }
-        // Records that were fetched for the commands behind a full batch are fetched again.
-        count_max = shard_->is_batch_full() ? applied_.value() - before.value() + 1
-                                            : std::min(2 * count_max, kBatchCommandsMax);
         const Status committed = co_await shard_->finish_batch_when_ready();
         if (!committed.ok() && committed.code() != Code::kDiskFull) {
             fail(committed);
             break;
         }
-        // Reads see the open batch, so they need not wait for room on the disk.
+        // Reads see what was applied, so they need not wait for room on the disk.
         owner_.on_applied(applied_);
         if (!committed.ok()) {
             static_cast<void>(co_await commit_once_there_is_room());  // false also ends this loop
@@ -147,7 +238,7 @@ bool ApplyLoop::apply_front() {
 }
 
 void ApplyLoop::note_digest() {
-    if (DigestTrail::is_kept(applied_)) {
+    if (DigestTrail::is_kept(applied_) && !is_in_command()) {
         digests_.add({.index = applied_, .digest = shard_->state().digest});
     }
 }
@@ -178,9 +269,9 @@ Status ApplyLoop::apply(const raft::Entry& entry) {
 Status ApplyLoop::replay(const raft::Entry& entry) {
     KVSTORE_TRY_OK(apply(entry).with_context("index " + std::to_string(entry.index.value())));
     note_digest();
-    if (++replayed_ % kBatchCommandsMax == 0 || shard_->is_batch_full()) {
+    if (!is_in_command() && (++replayed_ % kBatchCommandsMax == 0 || shard_->is_batch_full())) {
         Status committed = shard_->finish_batch();
-        // An engine that is behind or has no room keeps its batch open, and is asked again.
+        // An engine that is behind or has no room is asked again.
         if (committed.code() != Code::kUnavailable && committed.code() != Code::kDiskFull) {
             return committed;
         }
@@ -200,6 +291,8 @@ Status ApplyLoop::apply_command(const raft::Entry& entry) {
         proposal->on_failed(applied.with_unknown_effect());
     } else if (proposal != nullptr && is_closed) {
         proposal->on_failed(closed_status());
+    } else if (is_in_command()) {
+        unfinished_ = proposal;
     }
     return applied;
 }
@@ -270,8 +363,8 @@ async::Task<void> ApplyLoop::commit_when_ready() {
     note_idle();
 }
 
-// An engine that finds no space on the disk keeps the batch open, and is asked again: nothing is
-// lost, and the log holds it all. Returns: false when it failed, or was told to end first.
+// An engine that finds no space on the disk is asked again: nothing is lost, and the log holds it
+// all. Returns: false when it failed, or was told to end first.
 async::Task<bool> ApplyLoop::commit_once_there_is_room() {
     for (;;) {
         const Status committed = co_await shard_->finish_batch_when_ready();
@@ -326,6 +419,7 @@ async::Task<void> ApplyLoop::pause() {
         quiet_.reset();
         co_await quiet_;
     }
+    co_await wait_for_reads(Index(UINT64_MAX));
 }
 
 void ApplyLoop::note_idle() {

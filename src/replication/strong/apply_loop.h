@@ -2,11 +2,12 @@
 //
 // An engine that holds everything in memory is applied to at once. One that may have to go to the
 // disk gets the records which a batch reads brought in first, so that applying never blocks the
-// core.
+// core. A long delete of a range takes a turn for each slice, and the entries behind it wait.
 #pragma once
 
 #include <cstddef>
 #include <deque>
+#include <set>
 #include <vector>
 
 #include "async/scheduler.h"
@@ -20,6 +21,7 @@
 #include "replication/group.h"
 #include "replication/strong/digest_trail.h"
 #include "replication/strong/group_meta.h"
+#include "replication/strong/raft_log.h"
 #include "storage/engine.h"
 
 namespace kvstore::replication {
@@ -70,9 +72,16 @@ public:
         }
     }
     void run();
-    // Applies one entry of a recovered log, and commits now and then.
+    // Begins to bring the records that the entries behind `after` will read, while they commit.
+    void read_ahead(const RaftLog& log, Index after);
+    // Applies one entry of a recovered log, and commits now and then. Where the shard is in a
+    // command afterwards, finish_command() has to follow.
     // Errors: kCorruption, kIoError.
     Status replay(const raft::Entry& entry);
+    // Requires: the shard is in a command. Errors: as replay(); kUnavailable after halt().
+    async::Task<Status> finish_command();
+    // Suspends: while the shard is in a command. Errors: kUnavailable: that will never end.
+    async::Task<Status> wait_for_command();
 
     // One operation that no log has to hold, without encoding it, as the next index.
     // Requires: can_apply_at_once().
@@ -81,7 +90,9 @@ public:
 
     [[nodiscard]] const GroupMeta& meta() const { return meta_; }
     // Everything up to here was given to the shard.
-    [[nodiscard]] Index applied() const { return applied_; }
+    [[nodiscard]] Index applied() const {
+        return is_in_command() ? Index(applied_.value() - 1) : applied_;
+    }
     // Of entries that were applied since the state came to be here.
     [[nodiscard]] const DigestTrail& digests() const { return digests_; }
     // The last one that was pushed, or applied.
@@ -122,6 +133,17 @@ private:
     // Commands whose first record is fetched before they are applied.
     static constexpr std::size_t kLookAhead = 8;
 
+    // Batches that are read ahead at a time.
+    static constexpr std::size_t kReadsAheadMax = 4;
+
+    [[nodiscard]] bool is_in_command() const { return shard_->is_in_command(); }
+    [[nodiscard]] bool can_apply_next() const {
+        return !queue_.empty() && !is_halted_ && !is_in_command() && !shard_->is_batch_full();
+    }
+    void collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys);
+    async::Task<void> fetch_ahead(Index first, std::vector<Bytes> keys);
+    async::Task<void> wait_for_reads(Index last);
+    async::Task<Status> prefetch_and_apply(std::size_t* count_max);
     void run_at_turn_end() override;
     void start_applying();
     void apply_resident();
@@ -143,7 +165,10 @@ private:
     mvcc::Shard* shard_ = nullptr;
     GroupMeta meta_;
     std::deque<raft::Entry> queue_;
-    Index applied_;
+    Index applied_;                    // with a command that is not finished
+    Proposal* unfinished_ = nullptr;   // who waits for that
+    std::multiset<Index> read_ahead_;  // the first entry of each batch that is being read
+    mvcc::Command command_;
     DigestTrail digests_;
     std::size_t replayed_ = 0;
     std::size_t gap_waiters_ = 0;
@@ -153,8 +178,11 @@ private:
     bool is_halted_ = false;
     bool is_out_of_room_ = false;
     bool is_ending_ = false;
-    bool is_closed_ = false;  // the engine may not be touched any more
+    bool is_closed_ = false;     // the engine may not be touched any more
+    bool has_given_up_ = false;  // in the middle of a command
     async::Event quiet_;
+    async::Event command_ended_;
+    async::Event has_read_;
     async::Gate gate_;
 };
 

@@ -131,7 +131,8 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
     const Version stamp = clock_.stamp();
     const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
     const mvcc::Operation& proposed = settled ? *settled : operation;
-    if (!node_ && apply_.can_apply_at_once()) {
+    if (!node_ && apply_.can_apply_at_once() &&
+        operation.kind != mvcc::OperationKind::kDeleteRange) {
         KVSTORE_TRY_OK(admit(0));
         apply_.apply_at_once(stamp, proposed, proposal);
         return {};
@@ -319,6 +320,9 @@ void RaftGroup::write_ready() {
     if (log_.last_index() > before && node_->is_leader()) {
         hand_over_.on_append(log_.last_index(), shared_.env.clock.now());
     }
+    if (engine_state_ == EngineState::kOpen) {
+        apply_.read_ahead(log_, before);
+    }
     const bool is_early = planted_bug(PlantedBug::kGroupAcknowledgesBeforeDurable);
     persisted_through(is_early ? UINT64_MAX
                                : (shared_.wal != nullptr ? shared_.wal->durable_write() : 0));
@@ -354,6 +358,9 @@ void RaftGroup::on_durable(Index last) {
 void RaftGroup::tick() {
     update_window();
     window_.update_time();
+    if (engine_state_ == EngineState::kOpen && life_ == Life::kRunning) {
+        hold_.tick(*engine_, last_index(), apply_.applied());
+    }
     if (!takes_part()) {
         return;
     }
@@ -583,7 +590,16 @@ bool RaftGroup::can_read_now() const {
 
 // A change of membership that is applied before a command may end can_read_now().
 bool RaftGroup::can_read_in_outcomes() const {
-    return can_read_now() && engine_->is_resident() && apply_.applied() >= last_change_;
+    return can_read_now() && hold_.is_promised(*engine_) && apply_.applied() >= last_change_;
+}
+
+void RaftGroup::update_window() {
+    if (can_read_now()) {
+        hold_.take(*engine_);
+    }
+    if (window_.has_window()) {
+        window_.update(can_read_now(), can_read_in_outcomes());
+    }
 }
 
 void RaftGroup::show_in(const std::shared_ptr<Window>& window) {
@@ -699,33 +715,29 @@ Index RaftGroup::last_index() const {
     return log_.last_index();
 }
 
-// An engine that met a full disk refuses batches until it has persisted, since only that tells it
-// of room. The batch that it refused needs a second round.
 async::Task<Status> RaftGroup::persist() {
-    for (bool is_first_round = true;; is_first_round = false) {
-        if (is_quarantined()) {
-            co_return health_;
-        }
-        if (engine_state_ != EngineState::kOpen) {
-            co_return being_replaced();
-        }
-        if (!has_begun()) {
-            co_return Status();  // a new replica holds no write yet, and begin() uses its engine
-        }
-        // An open batch would put rows under an index that does not cover them. An engine that is
-        // not resident makes durable only what was committed, so its open batch may stay open.
-        const Status committed = apply_.is_in_batch() ? Status() : shard_->finish_batch();
-        const bool is_refused = committed.code() == Code::kDiskFull;
-        if (!committed.ok() && !is_refused && committed.code() != Code::kUnavailable) {
-            quarantine(committed);
-            co_return committed;
-        }
-        KVSTORE_CO_TRY_OK(co_await engine_->persist());
-        release_log();
-        if (!is_refused || !is_first_round) {
-            co_return is_refused ? committed : Status();
-        }
+    if (apply_.is_in_batch()) {
+        co_await async::yield(shared_.env.scheduler);  // the caller may be inside an outcome
     }
+    KVSTORE_CO_TRY_OK(co_await apply_.wait_for_command());
+    if (is_quarantined()) {
+        co_return health_;
+    }
+    if (engine_state_ != EngineState::kOpen) {
+        co_return being_replaced();
+    }
+    if (!has_begun()) {
+        co_return Status();  // a new replica holds no write yet, and begin() uses its engine
+    }
+    const Status committed = shard_->finish_batch();
+    if (!committed.ok() && committed.code() != Code::kDiskFull &&
+        committed.code() != Code::kUnavailable) {
+        quarantine(committed);
+        co_return committed;
+    }
+    KVSTORE_CO_TRY_OK(co_await engine_->persist());
+    release_log();
+    co_return Status();
 }
 
 void RaftGroup::release_log() {

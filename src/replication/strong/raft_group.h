@@ -43,6 +43,7 @@
 #include "replication/strong/read_rounds.h"
 #include "replication/strong/ready_writer.h"
 #include "replication/strong/revision_waiters.h"
+#include "replication/strong/row_hold.h"
 #include "replication/strong/shard_clock.h"
 #include "storage/engine.h"
 #include "storage/wal/wal.h"
@@ -116,6 +117,7 @@ public:
     [[nodiscard]] mvcc::Shard& shard() override { return *shard_; }
     [[nodiscard]] async::Gate& gate() override { return *gate_; }
     void note_damage(const Status& why) override;
+    async::Task<Status> wait_for_command() override { return apply_.wait_for_command(); }
     void show_in(const std::shared_ptr<Window>& window) override;
     [[nodiscard]] const Status& health() const override { return health_; }
     [[nodiscard]] bool has_sound_state() const override { return !is_quarantined(); }
@@ -129,6 +131,8 @@ public:
     Status replay_start(Term term, Index index);
     // What was replayed so far was of an earlier replica with this id.
     void replay_drop();
+    // Suspends: until what the log has shown so far need not wait in memory any more.
+    async::Task<Status> catch_up();
     // Ends the replay and takes part from now on.
     // Errors: of the engine and the log.
     async::Task<Status> begin();
@@ -171,8 +175,8 @@ public:
     // What is here cannot be trusted: it takes no part any more, and shows nothing.
     [[nodiscard]] bool is_quarantined() const { return standing_ == Standing::kQuarantined; }
     void quarantine(const Status& why);
-    // As ChangeLog::tend(). Returns: null unless its history is in files and may be changed now.
-    storage::ChangeLog* tend_history();
+    // Tends engine and history. Returns: null unless history is in files and may be changed now.
+    storage::ChangeLog* tend();
     // All that was proposed here is applied.
     [[nodiscard]] bool has_nothing_under_way() const {
         return is_idle() && last_index() == apply_.applied();
@@ -266,11 +270,7 @@ private:
         update_window();
     }
     // To be called wherever can_read_now() may have changed, before anything else happens.
-    void update_window() {
-        if (window_.has_window()) {
-            window_.update(can_read_now(), can_read_in_outcomes());
-        }
-    }
+    void update_window();
     // Whether there is a consensus core and what it owes can be carried out.
     [[nodiscard]] bool drives_core() const { return node_ && life_ != Life::kClosed; }
     // Whether it hears messages and the passing of time.
@@ -348,6 +348,7 @@ private:
     ShardClock clock_;
     WindowKeeper window_;
     ApplyLoop apply_;
+    RowHold hold_;
     RaftLog log_;
     std::optional<raft::Node> node_;  // none: alone and without a log
     ReadyWriter writer_;

@@ -15,7 +15,7 @@ std::string shard_name(GroupId id) {
     return "shard " + std::to_string(id.value());
 }
 
-// The batch stays open on a full disk. The replica serves reads from it and commits it later.
+// On a full disk the changes stay in memory. The replica serves reads, and writes them later.
 Status unless_disk_full(Status committed) {
     return committed.code() == Code::kDiskFull ? Status() : std::move(committed);
 }
@@ -57,7 +57,7 @@ async::Task<Result<std::unique_ptr<RaftGroup>>> RaftGroup::open(
 // it when it was written, and the one at the applied index tells whether what follows continues the
 // engine's state: after a crash in the middle of an installed snapshot it does not.
 Status RaftGroup::replay_entry(const storage::LogEntry& entry) {
-    const Index applied = apply_.applied();
+    const Index applied = apply_.last_pushed();
     recovered_last_ = entry.index;
     ends_with_entry_ = true;
     if (entry.index <= applied) {
@@ -120,7 +120,7 @@ Index RaftGroup::sure_commit() const {
 Status RaftGroup::replay_start(Term /*term*/, Index index) {
     recovered_last_ = index;
     ends_with_entry_ = false;
-    const Index applied = apply_.applied();
+    const Index applied = apply_.last_pushed();
     if (index > applied) {
         return {Code::kCorruption,
                 shard_name(id_) + ": the log begins after index " + std::to_string(index.value()) +
@@ -134,7 +134,7 @@ Status RaftGroup::replay_start(Term /*term*/, Index index) {
 
 // Nothing of it counts: neither entries nor votes are this replica's.
 void RaftGroup::replay_drop() {
-    log_.restart(apply_.applied(), apply_.meta().term);
+    log_.restart(apply_.last_pushed(), apply_.meta().term);
     recovered_ = {};
     sure_commit_ = Index();
     recovered_last_ = Index();
@@ -144,12 +144,14 @@ void RaftGroup::replay_drop() {
 
 // Applies up to `commit`, as far as the log is at hand. What the only voter has in its log is
 // committed too; that is asked again before each entry, since a change of membership may end it.
-// Stops at a full batch that the engine cannot take yet; the entries stay in the log.
+// Stops at a full batch that the engine cannot take yet, and in a long command; the entries stay
+// in the log.
 Status RaftGroup::replay_committed(Index commit) {
     if (!is_continued_) {
         return {};
     }
-    while (apply_.applied() < log_.last_index() && (is_alone_ || apply_.applied() < commit)) {
+    while (!shard_->is_in_command() && apply_.applied() < log_.last_index() &&
+           (is_alone_ || apply_.applied() < commit)) {
         // replay_all() waits for the engine, and reports its failures.
         if (shard_->is_batch_full() &&
             (!unless_disk_full(shard_->finish_batch()).ok() || shard_->is_history_behind())) {
@@ -164,7 +166,10 @@ Status RaftGroup::replay_committed(Index commit) {
 
 async::Task<Status> RaftGroup::replay_all(Index commit) {
     KVSTORE_CO_TRY_OK(replay_committed(commit));
-    while (shard_->is_batch_full()) {
+    while (shard_->is_in_command() || shard_->is_batch_full()) {
+        if (shard_->is_in_command()) {
+            KVSTORE_CO_TRY_OK(co_await apply_.finish_command());
+        }
         Status committed = co_await shard_->finish_batch_when_ready();
         KVSTORE_CO_TRY_OK(unless_disk_full(std::move(committed)));
         KVSTORE_CO_TRY_OK(replay_committed(commit));
@@ -172,7 +177,15 @@ async::Task<Status> RaftGroup::replay_all(Index commit) {
     co_return Status();
 }
 
+async::Task<Status> RaftGroup::catch_up() {
+    if (shard_->is_in_command() || shard_->is_batch_full()) {
+        co_return co_await replay_all(sure_commit());
+    }
+    co_return Status();
+}
+
 async::Task<Status> RaftGroup::begin() {
+    KVSTORE_CO_TRY_OK(co_await catch_up());
     if (!is_continued_) {
         reach(Landmark::kLogNotContinued);
         log_.restart(apply_.applied(), apply_.meta().term);

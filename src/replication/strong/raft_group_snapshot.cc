@@ -14,10 +14,9 @@ Result<std::unique_ptr<storage::SnapshotSource>> RaftGroup::snapshot_source() {
         return Status(Code::kUnavailable, "the replica can give no snapshot now");
     }
     const Status committed = shard_->finish_batch();
-    if (!committed.ok()) {
-        if (committed.code() != Code::kUnavailable && committed.code() != Code::kDiskFull) {
-            quarantine(committed);
-        }
+    if (!committed.ok() && committed.code() != Code::kUnavailable &&
+        committed.code() != Code::kDiskFull) {
+        quarantine(committed);
         return Status(Code::kUnavailable, std::string(committed.message()));
     }
     std::unique_ptr<storage::SnapshotSource> state = engine_->snapshot_source();
@@ -25,17 +24,16 @@ Result<std::unique_ptr<storage::SnapshotSource>> RaftGroup::snapshot_source() {
                                  : std::move(state);
 }
 
-storage::ChangeLog* RaftGroup::tend_history() {
-    if (engine_state_ != EngineState::kOpen || life_ != Life::kRunning || is_quarantined() ||
-        !shard_->filed_after()) {
+storage::ChangeLog* RaftGroup::tend() {
+    if (engine_state_ != EngineState::kOpen || life_ != Life::kRunning || is_quarantined()) {
+        return nullptr;
+    }
+    engine_->tend();
+    if (!shard_->filed_after()) {
         return nullptr;
     }
     storage::ChangeLog* const log = engine_->changes();
     log->tend();
-    // Rows of pieces that are durable count as memory, and a full memory lets no batch come.
-    if (log->has_news()) {
-        apply_.commit_later();
-    }
     return log;
 }
 
@@ -116,6 +114,7 @@ async::Task<Status> RaftGroup::replace_state() {
     }
     shard_ = *std::move(opened);
     engine_ = std::move(engine);
+    hold_ = RowHold();
     engine_state_ = EngineState::kOpen;
     apply_.attach(engine_.get(), shard_.get(), **std::move(loaded));
     is_alone_ = apply_.meta().is_alone(shared_.self);

@@ -9,7 +9,7 @@ namespace kvstore::replication {
 
 async::Task<Status> RaftGroup::sweep(std::size_t count_max) {
     if (engine_state_ != EngineState::kOpen || apply_.is_out_of_room() ||
-        shard_->is_history_behind()) {
+        shard_->is_history_behind() || shard_->is_in_command()) {
         co_return Status(Code::kUnavailable, "the replica's engine takes no writes now");
     }
     Status swept;

@@ -729,6 +729,7 @@ TEST_F(ReplicationGroup, ReplayOfMoreThanABatchGoesOnWhileTheEngineIsBehind) {
     faults_.refuses_commit = true;
     for (std::uint64_t i = 2; i <= 1'501; ++i) {
         ASSERT_TRUE(replay(i, encoded_increment(1'000 + i)).ok());
+        ASSERT_TRUE(run(group_->catch_up()).ok());
     }
     EXPECT_GT(group_->shard().applied_index(), Index(1'400)) << "it does not wait in memory";
     ASSERT_TRUE(run(group_->begin()).ok());

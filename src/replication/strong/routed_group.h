@@ -52,6 +52,7 @@ public:
     [[nodiscard]] bool can_read_now() const override {
         return replica_ != nullptr && replica_->can_read_now();
     }
+    async::Task<Status> wait_for_command() override { return replica_->wait_for_command(); }
     [[nodiscard]] bool can_read_in_outcomes() const override {
         return leads_here() && replica_->can_read_in_outcomes();
     }

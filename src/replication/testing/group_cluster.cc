@@ -82,9 +82,10 @@ async::Task<Status> GroupCluster::open(Member* member) {
     if (const auto slow = slow_engines.find(member->id); slow != slow_engines.end()) {
         opened = std::make_unique<SlowEngine>(env.clock, slow->second);
     } else {
-        storage::MemoryEngineOptions engine_options;
+        storage::EngineOptions engine_options;
+        engine_options.evicts = false;
         engine_options.shard = ShardId(kGroup.value());
-        auto engine = co_await storage::open_memory_engine(&env, "engine", engine_options);
+        auto engine = co_await storage::open_engine(&env, "engine", engine_options);
         KVSTORE_CO_TRY(opened, std::move(engine));
     }
     std::vector<NodeId> founders;

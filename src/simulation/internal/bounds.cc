@@ -71,6 +71,13 @@ void draw_bounds(Random& random, const Plan& plan, server::Config& config) {
     }
     config.thresholds.history =
         storage::HistoryOptions::with_files_of(draw_size(random, 1U << 10U, 1U << 20U));
+    // From a small part of the data to all of it.
+    config.thresholds.cuts =
+        storage::CutOptions::with_cuts_of(draw_size(random, 4U << 10U, 64U << 20U));
+    config.lsm_memory_bytes = draw_size(random, 1U << 10U, 64U << 20U);
+    if (random.chance(2, 3)) {
+        config.default_engine = replication::EngineKind::kLsm;
+    }
     const Bounds& named = plan.bounds;
     replication::Thresholds& thresholds = config.thresholds;
     thresholds.log_bytes_max = named.log_bytes.value_or(thresholds.log_bytes_max);

@@ -7,6 +7,7 @@
 
 #include "kv/keyspace_record.h"
 #include "mvcc/shard.h"
+#include "replication/local_group.h"
 
 namespace kvstore::simulation::internal {
 namespace {
@@ -34,14 +35,14 @@ bool lists(const std::vector<NodeId>& nodes, NodeId node) {
 
 Status verify_replicas(replication::Host& host) {
     for (const replication::ShardDescription& shard : host.shards()) {
-        replication::Group* const group = host.find_group(shard.id);
-        if (group == nullptr || !group->health().ok()) {
+        // Null where it lives on another core. No view really blocks on a simulated disk.
+        auto* const group = dynamic_cast<replication::LocalGroup*>(host.find_group(shard.id));
+        if (group == nullptr || !group->health().ok() || group->gate().is_closing() ||
+            group->shard().is_in_command()) {
             continue;
         }
-        const Status checked = group->read_at_once(
-            [](storage::View* view, const auto& /*facts*/) { return mvcc::Shard::verify(view); });
-        // Unavailable: the replica is being removed or replaced, or lives on another core.
-        if (!checked.ok() && checked.code() != Code::kUnavailable) {
+        if (const Status checked = mvcc::Shard::verify(group->shard().view().get());
+            !checked.ok()) {
             return checked.with_context("shard " + std::to_string(shard.id.value()));
         }
     }

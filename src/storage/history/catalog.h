@@ -1,5 +1,5 @@
-// The rows of kMeta that say what the files of changes hold. They are written with the engine's
-// batches, so after any crash they fit its records.
+// The rows of kMeta that say what the files of changes hold. They are written into every state
+// that the engine makes durable or sends, so they always fit its records.
 //
 //     "history"               -> the catalogue
 //     "history/" + n (BE64)   -> a piece that was not durable in its file: the file's number
@@ -17,6 +17,7 @@
 namespace kvstore::storage::history {
 
 inline constexpr ByteView kCatalogKey = "history";
+inline constexpr ByteView kPiecePrefix = "history/";
 inline constexpr std::uint8_t kCatalogFormat = 1;
 
 struct Catalog {
@@ -32,6 +33,9 @@ struct Catalog {
 // Errors: kCorruption.
 Result<Catalog> decode_catalog(ByteView stored);
 
+[[nodiscard]] inline bool is_piece_key(ByteView key) {
+    return key.starts_with(kPiecePrefix);
+}
 void make_piece_key(std::uint64_t number, Bytes& to);
 
 }  // namespace kvstore::storage::history

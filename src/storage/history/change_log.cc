@@ -21,6 +21,8 @@ ChangeLog::ChangeLog(env::Env& env,
       directory_(engine_directory + "/history"),
       options_(options),
       file_bytes_(options.file_bytes),
+      flush_bytes_(options.flush_bytes),
+      backlog_bytes_max_(options.tail_bytes_max),
       progress_(env.scheduler),
       indexing_(env.scheduler, 1),
       gate_(env.scheduler) {}
@@ -93,11 +95,6 @@ void ChangeLog::add_piece(history::ChangeFile& file, const history::Span& piece)
 
 void ChangeLog::store() {
     seal_piece();
-    if (is_failing_ && tail_bytes_ > options_.tail_bytes_max) {
-        log_warning("history is given up, since its files cannot be written",
-                    {{"directory", directory_}, {"up to revision", last_.value()}});
-        give_up_to(last_);
-    }
     for (; stored_from_ < std::min(first_piece_, stored_end_); ++stored_from_) {
         history::make_piece_key(stored_from_, row_key_);
         engine_.erase(Table::kMeta, row_key_);
@@ -123,7 +120,16 @@ void ChangeLog::store() {
         }
         engine_.put(Table::kMeta, history::kCatalogKey, history::encode_catalog(catalog));
     }
-    if (!is_failing_ && (tail_bytes_ >= options_.flush_bytes || !doomed_.empty())) {
+}
+
+void ChangeLog::end_piece() {
+    seal_piece();
+    if (is_failing_ && tail_bytes_ > options_.tail_bytes_max) {
+        log_warning("history is given up, since its files cannot be written",
+                    {{"directory", directory_}, {"up to revision", last_.value()}});
+        give_up_to(last_);
+    }
+    if (!is_failing_ && (tail_bytes_ >= flush_bytes_ || !doomed_.empty())) {
         start_writing();
     }
 }
@@ -166,6 +172,13 @@ void ChangeLog::give_up_file(const history::ChangeFile& file) {
 
 void ChangeLog::limit_file_bytes(std::uint64_t bytes) {
     file_bytes_ = std::min(options_.file_bytes, std::max(bytes, options_.piece_bytes));
+}
+
+void ChangeLog::limit_memory(std::uint64_t bytes) {
+    constexpr std::uint64_t kFlushesBehindMax = 16;
+    bytes = std::max(bytes, options_.span_bytes);
+    flush_bytes_ = std::min(options_.flush_bytes, bytes);
+    backlog_bytes_max_ = std::min(options_.tail_bytes_max, kFlushesBehindMax * bytes);
 }
 
 void ChangeLog::give_up_oldest_file() {

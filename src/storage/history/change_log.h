@@ -5,8 +5,8 @@
 // file or the one before. So the records that stood at any retained revision are those of the
 // engine that are old enough, and those that find_past() brings.
 //
-// The newest pieces are rows of the engine until their file is synced (catalog.h). The engine may
-// therefore become durable whenever it likes, and history is never behind it.
+// Every state that the engine cuts or sends holds, as rows, the pieces that are not synced in their
+// files. So history is never behind the engine, and a cut never waits for it.
 #pragma once
 
 #include <cstdint>
@@ -69,11 +69,11 @@ public:
     // Requires: changes come in the order of revisions and times. A replaced record that was born
     //           above floor() is what the last change of its key wrote.
     void append(history::Entry entry);
-    // Puts what the log needs after a crash into the engine's open batch. Before every commit.
+    // Ends a piece, and writes what has gathered. With every commit, and within a long batch.
+    void end_piece();
+    // Puts what the log needs after a crash into the engine's open batch.
+    // Requires: the engine shows every change that was appended, and no more.
     void store();
-
-    // Whether store() has rows to erase or to change, although nothing was appended.
-    [[nodiscard]] bool has_news() const { return has_news_; }
 
     // Reads of older revisions, and of its own changes, are not answered.
     [[nodiscard]] Revision floor() const { return floor_; }
@@ -87,6 +87,8 @@ public:
     void give_up_oldest_file();
     // Makes files smaller than the options say, down to the size of a piece.
     void limit_file_bytes(std::uint64_t bytes);
+    // Writes its files in smaller steps than the options say, down to the size of a span.
+    void limit_memory(std::uint64_t bytes);
     [[nodiscard]] bool is_empty() const { return files_.empty(); }
     [[nodiscard]] std::uint64_t size_bytes() const;
     [[nodiscard]] std::uint64_t memory_bytes() const;
@@ -94,7 +96,7 @@ public:
     // Writes what an idle shard has left in memory, and tries again what failed. Now and then.
     void tend();
     [[nodiscard]] bool is_backed_up() const {
-        return tail_bytes_ > options_.tail_bytes_max && !is_failing_;
+        return tail_bytes_ > backlog_bytes_max_ && !is_failing_;
     }
     // Suspends: while is_backed_up().
     async::Task<void> wait_for_room();
@@ -159,6 +161,8 @@ private:
     const HistoryOptions options_;
 
     std::uint64_t file_bytes_;
+    std::uint64_t flush_bytes_;
+    std::uint64_t backlog_bytes_max_;
     std::deque<FilePtr> files_;
     // Of files that were given up: a revision, and a time that it is not younger than. The other
     // replicas may still have it, and wait for the leader to compact it.

@@ -12,6 +12,15 @@ namespace {
 // Copied out of a tail in one turn.
 constexpr std::uint64_t kWriteBytesMax = 1U << 20U;
 
+// Up to the next sector, or whole sectors, or the rest.
+std::size_t next_write_size(std::uint64_t offset, std::uint64_t end) {
+    const std::uint64_t rest = std::min(kWriteBytesMax, end - offset);
+    if (const std::uint64_t within = offset % env::kSectorSize; within != 0) {
+        return std::min(rest, env::kSectorSize - within);
+    }
+    return rest < env::kSectorSize ? rest : rest - (rest % env::kSectorSize);
+}
+
 async::Task<Result<std::uint64_t>> load_size(env::Disk* disk, std::string path) {
     const env::OpenOptions for_reading{.writable = false};
     KVSTORE_CO_TRY(const auto file, co_await disk->open(std::move(path), for_reading));
@@ -59,7 +68,7 @@ async::Task<void> ChangeLog::write_in_background() {
         }
         is_failing_ = !written.ok();
         has_directory_ = has_directory_ && written.ok();
-        has_work = written.ok() && (tail_bytes_ >= options_.flush_bytes || !doomed_.empty());
+        has_work = written.ok() && (tail_bytes_ >= flush_bytes_ || !doomed_.empty());
         progress_.set();
     }
     is_writing_ = false;
@@ -77,7 +86,7 @@ async::Task<Status> ChangeLog::write_round() {
         KVSTORE_CO_TRY_OK(co_await env_.disk.remove(file->path));
         doomed_.erase(doomed_.begin());
     }
-    if (!std::exchange(is_flush_due_, false) && tail_bytes_ < options_.flush_bytes) {
+    if (!std::exchange(is_flush_due_, false) && tail_bytes_ < flush_bytes_) {
         co_return Status();
     }
     // In order, since the pieces that are rows of the engine follow each other without a gap.
@@ -108,14 +117,20 @@ async::Task<Status> ChangeLog::write_tail(FilePtr file) {
     KVSTORE_CO_TRY_OK(co_await make_directory());
     const std::uint64_t begin = file->durable_size;
     const std::uint64_t end = file->size;
-    const env::OpenOptions creating{.create = true};
+    const env::OpenOptions creating{.create = true, .direct = true};
     auto opened = co_await env_.disk.open(file->path, creating);
     KVSTORE_CO_TRY(const std::unique_ptr<env::File> out, std::move(opened));
-    for (std::uint64_t offset = begin; offset < end; offset += kWriteBytesMax) {
-        // A copy, since appends may move the tail.
-        const Bytes bytes =
-            file->tail.substr(offset - begin, std::min(kWriteBytesMax, end - offset));
-        KVSTORE_CO_TRY_OK(co_await out->write(offset, bytes));
+    // A copy, since appends may move the tail. Whole sectors pass the kernel's cache by: few are
+    // ever read, and they would push the sorted files out.
+    const std::size_t room_size = std::min(kWriteBytesMax, end - begin) + env::kSectorSize;
+    const auto room = std::make_unique_for_overwrite<char[]>(room_size);
+    const std::size_t skew = reinterpret_cast<std::uintptr_t>(room.get()) % env::kSectorSize;
+    char* const aligned = room.get() + (env::kSectorSize - skew);
+    for (std::uint64_t offset = begin; offset < end;) {
+        const std::size_t size = next_write_size(offset, end);
+        file->tail.copy(aligned, size, offset - begin);
+        KVSTORE_CO_TRY_OK(co_await out->write(offset, ByteView(aligned, size)));
+        offset += size;
     }
     KVSTORE_CO_TRY_OK(co_await out->sync());
     if (begin == 0) {
@@ -123,7 +138,7 @@ async::Task<Status> ChangeLog::write_tail(FilePtr file) {
     }
     file->tail.erase(0, end - begin);
     file->durable_size = end;
-    if (file->is_removed || file != files_.back() || end - begin > 2 * options_.flush_bytes) {
+    if (file->is_removed || file != files_.back() || end - begin > 2 * flush_bytes_) {
         file->tail.shrink_to_fit();
     }
     drop_settled_pieces();

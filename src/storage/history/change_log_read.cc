@@ -21,9 +21,8 @@ public:
     using SpanFilter = Callback<bool(const Span& span)>;
 
     Reader(ChangeLog& log, Revision needed_floor)
-        : log_(log), guard_(log.gate_), needed_floor_(needed_floor) {
+        : log_(log), guard_(log.gate_), needed_floor_(needed_floor), files_(log.files_) {
         log.seal_piece();
-        files_ = log.files_;
     }
 
     [[nodiscard]] const std::deque<FilePtr>& files() const { return files_; }

@@ -26,16 +26,21 @@ MemorySnapshotSource::MemorySnapshotSource(TableSet* tables, std::uint64_t* side
 }
 
 MemorySnapshotSource::~MemorySnapshotSource() {
+    cancel();
+    tables_->remove_observer(this);
+}
+
+void MemorySnapshotSource::cancel() {
+    is_cancelled_ = true;
     while (at_table_ < kTableCount) {
         end_table();
     }
-    tables_->remove_observer(this);
 }
 
 async::Task<Result<std::vector<SnapshotSource::Row>>> MemorySnapshotSource::next(
     std::size_t bytes_max) {
     if (is_cancelled_) {
-        co_return Status(Code::kUnavailable, "the engine is closing");
+        co_return Status(Code::kUnavailable, "the shard is closing, or has outgrown its memory");
     }
     std::vector<Row> rows;
     std::size_t bytes = 0;

@@ -1,4 +1,4 @@
-// A consistent snapshot of the memory engine's tables, read piece by piece while writes go on: no
+// A consistent snapshot of whole tables in memory, read piece by piece while writes go on: no
 // fork, no copy.
 //
 // The source walks the tables in order. Whoever is about to write a key that the walk has not
@@ -36,8 +36,8 @@ public:
     [[nodiscard]] Index applied_index() const override { return applied_; }
     async::Task<Result<std::vector<Row>>> next(std::size_t bytes_max) override;
 
-    // Makes every later next() fail with kUnavailable: the engine is closing.
-    void cancel() { is_cancelled_ = true; }
+    // Makes every later next() fail with kUnavailable.
+    void cancel();
 
 private:
     // What a key held when the snapshot began; nullopt: it was not there.
@@ -45,6 +45,7 @@ private:
 
     void before_write(Table table, ByteView key, const MemoryTable& rows) override;
     void before_clear(Table table, std::shared_ptr<const MemoryTable> rows) override;
+    void before_rows_leave() override { cancel(); }
 
     [[nodiscard]] bool has_passed(Table table, ByteView key) const;
     void walk_table(std::size_t bytes_max, std::vector<Row>& rows, std::size_t& bytes);

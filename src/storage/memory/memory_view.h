@@ -1,4 +1,4 @@
-// The live state of the memory engine as a View. It costs nothing to make and holds nothing; any
+// Whole tables in memory as a View. It costs nothing to make and holds nothing; any
 // write ends it, which is asserted.
 #pragma once
 

@@ -48,7 +48,7 @@ void* read_until_stopped(void* argument) {
     Bytes value;
     while (!state->stop->load(std::memory_order_relaxed)) {
         const std::uint64_t number = random.below(kKeyCount);
-        if (!state->reader->find(key_of(number), &value)) {
+        if (state->reader->find(key_of(number), &value) != Lookup::kFound) {
             continue;
         }
         ++state->found;
@@ -142,7 +142,7 @@ TEST(RowReader, NeverMissesAKeyThatMovesBetweenBuckets) {
         Bytes value;
         while (!state->stop.load(std::memory_order_relaxed)) {
             const std::uint64_t number = state->looks++ % kKeyCount;
-            state->missed += state->reader->find(key_of(number), &value) ? 0 : 1;
+            state->missed += state->reader->find(key_of(number), &value) == Lookup::kFound ? 0 : 1;
         }
         return nullptr;
     };
@@ -171,9 +171,9 @@ TEST(RowReader, GivesItsPlaceToTheNext) {
     for (int i = 0; i < 1'000; ++i) {
         const std::unique_ptr<RowReader> reader = tables.add_reader();
         Bytes value;
-        EXPECT_TRUE(reader->find("key", &value));
+        EXPECT_EQ(reader->find("key", &value), Lookup::kFound);
         EXPECT_EQ(value, "value");
-        EXPECT_FALSE(reader->find("other", &value));
+        EXPECT_EQ(reader->find("other", &value), Lookup::kAbsent);
     }
 }
 

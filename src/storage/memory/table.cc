@@ -80,29 +80,37 @@ MemoryTable::MemoryTable(EpochDomain* epochs, Access access, std::uint64_t hash_
 
 MemoryTable::~MemoryTable() = default;
 
-bool MemoryTable::find(ByteView key, ByteView* value) {
+Ref MemoryTable::find_ref(ByteView key) const {
+    if (!hash_.has_value()) {
+        return tree_.find(key);
+    }
+    const HashIndex::Place place = hash_->find(hash_->hash(key), key);
+    return place.bucket != nullptr ? HashIndex::ref_at(place) : kNullRef;
+}
+
+std::optional<Entry> MemoryTable::find_entry(ByteView key) {
     if (!hinted_.empty()) {
         hash_->prefetch_entries(hinted_.take());
     }
-    return std::as_const(*this).find(key, value);
+    const Ref ref = find_ref(key);
+    return ref != kNullRef ? std::optional(read_entry(arena_.address(ref))) : std::nullopt;
+}
+
+bool MemoryTable::find(ByteView key, ByteView* value) {
+    const std::optional<Entry> entry = find_entry(key);
+    if (entry) {
+        entry->note_use();
+        *value = entry->value;
+    }
+    return entry.has_value();
 }
 
 bool MemoryTable::find(ByteView key, ByteView* value) const {
-    Ref ref = kNullRef;
-    if (hash_.has_value()) {
-        const HashIndex::Place place = hash_->find(hash_->hash(key), key);
-        if (place.bucket == nullptr) {
-            return false;
-        }
-        ref = HashIndex::ref_at(place);
-    } else {
-        ref = tree_.find(key);
-        if (ref == kNullRef) {
-            return false;
-        }
+    const Ref ref = find_ref(key);
+    if (ref != kNullRef) {
+        *value = read_entry(arena_.address(ref)).value;
     }
-    *value = read_entry(arena_.address(ref)).value;
-    return true;
+    return ref != kNullRef;
 }
 
 bool MemoryTable::find_from_any_core(ByteView key, Bytes* value) const {
@@ -111,7 +119,9 @@ bool MemoryTable::find_from_any_core(ByteView key, Bytes* value) const {
     if (ref == kNullRef) {
         return false;
     }
-    value->assign(read_entry(arena_.address(ref)).value);
+    const Entry entry = read_entry(arena_.address(ref));
+    entry.note_use();
+    value->assign(entry.value);
     return true;
 }
 
@@ -142,28 +152,26 @@ void MemoryTable::hint(ByteView key) {
     }
 }
 
-Arena::Blob MemoryTable::new_entry(ByteView key, ByteView head, ByteView tail) {
+Arena::Blob MemoryTable::new_entry(ByteView key, ByteView head, ByteView tail, std::uint8_t marks) {
     const Arena::Blob blob = arena_.allocate(entry_bytes(key.size(), head.size() + tail.size()));
-    write_entry(blob.data, key, head, tail);
+    write_entry(blob.data, key, head, tail, marks);
     return blob;
 }
 
-bool MemoryTable::put(ByteView key, ByteView head, ByteView tail) {
+MemoryTable::Written MemoryTable::write(ByteView key, ByteView head, ByteView tail) {
     if (hash_.has_value()) {
-        return put_hashed(key, head, tail);
+        return write_hashed(key, head, tail);
     }
-    const Arena::Blob entry = new_entry(key, head, tail);
+    const Arena::Blob blob = new_entry(key, head, tail, kUsedMark);
     // The caller's key may lie in the entry that is replaced; ours stays.
-    const Ref old = tree_.insert_or_replace(read_entry(entry.data).key, entry.ref);
-    if (old != kNullRef) {
-        retire(old);
-    }
-    return old == kNullRef;
+    const Entry entry = read_entry(blob.data);
+    const Ref old = tree_.insert_or_replace(entry.key, blob.ref);
+    return {entry, old != kNullRef ? std::optional(retire(old)) : std::nullopt};
 }
 
 // Waits for memory once rather than four times: the bucket comes while the tree is descended, leaf
 // and old entry come while the new entry is written.
-bool MemoryTable::put_hashed(ByteView key, ByteView head, ByteView tail) {
+MemoryTable::Written MemoryTable::write_hashed(ByteView key, ByteView head, ByteView tail) {
     if (!hinted_.empty()) {
         hash_->prefetch_entries(hinted_.take());
     }
@@ -172,22 +180,21 @@ bool MemoryTable::put_hashed(ByteView key, ByteView head, ByteView tail) {
     OrderedIndex::Approach approach;
     tree_.approach(key, approach);
     hash_->prefetch_entries(hash);
-    const Arena::Blob entry = new_entry(key, head, tail);
+    const Arena::Blob entry = new_entry(key, head, tail, kUsedMark);
     const HashIndex::Place place = hash_->find(hash, key);
     if (place.bucket == nullptr) {
         hash_->insert(hash, entry.ref);
         tree_.insert(approach, key, entry.ref);
-        return true;
+        return {read_entry(entry.data), std::nullopt};
     }
     const Ref old = HashIndex::ref_at(place);
     HashIndex::replace(place, entry.ref);
     OrderedIndex::replace(approach, old, entry.ref);
-    retire(old);
-    return false;
+    return {read_entry(entry.data), retire(old)};
 }
 
 void MemoryTable::append(ByteView key, ByteView value) {
-    const Arena::Blob entry = new_entry(key, value, {});
+    const Arena::Blob entry = new_entry(key, value, {}, /*marks=*/0);
     OrderedIndex::Approach approach;
     tree_.approach(key, approach);
     tree_.insert(approach, key, entry.ref);
@@ -210,7 +217,7 @@ void MemoryTable::end_append() {
     appended_.clear();
 }
 
-bool MemoryTable::erase(ByteView key) {
+std::optional<Entry> MemoryTable::take(ByteView key) {
     Ref ref = kNullRef;
     if (hash_.has_value()) {
         const std::uint64_t hash = hash_->hash(key);
@@ -223,11 +230,10 @@ bool MemoryTable::erase(ByteView key) {
         ref = tree_.find(key);
     }
     if (ref == kNullRef) {
-        return false;
+        return std::nullopt;
     }
     tree_.erase(key, ref);
-    retire(ref);
-    return true;
+    return retire(ref);
 }
 
 void MemoryTable::erase_range(ByteView from, ByteView to) {
@@ -247,12 +253,13 @@ void MemoryTable::erase_range(ByteView from, ByteView to) {
     }
 }
 
-void MemoryTable::retire(Ref ref) {
+Entry MemoryTable::retire(Ref ref) {
     const Entry entry = read_entry(arena_.address(ref));
     const std::size_t bytes = entry.key.size() + entry.value.size();
     retired_bytes_ += bytes;
     retired_.push_back(
         {.epoch = epochs_->current(), .ref = ref, .bytes = static_cast<std::uint32_t>(bytes)});
+    return entry;
 }
 
 void MemoryTable::reclaim(std::uint64_t safe_epoch) {
@@ -272,7 +279,7 @@ std::optional<Bytes> MemoryTable::move_entries(ByteView from, std::size_t count_
         const Ref ref = place.ref();
         if (arena_.must_move(ref)) {
             const Entry entry = read_entry(arena_.address(ref));
-            const Arena::Blob moved = new_entry(entry.key, entry.value, {});
+            const Arena::Blob moved = new_entry(entry.key, entry.value, {}, entry.marks());
             if (hash_.has_value()) {
                 HashIndex::replace(hash_->find(hash_->hash(entry.key), entry.key), moved.ref);
             }
@@ -292,6 +299,12 @@ std::optional<Bytes> MemoryTable::move_entries(ByteView from, std::size_t count_
 std::uint64_t MemoryTable::memory_bytes() const {
     return arena_.memory_bytes() + retired_.size() * sizeof(Retired) +
            (hash_.has_value() ? hash_->memory_bytes() : 0);
+}
+
+std::uint64_t MemoryTable::used_bytes() const {
+    constexpr std::uint64_t kHashBytesPerKey = 8;
+    return arena_.used_bytes() - retired_bytes_ +
+           (hash_.has_value() ? kHashBytesPerKey * key_count() : 0);
 }
 
 Result<std::optional<Bytes>> MemoryTable::verify_some(ByteView from, std::size_t count_max) const {

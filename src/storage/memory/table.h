@@ -1,4 +1,4 @@
-// One table of the memory engine: entries in an arena, refs to them in key order and, where point
+// One table in memory: entries in an arena, refs to them in key order and, where point
 // reads go, in a hash.
 //
 // An entry never changes. A new value is a new entry whose ref takes the old one's place in hash
@@ -47,6 +47,7 @@ public:
         [[nodiscard]] bool valid() const { return place_.leaf != nullptr; }
         [[nodiscard]] ByteView key() const;
         [[nodiscard]] ByteView value() const;
+        [[nodiscard]] const Entry& entry() const { return entry_; }
 
     private:
         enum class Way : std::uint8_t { kForward, kBackward };
@@ -59,6 +60,12 @@ public:
 
     enum class Access : std::uint8_t { kOrdered, kHashedAndOrdered };
 
+    // Both last until the next reclaim().
+    struct Written {
+        Entry entry;
+        std::optional<Entry> replaced;
+    };
+
     MemoryTable(EpochDomain* epochs, Access access, std::uint64_t hash_seed);
     MemoryTable(const MemoryTable&) = delete;
     MemoryTable& operator=(const MemoryTable&) = delete;
@@ -66,8 +73,10 @@ public:
 
     // `*value` stays until the entry is replaced or erased, and then until the next reclaim().
     bool find(ByteView key, ByteView* value) const;
-    // The same, and goes on with hints.
+    // The same; notes the use, and goes on with hints.
     bool find(ByteView key, ByteView* value);
+    // Goes on with hints too.
+    [[nodiscard]] std::optional<Entry> find_entry(ByteView key);
     // Copies the value out. Requires: the core's EpochDomain::Reader is inside; a hashed table.
     bool find_from_any_core(ByteView key, Bytes* value) const;
     // As hint(), with the reader's own ring, and its step for each find. Both require the same.
@@ -78,14 +87,19 @@ public:
     void hint(ByteView key);
 
     // Returns: whether the key is new.
-    bool put(ByteView key, ByteView head, ByteView tail);
+    bool put(ByteView key, ByteView head, ByteView tail) {
+        return !write(key, head, tail).replaced.has_value();
+    }
+    Written write(ByteView key, ByteView head, ByteView tail);
     // As put(), faster, for keys in rising order into a table that has none after them. Point reads
-    // see them after end_append().
+    // see them after end_append(). They do not count as used.
     void append(ByteView key, ByteView value);
     [[nodiscard]] bool is_after_all(ByteView key) const { return tree_.is_after_all(key); }
     void end_append();
     // Returns: whether the key was there.
-    bool erase(ByteView key);
+    bool erase(ByteView key) { return take(key).has_value(); }
+    // The same. The entry lasts until the next reclaim().
+    std::optional<Entry> take(ByteView key);
     void erase_range(ByteView from, ByteView to);
 
     // Frees what no reader can see any more.
@@ -104,6 +118,8 @@ public:
 
     [[nodiscard]] std::uint64_t key_count() const { return tree_.key_count(); }
     [[nodiscard]] std::uint64_t memory_bytes() const;
+    // The part of that which the rows need now.
+    [[nodiscard]] std::uint64_t used_bytes() const;
     [[nodiscard]] double fill() const { return arena_.fill(); }
     [[nodiscard]] Access access() const {
         return hash_.has_value() ? Access::kHashedAndOrdered : Access::kOrdered;
@@ -129,9 +145,10 @@ private:
         Ref ref;
     };
 
-    bool put_hashed(ByteView key, ByteView head, ByteView tail);
-    Arena::Blob new_entry(ByteView key, ByteView head, ByteView tail);
-    void retire(Ref ref);
+    [[nodiscard]] Ref find_ref(ByteView key) const;
+    Written write_hashed(ByteView key, ByteView head, ByteView tail);
+    Arena::Blob new_entry(ByteView key, ByteView head, ByteView tail, std::uint8_t marks);
+    Entry retire(Ref ref);
 
     EpochDomain* epochs_;
     Arena arena_;

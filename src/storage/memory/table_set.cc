@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/planted_bug.h"
 
 namespace kvstore::storage::memory {
 namespace {
@@ -29,18 +30,26 @@ std::shared_ptr<MemoryTable> make_table(EpochDomain* epochs, Table table, std::u
 
 }  // namespace
 
-bool RowReader::find(ByteView key, Bytes* value) {
+Lookup RowReader::find(ByteView key, Bytes* value) {
     reader_->enter();
-    const MemoryTable* const table = current_->load(std::memory_order_acquire);
+    const std::uint64_t wholeness = rows_->wholeness.load(std::memory_order_acquire);
+    const MemoryTable* const table = rows_->current.load(std::memory_order_acquire);
     table->advance_hints_from_any_core(hinted_);
     const bool found = table->find_from_any_core(key, value);
     reader_->leave();
-    return found;
+    if (found) {
+        return Lookup::kFound;
+    }
+    // The search acquires, so one that missed an evicted row sees the change here.
+    const bool was_whole =
+        wholeness % 2 == 0 && rows_->wholeness.load(std::memory_order_acquire) == wholeness;
+    return was_whole || planted_bug(PlantedBug::kEngineTakesEvictedForAbsent) ? Lookup::kAbsent
+                                                                              : Lookup::kMustWait;
 }
 
 void RowReader::hint(ByteView key) {
     reader_->enter();
-    current_->load(std::memory_order_acquire)->hint_from_any_core(key, hinted_);
+    rows_->current.load(std::memory_order_acquire)->hint_from_any_core(key, hinted_);
     reader_->leave();
 }
 
@@ -48,7 +57,7 @@ TableSet::TableSet(std::uint64_t hash_seed) : hash_seed_(hash_seed) {
     for (std::size_t i = 0; i < kTableCount; ++i) {
         tables_[i] = make_table(&epochs_, static_cast<Table>(i), hash_seed_);
     }
-    current_.store(slot(Table::kCurrent).get(), std::memory_order_release);
+    shared_.current.store(slot(Table::kCurrent).get(), std::memory_order_release);
 }
 
 TableSet::~TableSet() {
@@ -57,7 +66,7 @@ TableSet::~TableSet() {
 }
 
 std::unique_ptr<RowReader> TableSet::add_reader() {
-    return std::make_unique<RowReader>(&current_, epochs_.add_reader());
+    return std::make_unique<RowReader>(&shared_, epochs_.add_reader());
 }
 
 // ---- writes ----
@@ -71,12 +80,12 @@ void TableSet::begin_write(Table table, ByteView key) {
     }
 }
 
-void TableSet::put(Table table, ByteView key, ByteView head, ByteView tail) {
+MemoryTable::Written TableSet::put(Table table, ByteView key, ByteView head, ByteView tail) {
     if (should_collect(kBatchWritesMax, kBatchBytesMax)) {
         collect();
     }
     begin_write(table, key);
-    slot(table)->put(key, head, tail);
+    return slot(table)->write(key, head, tail);
 }
 
 void TableSet::append(Table table, ByteView key, ByteView value) {
@@ -92,12 +101,12 @@ void TableSet::end_append() {
     }
 }
 
-void TableSet::erase(Table table, ByteView key) {
+std::optional<Entry> TableSet::erase(Table table, ByteView key) {
     if (should_collect(kBatchWritesMax, kBatchBytesMax)) {
         collect();
     }
     begin_write(table, key);
-    slot(table)->erase(key);
+    return slot(table)->take(key);
 }
 
 void TableSet::erase_range(Table table, ByteView from, ByteView to) {
@@ -128,6 +137,21 @@ void TableSet::clear(Table table) {
     for (WriteObserver* observer : observers_) {
         observer->before_clear(table, slot(table));
     }
+    drop(table);
+}
+
+void TableSet::set_whole(bool is_whole) {
+    if (is_whole == this->is_whole()) {
+        return;
+    }
+    for (WriteObserver* observer : observers_) {
+        observer->before_rows_leave();
+    }
+    ++generation_;
+    shared_.wholeness.fetch_add(1);
+}
+
+void TableSet::drop(Table table) {
     std::shared_ptr<MemoryTable>& cleared = tables_[static_cast<std::size_t>(table)];
     if (compact_table_ == static_cast<std::size_t>(table)) {
         compact_from_.reset();
@@ -136,7 +160,7 @@ void TableSet::clear(Table table) {
         Dying{.epoch = epochs_.current(),
               .table = std::exchange(cleared, make_table(&epochs_, table, hash_seed_))});
     if (table == Table::kCurrent) {
-        current_.store(cleared.get(), std::memory_order_release);
+        shared_.current.store(cleared.get(), std::memory_order_release);
     }
 }
 

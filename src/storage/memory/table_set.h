@@ -27,22 +27,30 @@ public:
     virtual void before_write(Table table, ByteView key, const MemoryTable& rows) = 0;
     // The table becomes empty, and `rows` will never be written again.
     virtual void before_clear(Table table, std::shared_ptr<const MemoryTable> rows) = 0;
+    // From now on rows come and go without a word.
+    virtual void before_rows_leave() = 0;
+};
+
+// What readers on other cores go by.
+struct alignas(64) SharedRows {
+    std::atomic<const MemoryTable*> current{nullptr};
+    // Rises with each change of TableSet::is_whole(), and is even while that is true.
+    std::atomic<std::uint64_t> wholeness{0};
 };
 
 // Lifetime  Made by add_reader() on the writer's core; ends before the TableSet.
 class alignas(64) RowReader final : public PointReader {
 public:
-    RowReader(const std::atomic<const MemoryTable*>* current, EpochDomain::Reader* reader)
-        : current_(current), reader_(reader) {}
+    RowReader(const SharedRows* rows, EpochDomain::Reader* reader) : rows_(rows), reader_(reader) {}
     RowReader(const RowReader&) = delete;
     RowReader& operator=(const RowReader&) = delete;
     ~RowReader() override { reader_->retire(); }
 
-    bool find(ByteView key, Bytes* value) override;
+    Lookup find(ByteView key, Bytes* value) override;
     void hint(ByteView key) override;
 
 private:
-    const std::atomic<const MemoryTable*>* current_;
+    const SharedRows* rows_;
     EpochDomain::Reader* reader_;
     HintRing hinted_;
 };
@@ -65,20 +73,32 @@ public:
     bool find(Table table, ByteView key, ByteView* value) { return slot(table)->find(key, value); }
     void hint(Table table, ByteView key) { slot(table)->hint(key); }
 
-    void put(Table table, ByteView key, ByteView head, ByteView tail);
+    // The entries that these two return last until the next call.
+    MemoryTable::Written put(Table table, ByteView key, ByteView head, ByteView tail);
+    std::optional<Entry> erase(Table table, ByteView key);
     // As put(), faster, for keys in rising order into a table that has none after them;
     // end_append() before anything else. Requires: no observer.
     void append(Table table, ByteView key, ByteView value);
     void end_append();
-    void erase(Table table, ByteView key);
     void erase_range(Table table, ByteView from, ByteView to);
+    // For a write that goes past the tables.
+    void open_batch() { batch_is_open_ = true; }
     void commit(Index applied);
 
-    [[nodiscard]] const MemoryTable& rows(Table table) const { return *slot(table); }
-    [[nodiscard]] std::shared_ptr<const MemoryTable> share(Table table) const {
-        return slot(table);
+    // Whether the tables hold every row of the shard. Otherwise rows may be brought and evicted.
+    [[nodiscard]] bool is_whole() const {
+        return shared_.wholeness.load(std::memory_order_relaxed) % 2 == 0;
     }
+    void set_whole(bool is_whole);
+    // For bringing, evicting and marking rows, none of which is a write.
+    [[nodiscard]] MemoryTable& unobserved(Table table) { return *slot(table); }
+    // Evicts a whole table.
+    void drop(Table table);
 
+    [[nodiscard]] const MemoryTable& rows(Table table) const { return *slot(table); }
+    [[nodiscard]] std::shared_ptr<MemoryTable> share(Table table) { return slot(table); }
+
+    [[nodiscard]] std::uint64_t hash_seed() const { return hash_seed_; }
     [[nodiscard]] Index applied() const { return applied_; }
     [[nodiscard]] bool batch_is_open() const { return batch_is_open_; }
     [[nodiscard]] std::uint64_t generation() const { return generation_; }
@@ -113,12 +133,11 @@ private:
     [[nodiscard]] bool should_collect(std::size_t writes_max, std::size_t bytes_max) const;
     bool dismantle(std::uint64_t safe_epoch);
 
+    SharedRows shared_;
     std::uint64_t hash_seed_;
     EpochDomain epochs_;
     std::array<std::shared_ptr<MemoryTable>, kTableCount> tables_;
     std::vector<WriteObserver*> observers_;
-    // Of kCurrent, for readers.
-    std::atomic<const MemoryTable*> current_{nullptr};
     std::deque<Dying> dying_;
     // Where compaction is; nullopt: it is not under way.
     std::optional<Bytes> compact_from_;

@@ -148,7 +148,46 @@ private:
     SnapshotTotals totals_;
 };
 
+// Passes on the rows that an engine can take.
+class OrderCheck final : public SnapshotVisitor {
+public:
+    explicit OrderCheck(SnapshotVisitor& visitor) : visitor_(visitor) {}
+
+    Status on_row(Table table, ByteView key, ByteView value) override {
+        if (static_cast<std::size_t>(table) >= kTableCount) {
+            return {Code::kCorruption, "the snapshot holds a row of an unknown table"};
+        }
+        if (table_ && (table < *table_ || (table == *table_ && key <= key_))) {
+            return {Code::kCorruption, "the snapshot holds rows out of order"};
+        }
+        table_ = table;
+        key_.assign(key);
+        return visitor_.on_row(table, key, value);
+    }
+
+private:
+    SnapshotVisitor& visitor_;
+    std::optional<Table> table_;  // of the last row
+    Bytes key_;
+};
+
 }  // namespace
+
+async::Task<Result<SnapshotInfo>> load_newest_snapshot(env::Env* env,
+                                                       std::string directory,
+                                                       ShardId shard,
+                                                       bool must_exist,
+                                                       SnapshotVisitor* visitor) {
+    KVSTORE_CO_TRY(const std::optional<std::string> path, co_await find_snapshot(env, directory));
+    if (path.has_value()) {
+        OrderCheck checked(*visitor);
+        co_return co_await read_snapshot(env, *path, shard, &checked);
+    }
+    if (must_exist) {
+        co_return Status(Code::kCorruption, directory + ": all files of the shard are missing");
+    }
+    co_return SnapshotInfo{.path = {}, .shard = shard, .applied = {}};
+}
 
 async::Task<Result<SnapshotInfo>> read_snapshot(env::Env* env,
                                                 std::string path,

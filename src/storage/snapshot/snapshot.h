@@ -55,4 +55,10 @@ async::Task<Result<SnapshotInfo>> read_snapshot(env::Env* env,
                                                 ShardId shard,
                                                 SnapshotVisitor* visitor);
 
+// Reads the newest snapshot of the directory. Its rows are of known tables, and in order.
+// Returns: no bytes and index 0 where there is none.
+// Errors:  as find_snapshot() and read_snapshot(); kCorruption also where one `must_exist`.
+async::Task<Result<SnapshotInfo>> load_newest_snapshot(
+    env::Env* env, std::string directory, ShardId shard, bool must_exist, SnapshotVisitor* visitor);
+
 }  // namespace kvstore::storage

@@ -114,6 +114,16 @@ async::Task<Status> remove_old_snapshots(env::Env* env, std::string directory) {
     co_return co_await env->disk.sync_directory(directory);
 }
 
+async::Task<Status> remove_all_snapshots(env::Env* env, std::string directory) {
+    KVSTORE_CO_TRY_OK(co_await remove_unfinished(env, directory));
+    KVSTORE_CO_TRY(const std::vector<Index> found, co_await list_snapshots(env, directory));
+    for (const Index applied : found) {
+        KVSTORE_CO_TRY_OK(co_await env->disk.remove(directory + "/" + snapshot_name(applied)));
+    }
+    KVSTORE_CO_TRY_OK(co_await env->disk.remove(directory + std::string(kNewestFile)));
+    co_return co_await env->disk.sync_directory(directory);
+}
+
 async::Task<Result<std::optional<std::string>>> find_snapshot(env::Env* env,
                                                               std::string directory) {
     KVSTORE_CO_TRY_OK(co_await remove_unfinished(env, directory));

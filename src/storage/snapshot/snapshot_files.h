@@ -34,5 +34,7 @@ async::Task<Result<Index>> find_noted(env::Env* env, std::string directory);
 async::Task<Status> remove_unfinished(env::Env* env, std::string directory);
 // Removes all but the newest kSnapshotKeepCount.
 async::Task<Status> remove_old_snapshots(env::Env* env, std::string directory);
+// Removes all of them and the note, durably.
+async::Task<Status> remove_all_snapshots(env::Env* env, std::string directory);
 
 }  // namespace kvstore::storage

@@ -90,7 +90,7 @@ private:
 
     // Lets others run, brings a piece to the device, and waits when it went too fast.
     async::Task<Status> keep_pace() {
-        co_await async::yield(env_->scheduler);
+        co_await async::next_turn(env_->scheduler);
         if (offset_ - synced_ >= kSyncPiece) {
             KVSTORE_CO_TRY_OK(co_await file_->sync());
             synced_ = offset_;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <deque>
 #include <vector>
 
 #include "async/sync.h"
@@ -35,7 +36,7 @@ public:
         return of(group).on_released(group, last);
     }
     Status on_drop(GroupId group) override { return of(group).on_drop(group); }
-    async::Task<void> catch_up() override { return send_and_wait(kWaitingBytesMax); }
+    async::Task<void> catch_up() override;
 
     // Suspends: until every visitor has seen all its items.
     async::Task<void> finish() { return send_and_wait(0); }
@@ -43,12 +44,13 @@ public:
 private:
     WalVisitor& of(GroupId group);
     async::Task<void> send_and_wait(std::size_t waiting_bytes_max);
-    async::Task<void> send(env::CoreId core, LogItems items);
+    async::Task<void> send(env::CoreId core);
 
     env::Env& env_;
     const std::vector<WalVisitor*> visitors_;
     Callback<env::CoreId(GroupId)> core_of_;
-    std::vector<LogItems> gathered_;  // by core
+    std::vector<LogItems> gathered_;            // by core
+    std::vector<std::deque<LogItems>> unsent_;  // by core; the first is on its way
     std::size_t waiting_bytes_ = 0;
     async::Event shown_;
 };

@@ -1,0 +1,342 @@
+#include "storage/sorted/internal/database.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include <rocksdb/convenience.h>
+#include <rocksdb/experimental.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/parse.h"
+#include "storage/sorted/internal/database_options.h"
+#include "storage/sorted/internal/manifest.h"
+#include "storage/sorted/internal/rocks_status.h"
+
+namespace kvstore::storage::sorted {
+namespace {
+
+const char kStateKeyByte = static_cast<char>(kStatePrefix);
+
+rocksdb::Slice state_key() {
+    return {&kStateKeyByte, 1};
+}
+
+}  // namespace
+
+bool FirstFailure::set(Status status) {
+    auto made = std::make_unique<const Status>(std::move(status));
+    const Status* none = nullptr;
+    if (!status_.compare_exchange_strong(none, made.get(), std::memory_order_acq_rel)) {
+        return false;
+    }
+    static_cast<void>(made.release());
+    return true;
+}
+
+// ---- DatabaseEvents ----
+
+void DatabaseEvents::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) {
+    compaction_count.fetch_add(1, std::memory_order_relaxed);
+    compaction_nanoseconds.fetch_add(job.stats.elapsed_micros * 1000, std::memory_order_relaxed);
+    note_sizes(*db);
+}
+
+void DatabaseEvents::note_sizes(rocksdb::DB& db) {
+    const auto property = [&db](const char* name) {
+        std::uint64_t value = 0;
+        return db.GetIntProperty(name, &value) ? value : 0;
+    };
+    key_count = property("rocksdb.estimate-num-keys");
+    file_bytes = property("rocksdb.live-sst-files-size");
+    reader_bytes = property("rocksdb.estimate-table-readers-mem");
+    std::string count;
+    if (db.GetProperty("rocksdb.num-files-at-level0", &count)) {
+        unmerged_count = parse_uint64(count).value_or(0);
+    }
+}
+
+// A lack of space is told to RocksDB as a soft error. After a hard one it would take no more files.
+void DatabaseEvents::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
+                                       rocksdb::Status* error) {
+    if (is_shortage(*error)) {
+        *error = rocksdb::Status(rocksdb::Status::NoSpace(error->ToString()),
+                                 rocksdb::Status::kSoftError);
+        if (reason == rocksdb::BackgroundErrorReason::kManifestWrite ||
+            reason == rocksdb::BackgroundErrorReason::kManifestWriteNoWAL) {
+            kept_files_count.fetch_add(1, std::memory_order_acq_rel);
+        }
+        if (!has_logged_full_disk.exchange(true)) {
+            log_error("no disk space for the engine",
+                      {{"directory", directory_}, {"reason", error->ToString()}});
+        }
+    } else {
+        report(to_status(*error, directory_));
+    }
+}
+
+// RocksDB would look for space every few seconds from a thread of its own; we ask again when
+// somebody needs it, so that what a call answers does not depend on when it is made.
+void DatabaseEvents::OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason /*reason*/,
+                                          rocksdb::Status /*error*/,
+                                          bool* is_automatic) {
+    *is_automatic = false;
+}
+
+void DatabaseEvents::report(const Status& status) {
+    if (status.code() != Code::kCorruption && status.code() != Code::kIoError) {
+        return;
+    }
+    if (failure.set(status)) {
+        log_error("the engine failed and is closed to reads and writes",
+                  {{"directory", directory_}, {"error", status.to_string()}});
+    }
+}
+
+// ---- Database ----
+
+Result<std::unique_ptr<Database>> Database::open(const std::string& path,
+                                                 const RocksOptions& options) {
+    KVSTORE_TRY_OK(check_manifest(path));
+    auto events = std::make_shared<DatabaseEvents>(path);
+    auto database = std::make_unique<Database>(path, events);
+    rocksdb::DB* opened = nullptr;
+    database->options_ = make_database_options(path, options, events);
+    database->options_.env = &database->env_;
+    const rocksdb::Status status = rocksdb::DB::Open(database->options_, path, &opened);
+    database->db_.reset(opened);
+    if (!status.ok()) {
+        const Status why = to_status(status, path);
+        // RocksDB names a missing table as LevelDB would, since that is the last name it tried.
+        std::string message(why.message());
+        if (const std::size_t at = message.rfind(".ldb:"); at != std::string::npos) {
+            message.replace(at + 1, 3, "sst");
+        }
+        // A file that is named and gone is damage; the next start would not find it either.
+        return Status(status.IsPathNotFound() ? Code::kCorruption : why.code(), std::move(message));
+    }
+    events->note_sizes(*opened);
+    KVSTORE_TRY_OK(database->read_state());
+    database->note_manifest();
+    return database;
+}
+
+Database::Database(std::string path, std::shared_ptr<DatabaseEvents> events)
+    : path_(std::move(path)), events_(std::move(events)), cache_options_(read_options()) {
+    cache_options_.read_tier = rocksdb::kBlockCacheTier;
+}
+
+Database::~Database() = default;
+
+Status Database::read_state() {
+    std::string stored;
+    const rocksdb::Status status = db_->Get(read_options(), state_key(), &stored);
+    if (status.ok()) {
+        Result<StoredState> state = StoredState::decode(stored);
+        if (!state.ok()) {
+            return state.status().with_context(path_);
+        }
+        opened_state_ = *std::move(state);
+        return {};
+    }
+    if (!status.IsNotFound()) {
+        return to_status(status, path_);
+    }
+    std::unique_ptr<rocksdb::Iterator> any(db_->NewIterator(read_options()));
+    any->SeekToFirst();
+    if (any->Valid()) {
+        return Status(Code::kCorruption, path_ + ": the engine's state record is missing");
+    }
+    return to_status(any->status(), path_);
+}
+
+Status Database::check() const {
+    const Status* failure = events_->failure.find();
+    return failure == nullptr ? Status() : *failure;
+}
+
+Status Database::report(const rocksdb::Status& status) const {
+    Status ours = to_status(status, path_);
+    events_->report(ours);
+    return ours;
+}
+
+Lookup Database::find_cached(ByteView key, rocksdb::PinnableSlice* value) const {
+    if (events_->failure.find() != nullptr) {
+        return Lookup::kMustWait;
+    }
+    value->Reset();
+    const rocksdb::Status status =
+        db_->Get(cache_options_, db_->DefaultColumnFamily(), to_slice(key), value);
+    if (status.IsNotFound()) {
+        return Lookup::kAbsent;
+    }
+    // In the cache tier a file that is not open reads as found and empty ("may exist"). Files are
+    // kept open, but nothing may rest on that.
+    return status.ok() && !value->empty() ? Lookup::kFound : Lookup::kMustWait;
+}
+
+Status Database::get_all(std::uint8_t prefix,
+                         const std::vector<Bytes>& keys,
+                         std::size_t bytes_max,
+                         std::vector<std::optional<Bytes>>* values) const {
+    KVSTORE_ASSERT(values->size() == keys.size());
+    KVSTORE_DEBUG_ASSERT(std::ranges::adjacent_find(keys, std::greater_equal<>()) == keys.end());
+    KVSTORE_TRY_OK(check());
+    std::vector<Bytes> prefixed(keys.size());
+    std::vector<rocksdb::Slice> slices(keys.size());
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        prefixed[i].assign(1, static_cast<char>(prefix)).append(keys[i]);
+        slices[i] = to_slice(prefixed[i]);
+    }
+    std::vector<rocksdb::PinnableSlice> found(keys.size());
+    std::vector<rocksdb::Status> statuses(keys.size());
+    rocksdb::ReadOptions options = read_options();
+    options.value_size_soft_limit = bytes_max;
+    options.fill_cache = false;  // the engine keeps the rows themselves
+    db_->MultiGet(options,
+                  db_->DefaultColumnFamily(),
+                  keys.size(),
+                  slices.data(),
+                  found.data(),
+                  statuses.data(),
+                  true);
+    if (std::ranges::any_of(statuses, &rocksdb::Status::IsAborted)) {
+        return {Code::kTooLarge, "the values are too large to be read together"};
+    }
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        if (statuses[i].ok()) {
+            (*values)[i].emplace(to_view(found[i]));
+        } else if (!statuses[i].IsNotFound()) {
+            return report(statuses[i]);
+        }
+    }
+    return {};
+}
+
+Status Database::ingest(const std::vector<rocksdb::ExternalSstFileInfo>& files) {
+    KVSTORE_TRY_OK(check());
+    rocksdb::IngestExternalFileArg run;
+    run.column_family = db_->DefaultColumnFamily();
+    for (const rocksdb::ExternalSstFileInfo& file : files) {
+        run.external_files.push_back(file.file_path);
+        run.files_checksums.push_back(file.file_checksum);
+        run.files_checksum_func_names.push_back(file.file_checksum_func_name);
+    }
+    run.options.move_files = true;
+    run.options.allow_blocking_flush = false;  // fails, should the memtable ever hold a row
+    run.options.write_global_seqno = false;    // a file is never changed
+    run.options.verify_file_checksum = false;  // it is that of the bytes before they were written
+    Status ingested;
+    {
+        const RocksEnv::KeptTables kept;
+        ingested = report(db_->IngestExternalFiles({run}));
+    }
+    if (!ingested.ok()) {
+        has_strays_ = true;
+        return ingested;
+    }
+    events_->has_logged_full_disk = false;
+    events_->note_sizes(*db_);
+    note_manifest();
+    static_cast<void>(remove_strays());  // a failure that matters is remembered
+    return {};
+}
+
+// After a failed write of its manifest RocksDB removes no file, since the manifest may name it. The
+// next write makes a new manifest. Allowing removals again makes it look through the whole folder.
+Status Database::remove_strays() {
+    int kept_count = events_->kept_files_count.exchange(0, std::memory_order_acq_rel);
+    if (has_strays_.exchange(false) && kept_count == 0) {
+        KVSTORE_TRY_OK(report(db_->DisableFileDeletions()));
+        kept_count = 1;
+    }
+    for (; kept_count > 0; --kept_count) {
+        KVSTORE_TRY_OK(report(db_->EnableFileDeletions(/*force=*/false)));
+    }
+    return {};
+}
+
+Status Database::drop_files(std::uint8_t prefix) {
+    KVSTORE_ASSERT(prefix != kStatePrefix);
+    KVSTORE_TRY_OK(check());
+    const std::string from(1, static_cast<char>(prefix));
+    const std::string to = prefix_end(from);
+    const rocksdb::Slice lower = to_slice(from);
+    const rocksdb::Slice upper = to_slice(to);
+    KVSTORE_TRY_OK(report(rocksdb::DeleteFilesInRange(db_.get(),
+                                                      db_->DefaultColumnFamily(),
+                                                      &lower,
+                                                      to.empty() ? nullptr : &upper,
+                                                      /*include_end=*/to.empty())));
+    events_->note_sizes(*db_);
+    return {};
+}
+
+Status Database::merge_soon(std::uint8_t prefix) {
+    const std::string from(1, static_cast<char>(prefix));
+    const std::string to = prefix_end(from);
+    const rocksdb::Slice lower = to_slice(from);
+    const rocksdb::Slice upper = to_slice(to);
+    return report(rocksdb::experimental::SuggestCompactRange(
+        db_.get(), &lower, to.empty() ? nullptr : &upper));
+}
+
+// RocksDB counts a record of its manifest once that is synced.
+void Database::note_manifest() {
+    std::vector<std::string> files;
+    std::uint64_t size = 0;
+    if (!db_->GetLiveFiles(files, &size, /*flush_memtable=*/false).ok()) {
+        return;
+    }
+    for (const std::string& file : files) {
+        if (file.starts_with("/MANIFEST-")) {
+            note_manifest_end(path_, std::string_view(file).substr(1), size);
+        }
+    }
+}
+
+Status Database::verify() {
+    KVSTORE_TRY_OK(check());
+    rocksdb::ReadOptions options = read_options();
+    options.fill_cache = false;
+    // Block checksums name file and offset; the whole file's checksum covers what is in no block.
+    KVSTORE_TRY_OK(report(db_->VerifyChecksum(options)));
+    return report(db_->VerifyFileChecksums(options));
+}
+
+Status Database::compact(std::atomic<bool>* is_cancelled) {
+    KVSTORE_TRY_OK(check());
+    rocksdb::CompactRangeOptions options;
+    options.exclusive_manual_compaction = false;
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+    options.canceled = is_cancelled;
+    const rocksdb::Status compacted = db_->CompactRange(options, nullptr, nullptr);
+    if (compacted.IsShutdownInProgress() || compacted.IsManualCompactionPaused()) {
+        return {Code::kUnavailable, "the compaction was cancelled"};
+    }
+    return report(compacted);
+}
+
+void Database::begin_shutdown() {
+    rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/false);
+    env_.end_pauses();
+}
+
+Status Database::close() {
+    // Close() takes its jobs out of the queues; a wait here would be one for other engines' jobs.
+    begin_shutdown();
+    Status status = to_status(db_->Close(), path_);
+    db_.reset();
+    return status;
+}
+
+rocksdb::ReadOptions Database::read_options() {
+    rocksdb::ReadOptions options;
+    options.verify_checksums = true;
+    options.ignore_range_deletions = true;
+    return options;
+}
+
+}  // namespace kvstore::storage::sorted

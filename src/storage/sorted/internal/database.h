@@ -1,0 +1,150 @@
+// One RocksDB, opened the way this engine needs it, and what its own threads tell about it.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <rocksdb/db.h>
+#include <rocksdb/listener.h>
+#include <rocksdb/options.h>
+#include <rocksdb/sst_file_writer.h>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "storage/engine.h"
+#include "storage/sorted/internal/rocks_env.h"
+#include "storage/sorted/internal/stored_state.h"
+#include "storage/sorted/rocks_files.h"
+
+namespace kvstore::storage::sorted {
+
+// The first failure after which a replica must not be used; set once, from any thread.
+class FirstFailure {
+public:
+    FirstFailure() = default;
+    FirstFailure(const FirstFailure&) = delete;
+    FirstFailure& operator=(const FirstFailure&) = delete;
+    ~FirstFailure() { std::unique_ptr<const Status> owned(status_.load()); }
+
+    // False when there was one already.
+    bool set(Status status);
+    // Null while there is none.
+    [[nodiscard]] const Status* find() const { return status_.load(std::memory_order_acquire); }
+
+private:
+    std::atomic<const Status*> status_{nullptr};
+};
+
+// What RocksDB's threads report. Runs on: any thread.
+class DatabaseEvents final : public rocksdb::EventListener {
+public:
+    explicit DatabaseEvents(std::string directory) : directory_(std::move(directory)) {}
+
+    void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override;
+    void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override;
+    void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason reason,
+                              rocksdb::Status error,
+                              bool* is_automatic) override;
+
+    // Remembers `status` if no replica should go on after it, and says so in the log, once.
+    void report(const Status& status);
+    void note_sizes(rocksdb::DB& db);
+
+    FirstFailure failure;
+    // How often RocksDB was kept from removing files by a failed write of its manifest.
+    std::atomic<int> kept_files_count{0};
+    std::atomic<bool> has_logged_full_disk{false};  // since the last ingestion that succeeded
+
+    std::atomic<std::uint64_t> compaction_count{0};
+    std::atomic<std::uint64_t> compaction_nanoseconds{0};
+    // As of the last ingestion or compaction: asking RocksDB takes its lock.
+    std::atomic<std::uint64_t> key_count{0};
+    std::atomic<std::uint64_t> file_bytes{0};
+    std::atomic<std::uint64_t> reader_bytes{0};
+    std::atomic<std::uint64_t> unmerged_count{0};  // files of level 0
+
+private:
+    std::string directory_;
+};
+
+// Nothing is ever written to its memtable: rows come in whole files, through ingest().
+//
+// Lifetime  Every user is inside the gate of its owner.
+// Runs on   Any thread; only find_cached() never blocks on the disk.
+// Never     Serves anything after a failure: every call answers with the first one.
+class Database {
+public:
+    // Opens or creates it. Blocks.
+    // Errors: kCorruption, kIoError, kDiskFull, with RocksDB's words and the directory.
+    static Result<std::unique_ptr<Database>> open(const std::string& path,
+                                                  const RocksOptions& options);
+
+    // Not opened yet; open() is the way.
+    Database(std::string path, std::shared_ptr<DatabaseEvents> events);
+    Database(const Database&) = delete;
+    Database& operator=(const Database&) = delete;
+    ~Database();
+
+    // The state as it stood when the database was opened.
+    [[nodiscard]] const StoredState& opened_state() const { return opened_state_; }
+
+    // The failure, if there was one.
+    [[nodiscard]] Status check() const;
+    // RocksDB's error in our words; one that makes the replica unusable is remembered.
+    Status report(const rocksdb::Status& status) const;
+
+    // Asks the filters and the block cache. kMustWait also after a failure.
+    Lookup find_cached(ByteView key, rocksdb::PinnableSlice* value) const;
+
+    // The values of many keys of one table; nullopt where there is none.
+    // Requires: `keys` are in order and no two are equal; `values` has their number.
+    // Errors: kTooLarge: reading ended beyond `bytes_max`. kCorruption, kIoError.
+    Status get_all(std::uint8_t prefix,
+                   const std::vector<Bytes>& keys,
+                   std::size_t bytes_max,
+                   std::vector<std::optional<Bytes>>* values) const;
+
+    // Takes in all of these files or none, durably. Errors: kCorruption, kIoError, kDiskFull.
+    Status ingest(const std::vector<rocksdb::ExternalSstFileInfo>& files);
+    // Removes the files that lie under one prefix as a whole. Older rows of it may show again.
+    Status drop_files(std::uint8_t prefix);
+    // Has the files that reach into a prefix merged in the background.
+    Status merge_soon(std::uint8_t prefix);
+
+    // Errors: kCorruption, kIoError, kDiskFull.
+    Status verify();
+    Status compact(std::atomic<bool>* is_cancelled);
+    Status close();
+
+    // Ends RocksDB's own waits, and does not wait itself. Only close() may follow.
+    void begin_shutdown();
+
+    // How reads are done everywhere. See stored_state.h for ignoring range deletions.
+    [[nodiscard]] static rocksdb::ReadOptions read_options();
+
+    [[nodiscard]] rocksdb::DB& raw() const { return *db_; }
+    [[nodiscard]] const rocksdb::Options& options() const { return options_; }
+    [[nodiscard]] const std::string& path() const { return path_; }
+    [[nodiscard]] const DatabaseEvents& events() const { return *events_; }
+
+private:
+    Status read_state();
+    Status remove_strays();
+    void note_manifest();
+
+    std::string path_;
+    std::shared_ptr<DatabaseEvents> events_;
+    RocksEnv env_;
+    rocksdb::Options options_;
+    std::unique_ptr<rocksdb::DB> db_;
+    rocksdb::ReadOptions cache_options_;
+    StoredState opened_state_;
+    std::atomic<bool> has_strays_{false};  // tables of an ingestion that failed
+};
+
+}  // namespace kvstore::storage::sorted

@@ -1,0 +1,110 @@
+#include "storage/sorted/internal/database_options.h"
+
+#include <limits>
+#include <utility>
+
+#include <rocksdb/cache.h>
+#include <rocksdb/file_checksum.h>
+#include <rocksdb/filter_policy.h>
+#include <rocksdb/table.h>
+#include <rocksdb/utilities/table_properties_collectors.h>
+
+#include "storage/sorted/internal/rocks_logger.h"
+
+namespace kvstore::storage::sorted {
+
+struct BlockCache {
+    std::shared_ptr<rocksdb::Cache> blocks;
+};
+
+std::shared_ptr<BlockCache> make_block_cache(std::uint64_t bytes) {
+    return std::make_shared<BlockCache>(BlockCache{rocksdb::NewLRUCache(bytes)});
+}
+
+namespace {
+
+// RocksDB's threads are one pool a process, sized by the largest number that a database asks for.
+constexpr int kBackgroundJobs = 2;
+
+rocksdb::CompressionType to_compression(Compression compression) {
+    switch (compression) {
+        case Compression::kNone: return rocksdb::kNoCompression;
+        case Compression::kLz4: return rocksdb::kLZ4Compression;
+        case Compression::kZstd: return rocksdb::kZSTD;
+    }
+    return rocksdb::kNoCompression;
+}
+
+void set_tables(const RocksOptions& options, rocksdb::Options& to) {
+    rocksdb::BlockBasedTableOptions table;
+    table.block_cache = options.cache->blocks;
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+    table.whole_key_filtering = true;
+    // Index and filter stay with the open file: a read on the core then never misses them. They
+    // are counted in EngineStatistics::memory_bytes.
+    table.cache_index_and_filter_blocks = false;
+    table.format_version = 5;
+    to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    // Every file stays open, so that the cache tier always knows its files (see Database::find_cached()).
+    to.max_open_files = -1;
+    to.compression = to_compression(options.compression);
+}
+
+void set_checks(rocksdb::Options& to) {
+    to.paranoid_checks = true;
+    to.paranoid_file_checks = true;
+    to.force_consistency_checks = true;
+    to.check_flush_compaction_key_order = true;
+    to.verify_sst_unique_id_in_manifest = true;
+    to.file_checksum_gen_factory = rocksdb::GetFileChecksumGenCrc32cFactory();
+    // A failed background write is never tried again: what the disk holds is unknown then. A full
+    // disk is another matter (see DatabaseEvents::OnBackgroundError()).
+    to.max_bgerror_resume_count = 0;
+}
+
+void set_levels(const RocksOptions& options, rocksdb::Options& to) {
+    // With universal compaction, 7.8.3 can rank a newer ingested file below an older one.
+    to.compaction_style = rocksdb::kCompactionStyleLevel;
+    to.level_compaction_dynamic_level_bytes = true;
+    to.max_bytes_for_level_base = options.file_bytes * 4;
+    to.target_file_size_base = options.file_bytes;
+    // A file of hardly anything but deletes is merged on down, until it has met what they delete.
+    constexpr double kDeletesShare = 0.9;
+    to.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(
+        /*sliding_window_size=*/0, /*deletion_trigger=*/0, kDeletesShare));
+    // RocksFiles paces the cuts, and never stops them.
+    to.level0_slowdown_writes_trigger = std::numeric_limits<int>::max();
+    to.level0_stop_writes_trigger = std::numeric_limits<int>::max();
+    to.hard_pending_compaction_bytes_limit = 0;
+    to.max_background_jobs = kBackgroundJobs;
+    to.bytes_per_sync = 1U << 20U;
+}
+
+void set_housekeeping(const std::string& directory, rocksdb::Options& to) {
+    to.info_log_level = rocksdb::WARN_LEVEL;
+    to.info_log = std::make_shared<RocksLogger>(directory);
+    to.max_manifest_file_size = 64U << 20U;
+    // Each open writes a new manifest, also on a disk that has only the reserve for a start.
+    to.manifest_preallocation_size = 0;
+    to.stats_dump_period_sec = 0;
+    to.stats_persist_period_sec = 0;
+    // Files that an iterator kept alive are removed by a background thread, not by the core.
+    to.avoid_unnecessary_blocking_io = true;
+}
+
+}  // namespace
+
+rocksdb::Options make_database_options(const std::string& directory,
+                                       const RocksOptions& options,
+                                       std::shared_ptr<rocksdb::EventListener> events) {
+    rocksdb::Options made;
+    made.create_if_missing = !options.must_exist;
+    made.listeners.push_back(std::move(events));
+    set_tables(options, made);
+    set_checks(made);
+    set_levels(options, made);
+    set_housekeeping(directory, made);
+    return made;
+}
+
+}  // namespace kvstore::storage::sorted

@@ -1,0 +1,59 @@
+#include "storage/sorted/internal/rocks_env.h"
+
+#include <memory>
+#include <string>
+
+#include <rocksdb/file_system.h>
+
+namespace kvstore::storage::sorted {
+namespace {
+
+constexpr int kPauseMicroseconds = 1'000'000;
+constexpr int kLookMicroseconds = 10'000;
+
+bool& keeps_tables() {
+    thread_local bool does = false;
+    return does;
+}
+
+class KeepingFileSystem final : public rocksdb::FileSystemWrapper {
+public:
+    using FileSystemWrapper::FileSystemWrapper;
+
+    [[nodiscard]] const char* Name() const override { return target()->Name(); }
+
+    rocksdb::IOStatus DeleteFile(const std::string& path,
+                                 const rocksdb::IOOptions& options,
+                                 rocksdb::IODebugContext* context) override {
+        if (keeps_tables() && path.ends_with(".sst")) {
+            return rocksdb::IOStatus::OK();
+        }
+        return target()->DeleteFile(path, options, context);
+    }
+};
+
+}  // namespace
+
+RocksEnv::RocksEnv() : rocksdb::EnvWrapper(rocksdb::Env::Default()) {
+    file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem());
+}
+
+RocksEnv::KeptTables::KeptTables() {
+    keeps_tables() = true;
+}
+
+RocksEnv::KeptTables::~KeptTables() {
+    keeps_tables() = false;
+}
+
+void RocksEnv::SleepForMicroseconds(int microseconds) {
+    if (microseconds < kPauseMicroseconds) {
+        target()->SleepForMicroseconds(microseconds);
+        return;
+    }
+    for (int slept = 0; slept < microseconds && !has_ended_.load(); slept += kLookMicroseconds) {
+        target()->SleepForMicroseconds(kLookMicroseconds);
+    }
+}
+
+}  // namespace kvstore::storage::sorted

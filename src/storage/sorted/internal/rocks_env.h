@@ -1,0 +1,39 @@
+// The operating system as one RocksDB sees it: as usual, with two exceptions.
+//
+// RocksDB sleeps for a second on the thread of a compaction that failed, and a close would wait.
+//
+// An ingestion that fails removes its tables, also when only the sync of the manifest failed. The
+// manifest may name them all the same, and the database would then never open again.
+#pragma once
+
+#include <atomic>
+
+#include <rocksdb/env.h>
+
+namespace kvstore::storage::sorted {
+
+// Lifetime  Longer than the database that uses it.
+// Runs on   Any thread.
+class RocksEnv final : public rocksdb::EnvWrapper {
+public:
+    RocksEnv();
+
+    // While one exists, its thread removes no table. Tables that no manifest names go later.
+    class KeptTables {
+    public:
+        KeptTables();
+        KeptTables(const KeptTables&) = delete;
+        KeptTables& operator=(const KeptTables&) = delete;
+        ~KeptTables();
+    };
+
+    // Ends the pause that is under way, and all later ones.
+    void end_pauses() { has_ended_.store(true); }
+
+    void SleepForMicroseconds(int microseconds) override;
+
+private:
+    std::atomic<bool> has_ended_{false};
+};
+
+}  // namespace kvstore::storage::sorted

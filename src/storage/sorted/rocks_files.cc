@@ -1,0 +1,450 @@
+#include "storage/sorted/rocks_files.h"
+
+#include <algorithm>
+#include <chrono>
+#include <numeric>
+#include <utility>
+
+#include "async/sync.h"
+#include "base/assert.h"
+#include "storage/off_core.h"
+#include "storage/sorted/empty_view.h"
+#include "storage/sorted/internal/database.h"
+#include "storage/sorted/internal/manual_compaction.h"
+#include "storage/sorted/internal/rocks_status.h"
+#include "storage/sorted/internal/rocks_view.h"
+#include "storage/sorted/internal/run_writer.h"
+
+namespace kvstore::storage::sorted {
+namespace {
+
+// Written in one go, so that reads get the pool's threads in between and a close does not wait.
+constexpr std::size_t kStepBytes = 4U << 20U;
+constexpr std::size_t kPurgedKeysMax = 256U << 10U;
+// Purged rows of fewer bytes wait for the usual merges.
+constexpr std::uint64_t kMergedBytesMin = 1U << 20U;
+
+// Each file of level 0 costs every read a look. Beyond so many, a cut waits a while for each.
+constexpr std::uint64_t kUnmergedMax = 12;
+constexpr int kPausesPerFile = 10;
+constexpr int kPausesMax = 250;
+constexpr Duration kPause = std::chrono::milliseconds(20);
+
+// Walks through a cut in the order of the database's keys.
+class CutWalk {
+public:
+    CutWalk(const Cut& cut, const StoredState& state) : cut_(cut), state_(state) {
+        std::iota(order_.begin(), order_.end(), 0);
+        std::ranges::sort(
+            order_, {}, [&state](std::size_t table) { return state.prefixes[table]; });
+    }
+
+    [[nodiscard]] bool is_done() const { return at_ == kTableCount; }
+
+    Status write_some(RunWriter& writer) {
+        if (!std::exchange(has_begun_, true)) {
+            KVSTORE_TRY_OK(writer.put(kStatePrefix, {}, state_.encode()));
+        }
+        for (std::size_t bytes = 0; !is_done() && bytes < kStepBytes;) {
+            Cursor* const rows = cut_.tables[order_[at_]].rows.get();
+            if (rows != nullptr && !std::exchange(is_in_table_, true)) {
+                rows->seek({});
+            }
+            if (rows == nullptr || !rows->valid()) {
+                ++at_;
+                is_in_table_ = false;
+                continue;
+            }
+            const std::uint8_t prefix = state_.prefixes[order_[at_]];
+            KVSTORE_TRY_OK(rows->is_erased() ? writer.erase(prefix, rows->key())
+                                             : writer.put(prefix, rows->key(), rows->value()));
+            bytes += rows->key().size() + rows->value().size() + 1;
+            rows->next();
+        }
+        return {};
+    }
+
+private:
+    const Cut& cut_;
+    const StoredState& state_;
+    std::array<std::size_t, kTableCount> order_{};
+    std::size_t at_ = 0;
+    bool has_begun_ = false;
+    bool is_in_table_ = false;
+};
+
+// Erases some rows from `*next` on. That becomes nullopt when none is left. Adds their size to `*bytes`.
+Status purge_some(Database& database,
+                  RunWriter& writer,
+                  std::uint8_t prefix,
+                  std::optional<Bytes>* next,
+                  std::uint64_t* bytes) {
+    RocksCursor rows(database, /*snapshot=*/nullptr, prefix, Use::kOnce);
+    rows.seek(next->value_or(Bytes()));
+    for (std::size_t count = 0; rows.valid() && count < kPurgedKeysMax; rows.next(), ++count) {
+        KVSTORE_TRY_OK(writer.erase(prefix, rows.key()));
+        *bytes += rows.key().size() + rows.value().size();
+    }
+    KVSTORE_TRY_OK(rows.status());
+    *next = rows.valid() ? std::optional<Bytes>(rows.key()) : std::nullopt;
+    return writer.ingest();
+}
+
+class RocksFiles final : public SortedFiles {
+public:
+    RocksFiles(env::Env& env, std::string path, RocksOptions options)
+        : env_(env), path_(std::move(path)), options_(std::move(options)), gate_(env.scheduler) {}
+
+    async::Task<Status> open_database();
+
+    [[nodiscard]] Index applied_index() const override { return state_.applied; }
+    [[nodiscard]] Status check() const override {
+        return database_ != nullptr ? database_->check() : Status();
+    }
+    Lookup find_cached(ByteView key, ByteView* value) override;
+    async::Task<Result<std::vector<std::optional<Bytes>>>> load(const std::vector<Bytes>* keys,
+                                                                std::size_t bytes_max) override;
+    [[nodiscard]] std::unique_ptr<View> view(Use use) override;
+    async::Task<Status> add(Cut cut) override;
+    async::Task<Status> verify() override;
+    async::Task<Status> compact() override;
+    void cancel_compaction() override {
+        if (compaction_) {
+            compaction_->cancel();
+        }
+    }
+    void tend() override { start_purging(); }
+    [[nodiscard]] EngineStatistics statistics() const override;
+    void begin_closing() override {
+        is_closing_ = true;
+        cancel_compaction();
+    }
+    async::Task<Status> close() override;
+
+private:
+    // Prefixes that are dead, and that a read may still be using.
+    struct Retired {
+        std::weak_ptr<const Prefixes> readers;
+        Prefixes prefixes;
+    };
+
+    async::Task<Status> write(const Cut* cut, const StoredState* state);
+    async::Task<void> wait_for_merges();
+    [[nodiscard]] std::optional<StoredState> state_after(const Cut& cut) const;
+    [[nodiscard]] std::optional<std::uint8_t> find_purgeable();
+    void start_purging();
+    async::Task<void> purge_all();
+    async::Task<Status> purge(std::uint8_t prefix);
+    [[nodiscard]] std::string next_name() { return std::to_string(++run_count_); }
+
+    env::Env& env_;
+    std::string path_;
+    RocksOptions options_;
+    std::unique_ptr<Database> database_;  // null: there is none yet
+    std::optional<ManualCompaction> compaction_;
+    StoredState state_;  // without the dead prefixes that were purged since the last cut
+    std::shared_ptr<const Prefixes> prefixes_;  // those of state_
+    std::vector<Retired> retired_;
+    std::uint64_t run_count_ = 0;
+    bool is_purging_ = false;
+    bool is_closing_ = false;
+    Bytes key_;
+    rocksdb::PinnableSlice pinned_;
+    async::Gate gate_;
+};
+
+async::Task<Status> RocksFiles::open_database() {
+    std::unique_ptr<Database> opened;
+    Callback<Status()> work = [this, &opened]() -> Status {
+        KVSTORE_TRY(opened, Database::open(path_, options_));
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
+    database_ = std::move(opened);
+    compaction_.emplace(env_, *database_);
+    state_ = database_->opened_state();
+    prefixes_ = std::make_shared<const Prefixes>(state_.prefixes);
+    co_return Status();
+}
+
+// ---- reads ----
+
+Lookup RocksFiles::find_cached(ByteView key, ByteView* value) {
+    if (database_ == nullptr) {
+        return is_closing_ ? Lookup::kMustWait : Lookup::kAbsent;
+    }
+    key_.assign(1, static_cast<char>(state_.prefix(Table::kCurrent))).append(key);
+    const Lookup found = database_->find_cached(key_, &pinned_);
+    *value = to_view(pinned_);
+    return found;
+}
+
+async::Task<Result<std::vector<std::optional<Bytes>>>> RocksFiles::load(
+    const std::vector<Bytes>* keys, std::size_t bytes_max) {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside()) {
+        co_return engine_closing_status();
+    }
+    std::vector<std::optional<Bytes>> values(keys->size());
+    if (database_ != nullptr) {
+        Callback<Status()> work = [this, prefixes = prefixes_, keys, bytes_max, &values] {
+            const std::uint8_t prefix = (*prefixes)[static_cast<std::size_t>(Table::kCurrent)];
+            return database_->get_all(prefix, *keys, bytes_max, &values);
+        };
+        KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
+    }
+    co_return values;
+}
+
+std::unique_ptr<View> RocksFiles::view(Use use) {
+    if (database_ == nullptr) {
+        KVSTORE_ASSERT(!gate_.is_closing());
+        return std::make_unique<EmptyView>();
+    }
+    return std::make_unique<RocksView>(
+        std::make_unique<GatePass>(&gate_, &env_.scheduler), *database_, prefixes_, use);
+}
+
+// ---- cuts ----
+
+// Nullopt: no prefix is free.
+std::optional<StoredState> RocksFiles::state_after(const Cut& cut) const {
+    StoredState state = state_;
+    state.applied = cut.applied;
+    for (std::size_t table = 0; table < kTableCount; ++table) {
+        if (cut.tables[table].is_cleared) {
+            const std::optional<std::uint8_t> fresh = state.find_free_prefix();
+            if (!fresh) {
+                return std::nullopt;
+            }
+            state.dead.push_back(std::exchange(state.prefixes[table], *fresh));
+        }
+    }
+    return state;
+}
+
+async::Task<Status> RocksFiles::add(Cut cut) {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside()) {
+        co_return engine_closing_status();
+    }
+    if (database_ == nullptr) {
+        KVSTORE_CO_TRY_OK(co_await open_database());
+    }
+    co_await wait_for_merges();
+    const std::optional<StoredState> state = state_after(cut);
+    if (!state) {
+        start_purging();
+        co_return Status(Code::kUnavailable, path_ + ": too many cleared tables await removal");
+    }
+    KVSTORE_CO_TRY_OK(co_await write(&cut, &*state));
+    state_.applied = state->applied;
+    if (state->prefixes != state_.prefixes) {
+        retired_.push_back({.readers = prefixes_, .prefixes = state_.prefixes});
+        for (std::size_t table = 0; table < kTableCount; ++table) {
+            if (cut.tables[table].is_cleared) {
+                state_.dead.push_back(state_.prefixes[table]);
+            }
+        }
+        state_.prefixes = state->prefixes;
+        prefixes_ = std::make_shared<const Prefixes>(state_.prefixes);
+    }
+    start_purging();
+    co_return Status();
+}
+
+async::Task<Status> RocksFiles::write(const Cut* cut, const StoredState* state) {
+    CutWalk walk(*cut, *state);
+    RunWriter writer(*database_, next_name(), options_.file_bytes);
+    Status written = check();
+    while (written.ok() && !walk.is_done()) {
+        Callback<Status()> step = [&walk, &writer]() -> Status {
+            KVSTORE_TRY_OK(walk.write_some(writer));
+            return walk.is_done() ? writer.ingest() : Status();
+        };
+        written = engine_closing_status();
+        if (!is_closing_) {
+            written = co_await run_off_core(&env_.disk, std::move(step));
+        }
+    }
+    if (!written.ok()) {
+        Callback<void()> discard = [&writer] {
+            writer.discard();
+        };
+        co_await env_.disk.run_blocking(std::move(discard));
+    }
+    co_return written;
+}
+
+// Not for ever: merges may lack room on the disk that a cut still has.
+async::Task<void> RocksFiles::wait_for_merges() {
+    const DatabaseEvents& events = database_->events();
+    for (int pauses = 0; pauses < kPausesMax && !is_closing_; ++pauses) {
+        const auto allowed = kUnmergedMax + static_cast<std::uint64_t>(pauses / kPausesPerFile);
+        if (events.unmerged_count <= allowed || events.has_logged_full_disk) {
+            break;
+        }
+        co_await env_.clock.sleep(kPause);
+    }
+}
+
+// ---- dead prefixes ----
+
+// Dropping files ignores snapshots, so a prefix waits for its last reader.
+std::optional<std::uint8_t> RocksFiles::find_purgeable() {
+    std::erase_if(retired_, [](const Retired& retired) { return retired.readers.expired(); });
+    for (const std::uint8_t prefix : state_.dead) {
+        const auto is_read = [prefix](const Retired& retired) {
+            return std::ranges::find(retired.prefixes, prefix) != retired.prefixes.end();
+        };
+        if (std::ranges::none_of(retired_, is_read)) {
+            return prefix;
+        }
+    }
+    return std::nullopt;
+}
+
+void RocksFiles::start_purging() {
+    if (!is_purging_ && !is_closing_ && check().ok() && find_purgeable()) {
+        is_purging_ = true;
+        gate_.spawn(purge_all());
+    }
+}
+
+// A purge that fails or is cut short begins again later, also after a start.
+async::Task<void> RocksFiles::purge_all() {
+    for (auto prefix = find_purgeable(); prefix; prefix = find_purgeable()) {
+        const Status purged = co_await purge(*prefix);
+        if (!purged.ok()) {
+            break;
+        }
+        std::erase(state_.dead, *prefix);
+    }
+    is_purging_ = false;
+}
+
+async::Task<Status> RocksFiles::purge(std::uint8_t prefix) {
+    Callback<Status()> drop = [this, prefix] {
+        return database_->drop_files(prefix);
+    };
+    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(drop)));
+    std::uint64_t bytes = 0;
+    for (std::optional<Bytes> next = Bytes(); next.has_value();) {
+        co_await wait_for_merges();
+        if (is_closing_) {
+            co_return engine_closing_status();
+        }
+        Callback<Status()> step = [this, prefix, &next, &bytes, name = next_name()] {
+            RunWriter writer(*database_, name, options_.file_bytes);
+            Status purged = purge_some(*database_, writer, prefix, &next, &bytes);
+            if (!purged.ok()) {
+                writer.discard();
+            } else if (!next && bytes > kMergedBytesMin) {
+                purged = database_->merge_soon(prefix);
+            }
+            return purged;
+        };
+        KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(step)));
+    }
+    co_return Status();
+}
+
+// ---- care ----
+
+async::Task<Status> RocksFiles::verify() {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside() || database_ == nullptr) {
+        co_return is_closing_ ? engine_closing_status() : Status();
+    }
+    Callback<Status()> work = [this] {
+        return database_->verify();
+    };
+    co_return co_await run_off_core(&env_.disk, std::move(work));
+}
+
+async::Task<Status> RocksFiles::compact() {
+    const async::GateGuard inside(gate_);
+    start_purging();
+    while (is_purging_ && !is_closing_) {
+        co_await env_.clock.sleep(kPause);
+    }
+    if (is_closing_ || !compaction_) {
+        co_return is_closing_ ? engine_closing_status() : Status();
+    }
+    co_return co_await compaction_->run();
+}
+
+EngineStatistics RocksFiles::statistics() const {
+    if (database_ == nullptr) {
+        return {};
+    }
+    const DatabaseEvents& events = database_->events();
+    return {.key_count = events.key_count,
+            .memory_bytes = events.reader_bytes,
+            .disk_bytes = events.file_bytes,
+            .compaction_count = events.compaction_count,
+            .compaction_nanoseconds = events.compaction_nanoseconds};
+}
+
+async::Task<Status> RocksFiles::close() {
+    begin_closing();
+    co_await gate_.close();
+    if (!compaction_) {
+        co_return Status();
+    }
+    co_await compaction_->stop();
+    compaction_.reset();
+    pinned_.Reset();
+    Callback<Status()> work = [database = std::move(database_)] {
+        return database->close();
+    };
+    co_return co_await run_off_core(&env_.disk, std::move(work));
+}
+
+// Whether there is a database to open; else one may be made. RocksDB would make one without asking
+// wherever the file that names its manifest is gone, and then remove the tables of the old one.
+// Errors: kCorruption: there was a database.
+Result<bool> has_database(const std::string& directory,
+                          const std::vector<env::DirectoryEntry>& entries,
+                          bool must_exist) {
+    if (std::ranges::find(entries, "CURRENT", &env::DirectoryEntry::name) != entries.end()) {
+        return true;
+    }
+    const bool has_tables = std::ranges::any_of(
+        entries, [](const env::DirectoryEntry& entry) { return entry.name.ends_with(".sst"); });
+    if (must_exist || has_tables) {
+        return Status(Code::kCorruption,
+                      directory + "/CURRENT is missing" +
+                          (has_tables ? ", though there are tables beside it" : ""));
+    }
+    return false;
+}
+
+}  // namespace
+
+async::Task<Result<std::unique_ptr<SortedFiles>>> open_rocks_files(env::Env* env,
+                                                                   std::string directory,
+                                                                   RocksOptions options) {
+    KVSTORE_CO_TRY(const auto entries, co_await env->disk.list(directory));
+    KVSTORE_CO_TRY(options.must_exist, has_database(directory, entries, options.must_exist));
+    const bool opens_now = options.must_exist || !options.is_made_late;
+    auto files =
+        std::make_unique<RocksFiles>(*env, env->disk.native_path(directory), std::move(options));
+    if (opens_now) {
+        KVSTORE_CO_TRY_OK(co_await files->open_database());
+    }
+    // Only now, with RocksDB's lock. One may be a second name of a table, and must not be rewritten.
+    for (const env::DirectoryEntry& entry : entries) {
+        if (!entry.name.ends_with(kUningestedSuffix)) {
+            continue;
+        }
+        const Status removed = co_await env->disk.remove(directory + "/" + entry.name);
+        if (!removed.ok()) {
+            (void)co_await files->close();
+            co_return removed;
+        }
+    }
+    co_return std::unique_ptr<SortedFiles>(std::move(files));
+}
+
+}  // namespace kvstore::storage::sorted

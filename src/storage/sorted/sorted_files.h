@@ -1,0 +1,80 @@
+// The tables of a shard on the disk, as they stood after one commit. They change only by cuts.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "async/task.h"
+#include "base/bytes.h"
+#include "base/id.h"
+#include "base/status.h"
+#include "storage/engine.h"
+
+namespace kvstore::storage::sorted {
+
+// What has changed from one commit to a later one.
+struct Cut {
+    struct OfTable {
+        bool is_cleared = false;  // before `rows`
+        // Null: none. It may be read on any thread, and may show erased rows.
+        std::unique_ptr<Cursor> rows;
+    };
+
+    Index applied;
+    std::array<OfTable, kTableCount> tables;
+};
+
+// What a view is for.
+enum class Use : std::uint8_t {
+    kUsual,
+    kOnce,   // a pass over everything, which leaves the block cache to others
+    kTrial,  // the same, and damage that it meets is not final
+};
+
+// Lifetime  Owned by its engine. close() before destruction.
+// Runs on   The engine's core.
+// Never     Serves bytes that failed their checksum, or takes damage for absence.
+class SortedFiles {
+public:
+    virtual ~SortedFiles() = default;
+
+    // Of the last cut.
+    [[nodiscard]] virtual Index applied_index() const = 0;
+    // Errors: the first kCorruption or kIoError that is final. Every read and cut fails with it.
+    [[nodiscard]] virtual Status check() const = 0;
+
+    // A row of kCurrent, if that takes no wait. `*value` lasts until the next call.
+    virtual Lookup find_cached(ByteView key, ByteView* value) = 0;
+    // Rows of kCurrent, as of the call or of a later cut.
+    // Requires: the keys rise.
+    // Errors:   kTooLarge: they have more than `bytes_max`. kCorruption, kIoError, kUnavailable.
+    virtual async::Task<Result<std::vector<std::optional<Bytes>>>> load(
+        const std::vector<Bytes>* keys, std::size_t bytes_max) = 0;
+    // For any thread; it may block. While add() runs, each table is as before or as after it, and
+    // one that the cut clears may be anything.
+    [[nodiscard]] virtual std::unique_ptr<View> view(Use use) = 0;
+
+    // Makes the cut durable as a whole. After a crash or a failure, all of it is there or nothing.
+    // Requires: no other is under way.
+    // Errors:   kDiskFull, kIoError, kCorruption; kUnavailable: they are closing. The same cut may
+    //           be added again.
+    virtual async::Task<Status> add(Cut cut) = 0;
+
+    // As those of Engine.
+    virtual async::Task<Status> verify() = 0;
+    virtual async::Task<Status> compact() = 0;
+    virtual void cancel_compaction() {}
+    virtual void tend() {}
+    [[nodiscard]] virtual EngineStatistics statistics() const = 0;
+
+    // Makes long calls end soon.
+    virtual void begin_closing() {}
+    // Suspends: until every view has ended.
+    virtual async::Task<Status> close() = 0;
+};
+
+}  // namespace kvstore::storage::sorted

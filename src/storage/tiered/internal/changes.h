@@ -1,0 +1,128 @@
+// What has changed in the tables since the last cut.
+//
+// Changes belong to a *period*, which ends with a commit and becomes a cut. One period is open, and
+// the one before it may be frozen while its cut is written. A change is noted in one of two ways:
+//
+//     listed   its key is listed once, however often it is written. The row is copied to the
+//              journal after the period has ended, or when it is about to be replaced then.
+//     copied   it goes to the journal at once. That costs more, and a view can be made of journals
+//              and files alone.
+//
+// An erasure always goes to the journal, unless its row was never anywhere but in memory.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+
+#include "storage/memory/table_set.h"
+#include "storage/sorted/sorted_files.h"
+#include "storage/tiered/internal/journal.h"
+#include "storage/tiered/internal/layers.h"
+
+namespace kvstore::storage::tiered {
+
+enum class Noting : std::uint8_t { kListed, kCopied };
+
+// Lifetime    Ends before the tables.
+// Runs on     The engine's core.
+// Invariants  an entry that bears a period's mark is in that period's list, and not in its journal
+//             a listed row is the last change of its key in its period
+//             kMeta is always listed
+class Changes {
+public:
+    Changes(memory::TableSet& tables, std::uint64_t hash_seed);
+
+    // ---- the open period ----
+
+    void note_put(Table table, const memory::MemoryTable::Written& written, Noting noting);
+    // Of a table that is not in memory.
+    void copy_put(Table table, ByteView key, ByteView head, ByteView tail);
+    // `erased`: the entry that memory held.
+    void note_erase(Table table, ByteView key, std::optional<memory::Entry> erased, Noting noting);
+    void note_clear(Table table);
+
+    // Remembers that a key which memory lacks does not exist, at least until the files say so too.
+    void note_absent(Table table, ByteView key);
+    [[nodiscard]] bool is_absent(Table table, ByteView key) const;
+    void forget_absent(Table table);
+    // The same for a key of kCurrent that the files lack. These may be forgotten at any time.
+    void note_not_found(ByteView key);
+    void forget_not_found(std::uint64_t above_bytes);
+    // Whether the files hold rows of the table that mean nothing any more.
+    [[nodiscard]] bool is_cleared(Table table) const;
+
+    // ---- cuts ----
+
+    // Requires: no batch is open, and no period is frozen.
+    void freeze();
+    [[nodiscard]] bool has_frozen() const { return frozen_ != nullptr; }
+    // Copies some listed rows of the frozen period. Returns: whether there are more.
+    bool gather_some();
+    // Requires: all are gathered.
+    [[nodiscard]] sorted::Cut frozen_cut();
+    // The files have it now.
+    void drop_frozen() { frozen_.reset(); }
+
+    // ---- readers ----
+
+    // Whether anything but kMeta was listed that the files lack.
+    [[nodiscard]] bool has_listed() const;
+    [[nodiscard]] bool has_listed_since_freeze() const { return open_->has_listed; }
+    // Requires: not has_listed().
+    [[nodiscard]] Layers layers(Table table);
+    // False: the files have this row of kCurrent. It is true of a few such rows too.
+    [[nodiscard]] bool may_be_changed(const memory::Entry& entry) const;
+
+    // ---- sizes; rows of kMeta do not count, since history passes through them ----
+
+    struct Sizes {
+        std::uint64_t changed = 0;  // what a cut would hold
+        std::uint64_t own = 0;      // memory beside the tables
+    };
+    [[nodiscard]] Sizes open_sizes() const { return sizes_of(*open_); }
+    [[nodiscard]] Sizes frozen_sizes() const { return has_frozen() ? sizes_of(*frozen_) : Sizes(); }
+    // By every put of the open period.
+    [[nodiscard]] std::uint64_t written_bytes() const { return open_->written_bytes; }
+
+private:
+    struct OfTable {
+        Journal journal;
+        std::deque<Bytes> list;    // chunks of keys, each behind its length
+        std::size_t gathered = 0;  // bytes of the first chunk
+        std::uint64_t list_bytes = 0;
+        std::uint64_t listed_row_bytes = 0;
+        std::shared_ptr<memory::MemoryTable> listed_in;  // once frozen, since it may be cleared
+        std::unique_ptr<memory::MemoryTable> absent;
+        bool is_cleared = false;
+    };
+    struct Period {
+        std::array<OfTable, kTableCount> tables;
+        std::unique_ptr<memory::MemoryTable> not_found;
+        std::uint8_t listed_mark = 0;
+        std::uint8_t number_marks = 0;
+        bool has_listed = false;
+        std::uint64_t written_bytes = 0;
+        Index applied;  // once frozen
+
+        [[nodiscard]] OfTable& of(Table table) { return tables[static_cast<std::size_t>(table)]; }
+    };
+
+    void open_period();
+    void add_key(std::unique_ptr<memory::MemoryTable>& keys, ByteView key);
+    void leave_list(Table table, const memory::Entry& entry);
+    bool gather_some(OfTable& changes) const;
+    [[nodiscard]] static Sizes sizes_of(const Period& period);
+
+    memory::TableSet& tables_;
+    std::uint64_t hash_seed_;
+    memory::EpochDomain absent_epochs_;  // never has a reader
+    std::uint64_t period_count_ = 0;
+    std::unique_ptr<Period> open_;
+    std::unique_ptr<Period> frozen_;
+};
+
+}  // namespace kvstore::storage::tiered

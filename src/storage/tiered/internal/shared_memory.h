@@ -1,0 +1,79 @@
+// One budget of memory for the engines of a node, and each engine's part in it.
+//
+// An engine may always hold half of an equal share. Beyond that it competes: it evicts when the
+// node is over the budget, and gives up a part of the excess now and then, also while it is idle.
+// Engines that never evict take what they need, and leave the others at least a quarter.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+
+#include "storage/engines.h"
+#include "storage/sorted/rocks_files.h"
+
+namespace kvstore::storage {
+
+// Runs on   Any core.
+class SharedMemory {
+public:
+    explicit SharedMemory(std::uint64_t bytes);
+
+    const std::uint64_t cache_bytes;
+    const std::uint64_t row_bytes_max;
+    const std::shared_ptr<sorted::BlockCache> cache;
+
+    std::atomic<std::uint64_t> evictable_bytes = 0;
+    std::atomic<std::uint64_t> kept_bytes = 0;  // of engines that never evict
+    std::atomic<std::uint64_t> changed_bytes = 0;
+    std::atomic<std::uint64_t> engine_count = 0;
+    std::atomic<std::uint64_t> evicting_count = 0;
+};
+
+namespace tiered {
+
+// Runs on   The core of its engine.
+class MemoryShare {
+public:
+    MemoryShare(std::shared_ptr<SharedMemory> memory, bool evicts);
+    MemoryShare(const MemoryShare&) = delete;
+    MemoryShare& operator=(const MemoryShare&) = delete;
+    ~MemoryShare() { leave(); }
+
+    // Cheap: other cores learn only of larger steps.
+    void report(std::uint64_t used_bytes, std::uint64_t changed_bytes);
+    // It counts for nothing from now on.
+    void leave();
+
+    // What this engine has to give up for the node to use at most `percent` of the budget.
+    [[nodiscard]] std::uint64_t excess(std::uint64_t percent) const;
+    // The part of that which falls to it by its size.
+    [[nodiscard]] std::uint64_t part_of_excess(std::uint64_t percent) const;
+    // The node uses less than half of the budget, or this engine less than half of what is its own.
+    [[nodiscard]] bool has_much_room() const;
+
+    // Whether the node's changed rows take more than the budget by `divisor`, and this engine has
+    // its part in that.
+    [[nodiscard]] bool has_changed_beyond(std::uint64_t divisor) const;
+
+    [[nodiscard]] std::uint64_t budget() const;
+    // For each of an engine's buffers, so that those of all engines stay small beside the budget.
+    [[nodiscard]] std::uint64_t buffer_bytes() const;
+    [[nodiscard]] bool evicts() const { return evicts_; }
+
+private:
+    [[nodiscard]] std::uint64_t total() const;
+    [[nodiscard]] std::uint64_t guaranteed() const;
+    void tell();
+
+    std::shared_ptr<SharedMemory> memory_;
+    bool evicts_;
+    bool has_left_ = false;
+    std::uint64_t used_ = 0;
+    std::uint64_t changed_ = 0;
+    std::uint64_t told_used_ = 0;
+    std::uint64_t told_changed_ = 0;
+};
+
+}  // namespace tiered
+}  // namespace kvstore::storage

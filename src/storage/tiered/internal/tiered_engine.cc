@@ -1,0 +1,268 @@
+// The engine's writes and upkeep.
+#include "storage/tiered/internal/tiered_engine.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/planted_bug.h"
+#include "storage/memory/memory_snapshot.h"
+#include "storage/off_core.h"
+#include "storage/view_source.h"
+
+namespace kvstore::storage::tiered {
+namespace {
+
+// Rows that are erased between two views, and that are checked in one turn.
+constexpr std::size_t kRowsPerStep = 512;
+
+// Files of a cleared table go with the next cut. From this size on, it begins at once.
+constexpr std::uint64_t kClearedBytesMin = 8U << 20U;
+
+}  // namespace
+
+TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions options)
+    : env_(env),
+      directory_(std::move(directory)),
+      options_(std::move(options)),
+      tables_(env.entropy.next()),
+      changes_(tables_, tables_.hash_seed()),
+      share_(options_.memory, options_.evicts),
+      residence_(env, {.tables = tables_, .changes = changes_, .share = share_}),
+      history_(env, *this, directory_, options_.history),
+      gate_(env.scheduler) {
+    history_.limit_memory(share_.buffer_bytes());
+}
+
+TieredEngine::~TieredEngine() = default;
+
+// ---- writes ----
+
+void TieredEngine::put(Table table, ByteView key, ByteView head, ByteView tail) {
+    if (is_cold(table)) {
+        tables_.open_batch();
+        changes_.copy_put(table, key, head, tail);
+        return;
+    }
+    const memory::MemoryTable::Written written = tables_.put(table, key, head, tail);
+    if (cutter_ != nullptr) {
+        changes_.note_put(table, written, noting(table));
+        residence_.note_put();
+    }
+}
+
+void TieredEngine::erase(Table table, ByteView key) {
+    if (is_cold(table)) {
+        tables_.open_batch();
+        changes_.note_erase(table, key, std::nullopt, Noting::kCopied);
+        return;
+    }
+    const std::optional<memory::Entry> erased = tables_.erase(table, key);
+    if (cutter_ == nullptr) {
+        return;
+    }
+    changes_.note_erase(table, key, erased, noting(table));
+    if (noting(table) == Noting::kCopied && !planted_bug(PlantedBug::kEngineForgetsErasures)) {
+        changes_.note_absent(table, key);
+    }
+}
+
+void TieredEngine::erase_range(Table table, ByteView from, ByteView to) {
+    if (!from.empty() || !to.empty() || table == Table::kMeta) {
+        erase_rows(table, Bytes(from), to);
+        return;
+    }
+    tables_.erase_range(table, {}, {});
+    if (cutter_ != nullptr) {
+        changes_.note_clear(table);
+        residence_.note_clear();
+        if (files_->statistics().disk_bytes > kClearedBytesMin) {
+            cutter_->request();
+        }
+    }
+}
+
+void TieredEngine::erase_rows(Table table, Bytes from, ByteView to) {
+    std::vector<Bytes> keys;
+    do {
+        keys.clear();
+        {
+            const std::unique_ptr<View> rows =
+                view_blocks() ? residence_.view(sorted::Use::kUsual, Residence::Pieces::kShown)
+                              : view();
+            blocking_read_count_ += view_blocks() ? 1U : 0U;
+            const std::unique_ptr<Cursor> cursor = rows->cursor(table);
+            for (cursor->seek(from); cursor->valid() && (to.empty() || cursor->key() < to) &&
+                                     keys.size() < kRowsPerStep;
+                 cursor->next()) {
+                keys.emplace_back(cursor->key());
+            }
+            if (failure_.ok()) {
+                failure_ = cursor->status();
+            }
+        }
+        for (const Bytes& key : keys) {
+            erase(table, key);
+            from = key;
+        }
+    } while (keys.size() == kRowsPerStep);
+}
+
+Status TieredEngine::commit(Index applied) {
+    KVSTORE_TRY_OK(failure_);
+    const bool has_changed = tables_.batch_is_open() || applied != tables_.applied();
+    tables_.commit(applied);
+    residence_.adjust();
+    Status room = keeper_->on_commit(has_changed);
+    if (residence_.stage() == Stage::kLeaving) {
+        adjust();
+    }
+    return room;
+}
+
+async::Task<Status> TieredEngine::commit_when_ready(Index applied) {
+    Status committed = commit(applied);
+    if (committed.code() == Code::kUnavailable || committed.code() == Code::kDiskFull) {
+        committed = co_await keeper_->wait_for_room();
+    }
+    co_return committed;
+}
+
+void TieredEngine::adjust() {
+    residence_.adjust();
+    if (residence_.stage() == Stage::kLeaving && changes_.has_listed_since_freeze()) {
+        cutter_->request();
+    }
+}
+
+void TieredEngine::hold_rows(bool are_held) {
+    residence_.hold(are_held);
+    if (!are_held) {
+        residence_.adjust_later();
+    }
+}
+
+// ---- durability ----
+
+void TieredEngine::store_history() {
+    history_.store();
+    tables_.commit(tables_.applied());
+}
+
+async::Task<Status> TieredEngine::persist() {
+    if (gate_.is_closing()) {
+        co_return engine_closing_status();
+    }
+    co_return co_await keeper_->persist();
+}
+
+void TieredEngine::tend() {
+    history_.limit_memory(share_.buffer_bytes());
+    if (cutter_ != nullptr && !gate_.is_closing()) {
+        residence_.tend();
+        adjust();
+        cutter_->tend();
+        files_->tend();
+    }
+}
+
+std::unique_ptr<SnapshotSource> TieredEngine::snapshot_source() {
+    KVSTORE_ASSERT(!gate_.is_closing());
+    KVSTORE_ASSERT(!tables_.batch_is_open());
+    store_history();
+    if (tables_.is_whole()) {
+        return std::make_unique<memory::MemorySnapshotSource>(&tables_, residence_.side_bytes());
+    }
+    return std::make_unique<ViewSource>(
+        residence_.view(sorted::Use::kOnce, Residence::Pieces::kShown),
+        tables_.applied(),
+        &env_.disk);
+}
+
+// ---- care ----
+
+async::Task<Status> TieredEngine::verify() {
+    const async::GateGuard inside(gate_);
+    for (std::size_t number = 0; number < kTableCount; ++number) {
+        for (std::optional<Bytes> from = Bytes(); from.has_value();) {
+            KVSTORE_CO_TRY(
+                from, tables_.rows(static_cast<Table>(number)).verify_some(*from, kRowsPerStep));
+            co_await async::next_turn(env_.scheduler);
+            if (gate_.is_closing()) {
+                co_return engine_closing_status();
+            }
+        }
+    }
+    co_return co_await keeper_->verify();
+}
+
+async::Task<Status> TieredEngine::compact() {
+    const async::GateGuard inside(gate_);
+    is_compaction_cancelled_ = false;
+    while (!gate_.is_closing() && !is_compaction_cancelled_ && tables_.compact_step()) {
+        co_await async::next_turn(env_.scheduler);
+    }
+    if (gate_.is_closing() || is_compaction_cancelled_) {
+        co_return Status(Code::kUnavailable, "the compaction was cancelled");
+    }
+    if (files_ == nullptr) {
+        co_return Status();
+    }
+    co_return co_await files_->compact();
+}
+
+void TieredEngine::cancel_compaction() {
+    is_compaction_cancelled_ = true;
+    if (files_ != nullptr) {
+        files_->cancel_compaction();
+    }
+}
+
+EngineStatistics TieredEngine::statistics() const {
+    EngineStatistics statistics = keeper_->statistics();
+    if (tables_.is_whole()) {
+        statistics.key_count = tables_.rows(Table::kCurrent).key_count();
+    }
+    // Not the changes that wait for a cut: deletes add to them, and a node that refuses writes
+    // when its memory is full has to find room after deletes.
+    statistics.memory_bytes +=
+        tables_.memory_bytes() + residence_.side_size() + history_.memory_bytes();
+    if (cutter_ != nullptr && cutter_->is_failing()) {
+        statistics.memory_bytes += changes_.open_sizes().own;  // nothing else may bound them
+    }
+    statistics.history_bytes = history_.size_bytes();
+    statistics.disk_bytes += statistics.history_bytes;
+    statistics.load_count = load_count_;
+    statistics.blocking_read_count = blocking_read_count_;
+    return statistics;
+}
+
+TableFill TieredEngine::fill() const {
+    if (options_.evicts) {
+        return {};
+    }
+    const auto of = [this](Table table) {
+        return tables_.rows(table).fill();
+    };
+    return {.records = std::max(of(Table::kCurrent), of(Table::kExpiry)),
+            .history = std::max(of(Table::kLog), of(Table::kIndex))};
+}
+
+async::Task<Status> TieredEngine::close() {
+    if (files_ != nullptr) {
+        files_->begin_closing();
+    }
+    co_await gate_.close();
+    if (keeper_ != nullptr) {
+        co_await keeper_->close();
+    }
+    co_await residence_.close();
+    co_await history_.close();
+    share_.leave();
+    if (files_ == nullptr) {
+        co_return Status();
+    }
+    co_return co_await files_->close();
+}
+
+}  // namespace kvstore::storage::tiered

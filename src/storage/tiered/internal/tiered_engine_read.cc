@@ -1,0 +1,201 @@
+// The engine's reads.
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/planted_bug.h"
+#include "storage/memory/memory_view.h"
+#include "storage/off_core.h"
+#include "storage/tiered/internal/tiered_engine.h"
+
+namespace kvstore::storage::tiered {
+namespace {
+
+// A row that is only read is not kept if it would take this part of the budget.
+constexpr std::uint64_t kKeptRowDivisor = 16;
+// How often prefetch() reads where cuts overtake it. Applying blocks on what is still missing.
+constexpr int kPrefetchTriesMax = 4;
+constexpr std::size_t kHintedAhead = 8;
+
+}  // namespace
+
+Lookup TieredEngine::find_in_memory(Table table, ByteView key, ByteView* value) {
+    if (tables_.find(table, key, value)) {
+        return Lookup::kFound;
+    }
+    const bool is_known = tables_.is_whole() || table == Table::kMeta ||
+                          (table == Table::kCurrent &&
+                           (changes_.is_cleared(table) || changes_.is_absent(table, key)));
+    return is_known ? Lookup::kAbsent : Lookup::kMustWait;
+}
+
+Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
+    Lookup found = find_in_memory(table, key, value);
+    if (found == Lookup::kMustWait && table == Table::kCurrent) [[unlikely]] {
+        if (holds_rows()) {
+            const Result<bool> read = find_blocking(table, key, value);
+            return !read.ok() ? found : (*read ? Lookup::kFound : Lookup::kAbsent);
+        }
+        found = files_->find_cached(key, value);
+        if (found == Lookup::kFound && value->size() < share_.budget() / kKeptRowDivisor) {
+            *value = residence_.bring(key, *value);
+            residence_.adjust_later();
+        }
+    }
+    return found;
+}
+
+// After a cut, a row that was read before it may have been changed, written and evicted again.
+bool TieredEngine::is_fresh(std::uint64_t epoch) const {
+    return epoch == residence_.epoch() || planted_bug(PlantedBug::kEngineKeepsStaleLoads);
+}
+
+async::Task<Result<std::optional<Bytes>>> TieredEngine::load(Table table, Bytes key) {
+    ByteView held;
+    if (const Lookup found = find_in_memory(table, key, &held); found != Lookup::kMustWait) {
+        co_return found == Lookup::kFound ? std::optional<Bytes>(held) : std::nullopt;
+    }
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside()) {
+        co_return engine_closing_status();
+    }
+    ++load_count_;
+    if (table != Table::kCurrent) {
+        co_return co_await load_through_view(table, std::move(key));
+    }
+    const std::uint64_t epoch = residence_.epoch();
+    std::vector<Bytes> keys;
+    keys.push_back(std::move(key));
+    KVSTORE_CO_TRY(auto values, co_await files_->load(&keys, SIZE_MAX));
+    std::optional<Bytes>& value = values.front();
+    if (value && value->size() < share_.budget() / kKeptRowDivisor && is_fresh(epoch) &&
+        find_in_memory(table, keys.front(), &held) == Lookup::kMustWait) {
+        residence_.bring(keys.front(), *value);
+        residence_.adjust_later();
+    }
+    co_return std::move(value);
+}
+
+async::Task<Result<std::optional<Bytes>>> TieredEngine::load_through_view(Table table, Bytes key) {
+    const std::unique_ptr<View> rows = view();
+    std::optional<Bytes> value;
+    Callback<Status()> work = [&rows, table, &key, &value]() -> Status {
+        ByteView stored;
+        KVSTORE_TRY(const bool found, rows->find(table, key, &stored));
+        value = found ? std::optional<Bytes>(stored) : std::nullopt;
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
+    co_return value;
+}
+
+// In order, and no key twice: RocksDB 7.8 answers a MultiGet with duplicates wrongly.
+std::vector<Bytes> TieredEngine::missing_among(const std::vector<Bytes>& keys) {
+    std::vector<Bytes> missing;
+    ByteView ignored;
+    for (std::size_t i = 0; i < keys.size() + kHintedAhead; ++i) {
+        if (i < keys.size()) {
+            tables_.hint(Table::kCurrent, keys[i]);
+        }
+        if (i >= kHintedAhead &&
+            find_in_memory(Table::kCurrent, keys[i - kHintedAhead], &ignored) ==
+                Lookup::kMustWait) {
+            missing.push_back(keys[i - kHintedAhead]);
+        }
+    }
+    std::ranges::sort(missing);
+    missing.erase(std::ranges::unique(missing).begin(), missing.end());
+    return missing;
+}
+
+async::Task<Status> TieredEngine::prefetch(std::vector<Bytes> keys, std::size_t bytes_max) {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside()) {
+        co_return engine_closing_status();
+    }
+    for (int tries = 0; tries < kPrefetchTriesMax && !tables_.is_whole(); ++tries) {
+        const std::vector<Bytes> missing = missing_among(keys);
+        if (missing.empty()) {
+            break;
+        }
+        load_count_ += missing.size();
+        const std::uint64_t epoch = residence_.epoch();
+        const std::uint64_t rounds = residence_.hand_rounds();
+        KVSTORE_CO_TRY(const auto values, co_await files_->load(&missing, bytes_max));
+        if (!is_fresh(epoch)) {
+            continue;
+        }
+        ByteView ignored;
+        for (std::size_t i = 0; i < missing.size(); ++i) {
+            if (find_in_memory(Table::kCurrent, missing[i], &ignored) != Lookup::kMustWait) {
+                continue;
+            }
+            if (values[i]) {
+                residence_.bring(missing[i], *values[i]);
+            } else {
+                changes_.note_not_found(missing[i]);
+            }
+        }
+        residence_.adjust_later();
+        // The rows that were in memory count as used, and stay until the hand has met them twice.
+        if (residence_.hand_rounds() == rounds) {
+            break;
+        }
+    }
+    co_return Status();
+}
+
+async::Task<Result<KeySlice>> TieredEngine::prefetch_range(Bytes from,
+                                                           Bytes to,
+                                                           SliceBounds bounds) {
+    if (tables_.is_whole()) {
+        co_return read_slice(*view(), from, to, bounds, /*values=*/nullptr);
+    }
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside()) {
+        co_return engine_closing_status();
+    }
+    const std::unique_ptr<View> rows =
+        residence_.view(sorted::Use::kOnce, Residence::Pieces::kLeftOut);
+    KeySlice slice;
+    std::vector<Bytes> values;
+    Callback<Status()> work = [&]() -> Status {
+        KVSTORE_TRY(slice, read_slice(*rows, from, to, bounds, &values));
+        return {};
+    };
+    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(work)));
+    ByteView ignored;
+    for (std::size_t i = 0; i < values.size(); ++i) {
+        if (find_in_memory(Table::kCurrent, slice.keys[i], &ignored) == Lookup::kMustWait) {
+            residence_.bring(slice.keys[i], values[i]);
+            ++load_count_;
+        }
+    }
+    co_return slice;
+}
+
+Result<bool> TieredEngine::find_blocking(Table table, ByteView key, ByteView* value) {
+    if (const Lookup found = find_in_memory(table, key, value); found != Lookup::kMustWait) {
+        return found == Lookup::kFound;
+    }
+    ++blocking_read_count_;
+    bool exists = false;
+    {
+        const std::unique_ptr<View> rows =
+            table == Table::kCurrent ? files_->view(sorted::Use::kUsual) : view();
+        KVSTORE_TRY(exists, rows->find(table, key, value));
+        found_ = exists ? Bytes(*value) : Bytes();
+    }
+    *value = found_;
+    residence_.note_blocking_read();
+    return exists;
+}
+
+std::unique_ptr<View> TieredEngine::view() {
+    if (tables_.is_whole()) {
+        return std::make_unique<memory::MemoryView>(&tables_);
+    }
+    return residence_.view(sorted::Use::kUsual, Residence::Pieces::kLeftOut);
+}
+
+}  // namespace kvstore::storage::tiered
