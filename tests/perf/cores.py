@@ -96,7 +96,7 @@ def main() -> int:
     parser.add_argument("--cores", type=int, default=2)
     parser.add_argument("--engine", default="memory", choices=["memory", "lsm"])
     parser.add_argument("--durability", default="memory", choices=["memory", "interval", "always"])
-    parser.add_argument("--placement", default="load", choices=["load", "spread"])
+    parser.add_argument("--placement", default="eager", choices=["eager", "load", "spread"])
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1, help="factor of the operations of a run")
     options = parser.parse_args()

@@ -28,13 +28,14 @@ class Sample:
 
 
 def measure(
-    server: Any, words: list[str], operations: int, clients: int = CLIENTS, pipeline: int = 1, size: int = 100
-) -> Sample:
+    server: Any, words: list[str], operations: int, clients: int = CLIENTS, pipeline: int = 1,
+    size: int = 100, keys: int = KEYS,
+) -> Sample:  # fmt: skip
     """One run of redis-benchmark."""
     before, ticks_before = server.cpu_seconds(), server.cpu_ticks()
     done = subprocess.run(
         ["redis-benchmark", "-p", str(server.port), "-c", str(clients), "-P", str(pipeline), "-d",
-         str(size), "-n", str(operations), "-r", str(KEYS), "--csv", *words],
+         str(size), "-n", str(operations), "-r", str(keys), "--csv", *words],
         capture_output=True, text=True, check=True,
     )  # fmt: skip
     spent = server.cpu_seconds() - before
@@ -47,7 +48,7 @@ def measure(
     )
 
 
-def median(samples):
+def median(samples: list[Sample]) -> Sample:
     fields = ("rate", "cpu", "kernel", "p50", "p99")
     return Sample(*(statistics.median(getattr(s, name) for s in samples) for name in fields))
 

@@ -13,6 +13,7 @@ import shutil
 import sys
 import tempfile
 
+import installed
 import redis_tables
 import sections
 
@@ -21,6 +22,9 @@ BINARY = os.environ.get("KVSTORE_BIN", str(ROOT / "bin/kvstore"))
 PAGE = ROOT / "docs/benchmarks.md"
 BEGIN, END = "<!-- measured: begin -->\n", "<!-- measured: end -->\n"
 SECTIONS = {
+    "installed": installed.beside_redis,
+    "engine": installed.engine_cost,
+    "limits": installed.limits,
     "redis": redis_tables.grid,
     "one-client": redis_tables.one_client,
     "many-keys": redis_tables.many_keys,
@@ -37,10 +41,11 @@ def arguments(words=None):
     parser.add_argument("--only", default=",".join(SECTIONS), help="sections, of " + ", ".join(SECTIONS))
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=None, help="factor of the operations of a run")
-    parser.add_argument("--engines", default="memory,lsm")
+    parser.add_argument("--engines", default="memory")
     parser.add_argument("--durabilities", default="memory,interval,always")
     parser.add_argument("--memory-keys", type=int, default=1_000_000)
     parser.add_argument("--recovery-keys", type=int, default=None, help="[1,000,000; --full: 10,000,000]")
+    parser.add_argument("--baseline", help="the first release's program, as the memory engine of the section engine")
     parser.add_argument("--write", action="store_true", help="put the tables into docs/benchmarks.md")
     options = parser.parse_args(words)
     options.only = options.only.split(",")
@@ -52,6 +57,8 @@ def arguments(words=None):
     options.scale = options.scale or (3 if options.full else 1)
     options.recovery_keys = options.recovery_keys or (10_000_000 if options.full else 1_000_000)
     options.binary = BINARY
+    options.baseline_name = "the first release" if options.baseline else "this version"
+    options.baseline = options.baseline or BINARY
     return options
 
 

@@ -6,6 +6,7 @@ import shutil
 import statistics
 import subprocess
 import time
+from typing import Any
 import urllib.request
 
 from servers import Nginx, Ours, Redis
@@ -68,7 +69,7 @@ def wrk(server, seconds):
 # ---- memory and recovery ----
 
 
-def load_keys(server, count):
+def load_keys(server: Any, count: int) -> None:
     """Sets `count` keys of 16 bytes to 100-byte values through redis-cli --pipe."""
     pipe = subprocess.Popen(
         ["redis-cli", "-p", str(server.port), "--pipe"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL
@@ -143,7 +144,7 @@ def recovery(options, folder):
             shutil.rmtree(place, ignore_errors=True)
 
 
-def save(server):
+def save(server: Any) -> None:
     if isinstance(server, Redis):
         subprocess.run(["redis-cli", "-p", str(server.port), "SAVE"], capture_output=True, check=True)
         return

@@ -55,7 +55,7 @@ class Measured:
         fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
         return int(fields[11]) / TICKS, int(fields[12]) / TICKS
 
-    def rss_bytes(self):
+    def rss_bytes(self) -> int:
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
         return int(re.search(r"VmRSS:\s+(\d+)", status)[1]) * 1024
 
@@ -71,15 +71,15 @@ class Measured:
             self.process.wait()
 
 
-class Ours(Measured):
-    def __init__(self, binary: str, folder: pathlib.Path, engine: str, durability: str) -> None:
+class Installed(Measured):
+    """Ours, with no setting but `flags`."""
+
+    def __init__(self, binary: str, folder: pathlib.Path, *flags: str) -> None:
         any_port = "127.0.0.1:0"
         self.data = pathlib.Path(folder) / "data"
         super().__init__(
             [binary, "server", "--data-dir", self.data, "--http-addr", any_port,
-             "--grpc-addr", any_port, "--resp-addr", any_port, "--peer-addr", any_port,
-             "--default-engine", engine, "--durability", durability, "--default-history", "0",
-             "--log-level", "warning", "--cores", "1"],
+             "--grpc-addr", any_port, "--resp-addr", any_port, "--peer-addr", any_port, *flags],
             folder,
         )  # fmt: skip
 
@@ -90,6 +90,21 @@ class Ours(Measured):
         self.http_port = int(re.search(r"^  http +http://[^:]+:(\d+)", text, re.MULTILINE)[1])
         self.port = int(re.search(r"^  redis +\S*?:(\d+)\b", text, re.MULTILINE)[1])
         return self
+
+
+def has_cores(binary: str) -> bool:
+    """The first release has one core, and no flag for it."""
+    return "--cores" in subprocess.run([binary, "server", "--help"], capture_output=True, text=True, check=True).stdout
+
+
+class Ours(Installed):
+    """Tuned to do what Redis does: no history, and one core."""
+
+    def __init__(self, binary: str, folder: pathlib.Path, engine: str, durability: str) -> None:
+        super().__init__(
+            binary, folder, "--default-engine", engine, "--durability", durability, "--default-history", "0",
+            "--log-level", "warning", *(["--cores", "1"] if has_cores(binary) else []),
+        )  # fmt: skip
 
 
 class Redis(Measured):

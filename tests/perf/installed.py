@@ -1,0 +1,197 @@
+"""The server as it is installed: no flag but its ports and its folder."""
+
+import argparse
+import contextlib
+import pathlib
+import shutil
+import statistics
+import subprocess
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from redis_tables import CLIENTS, KEYS, OPERATIONS, Sample, measure, median
+from sections import load_keys, save
+from servers import Installed, Ours, Redis
+
+# Least operations for each CPU second, as a ratio to Redis with a synced file.
+TARGETS = {"set": {1: 1.2, 16: 1.5, 64: 2.0}, "get": {1: 1.2, 16: 2.3, 64: 3.5}}
+LARGE_KEYS = 3_000_000
+ROW_BYTES = 150  # in memory, for a key of 16 bytes with a value of 100
+LEVEL_SECONDS = 1.5  # a new shard rises to the level of its node within a second
+
+
+@contextlib.contextmanager
+def running(*servers: Any) -> Iterator[tuple[Any, ...]]:
+    try:
+        for server in servers:
+            server.start()
+        time.sleep(LEVEL_SECONDS)
+        yield servers
+    finally:
+        for server in servers:
+            server.stop()
+            shutil.rmtree(server.folder, ignore_errors=True)
+
+
+def settle(server: Any) -> float:
+    """Waits until its background work has ended. Returns: the CPU seconds of that."""
+    began = last = server.cpu_seconds()
+    while True:
+        time.sleep(0.1)
+        now = server.cpu_seconds()
+        if now - last < 0.005:
+            return float(now - began)
+        last = now
+
+
+def in_turn(count: int, servers: tuple[Any, ...], words: list[str], operations: int, **how: int) -> list[Sample]:
+    """One sample for each server. Work that a run leaves behind counts, and CPU is the mean, since cuts are rare."""
+    samples: list[list[Sample]] = [[] for _ in servers]
+    for _ in range(count):
+        for server, into in zip(servers, samples, strict=True):
+            into.append(measure(server, words, operations, **how))
+            into[-1].cpu += settle(server) / operations * 1e6
+    middles = [median(taken) for taken in samples]
+    for middle, taken in zip(middles, samples, strict=True):
+        middle.cpu = statistics.mean(sample.cpu for sample in taken)
+    return middles
+
+
+def verdict(is_met: bool) -> str:
+    return "met" if is_met else "missed"
+
+
+def beside_redis(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield (
+        f"As installed (synced before each answer, ten minutes of history), {CLIENTS} connections, {KEYS:,} keys, "
+        f"100-byte values, {options.rounds} rounds:"
+    )
+    yield ""
+    yield (
+        "| op | pipeline | k/s | synced Redis k/s | p99 ms | synced Redis | CPU µs | in the kernel | synced Redis "
+        "| ratio | target | Redis without a file | ratio |"
+    )
+    yield "|---" * 13 + "|"
+    ours = Installed(options.binary, folder / "ours")
+    with running(ours, Redis(folder / "synced", "always"), Redis(folder / "plain", "memory")) as servers:
+        in_turn(1, servers, ["-t", "set"], KEYS * 4, pipeline=16)
+        for command, targets in TARGETS.items():
+            for pipeline, least in targets.items():
+                operations = int(2 * OPERATIONS[pipeline] * options.scale)
+                own, synced, plain = in_turn(options.rounds, servers, ["-t", command], operations, pipeline=pipeline)
+                ratio = synced.cpu / own.cpu
+                yield (
+                    f"| {command.upper()} | {pipeline} | {own.rate / 1e3:.0f} | {synced.rate / 1e3:.0f} "
+                    f"| {own.p99:.1f} | {synced.p99:.1f} | {own.cpu:.2f} | {own.kernel:.2f} | {synced.cpu:.2f} "
+                    f"| **{ratio:.2f}** | {least}: {verdict(ratio >= least)} | {plain.cpu:.2f} "
+                    f"| {plain.cpu / own.cpu:.2f} |"
+                )
+
+
+def bounded(ratio: float, most: float | None) -> str:
+    return f"{ratio:.2f}" + (f" (≤ {most}: {verdict(ratio <= most)})" if most else "")
+
+
+def engine_cost(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield (
+        "What the default engine with its history costs, in CPU µs at pipeline 16 and as a multiple of three peers. "
+        f"The first is {options.baseline_name} with the memory engine, no history and one core, synced:"
+    )
+    yield ""
+    yield "| op | keys | bytes | CPU µs | of the memory engine | of Redis without a file | of synced Redis |"
+    yield "|---" * 7 + "|"
+    scan = ["SCAN", "0", "COUNT", "100"]
+    loads: dict[tuple[int, int], list[tuple[str, tuple[float | None, ...]]]] = {
+        (KEYS, 100): [("SET", (1.3, 1.5, 1.0)), ("GET", (1.05, 0.9, None)), ("SCAN of 100", (1.1, None, None))],
+        (LARGE_KEYS, 100): [("SET", (1.6, 2.1, None))],
+        (KEYS, 1024): [("SET", (1.5, None, None))],
+    }
+    for (keys, size), rows in loads.items():
+        with running(
+            Installed(options.binary, folder / "ours"), Ours(options.baseline, folder / "memory", "memory", "always"),
+            Redis(folder / "plain", "memory"), Redis(folder / "synced", "always"),
+        ) as servers:  # fmt: skip
+            for server in servers:
+                load_keys(server, keys)
+                settle(server)
+            for name, limits in rows:
+                words, operations = (scan, 100_000) if " " in name else (["-t", name.lower()], 1_000_000)
+                operations = int(operations * options.scale) // (1 if size == 100 else 3)
+                own, *peers = in_turn(options.rounds, servers, words, operations, pipeline=16, size=size, keys=keys)
+                cells = (bounded(own.cpu / peer.cpu, most) for peer, most in zip(peers, limits, strict=True))
+                yield f"| {name} | {keys:,} | {size} | {own.cpu:.2f} | " + " | ".join(cells) + " |"
+
+
+def at_most(name: str, value: float, most: float, unit: str) -> str:
+    return f"| {name} | {value:.2f} {unit} | ≤ {most}: {verdict(value <= most)} |"
+
+
+def loop_seconds(server: Any) -> float:
+    """Of the main thread, where the shard of `default` lives."""
+    pid = server.process.pid
+    return int(pathlib.Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e9
+
+
+def beyond_memory(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    budget = LARGE_KEYS * ROW_BYTES // 4
+    operations = int(500_000 * options.scale)
+    small = Installed(options.binary, folder / "small", "--lsm-memory-bytes", str(budget))
+    with running(small, Installed(options.binary, folder / "whole")) as servers:
+        for server in servers:
+            load_keys(server, LARGE_KEYS)
+            settle(server)
+        before = loop_seconds(small)
+        (cold,) = in_turn(options.rounds, (small,), ["-t", "set"], operations, pipeline=16, keys=LARGE_KEYS)
+        core = (loop_seconds(small) - before) / (options.rounds * operations) * 1e6
+        yield at_most(f"SET of any of {LARGE_KEYS:,} keys, four times the budget, CPU", cold.cpu, 18, "µs")
+        yield at_most("of that on the shard's core", core, 5, "µs")
+        (read,) = in_turn(1, (small,), ["-t", "get"], operations // 2, pipeline=16, keys=LARGE_KEYS)
+        yield f"| GET of any of them, CPU | {read.cpu:.2f} µs | |"
+        hot = {"pipeline": 16, "keys": LARGE_KEYS // 10}
+        in_turn(2, servers, ["-t", "get"], LARGE_KEYS // 2, **hot)
+        evicting, whole = in_turn(2 * options.rounds, servers, ["-t", "get"], 2 * operations, **hot)
+        yield at_most("GET of the hot tenth, beside a shard that fits", evicting.cpu / whole.cpu, 1.1, "times")
+        yield f"| resident memory at a budget of {budget >> 20} MiB | {small.rss_bytes() >> 20} MiB | |"
+
+
+def restart_seconds(server: Any, keys: int, after: float) -> float:
+    writer = subprocess.Popen(
+        ["redis-benchmark", "-p", str(server.port), "-t", "set", "-P", "64", "-d", "100", "-r", str(keys),
+         "-n", "100000000"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+    )  # fmt: skip
+    time.sleep(after)
+    server.stop()
+    writer.kill()
+    writer.wait()
+    began = time.monotonic()
+    server.start()
+    return time.monotonic() - began
+
+
+def sudden_events(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    for keys in (KEYS, LARGE_KEYS):
+        with running(Installed(options.binary, folder / "killed")) as (server,):
+            load_keys(server, keys)
+            longest = max(restart_seconds(server, keys, 6 + 0.7 * i) for i in range(options.rounds))
+            yield at_most(f"from a kill at full speed to serving, {keys:,} keys, the longest", longest, 3, "s")
+    with running(Installed(options.binary, folder / "flushed")) as (server,):
+        load_keys(server, 1_000_000)
+        save(server)
+        settle(server)
+        before = peak = server.rss_bytes()
+        took = measure(server, ["FLUSHDB"], 1, clients=1).p99
+        for _ in range(100):
+            time.sleep(0.05)
+            peak = max(peak, server.rss_bytes())
+        yield at_most("FLUSHDB of a million keys with history", took, 10, "ms")
+        yield at_most("more resident memory in the five seconds after it", (peak - before) / 2**20, 32, "MiB")
+
+
+def limits(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield "More data than memory, kills and FLUSHDB, as installed but for the budget:"
+    yield ""
+    yield "| what | measured | target |"
+    yield "|---|---|---|"
+    yield from beyond_memory(options, folder)
+    yield from sudden_events(options, folder)
