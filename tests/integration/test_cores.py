@@ -132,8 +132,8 @@ class Load(ServerTestCase):
                     client.send_raw(encode_command("LCS", "a", "b", "LEN"))
                 self.assertEqual([client.read() for client in busy], [0] * len(busy))
 
+            self.assertEqual({client("PING") for client in clients}, {"PONG"})  # so all are accepted
             self.assertIn(b"connected_clients:%d\r" % len(clients), busy[0]("INFO", "clients"))
-            self.assertEqual({client("PING") for client in clients}, {"PONG"})
         self.assertEqual(len(metric(server, "kvstore_core_busy_seconds_total")), 2)
 
     def test_stress_shares_its_operations_among_cores(self):

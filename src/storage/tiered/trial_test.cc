@@ -15,7 +15,8 @@
 namespace kvstore::storage::tiered {
 namespace {
 
-// KVSTORE_ENGINE_TRIALS=5000 makes a longer run, and KVSTORE_SEED begins elsewhere.
+// KVSTORE_ENGINE_TRIALS=250 makes a longer run, and KVSTORE_SEED begins elsewhere. A crashed life
+// keeps its memory, so thousands need several runs.
 std::uint64_t number_from(const char* variable, std::uint64_t usual) {
     const char* const text = std::getenv(variable);  // NOLINT(concurrency-mt-unsafe): no writer
     return text != nullptr ? std::strtoull(text, nullptr, 10) : usual;
