@@ -31,6 +31,7 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "engine-evicts-changed-rows",
     "engine-forgets-erasures",
     "engine-keeps-stale-loads",
+    "engine-hides-passing-writes",
     "engine-takes-evicted-for-absent",
     "memory-snapshot-misses-preimage",
     "memory-forgets-applied-index",

@@ -43,6 +43,7 @@ enum class PlantedBug : std::uint8_t {
     kEngineEvictsChangedRows,       // rows leave memory before the files have them
     kEngineForgetsErasures,         // an erased row is read from the files until the next cut
     kEngineKeepsStaleLoads,         // a row that was read before a cut is kept after it
+    kEngineHidesPassingWrites,      // a write passes by an older row or erasure in memory
     kEngineTakesEvictedForAbsent,   // by a reader on another core
     kMemorySnapshotMissesPreimage,  // writes during a snapshot show up in it
     kMemoryForgetsAppliedIndex,     // opens a snapshot and applies the whole log again

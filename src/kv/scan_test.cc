@@ -62,6 +62,46 @@ TEST_F(KvScan, GivesARangeInOrderWithItsValues) {
     EXPECT_EQ(keys({.from = "c", .to = "a"}), "");
 }
 
+struct Counted {
+    std::optional<std::uint64_t> at_once;
+    std::uint64_t awaited = 0;
+};
+
+// Counts in the first turn in which the last key is gone.
+async::Task<Counted> count_in_a_delete(Kv* kv, Bytes last_key) {
+    const KeyspaceHandle keyspace = kv->default_keyspace();
+    async::Gate gate(kv->env().scheduler);
+    const auto erase = [](Kv* in) -> async::Task<void> {
+        static_cast<void>(co_await in->delete_range({}, in->default_keyspace(), "k", ""));
+    };
+    gate.spawn(erase(kv));
+    for (mvcc::Record record; kv->find(*keyspace, last_key, &record) == storage::Lookup::kFound;) {
+        co_await kv->env().clock.sleep(std::chrono::microseconds(1));
+    }
+    EXPECT_TRUE(keyspace->group().facts().is_in_command);
+    const auto at_once = Kv::find_key_count(*keyspace, Kv::Counter::kCommand);
+    const auto awaited = co_await kv->count_keys({}, keyspace);
+    co_await gate.close();
+    co_return Counted{.at_once = at_once, .awaited = *awaited};
+}
+
+TEST_F(KvScan, CountsNoKeyThatALongDeleteHidesAlready) {
+    std::vector<Bytes> names{"a"};
+    for (int i = 10'000; i < 30'000; ++i) {
+        names.push_back("k" + std::to_string(i));
+    }
+    mvcc::Command command;
+    for (const Bytes& name : names) {
+        command.operations.push_back(put_of(name, "v"));
+    }
+    ASSERT_TRUE(execute(command).ok());
+
+    const Counted counted = run(count_in_a_delete(kv_.get(), names.back()));
+
+    EXPECT_EQ(counted.at_once.value_or(1), 1U);
+    EXPECT_EQ(counted.awaited, 1U);
+}
+
 TEST_F(KvScan, GivesAPrefixAlsoOfBytesThatAreAllOnes) {
     put_all({"user:1", "user:2", "user;", "user"});
     const Bytes ones("\xff\xff", 2);

@@ -369,6 +369,24 @@ TEST_F(FiledHistoryOfTenKeys, ADiskThatRefusesWritesForAWhileCostsNothing) {
     EXPECT_EQ(read_all(), 1U);
 }
 
+TEST(FiledPast, AStartLeavesTheLastFreeSpaceToTheLog) {
+    constexpr std::uint64_t kFileBytes = 4U << 20U;
+    FiledShard filed(1, kFileBytes);
+    filed.rise();
+    const auto space = [&filed] {
+        return filed.wait(filed.host.env().disk.space()).value();
+    };
+    filed.host.disk_faults().capacity = space().total - space().available + (kFileBytes / 4);
+
+    filed.put("a", Bytes(kFileBytes / 8, 'v'));
+    filed.settle();
+    EXPECT_EQ(space().available, kFileBytes / 4);
+
+    filed.engine->changes()->tend();
+    filed.settle();
+    EXPECT_LE(space().available, kFileBytes / 8);
+}
+
 TEST_F(FiledHistoryOfTenKeys, CompactionOfEverythingRemovesEveryFileAndRow) {
     ASSERT_EQ(read_all(), 1U);
 

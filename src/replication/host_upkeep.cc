@@ -211,11 +211,11 @@ async::Task<void> NodeHost::release_loop() {
         count_damaged();
         const auto space = co_await env_.disk.space();
         shared_.free_bytes = space.ok() ? space->available : UINT64_MAX;
-        history.keep(tend_histories(), space.ok() ? *space : env::DiskSpace());
+        history.keep(tend_replicas(), space.ok() ? *space : env::DiskSpace());
     }
 }
 
-std::vector<storage::ChangeLog*> NodeHost::tend_histories() {
+std::vector<storage::ChangeLog*> NodeHost::tend_replicas() {
     std::vector<storage::ChangeLog*> logs;
     for (auto& [id, replica] : replicas_) {
         if (storage::ChangeLog* const log = replica.group->tend()) {

@@ -207,7 +207,8 @@ private:
     async::Task<void> release_loop();
     async::Task<void> digest_loop();
     void count_damaged();
-    std::vector<storage::ChangeLog*> tend_histories();
+    // Returns: their files of history.
+    std::vector<storage::ChangeLog*> tend_replicas();
     async::Task<void> shorten_log();
     async::Task<void> free_log_of(ShardId shard, bool is_very_long);
     async::Task<Status> forget_fenced(ShardId shard);

@@ -112,6 +112,12 @@ Status set_size(Integer& to, std::string_view text, std::uint64_t low, std::uint
     return {};
 }
 
+// Zero stands for a default.
+template <typename Integer>
+Status set_size_or_zero(Integer& to, std::string_view text, std::uint64_t low, std::uint64_t high) {
+    return set_size(to, text, parse_size(text) == 0U ? 0 : low, high);
+}
+
 template <typename Integer>
 Status set_count(Integer& to, std::string_view text, std::uint64_t low, std::uint64_t high) {
     const auto parsed = parse_uint64(text);
@@ -415,7 +421,7 @@ const std::array kSettings{
             }},
     Setting{"history_bytes_max",
             "disk space for old revisions; 0: a tenth of the volume",
-            [](C& c, T t) { return set_size(c.history_bytes_max, t, 0, 1024 * kTiB); },
+            [](C& c, T t) { return set_size_or_zero(c.history_bytes_max, t, kMiB, 1024 * kTiB); },
             [](const C& c) {
                 return std::to_string(c.history_bytes_max);
             }},
@@ -462,9 +468,7 @@ const std::array kSettings{
             }},
     Setting{"limits.client_bytes_max",
             "requests and replies of all clients; 0: 1/4 of the memory, up to 2GiB",
-            [](C& c, T t) {
-                return set_size(c.client_bytes_max, t, parse_size(t) == 0U ? 0 : 16 * kMiB, kTiB);
-            },
+            [](C& c, T t) { return set_size_or_zero(c.client_bytes_max, t, 16 * kMiB, kTiB); },
             [](const C& c) {
                 return std::to_string(c.client_bytes_max);
             }},
@@ -488,7 +492,7 @@ const std::array kSettings{
             }},
     Setting{"lsm.memory_bytes",
             "memory for rows; lsm keyspaces evict above it (0: half of all memory)",
-            [](C& c, T t) { return set_size(c.lsm_memory_bytes, t, t == "0" ? 0 : kMiB, kTiB); },
+            [](C& c, T t) { return set_size_or_zero(c.lsm_memory_bytes, t, kMiB, kTiB); },
             [](const C& c) {
                 return std::to_string(c.lsm_memory_bytes);
             }},

@@ -168,6 +168,7 @@ TEST_F(Configuration, RefusesValuesThatMakeNoSenseAndKeepsTheOldOne) {
         {"limits.key_bytes_max", "0"},
         {"limits.key_bytes_max", "255"},
         {"limits.value_bytes_max", "1023"},
+        {"history_bytes_max", "1"},
         {"limits.key_bytes_max", "1MiB"},
         {"limits.value_bytes_max", "25MiB"},
         {"limits.batch_items_max", "0"},

@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "async/task.h"
@@ -156,6 +157,11 @@ struct TableFill {
     double history = 0;  // kLog, kIndex
 };
 
+// Whether a commit only asks to wait, and has lost nothing.
+[[nodiscard]] inline bool lacks_room(const Status& committed) {
+    return committed.code() == Code::kUnavailable || committed.code() == Code::kDiskFull;
+}
+
 // Lifetime  Owned by its shard replica. close() before destruction.
 // Runs on   One core, but for what says otherwise.
 // Never     Serves bytes that failed their checksum.
@@ -189,6 +195,10 @@ public:
     // Errors: kTooLarge: those on the disk have more than `bytes_max`; none was brought.
     //         kCorruption, kIoError.
     virtual async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) = 0;
+    // The same for records that are about to be replaced, and that nobody may read for long.
+    virtual async::Task<Status> prefetch_to_write(std::vector<Bytes> keys, std::size_t bytes_max) {
+        return prefetch(std::move(keys), bytes_max);
+    }
 
     // The first keys of a range of kCurrent, as in erase_range(), with their records brought as by
     // prefetch(). There is at least one, unless the range is empty.

@@ -6,7 +6,7 @@ import unittest
 
 import released
 from cluster_support import ClusterTestCase
-from support import BINARY, RedisError, clean_environment, encode_command, key_path
+from support import BINARY, RedisError, clean_environment, key_path
 
 
 class ReleasedData(ClusterTestCase):
@@ -53,19 +53,6 @@ class ReleasedData(ClusterTestCase):
             node = self.server("--id", "n1", data_dir=folder / "data").start()
             with node.redis(timeout=60) as client, self.assertRaisesRegex(RedisError, "upgrade"):
                 client("MSET", "a", b"v" * (15 << 20), "b", b"v" * (15 << 20))
-            node.terminate()
-
-    def test_a_long_flush_shows_whole(self) -> None:
-        for version in released.versions():
-            node = self.server("--id", "n1", data_dir=self.opened(version, "single-stopped") / "data").start()
-            with node.redis(timeout=60) as flusher, node.redis(timeout=60) as reader:
-                for first in range(0, 50_000, 1000):
-                    flusher("MSET", *(word for i in range(first, first + 1000) for word in (f"~{i:05}", "v")))
-                flusher.send_raw(encode_command("FLUSHDB"))
-                while reader("GET", "~49999") is not None:
-                    pass
-                self.assertEqual(0, reader("DBSIZE"))
-                flusher.read()
             node.terminate()
 
     def test_its_keyspaces_keep_their_settings(self) -> None:

@@ -127,6 +127,36 @@ class BeyondMemory(ServerTestCase):
             trial.check(self, server.restart_after_kill())
             server.kill()
 
+    def test_a_small_shard_keeps_few_files_and_frees_what_was_deleted(self) -> None:
+        server = self.started("--default-history", "0")
+
+        def shrinks_to(count: int, size: int) -> bool:
+            for _ in range(200):
+                with contextlib.suppress(FileNotFoundError):
+                    sizes = [file.stat().st_size for file in server.data_dir.glob("shards/16/engine/*.sst")]
+                    if len(sizes) <= count and sum(sizes) <= size:
+                        return True
+                time.sleep(0.1)
+            return False
+
+        with server.redis() as client:
+            for number in range(12):
+                client.pipeline([("SET", "a", number), ("SAVE",)])
+            self.assertTrue(shrinks_to(4, 100_000))
+            server.http("POST", "/v1/admin/compact")
+            client.pipeline([*(("SET", key, os.urandom(1000)) for key in range(5000)), ("SAVE",)])
+            client.pipeline([("DEL", *range(5000)), ("SAVE",)])
+            self.assertTrue(shrinks_to(4, 100_000))
+
+    def test_a_command_that_reads_many_cold_keys_and_writes_none_keeps_the_cache(self) -> None:
+        server = self.started("--lsm-memory-bytes", "8MiB", "--default-history", "0")
+        with server.redis() as client:
+            load(client, 20_000, 1500)
+            client("SAVE")
+            self.assertEqual(client("MSETNX", *(word for i in range(20_000) for word in (f"key{i:07}", ""))), 0)
+        time.sleep(1.5)  # rows are trimmed once a second
+        self.assertGreater(server.http("GET", "/v1/status").json()["shards"][-1]["memory_bytes"], 4 << 20)
+
     def test_thirty_times_the_budget_is_written_and_read_in_little_memory(self) -> None:
         server = self.started(*SMALL, "--default-history", "0")
         with server.redis() as client:

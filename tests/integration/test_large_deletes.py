@@ -74,9 +74,11 @@ class LargeDeletes(ClusterTestCase):
             client("SAVE")
         loaded = cpu_seconds(node)
         self.assertEqual(node.http("PATCH", "/v1/keyspaces/default", {"history": "1s"}).status, 200)
-        self.eventually(lambda: node.http("GET", "/v1/keys/key1?revision=1").status != 200)
+        # Not by reading the past, which costs more than the removal that is measured.
+        self.eventually(lambda: node.http("GET", "/v1/status").json()["shards"][-1]["compacted_revision"] > 1)
         time.sleep(2)
         self.assertLess(cpu_seconds(node) - loaded, (loaded - began) / 2)
+        self.assertEqual(node.http("GET", "/v1/keys/key1?revision=1").status, 410)
 
 
 if __name__ == "__main__":

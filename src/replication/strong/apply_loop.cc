@@ -112,7 +112,7 @@ void ApplyLoop::read_ahead(const RaftLog& log, Index after) {
 // A failure shows again when the entries are applied.
 async::Task<void> ApplyLoop::fetch_ahead(Index first, std::vector<Bytes> keys) {
     const auto noted = read_ahead_.insert(first);
-    (void)co_await engine_->prefetch(std::move(keys), kPrefetchBytesMax / kReadsAheadMax);
+    (void)co_await engine_->prefetch_to_write(std::move(keys), kPrefetchBytesMax / kReadsAheadMax);
     read_ahead_.erase(noted);
     has_read_.set();
 }
@@ -135,7 +135,7 @@ async::Task<Status> ApplyLoop::prefetch_and_apply(std::size_t* count_max) {
     }
     // One command is applied whole, whatever it reads.
     const std::size_t bytes_max = count > 1 ? kPrefetchBytesMax : SIZE_MAX;
-    const Status fetched = co_await engine_->prefetch(std::move(keys), bytes_max);
+    const Status fetched = co_await engine_->prefetch_to_write(std::move(keys), bytes_max);
     if (fetched.code() == Code::kTooLarge && count > 1) {
         *count_max = std::max<std::size_t>(count / 4, 1);
         co_return Status();
@@ -272,7 +272,7 @@ Status ApplyLoop::replay(const raft::Entry& entry) {
     if (!is_in_command() && (++replayed_ % kBatchCommandsMax == 0 || shard_->is_batch_full())) {
         Status committed = shard_->finish_batch();
         // An engine that is behind or has no room is asked again.
-        if (committed.code() != Code::kUnavailable && committed.code() != Code::kDiskFull) {
+        if (!storage::lacks_room(committed)) {
             return committed;
         }
     }
@@ -344,7 +344,7 @@ void ApplyLoop::run_at_turn_end() {
     if (committed.ok()) {
         return;
     }
-    if (committed.code() != Code::kUnavailable && committed.code() != Code::kDiskFull) {
+    if (!storage::lacks_room(committed)) {
         fail(committed);
         return;
     }

@@ -730,8 +730,7 @@ async::Task<Status> RaftGroup::persist() {
         co_return Status();  // a new replica holds no write yet, and begin() uses its engine
     }
     const Status committed = shard_->finish_batch();
-    if (!committed.ok() && committed.code() != Code::kDiskFull &&
-        committed.code() != Code::kUnavailable) {
+    if (!committed.ok() && !storage::lacks_room(committed)) {
         quarantine(committed);
         co_return committed;
     }

@@ -14,8 +14,7 @@ Result<std::unique_ptr<storage::SnapshotSource>> RaftGroup::snapshot_source() {
         return Status(Code::kUnavailable, "the replica can give no snapshot now");
     }
     const Status committed = shard_->finish_batch();
-    if (!committed.ok() && committed.code() != Code::kUnavailable &&
-        committed.code() != Code::kDiskFull) {
+    if (!committed.ok() && !storage::lacks_room(committed)) {
         quarantine(committed);
         return Status(Code::kUnavailable, std::string(committed.message()));
     }

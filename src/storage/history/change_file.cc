@@ -111,7 +111,7 @@ async::Task<Status> visit_spans(env::Env* env,
             co_return visited.with_context(file->path);
         }
         if (next < spans.size()) {
-            co_await async::yield(env->scheduler);
+            co_await async::next_turn(env->scheduler);
         }
     }
     co_return Status();

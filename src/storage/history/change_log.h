@@ -190,6 +190,7 @@ private:
     bool has_directory_ = false;    // durably
     bool is_writing_ = false;
     bool is_flush_due_ = false;
+    bool is_starting_ = true;       // until the first tend()
     bool is_failing_ = false;       // the last round of writes failed
     std::uint64_t tended_end_ = 0;  // the number behind the last piece, at the last tend()
     async::Event progress_;         // of the writes

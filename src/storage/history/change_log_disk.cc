@@ -30,6 +30,7 @@ async::Task<Result<std::uint64_t>> load_size(env::Disk* disk, std::string path) 
 }  // namespace
 
 void ChangeLog::tend() {
+    is_starting_ = false;
     const std::uint64_t end = first_piece_ + pieces_.size();
     const bool is_idle = std::exchange(tended_end_, end) == end;
     if (is_idle && !files_.empty() && files_.back()->tail.size() < options_.span_bytes) {
@@ -117,6 +118,12 @@ async::Task<Status> ChangeLog::write_tail(FilePtr file) {
     KVSTORE_CO_TRY_OK(co_await make_directory());
     const std::uint64_t begin = file->durable_size;
     const std::uint64_t end = file->size;
+    if (is_starting_) {
+        const auto space = co_await env_.disk.space();
+        if (space.ok() && space->available < end - begin + options_.spare_bytes) {
+            co_return Status(Code::kDiskFull, "the last free space is left to the log");
+        }
+    }
     const env::OpenOptions creating{.create = true, .direct = true};
     auto opened = co_await env_.disk.open(file->path, creating);
     KVSTORE_CO_TRY(const std::unique_ptr<env::File> out, std::move(opened));

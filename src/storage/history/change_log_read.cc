@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "storage/history/change_log.h"
 #include "storage/history/key_index.h"
+#include "storage/off_core.h"
 
 namespace kvstore::storage {
 
@@ -29,7 +30,7 @@ public:
 
     Status check() const {
         if (log_.gate_.is_closing()) {
-            return {Code::kUnavailable, "the engine is closing"};
+            return engine_closing_status();
         }
         if (log_.floor_ > needed_floor_) {
             return {Code::kCompacted,

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/crc32c.h"
 
 namespace kvstore::storage::history {
 namespace {
@@ -23,15 +22,8 @@ Status unreadable_index() {
     return {Code::kCorruption, "the index of a file of changes is damaged"};
 }
 
-std::uint32_t part_checksum(ByteView content, PiecePlace place) {
-    Bytes seed;
-    put_fixed(seed, place.salt);
-    put_fixed(seed, place.offset);
-    return crc32c(content, crc32c(seed));
-}
-
 void put_part(Bytes& index, std::uint64_t salt, ByteView content) {
-    put_fixed(index, part_checksum(content, {.salt = salt, .offset = index.size()}));
+    put_fixed(index, checksum_at(content, {.salt = salt, .offset = index.size()}));
     put_fixed(index, static_cast<std::uint32_t>(content.size()));
     index.append(content);
 }
@@ -42,7 +34,7 @@ async::Task<Result<Bytes>> read_part(env::File* index, PiecePlace place, std::ui
     const auto checksum = from.fixed<std::uint32_t>();
     const bool fits =
         from.fixed<std::uint32_t>() == size && from.ok() && from.rest().size() == size;
-    if (!fits || checksum != part_checksum(from.rest(), place)) {
+    if (!fits || checksum != checksum_at(from.rest(), place)) {
         co_return unreadable_index();
     }
     part.erase(0, kPartHeaderSize);

@@ -15,6 +15,8 @@ struct HistoryOptions {
     std::uint64_t tail_bytes_max = 64U << 20U;
     std::uint64_t indexed_bytes_min = 1U << 20U;  // a smaller file is read whole
     std::uint64_t index_block_bytes = 16U << 10U;
+    // A start leaves so many free on the disk, since the log needs room after the replay.
+    std::uint64_t spare_bytes = 16U << 20U;
     // A state for another replica carries the newest files up to so many bytes.
     std::uint64_t sent_bytes_max = 1U << 30U;
 
@@ -26,6 +28,7 @@ struct HistoryOptions {
         options.span_bytes = 1 + (bytes / 16);
         options.flush_bytes = 1 + (bytes / 16);
         options.indexed_bytes_min = bytes / 64;
+        options.spare_bytes = bytes / 4;
         options.index_block_bytes = 1 + (bytes / 64);
         return options;
     }

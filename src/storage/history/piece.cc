@@ -15,10 +15,7 @@ constexpr std::uint8_t kEndsRecord = 1U << 4U;
 constexpr std::uint8_t kHoldsRecord = 1U << 5U;
 
 std::uint32_t piece_checksum(ByteView piece, PiecePlace place) {
-    std::array<char, 2 * sizeof(std::uint64_t)> seed{};
-    store_fixed(seed.data(), place.salt);
-    store_fixed(seed.data() + sizeof(std::uint64_t), place.offset);
-    return crc32c(piece.substr(sizeof(std::uint32_t)), crc32c({seed.data(), seed.size()}));
+    return checksum_at(piece.substr(sizeof(std::uint32_t)), place);
 }
 
 bool take_entry(Decoder& from, PieceBase base, Entry& entry) {
@@ -52,6 +49,13 @@ Status damaged_piece(const char* what, std::uint64_t offset) {
 }
 
 }  // namespace
+
+std::uint32_t checksum_at(ByteView bytes, PiecePlace place) {
+    std::array<char, 2 * sizeof(std::uint64_t)> seed{};
+    store_fixed(seed.data(), place.salt);
+    store_fixed(seed.data() + sizeof(std::uint64_t), place.offset);
+    return crc32c(bytes, crc32c({seed.data(), seed.size()}));
+}
 
 void begin_piece(Bytes& to, PieceBase base) {
     put_fixed(to, std::uint64_t{0});  // checksum and length

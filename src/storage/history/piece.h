@@ -54,6 +54,8 @@ struct PiecePlace {
     std::uint64_t offset = 0;
 };
 
+[[nodiscard]] std::uint32_t checksum_at(ByteView bytes, PiecePlace place);
+
 void begin_piece(Bytes& to, PieceBase base);
 // Requires: a change is not older than `base`; a record is not born after its end.
 void put_entry(Bytes& to, PieceBase base, const Entry& entry);

@@ -30,6 +30,20 @@ unsigned place_of(const Leaf& leaf, Ref ref) {
     return at;
 }
 
+// The search for a key in a leaf. Its place is at least `from` and at most `to`.
+struct Search {
+    Leaf* leaf = nullptr;
+    ByteView key;
+    unsigned from = 0;
+    unsigned to = 0;
+};
+
+void fetch_leaf(const Leaf* leaf) {
+    for (std::size_t line = 0; line < sizeof(Leaf); line += 64) {
+        __builtin_prefetch(reinterpret_cast<const char*>(leaf) + line);
+    }
+}
+
 void insert_ref(Leaf& leaf, unsigned at, Ref ref) {
     std::memmove(&leaf.refs[at] + 1, &leaf.refs[at], (leaf.count - at) * sizeof(Ref));
     leaf.refs[at] = ref;
@@ -44,6 +58,13 @@ OrderedIndex::OrderedIndex(Arena* arena) : arena_(arena), first_(new_leaf()), la
 
 ByteView OrderedIndex::key_of(Ref ref) const {
     return read_entry(arena_->address(ref)).key;
+}
+
+void OrderedIndex::fetch_key(Ref ref) const {
+    constexpr std::size_t kUsualKeyEnd = 24;
+    const char* const entry = arena_->address(ref);
+    __builtin_prefetch(entry);
+    __builtin_prefetch(entry + kUsualKeyEnd);
 }
 
 Leaf* OrderedIndex::new_leaf() {
@@ -106,7 +127,7 @@ unsigned OrderedIndex::lower_bound_in(const Leaf& leaf, ByteView key) const {
     while (to - from > kPrefetchedMax) {
         const unsigned stride = (to - from) / 8;
         for (unsigned i = 1; i < 8; ++i) {
-            arena_->prefetch(leaf.refs[from + i * stride]);
+            fetch_key(leaf.refs[from + i * stride]);
         }
         // Among from + stride, .., from + 7 * stride: how many are before the key?
         unsigned low = 0;
@@ -123,7 +144,7 @@ unsigned OrderedIndex::lower_bound_in(const Leaf& leaf, ByteView key) const {
         from = low == 0 ? from : from + low * stride + 1;
     }
     for (unsigned i = from; i < to; ++i) {
-        arena_->prefetch(leaf.refs[i]);
+        fetch_key(leaf.refs[i]);
     }
     while (from < to) {
         const unsigned middle = (from + to) / 2;
@@ -192,9 +213,7 @@ void OrderedIndex::approach(ByteView key, Approach& to) const {
         return;
     }
     descend(key, to);
-    for (std::size_t line = 0; line < sizeof(Leaf); line += 64) {
-        __builtin_prefetch(reinterpret_cast<const char*>(to.leaf) + line);
-    }
+    fetch_leaf(to.leaf);
 }
 
 void OrderedIndex::insert(Approach& to, ByteView key, Ref ref) {
@@ -203,6 +222,52 @@ void OrderedIndex::insert(Approach& to, ByteView key, Ref ref) {
 
 void OrderedIndex::replace(const Approach& to, Ref old_ref, Ref new_ref) {
     to.leaf->refs[place_of(*to.leaf, old_ref)] = new_ref;
+}
+
+void OrderedIndex::insert_together(std::span<const Ref> refs) {
+    KVSTORE_ASSERT(refs.size() <= kTogetherMax);
+    std::array<Search, kTogetherMax> all;
+    const std::span<Search> searches = std::span(all).first(refs.size());
+    for (std::size_t i = 0; i < refs.size(); ++i) {
+        searches[i].key = key_of(refs[i]);
+        searches[i].leaf = find_leaf(searches[i].key);
+        fetch_leaf(searches[i].leaf);
+    }
+    for (Search& search : searches) {
+        search.to = search.leaf->count;
+    }
+    for (bool has_more = true; std::exchange(has_more, false);) {
+        for (const auto& [leaf, key, from, to] : searches) {
+            if (from < to) {
+                fetch_key(leaf->refs[(from + to) / 2]);
+            }
+        }
+        for (auto& [leaf, key, from, to] : searches) {
+            if (from < to) {
+                const unsigned middle = (from + to) / 2;
+                const bool is_behind = key_of(leaf->refs[middle]) < key;
+                from = is_behind ? middle + 1 : from;
+                to = is_behind ? to : middle;
+                has_more = has_more || from < to;
+            }
+        }
+    }
+    // From the last, so that the other places stay true. A full leaf moves refs, so it comes after.
+    std::array<Ref, kTogetherMax> crowded{};
+    std::size_t crowded_count = 0;
+    for (std::size_t i = refs.size(); i-- > 0;) {
+        if (searches[i].leaf->count < Leaf::kCapacity) {
+            insert_ref(*searches[i].leaf, searches[i].from, refs[i]);
+            ++key_count_;
+        } else {
+            crowded[crowded_count++] = refs[i];
+        }
+    }
+    while (crowded_count > 0) {
+        const Ref ref = crowded[--crowded_count];
+        const Ref replaced = insert_or_replace(key_of(ref), ref);
+        KVSTORE_ASSERT(replaced == kNullRef);
+    }
 }
 
 Ref OrderedIndex::insert_or_replace(ByteView key, Ref ref) {

@@ -12,6 +12,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
@@ -58,6 +59,11 @@ public:
     // Requires: `to` was approached by the key of `old_ref`, which is there.
     static void replace(const Approach& to, Ref old_ref, Ref new_ref);
 
+    static constexpr std::size_t kTogetherMax = 16;
+    // Waits for memory once for all of them, where insert() does for each.
+    // Requires: at most kTogetherMax, whose keys rise and are not there.
+    void insert_together(std::span<const Ref> refs);
+
     // Puts `ref` in its place, or in that of the ref with the same key.
     // Returns: the ref that was there, or kNullRef.
     [[nodiscard]] Ref insert_or_replace(ByteView key, Ref ref);
@@ -95,6 +101,7 @@ private:
     [[nodiscard]] Leaf* find_leaf(ByteView key) const;
     void descend(ByteView key, Path& path) const;
     void descend_to_last(Path& path) const;
+    void fetch_key(Ref ref) const;
     [[nodiscard]] unsigned lower_bound_in(const Leaf& leaf, ByteView key) const;
     void insert_at(Path& path, unsigned at, ByteView key, Ref ref);
     bool make_room(Path& path, unsigned at, ByteView key, Ref ref);

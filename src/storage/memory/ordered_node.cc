@@ -61,9 +61,12 @@ unsigned child_of(const Arena& arena, const Inner& node, ByteView key) {
         key.remove_prefix(prefix.size());
     }
     const std::uint64_t head = head_of(key);
-    const auto* heads_end = node.heads.begin() + node.count;
-    const auto* first = std::lower_bound(node.heads.begin(), heads_end, head);
-    auto at = static_cast<unsigned>(first - node.heads.begin());
+    // A binary search without a branch that depends on the key: half of those are mispredicted.
+    unsigned at = 0;
+    for (unsigned left = node.count; left > 1; left -= left / 2) {
+        at += (left / 2) & -static_cast<unsigned>(node.heads[at + (left / 2)] < head);
+    }
+    at += node.heads[at] < head ? 1U : 0U;
     // Almost always none or one of the same head.
     while (at < node.count && node.heads[at] == head &&
            read_separator(arena, node.separators[at]).substr(node.prefix_size) <= key) {

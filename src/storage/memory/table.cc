@@ -1,5 +1,7 @@
 #include "storage/memory/table.h"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/assert.h"
@@ -207,6 +209,25 @@ void MemoryTable::append(ByteView key, ByteView value) {
     if (appended_.size() > kAppendedMax) {
         hash_->insert(appended_.front().hash, appended_.front().ref);
         appended_.pop_front();
+    }
+}
+
+void MemoryTable::add_all(std::span<const Row> rows) {
+    KVSTORE_ASSERT(hash_.has_value());
+    std::array<Ref, OrderedIndex::kTogetherMax> refs{};
+    std::array<std::uint64_t, OrderedIndex::kTogetherMax> hashes{};
+    while (!rows.empty()) {
+        const std::size_t count = std::min(rows.size(), refs.size());
+        for (std::size_t i = 0; i < count; ++i) {
+            hashes[i] = hash_->hash(rows[i].key);
+            hash_->prefetch(hashes[i]);
+            refs[i] = new_entry(rows[i].key, rows[i].value, {}, kUsedMark).ref;
+        }
+        tree_.insert_together(std::span(refs).first(count));
+        for (std::size_t i = 0; i < count; ++i) {
+            hash_->insert(hashes[i], refs[i]);
+        }
+        rows = rows.subspan(count);
     }
 }
 

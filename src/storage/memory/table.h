@@ -10,6 +10,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
@@ -96,6 +97,12 @@ public:
     void append(ByteView key, ByteView value);
     [[nodiscard]] bool is_after_all(ByteView key) const { return tree_.is_after_all(key); }
     void end_append();
+    struct Row {
+        ByteView key;
+        ByteView value;
+    };
+    // As write() for each, and faster. Requires: it is hashed; the keys rise and are not there.
+    void add_all(std::span<const Row> rows);
     // Returns: whether the key was there.
     bool erase(ByteView key) { return take(key).has_value(); }
     // The same. The entry lasts until the next reclaim().

@@ -313,6 +313,38 @@ TEST_P(MemoryTableTest, LetsGoOfItsMemoryBlockByBlock) {
 }
 
 // Keys chosen so that bucket and tag of all of them are the same, as an attacker might.
+TEST(MemoryTable, TakesRisingRowsTogetherAsItDoesOneByOne) {
+    EpochDomain epochs;
+    MemoryTable table(&epochs, Access::kHashedAndOrdered, kHashSeed);
+    std::map<Bytes, Bytes> model;
+    Random random(1);
+    for (int round = 0; round < 400; ++round) {
+        // Close keys share a leaf, and fill it up.
+        const std::uint64_t first = random.below(100'000);
+        const std::uint64_t width = round % 2 == 0 ? 100 : 100'000;
+        std::map<Bytes, Bytes> added;
+        for (std::uint64_t count = random.below(60); count > 0; --count) {
+            if (const Bytes key = numbered_key(first + random.below(width)); !model.contains(key)) {
+                added[key] = std::to_string(round);
+            }
+        }
+        std::vector<MemoryTable::Row> rows;
+        rows.reserve(added.size());
+        for (const auto& [key, value] : added) {
+            rows.push_back({.key = key, .value = value});
+        }
+        table.add_all(rows);
+        model.merge(added);
+    }
+
+    table.check();
+    EXPECT_EQ(table.key_count(), model.size());
+    for (const auto& [key, value] : model) {
+        ByteView found;
+        ASSERT_TRUE(table.find(key, &found) && found == value) << key;
+    }
+}
+
 TEST(HashIndex, KeepsKeysApartThatShareBucketAndTag) {
     EpochDomain epochs;
     MemoryTable table(&epochs, Access::kHashedAndOrdered, kHashSeed);

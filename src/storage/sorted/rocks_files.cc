@@ -25,10 +25,18 @@ constexpr std::size_t kPurgedKeysMax = 256U << 10U;
 constexpr std::uint64_t kMergedBytesMin = 1U << 20U;
 
 // Each file of level 0 costs every read a look. Beyond so many, a cut waits a while for each.
-constexpr std::uint64_t kUnmergedMax = 12;
+constexpr std::uint64_t kUnmergedMax = 24;
 constexpr int kPausesPerFile = 10;
 constexpr int kPausesMax = 250;
 constexpr Duration kPause = std::chrono::milliseconds(20);
+
+// A database of one level is merged before RocksDB would, where that takes about a tenth of the
+// time: each file keeps a descriptor, and an idle shard would never free what was deleted.
+constexpr std::uint64_t kFilesOfOneLevel = 4;
+constexpr std::uint64_t kEarlyUnmergedMin = 4;
+constexpr std::uint64_t kEarlyErasedMin = 256;
+constexpr std::uint64_t kMergedRowsPerTend = 100'000;
+constexpr std::uint64_t kMergedBytesPerTend = 32U << 20U;
 
 // Walks through a cut in the order of the database's keys.
 class CutWalk {
@@ -40,6 +48,7 @@ public:
     }
 
     [[nodiscard]] bool is_done() const { return at_ == kTableCount; }
+    [[nodiscard]] std::uint64_t erased_count() const { return erased_count_; }
 
     Status write_some(RunWriter& writer) {
         if (!std::exchange(has_begun_, true)) {
@@ -59,6 +68,8 @@ public:
             KVSTORE_TRY_OK(rows->is_erased() ? writer.erase(prefix, rows->key())
                                              : writer.put(prefix, rows->key(), rows->value()));
             bytes += rows->key().size() + rows->value().size() + 1;
+            const bool is_record = order_[at_] == static_cast<std::size_t>(Table::kCurrent);
+            erased_count_ += is_record && rows->is_erased() ? 1U : 0U;
             rows->next();
         }
         return {};
@@ -69,6 +80,7 @@ private:
     const StoredState& state_;
     std::array<std::size_t, kTableCount> order_{};
     std::size_t at_ = 0;
+    std::uint64_t erased_count_ = 0;  // of records
     bool has_begun_ = false;
     bool is_in_table_ = false;
 };
@@ -113,7 +125,10 @@ public:
             compaction_->cancel();
         }
     }
-    void tend() override { start_purging(); }
+    void tend() override {
+        start_purging();
+        merge_if_due(/*tends=*/1);
+    }
     [[nodiscard]] EngineStatistics statistics() const override;
     void begin_closing() override {
         is_closing_ = true;
@@ -130,6 +145,8 @@ private:
 
     async::Task<Status> write(const Cut* cut, const StoredState* state);
     async::Task<void> wait_for_merges();
+    void merge_if_due(std::uint64_t tends);
+    async::Task<void> merge();
     [[nodiscard]] std::optional<StoredState> state_after(const Cut& cut) const;
     [[nodiscard]] std::optional<std::uint8_t> find_purgeable();
     void start_purging();
@@ -146,6 +163,8 @@ private:
     std::shared_ptr<const Prefixes> prefixes_;  // those of state_
     std::vector<Retired> retired_;
     std::uint64_t run_count_ = 0;
+    std::uint64_t erased_count_ = 0;  // by cuts, since the last early merge
+    std::uint64_t merge_wait_ = 0;    // in calls of tend()
     bool is_purging_ = false;
     bool is_closing_ = false;
     Bytes key_;
@@ -250,6 +269,7 @@ async::Task<Status> RocksFiles::add(Cut cut) {
         prefixes_ = std::make_shared<const Prefixes>(state_.prefixes);
     }
     start_purging();
+    merge_if_due(/*tends=*/0);
     co_return Status();
 }
 
@@ -267,7 +287,9 @@ async::Task<Status> RocksFiles::write(const Cut* cut, const StoredState* state) 
             written = co_await run_off_core(&env_.disk, std::move(step));
         }
     }
-    if (!written.ok()) {
+    if (written.ok()) {
+        erased_count_ += walk.erased_count();
+    } else {
         Callback<void()> discard = [&writer] {
             writer.discard();
         };
@@ -286,6 +308,31 @@ async::Task<void> RocksFiles::wait_for_merges() {
         }
         co_await env_.clock.sleep(kPause);
     }
+}
+
+void RocksFiles::merge_if_due(std::uint64_t tends) {
+    if (database_ == nullptr || is_closing_ || !check().ok()) {
+        return;
+    }
+    const DatabaseEvents& events = database_->events();
+    const std::uint64_t rows = events.key_count;
+    const std::uint64_t bytes = events.file_bytes;
+    const bool has_erased_much = erased_count_ >= std::max(kEarlyErasedMin, rows / 2);
+    const bool is_wanted = events.unmerged_count >= (has_erased_much ? 1 : kEarlyUnmergedMin) &&
+                           bytes <= kFilesOfOneLevel * options_.file_bytes;
+    merge_wait_ = is_wanted ? merge_wait_ + tends : 0;
+    if (is_wanted && merge_wait_ >= (rows / kMergedRowsPerTend) + (bytes / kMergedBytesPerTend)) {
+        merge_wait_ = erased_count_ = 0;
+        gate_.spawn(merge());
+    }
+}
+
+// A failure that matters is remembered by the database.
+async::Task<void> RocksFiles::merge() {
+    Callback<Status()> work = [this] {
+        return database_->merge_soon();
+    };
+    static_cast<void>(co_await run_off_core(&env_.disk, std::move(work)));
 }
 
 // ---- dead prefixes ----

@@ -65,6 +65,7 @@ TEST(EngineTrial, CatchesThePlantedBugs) {
                                  PlantedBug::kEngineEvictsChangedRows,
                                  PlantedBug::kEngineForgetsErasures,
                                  PlantedBug::kEngineKeepsStaleLoads,
+                                 PlantedBug::kEngineHidesPassingWrites,
                                  PlantedBug::kEngineTakesEvictedForAbsent}) {
         const ScopedPlantedBug planted(bug);
         std::uint64_t seed = 0;

@@ -23,6 +23,25 @@ rocksdb::Slice state_key() {
     return {&kStateKeyByte, 1};
 }
 
+// The keys of a prefix, as RocksDB takes a range.
+class PrefixBounds {
+public:
+    explicit PrefixBounds(std::uint8_t prefix)
+        : from_(1, static_cast<char>(prefix)), to_(prefix_end(from_)) {}
+    PrefixBounds(const PrefixBounds&) = delete;
+    PrefixBounds& operator=(const PrefixBounds&) = delete;
+
+    [[nodiscard]] const rocksdb::Slice* lower() const { return &lower_; }
+    // Null for the last prefix.
+    [[nodiscard]] const rocksdb::Slice* upper() const { return to_.empty() ? nullptr : &upper_; }
+
+private:
+    std::string from_;
+    std::string to_;
+    rocksdb::Slice lower_ = from_;
+    rocksdb::Slice upper_ = to_;
+};
+
 }  // namespace
 
 bool FirstFailure::set(Status status) {
@@ -261,26 +280,24 @@ Status Database::remove_strays() {
 Status Database::drop_files(std::uint8_t prefix) {
     KVSTORE_ASSERT(prefix != kStatePrefix);
     KVSTORE_TRY_OK(check());
-    const std::string from(1, static_cast<char>(prefix));
-    const std::string to = prefix_end(from);
-    const rocksdb::Slice lower = to_slice(from);
-    const rocksdb::Slice upper = to_slice(to);
+    const PrefixBounds bounds(prefix);
     KVSTORE_TRY_OK(report(rocksdb::DeleteFilesInRange(db_.get(),
                                                       db_->DefaultColumnFamily(),
-                                                      &lower,
-                                                      to.empty() ? nullptr : &upper,
-                                                      /*include_end=*/to.empty())));
+                                                      bounds.lower(),
+                                                      bounds.upper(),
+                                                      /*include_end=*/bounds.upper() == nullptr)));
     events_->note_sizes(*db_);
     return {};
 }
 
 Status Database::merge_soon(std::uint8_t prefix) {
-    const std::string from(1, static_cast<char>(prefix));
-    const std::string to = prefix_end(from);
-    const rocksdb::Slice lower = to_slice(from);
-    const rocksdb::Slice upper = to_slice(to);
-    return report(rocksdb::experimental::SuggestCompactRange(
-        db_.get(), &lower, to.empty() ? nullptr : &upper));
+    const PrefixBounds bounds(prefix);
+    return report(
+        rocksdb::experimental::SuggestCompactRange(db_.get(), bounds.lower(), bounds.upper()));
+}
+
+Status Database::merge_soon() {
+    return report(rocksdb::experimental::SuggestCompactRange(db_.get(), nullptr, nullptr));
 }
 
 // RocksDB counts a record of its manifest once that is synced.

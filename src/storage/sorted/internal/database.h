@@ -115,6 +115,8 @@ public:
     Status drop_files(std::uint8_t prefix);
     // Has the files that reach into a prefix merged in the background.
     Status merge_soon(std::uint8_t prefix);
+    // The same for all files.
+    Status merge_soon();
 
     // Errors: kCorruption, kIoError, kDiskFull.
     Status verify();

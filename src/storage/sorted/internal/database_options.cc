@@ -25,6 +25,7 @@ namespace {
 
 // RocksDB's threads are one pool a process, sized by the largest number that a database asks for.
 constexpr int kBackgroundJobs = 2;
+constexpr int kMergedTogether = 16;
 
 rocksdb::CompressionType to_compression(Compression compression) {
     switch (compression) {
@@ -44,6 +45,8 @@ void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     // are counted in EngineStatistics::memory_bytes.
     table.cache_index_and_filter_blocks = false;
     table.format_version = 5;
+    // A third of the memory, and so fewer cache misses for a cold key.
+    table.index_block_restart_interval = 8;
     to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
     // Every file stays open, so that the cache tier always knows its files (see Database::find_cached()).
     to.max_open_files = -1;
@@ -68,6 +71,9 @@ void set_levels(const RocksOptions& options, rocksdb::Options& to) {
     to.level_compaction_dynamic_level_bytes = true;
     to.max_bytes_for_level_base = options.file_bytes * 4;
     to.target_file_size_base = options.file_bytes;
+    // Small cuts of scattered keys overlap all of the level below, which each merge writes again.
+    // Large ones are merged sooner, by their size.
+    to.level0_file_num_compaction_trigger = kMergedTogether;
     // A file of hardly anything but deletes is merged on down, until it has met what they delete.
     constexpr double kDeletesShare = 0.9;
     to.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(

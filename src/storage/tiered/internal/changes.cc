@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/hash.h"
 #include "base/planted_bug.h"
 
 namespace kvstore::storage::tiered {
@@ -29,10 +30,11 @@ constexpr std::size_t kGatheredCountMax = 4096;
 constexpr std::size_t kGatheredBytesMax = 2U << 20U;
 constexpr std::size_t kHintedCount = 8;
 
+constexpr std::uint8_t kFetchedRow = 2;
+
 }  // namespace
 
-Changes::Changes(memory::TableSet& tables, std::uint64_t hash_seed)
-    : tables_(tables), hash_seed_(hash_seed) {
+Changes::Changes(memory::TableSet& tables) : tables_(tables) {
     open_period();
 }
 
@@ -116,7 +118,7 @@ void Changes::note_clear(Table table) {
 void Changes::add_key(std::unique_ptr<MemoryTable>& keys, ByteView key) {
     if (keys == nullptr) {
         keys = std::make_unique<MemoryTable>(
-            &absent_epochs_, MemoryTable::Access::kHashedAndOrdered, hash_seed_);
+            &absent_epochs_, MemoryTable::Access::kHashedAndOrdered, tables_.hash_seed());
     }
     if (!keys->find_entry(key)) {
         keys->put(key, {}, {});
@@ -159,6 +161,66 @@ void Changes::forget_not_found(std::uint64_t above_bytes) {
 
 bool Changes::is_cleared(Table table) const {
     return open_->of(table).is_cleared || (has_frozen() && frozen_->of(table).is_cleared);
+}
+
+// ---- passing rows ----
+
+bool Changes::has_passing() const {
+    return !open_->of(Table::kCurrent).passing.empty() ||
+           (has_frozen() && !frozen_->of(Table::kCurrent).passing.empty());
+}
+
+const char* Changes::find_passing_row(std::uint64_t hash, ByteView key) const {
+    const char* const row = open_->of(Table::kCurrent).passing.find(hash, key);
+    return row != nullptr || !has_frozen() ? row
+                                           : frozen_->of(Table::kCurrent).passing.find(hash, key);
+}
+
+bool Changes::may_fetch_passing(std::uint64_t bytes) const {
+    const OfTable& changes = open_->of(Table::kCurrent);
+    return changes.fetched.bytes() <= changes.journal.bytes() + bytes;
+}
+
+void Changes::fetch_passing(ByteView key, ByteView value) {
+    OfTable& changes = open_->of(Table::kCurrent);
+    changes.passing.put(hash64(key, tables_.hash_seed()),
+                        changes.fetched.put_marked(key, value, kFetchedRow));
+}
+
+std::optional<ByteView> Changes::find_passing(ByteView key) const {
+    const char* const row =
+        has_passing() ? find_passing_row(hash64(key, tables_.hash_seed()), key) : nullptr;
+    return row != nullptr ? std::optional(memory::read_entry(row).value) : std::nullopt;
+}
+
+void Changes::hint_passing(ByteView key) const {
+    if (has_passing()) {
+        const std::uint64_t hash = hash64(key, tables_.hash_seed());
+        open_->of(Table::kCurrent).passing.hint(hash);
+        if (has_frozen()) {
+            frozen_->of(Table::kCurrent).passing.hint(hash);
+        }
+    }
+}
+
+bool Changes::try_put_passing(ByteView key, ByteView head, ByteView tail) {
+    if (!has_passing()) {
+        return false;
+    }
+    const std::uint64_t hash = hash64(key, tables_.hash_seed());
+    const char* const row = find_passing_row(hash, key);
+    if (row == nullptr || memory::read_entry(row).marks() != kFetchedRow) {
+        return false;
+    }
+    ByteView ignored;
+    const bool is_hidden = tables_.rows(Table::kCurrent).find(key, &ignored) ||
+                           is_cleared(Table::kCurrent) || is_absent(Table::kCurrent, key);
+    if (is_hidden && !planted_bug(PlantedBug::kEngineHidesPassingWrites)) {
+        return false;
+    }
+    OfTable& changes = open_->of(Table::kCurrent);
+    changes.passing.put(hash, changes.journal.put(key, head, tail));
+    return true;
 }
 
 // ---- cuts ----
@@ -267,6 +329,8 @@ Changes::Sizes Changes::sizes_of(const Period& period) {
         sizes.changed += changes.listed_row_bytes;
     }
     sizes.changed += sizes.own;
+    const OfTable& records = period.tables[static_cast<std::size_t>(Table::kCurrent)];
+    sizes.own += records.fetched.bytes() + records.passing.memory_bytes();
     return sizes;
 }
 

@@ -9,6 +9,9 @@
 //              and files alone.
 //
 // An erasure always goes to the journal, unless its row was never anywhere but in memory.
+//
+// A cold row that is read only to be replaced may *pass* the tables by: the period keeps the old
+// row and finds the new one in its journal. That spares ordering and evicting it.
 #pragma once
 
 #include <array>
@@ -22,6 +25,7 @@
 #include "storage/sorted/sorted_files.h"
 #include "storage/tiered/internal/journal.h"
 #include "storage/tiered/internal/layers.h"
+#include "storage/tiered/internal/row_index.h"
 
 namespace kvstore::storage::tiered {
 
@@ -32,9 +36,10 @@ enum class Noting : std::uint8_t { kListed, kCopied };
 // Invariants  an entry that bears a period's mark is in that period's list, and not in its journal
 //             a listed row is the last change of its key in its period
 //             kMeta is always listed
+//             a later change of a passing key hides it, and is forgotten no sooner than it is
 class Changes {
 public:
-    Changes(memory::TableSet& tables, std::uint64_t hash_seed);
+    explicit Changes(memory::TableSet& tables);
 
     // ---- the open period ----
 
@@ -54,6 +59,18 @@ public:
     void forget_not_found(std::uint64_t above_bytes);
     // Whether the files hold rows of the table that mean nothing any more.
     [[nodiscard]] bool is_cleared(Table table) const;
+
+    // ---- passing rows, all of kCurrent ----
+
+    // Whether the open period has fetched at most `bytes` more than it has written.
+    [[nodiscard]] bool may_fetch_passing(std::uint64_t bytes) const;
+    // Requires: the row is as in the files, and its key is neither in memory nor absent.
+    void fetch_passing(ByteView key, ByteView value);
+    // Counts only for a key that memory lacks and that is not absent.
+    [[nodiscard]] std::optional<ByteView> find_passing(ByteView key) const;
+    void hint_passing(ByteView key) const;
+    // Returns: false, with nothing done, unless the key's row was fetched and not written since.
+    bool try_put_passing(ByteView key, ByteView head, ByteView tail);
 
     // ---- cuts ----
 
@@ -97,6 +114,8 @@ private:
         std::uint64_t listed_row_bytes = 0;
         std::shared_ptr<memory::MemoryTable> listed_in;  // once frozen, since it may be cleared
         std::unique_ptr<memory::MemoryTable> absent;
+        Journal fetched;
+        RowIndex passing;  // over `fetched` and `journal`
         bool is_cleared = false;
     };
     struct Period {
@@ -112,13 +131,14 @@ private:
     };
 
     void open_period();
+    [[nodiscard]] bool has_passing() const;
+    [[nodiscard]] const char* find_passing_row(std::uint64_t hash, ByteView key) const;
     void add_key(std::unique_ptr<memory::MemoryTable>& keys, ByteView key);
     void leave_list(Table table, const memory::Entry& entry);
     bool gather_some(OfTable& changes) const;
     [[nodiscard]] static Sizes sizes_of(const Period& period);
 
     memory::TableSet& tables_;
-    std::uint64_t hash_seed_;
     memory::EpochDomain absent_epochs_;  // never has a reader
     std::uint64_t period_count_ = 0;
     std::unique_ptr<Period> open_;

@@ -150,7 +150,7 @@ void Journal::erase(ByteView key) {
     add(key, {}, {}, kErasedRow);
 }
 
-void Journal::add(ByteView key, ByteView head, ByteView tail, std::uint8_t marks) {
+const char* Journal::add(ByteView key, ByteView head, ByteView tail, std::uint8_t marks) {
     const std::size_t size = memory::entry_bytes(key.size(), head.size() + tail.size());
     if (chunks_ == nullptr) {
         chunks_ = std::make_shared<SortedRun::Chunks>();
@@ -170,6 +170,7 @@ void Journal::add(ByteView key, ByteView head, ByteView tail, std::uint8_t marks
     memory::write_entry(at, key, head, tail, marks);
     unshared_.push_back(at);
     bytes_ += size + sizeof(at);
+    return unshared_.back();
 }
 
 void Journal::share(Runs& runs) {

@@ -58,7 +58,12 @@ using Runs = std::vector<std::shared_ptr<const SortedRun>>;
 // Runs on   One core.
 class Journal {
 public:
-    void put(ByteView key, ByteView head, ByteView tail) { add(key, head, tail, 0); }
+    // Returns: the row, which lasts as long as the journal.
+    const char* put(ByteView key, ByteView head, ByteView tail) { return add(key, head, tail, 0); }
+    // For a journal that is never shared.
+    const char* put_marked(ByteView key, ByteView value, std::uint8_t marks) {
+        return add(key, value, {}, marks);
+    }
     void erase(ByteView key);
 
     // Appends all rows so far to `runs`. They outlive the journal.
@@ -67,7 +72,7 @@ public:
     [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
 private:
-    void add(ByteView key, ByteView head, ByteView tail, std::uint8_t marks);
+    const char* add(ByteView key, ByteView head, ByteView tail, std::uint8_t marks);
 
     std::shared_ptr<SortedRun::Chunks> chunks_;  // other threads only keep it alive
     char* free_ = nullptr;                       // in the last chunk

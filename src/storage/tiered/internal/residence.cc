@@ -213,12 +213,14 @@ std::uint64_t Residence::evict(std::uint64_t bytes, std::size_t looks_max) {
     }
     hand_rounds_ += hand.valid() ? 0U : 1U;
     hand_.assign(hand.valid() ? hand.key() : ByteView());
-    constexpr std::size_t kAhead = 4;
-    for (std::size_t i = 0; i < victims.size(); ++i) {
-        if (i + kAhead < victims.size()) {
-            rows.hint(victims[i + kAhead]);
+    constexpr std::size_t kAhead = 16;
+    for (std::size_t i = 0; i < victims.size() + kAhead; ++i) {
+        if (i < victims.size()) {
+            rows.hint(victims[i]);
         }
-        rows.erase(victims[i]);
+        if (i >= kAhead) {
+            rows.erase(victims[i - kAhead]);
+        }
     }
     if (!victims.empty()) {
         reach(Landmark::kRowsEvicted);
@@ -234,6 +236,14 @@ ByteView Residence::bring(ByteView key, ByteView value) {
     KVSTORE_ASSERT(!written.replaced);
     ++added_count_;
     return written.entry.value;
+}
+
+void Residence::bring_all(std::span<const MemoryTable::Row> rows) {
+    if (!rows.empty()) {
+        KVSTORE_ASSERT(!tables_.is_whole());
+        tables_.unobserved(Table::kCurrent).add_all(rows);
+        added_count_ += rows.size();
+    }
 }
 
 std::unique_ptr<View> Residence::view(sorted::Use use, Pieces pieces) {

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "async/sync.h"
@@ -62,6 +63,8 @@ public:
 
     // Puts a row of the files into kCurrent. Requires: memory lacks it, and it is not absent.
     ByteView bring(ByteView key, ByteView value);
+    // The same for several, whose keys rise.
+    void bring_all(std::span<const memory::MemoryTable::Row> rows);
     // How often eviction has come round to the first key.
     [[nodiscard]] std::uint64_t hand_rounds() const { return hand_rounds_; }
     void note_put() { ++added_count_; }

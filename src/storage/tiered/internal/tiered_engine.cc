@@ -26,7 +26,7 @@ TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions o
       directory_(std::move(directory)),
       options_(std::move(options)),
       tables_(env.entropy.next()),
-      changes_(tables_, tables_.hash_seed()),
+      changes_(tables_),
       share_(options_.memory, options_.evicts),
       residence_(env, {.tables = tables_, .changes = changes_, .share = share_}),
       history_(env, *this, directory_, options_.history),
@@ -42,6 +42,12 @@ void TieredEngine::put(Table table, ByteView key, ByteView head, ByteView tail) 
     if (is_cold(table)) {
         tables_.open_batch();
         changes_.copy_put(table, key, head, tail);
+        return;
+    }
+    if (residence_.stage() == Stage::kPartial && table == Table::kCurrent &&
+        changes_.try_put_passing(key, head, tail)) {
+        tables_.open_batch();
+        residence_.note_put();
         return;
     }
     const memory::MemoryTable::Written written = tables_.put(table, key, head, tail);
@@ -114,22 +120,19 @@ Status TieredEngine::commit(Index applied) {
     tables_.commit(applied);
     residence_.adjust();
     Status room = keeper_->on_commit(has_changed);
-    if (residence_.stage() == Stage::kLeaving) {
-        adjust();
-    }
+    cut_to_leave();
     return room;
 }
 
 async::Task<Status> TieredEngine::commit_when_ready(Index applied) {
     Status committed = commit(applied);
-    if (committed.code() == Code::kUnavailable || committed.code() == Code::kDiskFull) {
+    if (lacks_room(committed)) {
         committed = co_await keeper_->wait_for_room();
     }
     co_return committed;
 }
 
-void TieredEngine::adjust() {
-    residence_.adjust();
+void TieredEngine::cut_to_leave() {
     if (residence_.stage() == Stage::kLeaving && changes_.has_listed_since_freeze()) {
         cutter_->request();
     }
@@ -160,7 +163,7 @@ void TieredEngine::tend() {
     history_.limit_memory(share_.buffer_bytes());
     if (cutter_ != nullptr && !gate_.is_closing()) {
         residence_.tend();
-        adjust();
+        cut_to_leave();
         cutter_->tend();
         files_->tend();
     }

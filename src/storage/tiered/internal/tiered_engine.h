@@ -41,7 +41,12 @@ public:
     [[nodiscard]] bool is_resident() const override { return residence_.stage() == Stage::kWhole; }
     void hold_rows(bool are_held) override;
     [[nodiscard]] bool holds_rows() const override { return residence_.is_held(); }
-    async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) override;
+    async::Task<Status> prefetch(std::vector<Bytes> keys, std::size_t bytes_max) override {
+        return fetch(std::move(keys), bytes_max, Purpose::kRead);
+    }
+    async::Task<Status> prefetch_to_write(std::vector<Bytes> keys, std::size_t bytes_max) override {
+        return fetch(std::move(keys), bytes_max, Purpose::kWrite);
+    }
     async::Task<Result<KeySlice>> prefetch_range(Bytes from, Bytes to, SliceBounds bounds) override;
     Result<bool> find_blocking(Table table, ByteView key, ByteView* value) override;
     [[nodiscard]] std::unique_ptr<PointReader> add_reader() override {
@@ -83,6 +88,13 @@ private:
     Lookup find_in_memory(Table table, ByteView key, ByteView* value);
     [[nodiscard]] bool is_fresh(std::uint64_t epoch) const;
     async::Task<Result<std::optional<Bytes>>> load_through_view(Table table, Bytes key);
+    enum class Purpose : std::uint8_t { kRead, kWrite };
+    async::Task<Status> fetch(std::vector<Bytes> keys, std::size_t bytes_max, Purpose purpose);
+    bool may_pass(std::size_t key_count);
+    void keep(const std::vector<Bytes>& keys,
+              const std::vector<std::optional<Bytes>>& values,
+              Purpose purpose);
+    [[nodiscard]] std::vector<std::size_t> find_missing(const std::vector<Bytes>& keys);
     [[nodiscard]] std::vector<Bytes> missing_among(const std::vector<Bytes>& keys);
 
     [[nodiscard]] Noting noting(Table table) const {
@@ -93,7 +105,8 @@ private:
         return table > Table::kCurrent && residence_.stage() == Stage::kPartial;
     }
     void erase_rows(Table table, Bytes from, ByteView to);
-    void adjust();
+    // A leaving engine waits for the cut of its listed changes.
+    void cut_to_leave();
     void store_history();
 
     env::Env& env_;
@@ -111,6 +124,7 @@ private:
     bool is_compaction_cancelled_ = false;
     Bytes found_;
     std::uint64_t load_count_ = 0;
+    std::uint64_t passing_load_count_ = 0;
     std::uint64_t blocking_read_count_ = 0;
     async::Gate gate_;
 };

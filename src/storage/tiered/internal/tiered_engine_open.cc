@@ -151,7 +151,8 @@ void TieredEngine::begin_cutting(bool is_loaded) {
     };
     hooks.on_cut = [this] {
         residence_.begin_epoch();
-        adjust();
+        residence_.adjust();
+        cut_to_leave();
     };
     auto cutter = std::make_unique<Cutter>(env_, parts, options_, std::move(hooks));
     cutter_ = cutter.get();

@@ -15,7 +15,13 @@ namespace {
 constexpr std::uint64_t kKeptRowDivisor = 16;
 // How often prefetch() reads where cuts overtake it. Applying blocks on what is still missing.
 constexpr int kPrefetchTriesMax = 4;
-constexpr std::size_t kHintedAhead = 8;
+constexpr std::size_t kHintedAhead = 16;
+
+// Rows pass the tables by only where that pays: small ones, on a busy shard.
+constexpr std::size_t kPassingKeysMin = 4;
+constexpr std::size_t kPassingRowBytesMax = 2048;
+constexpr std::uint64_t kLoadsPerAdmission = 16;
+constexpr std::uint64_t kUnwrittenBytesMax = 1U << 20U;
 
 }  // namespace
 
@@ -26,7 +32,12 @@ Lookup TieredEngine::find_in_memory(Table table, ByteView key, ByteView* value) 
     const bool is_known = tables_.is_whole() || table == Table::kMeta ||
                           (table == Table::kCurrent &&
                            (changes_.is_cleared(table) || changes_.is_absent(table, key)));
-    return is_known ? Lookup::kAbsent : Lookup::kMustWait;
+    if (is_known) {
+        return Lookup::kAbsent;
+    }
+    const auto passing = table == Table::kCurrent ? changes_.find_passing(key) : std::nullopt;
+    *value = passing.value_or(*value);
+    return passing ? Lookup::kFound : Lookup::kMustWait;
 }
 
 Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
@@ -89,26 +100,65 @@ async::Task<Result<std::optional<Bytes>>> TieredEngine::load_through_view(Table 
     co_return value;
 }
 
-// In order, and no key twice: RocksDB 7.8 answers a MultiGet with duplicates wrongly.
-std::vector<Bytes> TieredEngine::missing_among(const std::vector<Bytes>& keys) {
-    std::vector<Bytes> missing;
+// Returns: the places of those that must be read from the files.
+std::vector<std::size_t> TieredEngine::find_missing(const std::vector<Bytes>& keys) {
+    std::vector<std::size_t> places;
     ByteView ignored;
     for (std::size_t i = 0; i < keys.size() + kHintedAhead; ++i) {
         if (i < keys.size()) {
             tables_.hint(Table::kCurrent, keys[i]);
+            changes_.hint_passing(keys[i]);
         }
         if (i >= kHintedAhead &&
             find_in_memory(Table::kCurrent, keys[i - kHintedAhead], &ignored) ==
                 Lookup::kMustWait) {
-            missing.push_back(keys[i - kHintedAhead]);
+            places.push_back(i - kHintedAhead);
         }
+    }
+    return places;
+}
+
+// In order, and no key twice: RocksDB 7.8 answers a MultiGet with duplicates wrongly.
+std::vector<Bytes> TieredEngine::missing_among(const std::vector<Bytes>& keys) {
+    std::vector<Bytes> missing;
+    for (const std::size_t place : find_missing(keys)) {
+        missing.push_back(keys[place]);
     }
     std::ranges::sort(missing);
     missing.erase(std::ranges::unique(missing).begin(), missing.end());
     return missing;
 }
 
-async::Task<Status> TieredEngine::prefetch(std::vector<Bytes> keys, std::size_t bytes_max) {
+// Some loads always enter the tables, so that keys which are written again and again end up there.
+bool TieredEngine::may_pass(std::size_t key_count) {
+    return residence_.stage() == Stage::kPartial && key_count >= kPassingKeysMin &&
+           ++passing_load_count_ % kLoadsPerAdmission != 0;
+}
+
+void TieredEngine::keep(const std::vector<Bytes>& keys,
+                        const std::vector<std::optional<Bytes>>& values,
+                        Purpose purpose) {
+    const bool passes = purpose == Purpose::kWrite && may_pass(keys.size());
+    const std::uint64_t unwritten_bytes_max = std::min(kUnwrittenBytesMax, share_.buffer_bytes());
+    std::vector<memory::MemoryTable::Row> rows;
+    for (const std::size_t place : find_missing(keys)) {
+        const std::optional<Bytes>& value = values[place];
+        if (!value) {
+            changes_.note_not_found(keys[place]);
+        } else if (passes && keys[place].size() + value->size() <= kPassingRowBytesMax &&
+                   changes_.may_fetch_passing(unwritten_bytes_max)) {
+            changes_.fetch_passing(keys[place], *value);
+        } else {
+            rows.push_back({.key = keys[place], .value = *value});
+        }
+    }
+    residence_.bring_all(rows);
+    residence_.adjust_later();
+}
+
+async::Task<Status> TieredEngine::fetch(std::vector<Bytes> keys,
+                                        std::size_t bytes_max,
+                                        Purpose purpose) {
     const async::GateGuard inside(gate_);
     if (!inside.is_inside()) {
         co_return engine_closing_status();
@@ -125,18 +175,7 @@ async::Task<Status> TieredEngine::prefetch(std::vector<Bytes> keys, std::size_t 
         if (!is_fresh(epoch)) {
             continue;
         }
-        ByteView ignored;
-        for (std::size_t i = 0; i < missing.size(); ++i) {
-            if (find_in_memory(Table::kCurrent, missing[i], &ignored) != Lookup::kMustWait) {
-                continue;
-            }
-            if (values[i]) {
-                residence_.bring(missing[i], *values[i]);
-            } else {
-                changes_.note_not_found(missing[i]);
-            }
-        }
-        residence_.adjust_later();
+        keep(missing, values, purpose);
         // The rows that were in memory count as used, and stay until the hand has met them twice.
         if (residence_.hand_rounds() == rounds) {
             break;

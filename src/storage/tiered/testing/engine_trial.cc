@@ -107,12 +107,14 @@ async::Task<bool> EngineTrial::live(env::Env* env, int steps) {
 
 async::Task<void> EngineTrial::step(Life* life) {
     const std::uint64_t kind = random_.below(100);
-    if (kind < 45) {
-        write(*life);
+    if (kind < 41) {
+        write(*life, any_table(), any_key());
+    } else if (kind < 45) {
+        co_await replace_fetched(life);
     } else if (kind < 60) {
         co_await commit(life);
     } else if (kind < 78) {
-        find(*life);
+        find(*life, any_table(), any_key());
     } else if (kind < 90) {
         start_probe(*life);
     } else if (kind < 91) {
@@ -126,8 +128,22 @@ async::Task<void> EngineTrial::step(Life* life) {
     }
 }
 
-void EngineTrial::write(Life& life) {
-    Write write{.table = any_table(), .key = any_key(), .to = {}, .value = {}};
+// As the apply loop does.
+async::Task<void> EngineTrial::replace_fetched(Life* life) {
+    std::vector<Bytes> keys(random_.below(16));
+    for (Bytes& key : keys) {
+        key = any_key();
+    }
+    const Status fetched = co_await life->engine->prefetch_to_write(keys, SIZE_MAX);
+    expect(fetched.ok(), fetched.to_string());
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        write(*life, Table::kCurrent, keys[random_.below(keys.size())]);
+        find(*life, Table::kCurrent, keys[random_.below(keys.size())]);
+    }
+}
+
+void EngineTrial::write(Life& life, Table table, Bytes key) {
+    Write write{.table = table, .key = std::move(key), .to = {}, .value = {}};
     const std::uint64_t kind = random_.below(1000);
     if (kind < 800) {
         const std::string head = std::to_string(++value_count_);
@@ -157,9 +173,7 @@ async::Task<void> EngineTrial::commit(Life* life) {
     expect_passing(committed, "commit");
 }
 
-void EngineTrial::find(Life& life) {
-    const Table table = any_table();
-    const Bytes key = any_key();
+void EngineTrial::find(Life& life, Table table, const Bytes& key) {
     const Value expected = value_in(tables_, table, key);
     if (table == Table::kCurrent) {
         Bytes copy;
@@ -229,7 +243,10 @@ async::Task<void> EngineTrial::prefetch(Life* life) {
     for (Bytes& key : keys) {
         key = any_key();
     }
-    const Status fetched = co_await life->engine->prefetch(keys, SIZE_MAX);
+    Engine& engine = *life->engine;
+    auto fetching = random_.chance(1, 2) ? engine.prefetch(keys, SIZE_MAX)
+                                         : engine.prefetch_to_write(keys, SIZE_MAX);
+    const Status fetched = co_await std::move(fetching);
     expect(fetched.ok(), fetched.to_string());
 }
 

@@ -69,9 +69,10 @@ private:
     void go_back_to(Index applied);
 
     async::Task<void> step(Life* life);
-    void write(Life& life);
+    async::Task<void> replace_fetched(Life* life);
+    void write(Life& life, Table table, Bytes key);
     async::Task<void> commit(Life* life);
-    void find(Life& life);
+    void find(Life& life, Table table, const Bytes& key);
     async::Task<void> prefetch_range(Life* life);
     void start_probe(Life& life);
     async::Task<void> load(Life* life, Bytes key);
