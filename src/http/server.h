@@ -1,5 +1,6 @@
-// The HTTP/1.1 server: connections in, a Service out. Keep-alive, pipelining (answers in order),
-// Expect: 100-continue, HEAD. Slow, oversized and malformed requests cost bounded memory and time.
+// The HTTP server: connections in, a Service out. The first bytes of a connection choose between
+// HTTP/1.1, with keep-alive and pipelining, and HTTP/2, which also carries gRPC. Slow, oversized and
+// malformed requests cost bounded memory and time.
 #pragma once
 
 #include <atomic>
@@ -17,9 +18,15 @@
 #include "env/connection_moves.h"
 #include "env/env.h"
 #include "env/network.h"
+#include "http/call.h"
 #include "http/message.h"
 
 namespace kvstore::http {
+
+namespace internal {
+class H2Connection;
+class Link;
+}  // namespace internal
 
 // What answers requests.
 //
@@ -38,6 +45,9 @@ public:
     // The answer to a request that never reached the service: malformed, too large, too slow, too
     // many. Nothing of it was done.
     virtual Response refuse(unsigned status, std::string_view why) = 0;
+
+    // What answers gRPC. Null: calls end as UNAVAILABLE.
+    virtual CallService* calls() { return nullptr; }
 };
 
 struct ServerOptions {
@@ -52,8 +62,13 @@ struct ServerOptions {
     // whoever keeps to that rate may send as much as the limits let.
     Duration body_timeout = std::chrono::seconds(30);
     static constexpr std::size_t kBodyBytesPerSecond = 16U << 10U;
-    // Between requests.
+    // Between requests of HTTP/1.1.
     Duration idle_timeout = std::chrono::seconds(75);
+    // An HTTP/2 client is pinged after this silence, and disconnected if it does not answer in time.
+    Duration silence_max = std::chrono::seconds(60);
+    Duration ping_timeout = std::chrono::seconds(20);
+    std::size_t streams_max = 1'000;             // of one connection
+    std::size_t message_bytes_max = 32U << 20U;  // of a call, uncompressed
     // How long stop() waits for the last answers to be taken.
     Duration stop_timeout = std::chrono::seconds(5);
 };
@@ -104,11 +119,11 @@ public:
 private:
     class ConnectionState;
     class Handler;
+    friend class internal::H2Connection;
 
     // `action` may end any of them.
     template <typename Action>
     void for_each_connection(Action action);
-    std::unique_ptr<env::ConnectionHandler> make_handler(env::Connection& connection);
     void count_refusal();
 
     env::Env& env_;
@@ -119,7 +134,7 @@ private:
     ServerTotals own_totals_;  // used on the home core
     ServerTotals& totals_;
     // By the order in which they came, not by address: so that a run is its replay.
-    std::map<std::uint64_t, ConnectionState*> connections_;
+    std::map<std::uint64_t, internal::Link*> connections_;
     std::uint64_t connections_ever_ = 0;
     async::Gate gate_;
     bool is_stopping_ = false;

@@ -76,6 +76,15 @@ std::unique_ptr<env::DetachedConnection> Server::ConnectionState::try_release() 
     return stream;
 }
 
+bool Server::ConnectionState::try_hand_over() {
+    if (is_closing_) {
+        return false;
+    }
+    has_moved_ = true;
+    on_closed({});
+    return true;
+}
+
 void Server::ConnectionState::close_when_idle() {
     keep_alive_ = false;
     if (!is_answering_ && !reader_ && !is_closing_) {

@@ -1,4 +1,4 @@
-// One connection of the server.
+// One HTTP/1.1 connection of the server.
 #pragma once
 
 #include <cstddef>
@@ -13,6 +13,7 @@
 #include "env/client_flow.h"
 #include "env/clock.h"
 #include "env/network.h"
+#include "http/internal/link.h"
 #include "http/internal/request_reader.h"
 #include "http/internal/response_writer.h"
 #include "http/server.h"
@@ -24,7 +25,8 @@ namespace kvstore::http {
 //
 // Lifetime  Shared by the connection's handler and the request under way, which may outlive the
 //           connection.
-class Server::ConnectionState final : public env::MemoryHolder,
+class Server::ConnectionState final : public internal::Link,
+                                      public env::MemoryHolder,
                                       public std::enable_shared_from_this<ConnectionState> {
 public:
     ConnectionState(Server& server, env::Connection& connection);
@@ -32,21 +34,19 @@ public:
     ConnectionState& operator=(const ConnectionState&) = delete;
     virtual ~ConnectionState();
 
-    void on_input() { advance(); }
-    void on_output_drained();
-    void on_input_end();
-    void on_closed(const Status& reason);
+    void on_input() override { advance(); }
+    void on_output_drained() override;
+    void on_input_end() override;
+    void on_closed(const Status& reason) override;
+    void close_when_idle() override;
+    void give_up() override;
+    void abort() override;
+    [[nodiscard]] MonotonicTime used_at() const override { return used_at_; }
+    std::unique_ptr<env::DetachedConnection> try_release() override;
 
-    // Closes now if idle, and behind the answer if not.
-    void close_when_idle();
-    // Refuses what has come of a request; the connection ends when that is sent.
-    void give_up();
-    void abort();
-
-    // When its last request came on this core.
-    [[nodiscard]] MonotonicTime used_at() const { return used_at_; }
-    // Ends the connection here, if it is between two requests. Returns: null if it is not.
-    std::unique_ptr<env::DetachedConnection> try_release();
+    // Leaves the open connection to HTTP/2. Requires: no input was taken.
+    // Returns: false when it is closing.
+    bool try_hand_over();
 
     env::Holding measure() override;
     [[nodiscard]] std::string describe() const override;

@@ -13,6 +13,7 @@
 
 #include "env/network.h"
 #include "http/server.h"
+#include "http/testing/h2_client.h"
 #include "sim/world.h"
 
 namespace kvstore::http::testing {
@@ -66,12 +67,14 @@ private:
 //     others     after `delay`
 class ScriptedService final : public Service {
 public:
-    explicit ScriptedService(env::Env& env) : env_(env) {}
+    explicit ScriptedService(env::Env& env) : scripted_calls(env), env_(env) {}
 
     bool try_handle(const Request& request, Response& response) override;
     async::Task<Response> handle(Request request) override;
     Response refuse(unsigned status, std::string_view why) override;
+    CallService* calls() override { return &scripted_calls; }
 
+    ScriptedCalls scripted_calls;
     Duration delay = std::chrono::seconds(1);
     std::vector<Request> requests{};  // in the order in which they came
     int done_count = 0;               // of those that waited

@@ -1,0 +1,93 @@
+// gRPC calls as the server hands them over: messages are bytes, and the end is a status.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "async/deadline.h"
+#include "async/task.h"
+#include "base/bytes.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "http/message.h"
+
+namespace kvstore::http {
+
+// The status codes of gRPC, by their numbers.
+enum class CallCode : std::uint8_t {
+    kOk,
+    kCancelled,
+    kUnknown,
+    kInvalidArgument,
+    kDeadlineExceeded,
+    kNotFound,
+    kAlreadyExists,
+    kPermissionDenied,
+    kResourceExhausted,
+    kFailedPrecondition,
+    kAborted,
+    kOutOfRange,
+    kUnimplemented,
+    kInternal,
+    kUnavailable,
+    kDataLoss,
+    kUnauthenticated,
+};
+
+// Proxies repeat a call that is UNAVAILABLE, so an error with an unknown effect never gets that code.
+[[nodiscard]] CallCode call_code_of(const Status& status);
+
+struct CallEnd {
+    CallCode code = CallCode::kOk;
+    std::string message{};
+    Bytes details{};  // a google.rpc.Status, or empty
+};
+
+// One call. Messages go both ways until the service returns.
+//
+// Every wait ends early with one of these errors, which have no effect: kDeadlineExceeded, or
+// kUnavailable when the client has gone or the server stops.
+//
+// Lifetime  Until CallService::call() returns.
+// Runs on   The core of its server. One coroutine at a time may wait on it; any may write.
+class Exchange {
+public:
+    // Path, metadata and peer.
+    [[nodiscard]] virtual const Request& head() const = 0;
+    [[nodiscard]] virtual async::Deadline deadline() const = 0;
+
+    // The client may send only a little beyond what was read.
+    // Returns: the next message, uncompressed; nullopt behind the last.
+    // Errors:  those of a wait; kTooLarge, kOverloaded; kInvalidArgument: damaged framing;
+    //          kUnimplemented: an unknown compression.
+    virtual async::Task<Result<std::optional<Bytes>>> read() = 0;
+    // Queues a message. It is dropped when the client has gone.
+    virtual void write(ByteView message) = 0;
+    // Suspends: until little of what was written is left to send.
+    virtual async::Task<Status> wait_for_room() = 0;
+    virtual async::Task<Status> pause(Duration span) = 0;
+
+    // Tells how much memory the service holds for this call now.
+    virtual void hold(std::size_t bytes) = 0;
+
+protected:
+    ~Exchange() = default;
+};
+
+// Runs on   The core of the server.
+class CallService {
+public:
+    // Answers a call of one message with OK and one reply, where nothing must be waited for.
+    // Returns: false, with nothing done, to get it through call().
+    virtual bool try_call(const Request& head, ByteView message, Bytes& reply) = 0;
+
+    // Runs to its end also when the client has gone.
+    virtual async::Task<CallEnd> call(Exchange* exchange) = 0;
+
+protected:
+    ~CallService() = default;
+};
+
+}  // namespace kvstore::http

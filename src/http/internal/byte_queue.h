@@ -1,0 +1,32 @@
+// Bytes that are added at the back and taken from the front, in one piece of memory.
+#pragma once
+
+#include <cstddef>
+
+#include "base/bytes.h"
+
+namespace kvstore::http::internal {
+
+class ByteQueue {
+public:
+    [[nodiscard]] ByteView view() const { return ByteView(bytes_).substr(taken_); }
+    [[nodiscard]] std::size_t size() const { return bytes_.size() - taken_; }
+    [[nodiscard]] std::size_t memory_bytes() const { return bytes_.size(); }
+    // To append to.
+    [[nodiscard]] Bytes& back() { return bytes_; }
+
+    void drop(std::size_t count) {
+        taken_ += count;
+        if (taken_ > size()) {
+            Bytes(view()).swap(bytes_);
+            taken_ = 0;
+        }
+    }
+    void clear() { drop(size()); }
+
+private:
+    Bytes bytes_;
+    std::size_t taken_ = 0;
+};
+
+}  // namespace kvstore::http::internal

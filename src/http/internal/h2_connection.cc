@@ -1,0 +1,350 @@
+#include "http/internal/h2_connection.h"
+
+#include <chrono>
+#include <utility>
+
+#include "base/assert.h"
+#include "http/internal/h2_stream.h"
+
+namespace kvstore::http::internal {
+namespace {
+
+// Of replies that wait for the client. The client may be waiting for a call that has not begun, so
+// the bound rises by as much after each kAllowancePause in which it takes little.
+constexpr std::size_t kAllowanceBytes = 8U << 20U;
+constexpr Duration kAllowancePause = std::chrono::milliseconds(250);
+constexpr std::size_t kLittleBytes = 256U << 10U;
+
+constexpr std::size_t kWorkOfBeginning = 256;
+
+// Of large messages that arrive or are worked on. One may always arrive.
+constexpr std::size_t kLargeBytesMax = 32U << 20U;
+
+// A ping is early when less than this has passed since the last, and nothing was answered.
+constexpr Duration kPingPauseMin = std::chrono::seconds(5);
+constexpr unsigned kEarlyPingsMax = 100;
+
+constexpr std::size_t kSessionBytes = 8U << 10U;
+
+}  // namespace
+
+H2Connection::H2Connection(Server& server,
+                           env::Connection& connection,
+                           std::unique_ptr<H2Session> session)
+    : server_(server),
+      number_(++server.connections_ever_),
+      connection_(&connection),
+      session_(std::move(session)),
+      account_(server.budget_, *this),
+      allowance_(kAllowanceBytes),
+      allowance_timer_(env().clock),
+      turn_timer_(env().clock),
+      life_timer_(env().clock),
+      heard_at_(env().clock.now()) {
+    if (session_ == nullptr) {
+        session_ = std::make_unique<H2Session>(H2Session::Limits{
+            .streams_max = options().streams_max, .header_bytes_max = options().header_bytes_max});
+    } else {
+        last_begun_ = session_->last_stream();
+    }
+    session_->tell(this);
+    server_.connections_.emplace(number_, this);
+    ++server_.statistics_.connection_count;
+    check_life();
+}
+
+H2Connection::~H2Connection() {
+    KVSTORE_ASSERT(connection_ == nullptr);
+}
+
+// ---- the connection ----
+
+void H2Connection::on_input() {
+    const ByteView input = connection_->input();
+    std::size_t taken = input.size();
+    if (is_open()) {
+        heard_at_ = env().clock.now();
+        is_busy_ = true;
+        taken = session_->receive(input);
+        is_busy_ = false;
+    }
+    connection_->consume(taken);
+    settle();
+}
+
+// No window can open any more, so what is unanswered may never leave.
+void H2Connection::on_input_end() {
+    close();
+}
+
+void H2Connection::on_closed(const Status& /*reason*/) {
+    connection_ = nullptr;
+    allowance_timer_.cancel();
+    turn_timer_.cancel();
+    life_timer_.cancel();
+    for (const auto& [id, stream] : std::exchange(streams_, {})) {
+        stream->on_closed();
+    }
+    session_.reset();
+    account_.update();
+    server_.connections_.erase(number_);
+    --server_.statistics_.connection_count;
+    if (!has_moved_) {
+        server_.totals_.connections.remove();
+    }
+}
+
+void H2Connection::close_when_idle() {
+    is_draining_ = true;
+    for (const auto& [id, stream] : streams_) {
+        stream->wake();
+    }
+    if (is_open()) {
+        session_->drain(last_begun_);
+        settle();
+    }
+}
+
+void H2Connection::close() {
+    if (!std::exchange(is_closing_, true)) {
+        connection_->close(env::Connection::CloseMode::kAfterFlush);
+    }
+}
+
+void H2Connection::abort() {
+    is_closing_ = true;
+    connection_->close(env::Connection::CloseMode::kNow);
+}
+
+std::unique_ptr<env::DetachedConnection> H2Connection::try_release() {
+    if (!is_open() || is_draining_ || !streams_.empty() || running_count_ > 0) {
+        return nullptr;
+    }
+    auto moved = std::make_unique<MovedH2>();
+    moved->stream = connection_->detach();
+    if (moved->stream == nullptr) {
+        return nullptr;
+    }
+    moved->session = std::move(session_);
+    has_moved_ = is_closing_ = true;
+    return moved;
+}
+
+void H2Connection::check_life() {
+    const MonotonicTime now = env().clock.now();
+    const MonotonicTime ping_at = heard_at_ + options().silence_max;
+    const MonotonicTime end = ping_at + options().ping_timeout;
+    if (now >= end) {
+        abort();
+        return;
+    }
+    life_timer_.start(now < ping_at ? ping_at : end, [this] { check_life(); });
+    if (now >= ping_at && is_open()) {
+        session_->ping();
+        settle();
+    }
+}
+
+// ---- what the session tells ----
+
+H2Stream* H2Connection::find_stream(StreamId id) const {
+    const auto found = streams_.find(id);
+    return found != streams_.end() ? found->second.get() : nullptr;
+}
+
+void H2Connection::on_stream_begun(StreamId id) {
+    ++server_.statistics_.request_count;
+    used_at_ = heard_at_;
+    Request head;
+    head.peer = connection_->peer();
+    head.account = &account_;
+    streams_.emplace_hint(
+        streams_.end(), id, std::make_shared<H2Stream>(*this, id, std::move(head)));
+}
+
+void H2Connection::on_header(StreamId id, Field field) {
+    if (H2Stream* const stream = find_stream(id)) {
+        stream->take_header(field);
+    }
+}
+
+void H2Connection::on_headers_end(StreamId id) {
+    if (H2Stream* const stream = find_stream(id)) {
+        stream->end_headers(heard_at_);
+    }
+}
+
+void H2Connection::on_data(StreamId id, ByteView data) {
+    if (H2Stream* const stream = find_stream(id)) {
+        stream->take_data(data);
+    }
+}
+
+void H2Connection::on_request_end(StreamId id) {
+    if (H2Stream* const stream = find_stream(id)) {
+        stream->end_input();
+    }
+}
+
+void H2Connection::on_stream_closed(StreamId id) {
+    large_.erase(id);
+    if (const auto node = streams_.extract(id)) {
+        node.mapped()->on_closed();
+    }
+}
+
+void H2Connection::on_ping() {
+    const bool is_early = heard_at_ < std::exchange(pinged_at_, heard_at_) + kPingPauseMin;
+    early_ping_count_ = is_early ? early_ping_count_ + 1 : 0;
+    if (early_ping_count_ == kEarlyPingsMax) {
+        count_refusal();
+        session_->dismiss("too_many_pings");  // gRPC clients know these words, and ping less
+    }
+}
+
+H2Events::Piece H2Connection::give(StreamId id, std::span<char> room) {
+    H2Stream* const stream = find_stream(id);
+    KVSTORE_ASSERT(stream != nullptr);
+    const Piece piece = stream->give(room);
+    given_bytes_ += piece.size;
+    return piece;
+}
+
+// ---- pace ----
+
+void H2Connection::recount(const StreamSizes& before, const StreamSizes& now) {
+    sizes_.input += now.input - before.input;  // a fall wraps around twice
+    sizes_.output += now.output - before.output;
+    sizes_.admitted += now.admitted - before.admitted;
+    sizes_.held += now.held - before.held;
+}
+
+void H2Connection::note_work(std::size_t work) {
+    turn_work_ += work;
+    env().scheduler.at_turn_end(*this, Phase::kFlush);
+}
+
+bool H2Connection::is_backed_up() const {
+    return connection_->output_size() > env::Connection::kOutputHighWater;
+}
+
+void H2Connection::settle() {
+    if (is_busy_) {
+        return;
+    }
+    is_busy_ = true;
+    for (bool has_more = is_open(); has_more;) {
+        send();
+        const bool has_admitted = admit_large();
+        has_more = (begin_streams() || has_admitted) && is_open();
+    }
+    is_busy_ = false;
+    account_.update();
+    if (!is_open()) {
+        return;
+    }
+    if (session_->is_over()) {
+        close();
+    } else if (is_paused_ != is_backed_up()) {
+        is_paused_ = !is_paused_;
+        heard_at_ = env().clock.now();  // a client that cannot be heard shows life by reading
+        is_paused_ ? connection_->pause_input() : connection_->resume_input();
+    }
+}
+
+void H2Connection::send() {
+    if (is_backed_up()) {
+        return;
+    }
+    const std::size_t before = connection_->output_size();
+    const std::size_t open_count = streams_.size();
+    const std::uint64_t given = given_bytes_;
+    session_->send(connection_->output(), env::Connection::kOutputHighWater + 1 - before);
+    if (connection_->output_size() != before) {
+        connection_->flush_later();
+    }
+    if (given_bytes_ != given || streams_.size() != open_count) {
+        early_ping_count_ = 0;
+    }
+    if (is_paused_) {
+        heard_at_ = env().clock.now();
+    }
+}
+
+bool H2Connection::admit_large() {
+    bool has_admitted = false;
+    while (!large_.empty() && sizes_.admitted + sizes_.held < kLargeBytesMax) {
+        find_stream(large_.extract(large_.begin()).value())->admit();
+        has_admitted = true;
+    }
+    return has_admitted;
+}
+
+bool H2Connection::begin_streams() {
+    if (sizes_.output <= kAllowanceBytes) {
+        allowance_ = kAllowanceBytes;
+    }
+    const StreamId before = last_begun_;
+    while (is_open() && !is_draining_ && !session_->is_over() &&
+           running_count_ < 2 * options().streams_max) {
+        const auto next = streams_.upper_bound(last_begun_);
+        if (next == streams_.end() || !next->second->has_headers()) {
+            break;
+        }
+        if (sizes_.output > allowance_) {
+            allow_more_later();
+            break;
+        }
+        if (has_used_turn()) {
+            turn_timer_.start(env().clock.now() + Duration(1), [this] { settle(); });
+            break;
+        }
+        note_work(kWorkOfBeginning);
+        last_begun_ = next->first;
+        if (!next->second->try_answer()) {
+            server_.gate_.spawn(run(shared_from_this(), next->second));
+        }
+    }
+    return last_begun_ != before;
+}
+
+async::Task<void> H2Connection::run(std::shared_ptr<H2Connection> self,
+                                    std::shared_ptr<H2Stream> stream) {
+    ++self->running_count_;
+    co_await stream->serve();
+    --self->running_count_;
+    self->settle();
+}
+
+void H2Connection::allow_more_later() {
+    if (allowance_timer_.is_running()) {
+        return;
+    }
+    allowance_timer_.start(env().clock.now() + kAllowancePause, [this, given = given_bytes_] {
+        // Behind a full socket a new reply could not leave either.
+        if (given_bytes_ - given < kLittleBytes && !is_backed_up()) {
+            allowance_ = sizes_.output + kAllowanceBytes;
+        }
+        settle();
+    });
+}
+
+// ---- memory ----
+
+env::Holding H2Connection::measure() {
+    if (connection_ == nullptr) {
+        return {.bytes = 0, .pinned_bytes = sizes_.held};
+    }
+    return {.bytes = kSessionBytes + sizes_.input + sizes_.output + connection_->output_size(),
+            .pinned_bytes = sizes_.held};
+}
+
+std::string H2Connection::describe() const {
+    return "http/2 " + connection_->peer().to_string();
+}
+
+void H2Connection::evict(const Status& /*why*/) {
+    abort();
+}
+
+}  // namespace kvstore::http::internal

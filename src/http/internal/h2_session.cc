@@ -1,0 +1,321 @@
+#include "http/internal/h2_session.h"
+
+#include <algorithm>
+#include <array>
+#include <vector>
+
+#include <nghttp2/nghttp2.h>
+
+#include "base/assert.h"
+#include "base/coding.h"
+
+// Both came as security patches, so an installed library may lack them whatever its version.
+// NOLINTBEGIN(readability-redundant-declaration): these make them weak
+extern "C" [[gnu::weak]] void nghttp2_option_set_stream_reset_rate_limit(nghttp2_option* option,
+                                                                         std::uint64_t burst,
+                                                                         std::uint64_t rate);
+extern "C" [[gnu::weak]] void nghttp2_option_set_max_continuations(nghttp2_option* option,
+                                                                   std::size_t val);
+// NOLINTEND(readability-redundant-declaration)
+
+namespace kvstore::http::internal {
+namespace {
+
+// The library's own limits disconnect honest clients that cancel many calls.
+constexpr std::uint64_t kResetsAtOnce = 20'000;
+constexpr std::uint64_t kResetsPerSecond = 2'000;
+
+constexpr std::size_t kFrameBytes = 16'384;
+constexpr std::size_t kSpareContinuations = 8;
+
+ByteView view_of(const std::uint8_t* data, std::size_t size) {
+    return {reinterpret_cast<const char*>(data), size};
+}
+
+const std::uint8_t* octets_of(ByteView bytes) {
+    return reinterpret_cast<const std::uint8_t*>(bytes.data());
+}
+
+std::vector<nghttp2_nv> pairs_of(std::span<const Field> fields) {
+    std::vector<nghttp2_nv> pairs;
+    pairs.reserve(fields.size());
+    for (const auto& [name, value] : fields) {
+        // NOLINTBEGIN(cppcoreguidelines-pro-type-const-cast): the library only copies them
+        pairs.push_back({.name = const_cast<std::uint8_t*>(octets_of(name)),
+                         .value = const_cast<std::uint8_t*>(octets_of(value)),
+                         .namelen = name.size(),
+                         .valuelen = value.size(),
+                         .flags = NGHTTP2_NV_FLAG_NONE});
+        // NOLINTEND(cppcoreguidelines-pro-type-const-cast)
+    }
+    return pairs;
+}
+
+bool begins_request(const nghttp2_frame& frame) {
+    return frame.hd.type == NGHTTP2_HEADERS && frame.headers.cat == NGHTTP2_HCAT_REQUEST;
+}
+
+bool ends_stream(const nghttp2_frame& frame) {
+    return (frame.hd.type == NGHTTP2_HEADERS || frame.hd.type == NGHTTP2_DATA) &&
+           (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+}
+
+}  // namespace
+
+// NOLINTBEGIN(readability-function-size): the library sets their parameters
+struct H2Session::Callbacks {
+    static H2Session& self(void* user) { return *static_cast<H2Session*>(user); }
+
+    static int begin_frame(nghttp2_session* /*session*/, const nghttp2_frame_hd* head, void* user) {
+        std::size_t& count = self(user).continuation_count_;
+        count = head->type == NGHTTP2_CONTINUATION ? count + 1 : 0;
+        return count > self(user).continuations_max_ ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
+    }
+
+    // Otherwise the library sends all of one stream before any of the next.
+    static int begin_headers(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+        if (begins_request(*frame)) {
+            const nghttp2_extpri in_turn{.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+            nghttp2_session_change_extpri_stream_priority(
+                session, frame->hd.stream_id, &in_turn, /*ignore_client_signal=*/1);
+            self(user).events_->on_stream_begun(frame->hd.stream_id);
+        }
+        return 0;
+    }
+
+    static int header(nghttp2_session* /*session*/,
+                      const nghttp2_frame* frame,
+                      const std::uint8_t* name,
+                      std::size_t name_size,
+                      const std::uint8_t* value,
+                      std::size_t value_size,
+                      std::uint8_t /*flags*/,
+                      void* user) {
+        if (begins_request(*frame)) {
+            self(user).events_->on_header(frame->hd.stream_id,
+                                          {view_of(name, name_size), view_of(value, value_size)});
+        }
+        return 0;
+    }
+
+    // The connection's window opens at once, or streams that wait would starve the others.
+    static int data(nghttp2_session* session,
+                    std::uint8_t /*flags*/,
+                    StreamId id,
+                    const std::uint8_t* bytes,
+                    std::size_t size,
+                    void* user) {
+        nghttp2_session_consume_connection(session, size);
+        self(user).events_->on_data(id, view_of(bytes, size));
+        return 0;
+    }
+
+    static int received(nghttp2_session* /*session*/, const nghttp2_frame* frame, void* user) {
+        H2Events& events = *self(user).events_;
+        if (begins_request(*frame)) {
+            events.on_headers_end(frame->hd.stream_id);
+        }
+        if (ends_stream(*frame)) {
+            events.on_request_end(frame->hd.stream_id);
+        }
+        if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
+            events.on_ping();
+        }
+        return 0;
+    }
+
+    // A reset that is queued any earlier overtakes the answer.
+    static int sent(nghttp2_session* session, const nghttp2_frame* frame, void* /*user*/) {
+        const StreamId id = frame->hd.stream_id;
+        if (ends_stream(*frame) && nghttp2_session_get_stream_remote_close(session, id) == 0) {
+            nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_NO_ERROR);
+        }
+        return 0;
+    }
+
+    // Otherwise the stream would stay open without an answer.
+    static int not_sent(nghttp2_session* session,
+                        const nghttp2_frame* frame,
+                        int why,
+                        void* /*user*/) {
+        if (frame->hd.type == NGHTTP2_HEADERS && why == NGHTTP2_ERR_FRAME_SIZE_ERROR) {
+            nghttp2_submit_rst_stream(
+                session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_INTERNAL_ERROR);
+        }
+        return 0;
+    }
+
+    static int closed(nghttp2_session* /*session*/,
+                      StreamId id,
+                      std::uint32_t /*why*/,
+                      void* user) {
+        self(user).events_->on_stream_closed(id);
+        return 0;
+    }
+
+    static ssize_t give(nghttp2_session* /*session*/,
+                        StreamId id,
+                        std::uint8_t* room,
+                        std::size_t size,
+                        std::uint32_t* flags,
+                        nghttp2_data_source* /*source*/,
+                        void* user) {
+        using enum H2Events::Next;
+        const auto piece = self(user).events_->give(id, {reinterpret_cast<char*>(room), size});
+        if (piece.size == 0 && piece.next == kMore) {
+            return NGHTTP2_ERR_DEFERRED;
+        }
+        *flags |= piece.next != kMore ? NGHTTP2_DATA_FLAG_EOF : NGHTTP2_DATA_FLAG_NONE;
+        *flags |=
+            piece.next == kTrailers ? NGHTTP2_DATA_FLAG_NO_END_STREAM : NGHTTP2_DATA_FLAG_NONE;
+        return static_cast<ssize_t>(piece.size);
+    }
+};
+// NOLINTEND(readability-function-size)
+
+H2Session::H2Session(Limits limits)
+    : continuations_max_(kSpareContinuations + (limits.header_bytes_max / kFrameBytes)),
+      frame_left_(NGHTTP2_CLIENT_MAGIC_LEN) {
+    nghttp2_session_callbacks* callbacks = nullptr;
+    nghttp2_option* options = nullptr;
+    const bool is_made =
+        nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&options) == 0;
+    KVSTORE_ASSERT(is_made);
+    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, Callbacks::begin_frame);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, Callbacks::begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback(callbacks, Callbacks::header);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, Callbacks::data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::received);
+    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, Callbacks::sent);
+    nghttp2_session_callbacks_set_on_frame_not_send_callback(callbacks, Callbacks::not_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::closed);
+    nghttp2_option_set_no_auto_window_update(options, 1);
+    nghttp2_option_set_no_closed_streams(options, 1);
+    if (&nghttp2_option_set_stream_reset_rate_limit != nullptr) {
+        nghttp2_option_set_stream_reset_rate_limit(options, kResetsAtOnce, kResetsPerSecond);
+    }
+    if (&nghttp2_option_set_max_continuations != nullptr) {
+        nghttp2_option_set_max_continuations(options, continuations_max_);
+    }
+    const int begun = nghttp2_session_server_new2(&session_, callbacks, this, options);
+    KVSTORE_ASSERT(begun == 0);
+    nghttp2_option_del(options);
+    nghttp2_session_callbacks_del(callbacks);
+
+    const std::array<nghttp2_settings_entry, 3> settings{
+        {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(limits.streams_max)},
+         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE,
+          static_cast<std::uint32_t>(limits.header_bytes_max)},
+         // Or a client could make it keep a tree of priorities.
+         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}}};
+    nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
+    widen(0);
+}
+
+H2Session::~H2Session() {
+    nghttp2_session_del(session_);
+}
+
+// grpcio resets streams whose headers it never sent, when their deadlines pass first. The library
+// would end the connection for that, so it does not get those frames.
+std::size_t H2Session::receive(ByteView input) {
+    constexpr std::size_t kHeadSize = 9;
+    constexpr std::size_t kResetSize = 4;
+    constexpr std::uint32_t kStreamBits = 0x7fff'ffff;
+    std::size_t fed = 0;
+    std::size_t at = 0;
+    for (;;) {
+        const std::size_t passed = std::min(frame_left_, input.size() - at);
+        frame_left_ -= passed;
+        at += passed;
+        if (input.size() - at < kHeadSize) {
+            break;
+        }
+        const std::size_t size = load_big_endian32(&input[at]) >> 8U;
+        const auto type = static_cast<std::uint8_t>(input[at + 3]);
+        const std::uint32_t id = load_big_endian32(&input[at + 5]) & kStreamBits;
+        newest_stream_ = type == NGHTTP2_HEADERS ? std::max(newest_stream_, id) : newest_stream_;
+        if (type != NGHTTP2_RST_STREAM || size != kResetSize || id <= newest_stream_) {
+            frame_left_ = kHeadSize + size;
+        } else if (input.size() - at >= kHeadSize + size) {
+            feed(input.substr(fed, at - fed));
+            fed = at += kHeadSize + size;
+        } else {
+            break;
+        }
+    }
+    feed(input.substr(fed, at - fed));
+    return at;
+}
+
+void H2Session::feed(ByteView input) {
+    if (!has_failed_ && nghttp2_session_mem_recv(session_, octets_of(input), input.size()) < 0) {
+        has_failed_ = true;
+        nghttp2_session_terminate_session(session_, NGHTTP2_PROTOCOL_ERROR);
+    }
+}
+
+void H2Session::send(Bytes& to, std::size_t bytes_max) {
+    for (const std::size_t end = to.size() + bytes_max; to.size() < end;) {
+        const std::uint8_t* bytes = nullptr;
+        const ssize_t size = nghttp2_session_mem_send(session_, &bytes);
+        if (size <= 0) {
+            has_failed_ = has_failed_ || size < 0;
+            return;
+        }
+        to.append(view_of(bytes, static_cast<std::size_t>(size)));
+    }
+}
+
+bool H2Session::is_over() const {
+    return has_failed_ ||
+           (nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0);
+}
+
+StreamId H2Session::last_stream() const {
+    return nghttp2_session_get_last_proc_stream_id(session_);
+}
+
+void H2Session::respond(StreamId id, std::span<const Field> fields, Body body) {
+    const nghttp2_data_provider source{.source = {}, .read_callback = Callbacks::give};
+    const std::vector<nghttp2_nv> pairs = pairs_of(fields);
+    nghttp2_submit_response(
+        session_, id, pairs.data(), pairs.size(), body == Body::kFollows ? &source : nullptr);
+}
+
+void H2Session::resume(StreamId id) {
+    nghttp2_session_resume_data(session_, id);
+}
+
+void H2Session::send_trailers(StreamId id, std::span<const Field> fields) {
+    const std::vector<nghttp2_nv> pairs = pairs_of(fields);
+    nghttp2_submit_trailer(session_, id, pairs.data(), pairs.size());
+}
+
+void H2Session::credit(StreamId id, std::size_t bytes) {
+    nghttp2_session_consume_stream(session_, id, bytes);
+}
+
+void H2Session::widen(StreamId id) {
+    nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, id, kWideWindow);
+}
+
+void H2Session::ping() {
+    nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr);
+}
+
+void H2Session::drain(StreamId last) {
+    nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, last, NGHTTP2_NO_ERROR, nullptr, 0);
+}
+
+void H2Session::dismiss(std::string_view why) {
+    has_failed_ = true;
+    nghttp2_submit_goaway(session_,
+                          NGHTTP2_FLAG_NONE,
+                          last_stream(),
+                          NGHTTP2_ENHANCE_YOUR_CALM,
+                          octets_of(why),
+                          why.size());
+}
+
+}  // namespace kvstore::http::internal

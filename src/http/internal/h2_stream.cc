@@ -1,0 +1,278 @@
+// What all streams do, and plain requests.
+#include "http/internal/h2_stream.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/parse.h"
+
+namespace kvstore::http::internal {
+namespace {
+
+// HTTP/2 counts so much more for each header.
+constexpr std::size_t kFieldOverhead = 32;
+constexpr std::size_t kStreamOverhead = 1024;
+constexpr std::size_t kUsualHeaderCount = 8;
+// A smaller answer is sent without asking the budget first.
+constexpr std::size_t kAskedAnswerBytes = 1U << 20U;
+
+Method method_named(std::string_view name) {
+    using enum Method;
+    for (const Method method : {kPost, kGet, kHead, kPut, kDelete, kPatch, kOptions}) {
+        if (method_name(method) == name) {
+            return method;
+        }
+    }
+    return kOther;
+}
+
+unsigned refusal_status(const Status& why) {
+    switch (why.code()) {
+        case Code::kInvalidArgument: return 400;
+        case Code::kDeadlineExceeded: return 408;
+        case Code::kTooLarge: return 413;
+        default: return 503;
+    }
+}
+
+}  // namespace
+
+H2Stream::H2Stream(H2Connection& connection, StreamId id, Request head)
+    : connection_(connection), id_(id), head_(std::move(head)) {
+    head_.headers.reserve(kUsualHeaderCount);
+}
+
+// ---- input ----
+
+void H2Stream::take_header(Field field) {
+    const auto [name, value] = field;
+    if (name == "content-type") {
+        is_call_ = value == "application/grpc" || value.starts_with("application/grpc+") ||
+                   value.starts_with("application/grpc;");
+    }
+    const std::size_t bytes_max = connection_.options().header_bytes_max;
+    const std::size_t bytes = head_bytes_ + name.size() + value.size() + kFieldOverhead;
+    if (bytes > bytes_max) {
+        refuse({Code::kTooLarge, "the headers have more than " + format_size(bytes_max)});
+    }
+    if (!refusal_.ok()) {
+        return;
+    }
+    head_bytes_ = bytes;
+    if (name == ":method") {
+        head_.method = method_named(value);
+    } else if (name == ":path") {
+        if (!parse_target(value, head_)) {
+            head_.path.clear();
+        }
+    } else if (name == ":authority") {
+        head_.headers.emplace_back("host", value);
+    } else if (!name.starts_with(':')) {
+        head_.headers.emplace_back(name, value);
+    }
+    recount();
+}
+
+void H2Stream::end_headers(MonotonicTime now) {
+    has_headers_ = true;
+    if (head_.path.empty()) {
+        refuse({Code::kInvalidArgument, "malformed request target"});
+    }
+    if (is_call_) {
+        note_call_headers(now);
+    }
+}
+
+void H2Stream::take_data(ByteView data) {
+    if (!refusal_.ok() || answer_ != Answer::kOpen) {
+        return;
+    }
+    owed_bytes_ += data.size();
+    input_.back().append(data);
+    if (large_ == Large::kAdmitted) {
+        arrived_at_ = connection_.env().clock.now();
+    }
+    if (is_call_) {
+        look_at_message();
+    }
+    recount();
+    wake();
+}
+
+void H2Stream::end_input() {
+    has_input_ended_ = true;
+    wake();
+}
+
+void H2Stream::refuse(Status why) {
+    if (refusal_.ok()) {
+        connection_.count_refusal();
+        refusal_ = std::move(why);
+        input_.clear();
+        large_ = Large::kNone;
+        recount();
+        wake();
+    }
+}
+
+void H2Stream::give_credit() {
+    if (owed_bytes_ > 0 && !has_input_ended_ && !is_closed_) {
+        connection_.session().credit(id_, std::exchange(owed_bytes_, 0));
+    }
+}
+
+void H2Stream::on_closed() {
+    is_closed_ = true;
+    input_.clear();
+    output_.clear();
+    large_ = Large::kNone;
+    recount();
+    wake();
+}
+
+void H2Stream::recount() {
+    const auto prefix = large_ == Large::kAdmitted ? parse_prefix(input_.view()) : std::nullopt;
+    const StreamSizes now{
+        .input = is_closed_ ? 0 : kStreamOverhead + head_bytes_ + input_.memory_bytes(),
+        .output = output_.memory_bytes(),
+        .admitted = prefix ? prefix->size : 0,
+        .held = held_bytes_ + inflating_bytes_};
+    connection_.recount(std::exchange(sizes_, now), now);
+}
+
+// ---- waiting ----
+
+Status H2Stream::check_waiting() const {
+    if (is_closed_) {
+        return {Code::kUnavailable, "the client has ended the call"};
+    }
+    if (connection_.is_draining()) {
+        return {Code::kUnavailable, "the server is stopping"};
+    }
+    if (deadline_.has_passed(connection_.env().clock.now())) {
+        return {Code::kDeadlineExceeded, "the deadline has passed"};
+    }
+    return {};
+}
+
+async::Task<void> H2Stream::wait(MonotonicTime until) {
+    KVSTORE_ASSERT(waiter_ == nullptr);
+    async::OneShot<bool> woken(connection_.env().scheduler);
+    env::Timer timer(connection_.env().clock);
+    until = std::min(until, deadline_.at);
+    if (until != MonotonicTime::max()) {
+        timer.start(until, [this] { wake(); });
+    }
+    waiter_ = &woken;
+    connection_.settle();
+    co_await woken;
+}
+
+void H2Stream::wake() {
+    if (waiter_ != nullptr) {
+        std::exchange(waiter_, nullptr)->set(/*value=*/true);
+    }
+}
+
+// ---- output ----
+
+H2Events::Piece H2Stream::give(std::span<char> room) {
+    const std::size_t size = output_.view().copy(room.data(), room.size());
+    output_.drop(size);
+    recount();
+    wake();
+    if (output_.size() > 0 || answer_ != Answer::kWritten) {
+        return {.size = size, .next = H2Events::Next::kMore};
+    }
+    if (!is_call_) {
+        return {.size = size, .next = H2Events::Next::kEnd};
+    }
+    send_end();
+    return {.size = size, .next = H2Events::Next::kTrailers};
+}
+
+async::Task<void> H2Stream::serve() {
+    return is_call_ ? serve_call() : serve_plain();
+}
+
+// ---- plain requests ----
+
+async::Task<Status> H2Stream::wait_for_body() {
+    const ServerOptions& options = connection_.options();
+    const MonotonicTime begin = connection_.env().clock.now();
+    for (;;) {
+        KVSTORE_CO_TRY_OK(refusal_);
+        if (input_.size() > options.body_bytes_max) {
+            co_return Status(Code::kTooLarge,
+                             "the body has more than " + format_size(options.body_bytes_max));
+        }
+        if (has_input_ended_ && !is_closed_) {
+            co_return Status();
+        }
+        const std::chrono::seconds earned(input_.size() / ServerOptions::kBodyBytesPerSecond);
+        deadline_ = async::Deadline::after(begin, options.body_timeout + earned);
+        KVSTORE_CO_TRY_OK(check_waiting());
+        KVSTORE_CO_TRY_OK(head_.make_room(H2Session::kWideWindow));
+        if (input_.size() >= H2Session::kStreamWindow / 2) {
+            connection_.session().widen(id_);
+        }
+        give_credit();
+        co_await wait(MonotonicTime::max());
+    }
+}
+
+async::Task<void> H2Stream::serve_plain() {
+    Service& service = connection_.service();
+    if (Status arrived = co_await wait_for_body(); !arrived.ok()) {
+        if (!is_closed_) {
+            refuse(std::move(arrived));
+            send_plain(service.refuse(refusal_status(refusal_), refusal_.message()));
+        }
+        co_return;
+    }
+    Request request = head_;
+    request.body = std::exchange(input_.back(), {});
+    hold(request.body.size());
+    Response response;
+    if (!service.try_handle(request, response)) {
+        response = co_await service.handle(std::move(request));
+    }
+    hold(0);
+    // The answer to a write is always sent, since a refusal would say that nothing was done.
+    if (head_.method == Method::kGet && response.body.size() > kAskedAnswerBytes) {
+        if (const Status room = head_.make_room(response.body.size()); !room.ok()) {
+            connection_.count_refusal();
+            response = service.refuse(503, room.message());
+        }
+    }
+    send_plain(response);
+}
+
+void H2Stream::send_plain(const Response& response) {
+    if (is_closed_) {
+        return;
+    }
+    connection_.note_work(response.body.size());
+    const std::string status = std::to_string(response.status);
+    const std::string length = std::to_string(response.body.size());
+    const bool may_have_body = response.status != 204 && response.status != 304;
+    std::vector<Field> fields{{":status", status}};
+    if (!response.content_type.empty()) {
+        fields.emplace_back("content-type", response.content_type);
+    }
+    if (may_have_body) {
+        fields.emplace_back("content-length", length);
+    }
+    fields.insert(fields.end(), response.headers.begin(), response.headers.end());
+    if (may_have_body && head_.method != Method::kHead) {
+        output_.back() = response.body;
+    }
+    answer_ = Answer::kWritten;
+    recount();
+    using enum H2Session::Body;
+    connection_.session().respond(id_, fields, output_.size() > 0 ? kFollows : kNone);
+}
+
+}  // namespace kvstore::http::internal

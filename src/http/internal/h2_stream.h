@@ -1,0 +1,111 @@
+// One stream of an HTTP/2 connection: a gRPC call, or a plain request.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "async/sync.h"
+#include "http/call.h"
+#include "http/internal/byte_queue.h"
+#include "http/internal/call_framing.h"
+#include "http/internal/h2_connection.h"
+#include "http/internal/h2_session.h"
+
+namespace kvstore::http::internal {
+
+// A call's input gets window only while its next message is incomplete. So a service that does not
+// read holds one message and one window.
+//
+// Lifetime  Shared by its connection, while it is open, and by serve().
+class H2Stream final : private Exchange {
+public:
+    H2Stream(H2Connection& connection, StreamId id, Request head);
+    H2Stream(const H2Stream&) = delete;
+    H2Stream& operator=(const H2Stream&) = delete;
+    virtual ~H2Stream() = default;
+
+    void take_header(Field field);
+    void end_headers(MonotonicTime now);
+    void take_data(ByteView data);
+    void end_input();
+    void on_closed();
+    H2Events::Piece give(std::span<char> room);
+    // Lets the large message arrive that it has queued for.
+    void admit();
+    // Makes a wait look again whether it should end.
+    void wake();
+
+    [[nodiscard]] bool has_headers() const { return has_headers_; }
+    // Returns: false, with nothing done, where it needs serve().
+    bool try_answer();
+    async::Task<void> serve();
+
+private:
+    // ---- h2_stream.cc ----
+    [[nodiscard]] Status check_waiting() const;
+    async::Task<void> wait(MonotonicTime until);
+    void refuse(Status why);
+    void give_credit();
+    void recount();
+    async::Task<Status> wait_for_body();
+    async::Task<void> serve_plain();
+    void send_plain(const Response& response);
+
+    // ---- h2_stream_call.cc ----
+    [[nodiscard]] const Request& head() const override { return head_; }
+    [[nodiscard]] async::Deadline deadline() const override { return deadline_; }
+    async::Task<Result<std::optional<Bytes>>> read() override;
+    void write(ByteView message) override;
+    async::Task<Status> wait_for_room() override;
+    async::Task<Status> pause(Duration span) override;
+    void hold(std::size_t bytes) override;
+
+    void note_call_headers(MonotonicTime now);
+    void look_at_message();
+    [[nodiscard]] std::optional<MessagePrefix> find_message() const;
+    [[nodiscard]] Status too_large(const std::string& size) const;
+    async::Task<Result<Bytes>> uncompress(Bytes compressed);
+    async::Task<void> serve_call();
+    void queue(ByteView message);
+    void finish(CallEnd end);
+    void send_end();
+
+    H2Connection& connection_;
+    const StreamId id_;
+    Request head_;
+    std::size_t head_bytes_ = 0;
+    async::Deadline deadline_;
+
+    ByteQueue input_;
+    std::size_t owed_bytes_ = 0;  // of window
+    Status refusal_;              // not ok: no more input is kept
+    enum class Large : std::uint8_t { kNone, kQueued, kAdmitted };
+    Large large_ = Large::kNone;  // of the message that is arriving
+    MonotonicTime arrived_at_;    // its last bytes, once it is admitted
+
+    ByteQueue output_;
+    enum class Answer : std::uint8_t {
+        kOpen,
+        kWritten,  // give() ends the stream with the last of output_
+        kEnded,    // without give()
+    };
+    Answer answer_ = Answer::kOpen;
+    CallEnd end_;
+
+    StreamSizes sizes_;  // as the connection knows them
+    std::size_t held_bytes_ = 0;
+    std::size_t inflating_bytes_ = 0;
+    async::OneShot<bool>* waiter_ = nullptr;
+
+    bool is_call_ = false;
+    bool is_gzip_ = false;
+    bool has_headers_ = false;
+    bool has_input_ended_ = false;
+    bool has_responded_ = false;
+    bool is_closed_ = false;
+};
+
+}  // namespace kvstore::http::internal

@@ -1,0 +1,318 @@
+// A stream as a gRPC call.
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "base/parse.h"
+#include "http/internal/gzip.h"
+#include "http/internal/h2_stream.h"
+
+namespace kvstore::http::internal {
+namespace {
+
+// A call waits for room above this.
+constexpr std::size_t kUnsentBytesMax = 64U << 10U;
+// Uncompressed in one step.
+constexpr std::size_t kInflatedStepMin = 4U << 10U;
+constexpr std::size_t kInflatedStepMax = 256U << 10U;
+// Smaller replies gain nothing, and larger ones would hold the core for long.
+constexpr std::size_t kGzippedBytesMin = 1U << 10U;
+constexpr std::size_t kGzippedBytesMax = 1U << 20U;
+
+// See H2Connection::note_work().
+constexpr std::size_t kWorkOfMessage = 64;
+constexpr std::size_t kCopiedPerWork = 8;
+
+constexpr std::array<Field, 4> kResponseHead{{{":status", "200"},
+                                              {"content-type", "application/grpc"},
+                                              {"grpc-accept-encoding", "identity,deflate,gzip"},
+                                              {"grpc-encoding", "gzip"}}};
+
+CallEnd end_of(const Status& status) {
+    return {.code = call_code_of(status), .message = std::string(status.message())};
+}
+
+}  // namespace
+
+// ---- input ----
+
+void H2Stream::note_call_headers(MonotonicTime now) {
+    if (head_.method != Method::kPost) {
+        refuse({Code::kInvalidArgument, "a call needs the method POST"});
+    }
+    if (const auto timeout = head_.header("grpc-timeout")) {
+        if (const auto span = parse_call_timeout(*timeout)) {
+            deadline_ = async::Deadline::after(now, *span);
+        } else {
+            refuse({Code::kInvalidArgument, "grpc-timeout must be digits and one of H M S m u n"});
+        }
+    }
+    const std::string_view type = head_.header("content-type").value_or("");
+    if (type.starts_with("application/grpc+") && !is_media_type(type, "application/grpc+proto")) {
+        refuse({Code::kUnimplemented, "messages must be protobuf: application/grpc+proto"});
+    }
+    const std::string_view coding = head_.header("grpc-encoding").value_or("identity");
+    is_gzip_ = coding == "gzip";
+    if (!is_gzip_ && coding != "identity" && coding != "deflate") {
+        refuse({Code::kUnimplemented, "grpc-encoding must be gzip, deflate or identity"});
+    }
+}
+
+Status H2Stream::too_large(const std::string& size) const {
+    return {Code::kTooLarge,
+            "the message has " + size + " bytes, and at most " +
+                std::to_string(connection_.options().message_bytes_max) +
+                " are allowed; send less at once, or test a revision instead of a value"};
+}
+
+std::optional<MessagePrefix> H2Stream::find_message() const {
+    const auto prefix = parse_prefix(input_.view());
+    return prefix && prefix->size <= input_.size() - kPrefixSize ? prefix : std::nullopt;
+}
+
+// Checks the next message, and lets the rest of it come.
+void H2Stream::look_at_message() {
+    const MessagePrefix prefix = parse_prefix(input_.view()).value_or(MessagePrefix());
+    if (prefix.form > MessagePrefix::Form::kCompressed) {
+        refuse({Code::kInvalidArgument, "a message begins with a byte other than 0 and 1"});
+    } else if (prefix.size > connection_.options().message_bytes_max) {
+        refuse(too_large(std::to_string(prefix.size)));
+    } else if (find_message()) {
+        large_ = Large::kNone;
+    } else if (prefix.size < H2Session::kStreamWindow || large_ == Large::kAdmitted) {
+        give_credit();
+    } else if (large_ == Large::kNone) {
+        large_ = Large::kQueued;
+        connection_.queue_large(id_);
+    }
+}
+
+void H2Stream::admit() {
+    const auto prefix = parse_prefix(input_.view());
+    if (large_ != Large::kQueued || !prefix) {
+        return;
+    }
+    if (Status room = head_.make_room(prefix->size); !room.ok()) {
+        refuse(std::move(room));
+        return;
+    }
+    large_ = Large::kAdmitted;
+    arrived_at_ = connection_.env().clock.now();
+    recount();
+    wake();
+    connection_.session().widen(id_);
+    give_credit();
+}
+
+async::Task<Result<std::optional<Bytes>>> H2Stream::read() {
+    for (;;) {
+        KVSTORE_CO_TRY_OK(refusal_);
+        KVSTORE_CO_TRY_OK(check_waiting());
+        if (const auto prefix = find_message()) {
+            if (connection_.has_used_turn()) {
+                co_await async::next_turn(connection_.env().scheduler);
+                continue;
+            }
+            Bytes message(input_.view().substr(kPrefixSize, prefix->size));
+            input_.drop(kPrefixSize + prefix->size);
+            look_at_message();
+            recount();
+            if (prefix->form == MessagePrefix::Form::kCompressed) {
+                KVSTORE_CO_TRY(message, co_await uncompress(std::move(message)));
+            }
+            connection_.note_work(kWorkOfMessage + message.size());
+            co_return std::optional(std::move(message));
+        }
+        if (has_input_ended_ && input_.size() > 0) {
+            co_return Status(Code::kInvalidArgument, "the last message is cut short");
+        }
+        if (has_input_ended_) {
+            co_return std::optional<Bytes>();
+        }
+        // A large message that stands still keeps others waiting.
+        const MonotonicTime until = large_ == Large::kAdmitted
+                                        ? arrived_at_ + connection_.options().body_timeout
+                                        : MonotonicTime::max();
+        if (connection_.env().clock.now() >= until) {
+            refuse({Code::kDeadlineExceeded, "the rest of a message did not arrive in time"});
+        } else {
+            co_await wait(until);
+        }
+    }
+}
+
+async::Task<Result<Bytes>> H2Stream::uncompress(Bytes compressed) {
+    if (head_.header("grpc-encoding").value_or("identity") == "identity") {
+        co_return Status(Code::kInvalidArgument, "a message is compressed without grpc-encoding");
+    }
+    Inflater inflater(compressed);
+    Bytes plain;
+    for (;;) {
+        const std::size_t step = std::clamp(plain.size(), kInflatedStepMin, kInflatedStepMax);
+        connection_.note_work(step / kCopiedPerWork);
+        Status room = head_.make_room(step);
+        const Result<bool> is_whole = room.ok() ? inflater.step(plain, step) : std::move(room);
+        const std::size_t bytes_max = connection_.options().message_bytes_max;
+        Status going = is_whole.ok() ? check_waiting() : is_whole.status();
+        if (going.ok() && plain.size() > bytes_max) {
+            going = too_large("more than " + std::to_string(bytes_max));
+        }
+        const bool has_ended = !going.ok() || *is_whole;
+        inflating_bytes_ = has_ended ? 0 : compressed.size() + plain.size();
+        recount();
+        KVSTORE_CO_TRY_OK(going);
+        if (has_ended) {
+            co_return plain;
+        }
+        while (connection_.has_used_turn() && !is_closed_) {
+            co_await async::next_turn(connection_.env().scheduler);
+        }
+    }
+}
+
+// ---- output ----
+
+void H2Stream::write(ByteView message) {
+    queue(message);
+    connection_.settle();
+}
+
+void H2Stream::queue(ByteView message) {
+    if (is_closed_) {
+        return;
+    }
+    if (is_gzip_ && message.size() >= kGzippedBytesMin && message.size() <= kGzippedBytesMax &&
+        !connection_.has_used_turn()) {
+        connection_.note_work(message.size());
+        append_message(output_.back(), MessagePrefix::Form::kCompressed, gzip(message));
+    } else {
+        connection_.note_work(message.size() / kCopiedPerWork);
+        append_message(output_.back(), MessagePrefix::Form::kPlain, message);
+    }
+    recount();
+    if (std::exchange(has_responded_, true)) {
+        connection_.session().resume(id_);
+    } else {
+        const auto fields =
+            std::span(kResponseHead).first(kResponseHead.size() - (is_gzip_ ? 0 : 1));
+        connection_.session().respond(id_, fields, H2Session::Body::kFollows);
+    }
+}
+
+async::Task<Status> H2Stream::wait_for_room() {
+    for (;;) {
+        KVSTORE_CO_TRY_OK(check_waiting());
+        if (output_.size() > kUnsentBytesMax) {
+            co_await wait(MonotonicTime::max());
+        } else if (connection_.has_used_turn()) {
+            co_await async::next_turn(connection_.env().scheduler);
+        } else {
+            co_return Status();
+        }
+    }
+}
+
+async::Task<Status> H2Stream::pause(Duration span) {
+    env::Clock& clock = connection_.env().clock;
+    for (const MonotonicTime until = clock.now() + span;;) {
+        KVSTORE_CO_TRY_OK(check_waiting());
+        if (clock.now() >= until) {
+            co_return Status();
+        }
+        co_await wait(until);
+    }
+}
+
+void H2Stream::hold(std::size_t bytes) {
+    held_bytes_ = bytes;
+    recount();
+}
+
+void H2Stream::finish(CallEnd end) {
+    if (end.code == CallCode::kResourceExhausted) {
+        connection_.note_work(H2Connection::kTurnWork);  // it may have built much, and sent nothing
+    }
+    if (is_closed_) {
+        return;
+    }
+    end_ = std::move(end);
+    input_.clear();
+    large_ = Large::kNone;
+    recount();
+    // give() is called only while the window is open, which trailers need not wait for.
+    answer_ = output_.size() > 0 ? Answer::kWritten : Answer::kEnded;
+    if (answer_ == Answer::kEnded) {
+        send_end();
+    }
+}
+
+// As trailers, or as the only headers of a call without a reply.
+void H2Stream::send_end() {
+    const std::string code = std::to_string(static_cast<unsigned>(end_.code));
+    if (has_responded_ && end_.code == CallCode::kOk) {
+        const Field ok{"grpc-status", code};
+        connection_.session().send_trailers(id_, {&ok, 1});
+        return;
+    }
+    const std::string text = encode_status_text(end_.message);
+    std::string details = base64_encode(end_.details);
+    details.resize(details.find_last_not_of('=') + 1);
+    std::vector<Field> fields(kResponseHead.begin(),
+                              has_responded_ ? kResponseHead.begin() : kResponseHead.end() - 1);
+    fields.emplace_back("grpc-status", code);
+    if (!text.empty()) {
+        fields.emplace_back("grpc-message", text);
+    }
+    if (!details.empty()) {
+        fields.emplace_back("grpc-status-details-bin", details);
+    }
+    if (has_responded_) {
+        connection_.session().send_trailers(id_, fields);
+    } else {
+        connection_.session().respond(id_, fields, H2Session::Body::kNone);
+    }
+}
+
+// ---- the call ----
+
+bool H2Stream::try_answer() {
+    CallService* const calls = connection_.service().calls();
+    const auto prefix = find_message();
+    const bool is_one_message = is_call_ && has_input_ended_ && refusal_.ok() && prefix &&
+                                prefix->form == MessagePrefix::Form::kPlain &&
+                                kPrefixSize + prefix->size == input_.size();
+    Bytes reply;
+    if (!is_one_message || calls == nullptr || !check_waiting().ok() ||
+        !calls->try_call(head_, input_.view().substr(kPrefixSize), reply)) {
+        return false;
+    }
+    queue(reply);
+    finish({});
+    return true;
+}
+
+async::Task<void> H2Stream::serve_call() {
+    // Clients connect as soon as the port is open, and most starts are over in a moment.
+    constexpr Duration kStartPause = std::chrono::milliseconds(20);
+    constexpr int kStartPausesMax = 150;
+    for (int pauses = 0; pauses < kStartPausesMax && connection_.service().calls() == nullptr;
+         ++pauses) {
+        if (const Status paused = co_await pause(kStartPause); !paused.ok()) {
+            break;
+        }
+    }
+    CallService* const calls = connection_.service().calls();
+    if (!refusal_.ok()) {
+        finish(end_of(refusal_));
+    } else if (calls == nullptr) {
+        finish(end_of({Code::kUnavailable, "the node does not serve yet; /readyz says why"}));
+    } else {
+        CallEnd end = co_await calls->call(this);
+        hold(0);
+        finish(std::move(end));
+    }
+}
+
+}  // namespace kvstore::http::internal
