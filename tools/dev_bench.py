@@ -8,7 +8,7 @@ from dev_raft_go import new_enough_go
 from dev_setup import BENCH_PACKAGES, setup
 
 # What a script of tests/perf needs besides.
-MORE_PACKAGES = {"cluster": ["etcd-server", "etcd-client", "linux-perf"]}
+MORE_PACKAGES = {"cluster": ["etcd-server", "etcd-client", "linux-perf"], "grpc": ["etcd-server", "nghttp2-client"]}
 LOAD_SOURCES = ROOT / "tests/perf/clusterload"
 
 
@@ -18,6 +18,7 @@ def bench(name, arguments):
     build("release")
     programs = {path.rsplit("/", 1)[1]: path for _, path in manifest("release", "bench")}
     scripts = {path.stem: path for path in sorted((ROOT / "tests/perf").glob("*.py"))}
+    scripts["grpc"] = scripts.pop("grpc_calls")  # a file of that name would hide the package
     env = {"KVSTORE_BIN": str(BIN / "kvstore"), "KVSTORE_ROOT": str(ROOT)}
     if name is None:
         if "run" not in scripts:

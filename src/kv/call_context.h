@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -42,6 +43,9 @@ struct CallContext {
     // Counts the values that get_many() and scan() copy, and may fail them. Outlives the call.
     // Null: they are not counted.
     env::ReadLoan* loan = nullptr;
+    // Outcomes of one command lack the values beyond this sum, and those that `loan` refuses.
+    // 0: they have all.
+    std::size_t previous_bytes_max = 0;
 };
 
 }  // namespace kvstore::kv

@@ -159,6 +159,7 @@ public:
     [[nodiscard]] static std::optional<std::uint64_t> find_key_count(const Keyspace& keyspace,
                                                                      Counter counter);
 
+    Status check_limits(const mvcc::Operation& operation) const;
     // Checks limits and proposes. See Group::propose() for the outcome and the errors; and
     // kMemoryFull: the keyspace is on the memory engine, the operation may add data, and
     // Limits::memory_bytes_max is reached. kInvalidArgument: the keys are in several shards.
@@ -284,7 +285,6 @@ private:
         std::atomic<std::uint64_t> bytes_max = 0;
     };
 
-    Status check_limits(const mvcc::Operation& operation) const;
     Status check_limits(const mvcc::Command& command) const;
     Status check_key(ByteView key, std::size_t bytes_max) const;
     Status check_value(ByteView value) const;

@@ -27,7 +27,9 @@ struct OperationOutcome {
     Code code = Code::kOk;
     bool changed = false;
     bool had_previous = false;
+    bool lacks_value = false;  // of `previous`: see CallContext::previous_bytes_max
     std::optional<OwnedRecord> previous;
+    Revision revision;  // of its command; set in a batch
     std::int64_t number = 0;
     Bytes text;
 };

@@ -21,8 +21,14 @@ public:
     // A failed condition shows the record that stands there. Many of them can name one large value.
     enum class Conflicts : std::uint8_t { kWithValue, kWithoutValue };
 
-    explicit Collector(env::Env& env, Conflicts conflicts = Conflicts::kWithValue)
-        : env_(env), conflicts_(conflicts), done_(env.scheduler) {}
+    Collector(env::Env& env,
+              const CallContext& context,
+              Conflicts conflicts = Conflicts::kWithValue)
+        : env_(env),
+          conflicts_(conflicts),
+          bytes_max_(context.previous_bytes_max),
+          loan_(context.loan),
+          done_(env.scheduler) {}
     virtual ~Collector() = default;
 
     void on_operation(std::size_t /*at*/, const mvcc::OperationResult& result) override {
@@ -34,6 +40,9 @@ public:
             mvcc::Record previous = *result.previous;
             if (result.code == Code::kConflict && conflicts_ == Conflicts::kWithoutValue) {
                 previous.value = {};
+            } else if (!try_keep(previous.value.size())) {
+                previous.value = {};
+                outcome.lacks_value = true;
             }
             outcome.previous = OwnedRecord::copy_of(previous);
         }
@@ -66,6 +75,19 @@ public:
     async::OneShot<Result<CommandOutcome>>& done() { return done_; }
 
 private:
+    bool try_keep(std::size_t bytes) {
+        if (bytes_max_ == 0) {
+            return true;
+        }
+        // Once the deadline has passed, the loan is gone.
+        if (done_.is_set() || kept_bytes_ + bytes > bytes_max_ ||
+            (loan_ != nullptr && !loan_->grow(bytes).ok())) {
+            return false;
+        }
+        kept_bytes_ += bytes;
+        return true;
+    }
+
     void tell(Result<CommandOutcome> outcome) {
         timer_.cancel();
         if (!done_.is_set()) {
@@ -76,6 +98,9 @@ private:
 
     env::Env& env_;
     Conflicts conflicts_;
+    const std::size_t bytes_max_;
+    env::ReadLoan* const loan_;
+    std::size_t kept_bytes_ = 0;
     CommandOutcome outcome_;
     async::OneShot<Result<CommandOutcome>> done_;
     env::Timer timer_{env_.clock};
@@ -331,7 +356,7 @@ async::Task<Result<CommandOutcome>> Kv::execute(CallContext context,
     const bool is_of_one = context.conditions_of != ShardId();
     const mvcc::Command hopeless = is_of_one ? without_hope(*command) : mvcc::Command();
     for (;;) {
-        const auto collector = std::make_shared<Collector>(env_);
+        const auto collector = std::make_shared<Collector>(env_, context);
         const auto routed = keyspace->route(*command);
         const bool is_hopeless =
             is_of_one && routed.ok() && (*routed)->id() != context.conditions_of;
@@ -385,6 +410,7 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
             std::ranges::any_of(part.command.operations, &mvcc::Operation::wants_previous);
         part.collector = std::make_shared<Collector>(
             env_,
+            *context,
             wants_values ? Collector::Conflicts::kWithValue : Collector::Conflicts::kWithoutValue);
         part.refused = submit_in(*keyspace, *part.shard, part.command, part.collector.get());
         if (part.refused.ok()) {
@@ -422,6 +448,7 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
         }
         batch.revision = parts.size() == 1 ? outcome->revision : Revision();
         for (std::size_t at = 0; at < part.places.size(); ++at) {
+            outcome->operations[at].revision = outcome->revision;
             batch.operations[part.places[at]] = std::move(outcome->operations[at]);
         }
     }

@@ -65,6 +65,16 @@ async::Task<http::Response> FrontDoor::handle(http::Request request) {
     co_return co_await service_->handle(std::move(request));
 }
 
+async::Task<bool> FrontDoor::is_ready() {
+    http::Request request;
+    request.path = "/readyz";
+    http::Response response;
+    if (!try_handle(request, response)) {
+        response = co_await handle(std::move(request));
+    }
+    co_return response.status == 200;
+}
+
 http::Response FrontDoor::refuse(unsigned status, std::string_view why) {
     return service_ != nullptr ? service_->refuse(status, why) : text(status, std::string(why));
 }

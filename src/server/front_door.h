@@ -24,8 +24,13 @@ public:
 
     // Names the node's work before it serves; /readyz shows it.
     void set_doing(std::string_view doing) { doing_ = doing; }
-    // From now on `service` answers. Requires: it outlives the HTTP server.
-    void open(http::Service& service) { service_ = &service; }
+    // From now on these answer. Requires: they outlive the HTTP server.
+    void open(http::Service& service, http::CallService* calls = nullptr) {
+        service_ = &service;
+        calls_ = calls;
+    }
+    // Asks as a balancer does.
+    async::Task<bool> is_ready();
 
     // How long a node that stops is to serve on, for those who ask /readyz regularly to learn of it
     // before its ports close. 0: nobody does.
@@ -34,12 +39,14 @@ public:
     bool try_handle(const http::Request& request, http::Response& response) override;
     async::Task<http::Response> handle(http::Request request) override;
     http::Response refuse(unsigned status, std::string_view why) override;
+    http::CallService* calls() override { return calls_; }
 
 private:
     [[nodiscard]] http::Response answer(const http::Request& request) const;
 
     env::Clock& clock_;
     http::Service* service_ = nullptr;  // null: not yet
+    http::CallService* calls_ = nullptr;
     std::string doing_ = "it is starting";
     std::array<MonotonicTime, 3> asked_;  // the last questions for /readyz, the newest first
     std::size_t asked_count_ = 0;

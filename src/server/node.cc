@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <utility>
 
 #include "base/assert.h"
@@ -13,6 +14,8 @@
 
 namespace kvstore::server {
 namespace {
+
+using ShardCounts = std::map<ShardId, std::uint64_t>;
 
 replication::HostOptions host_options(const Config& config, metrics::Registry& registry) {
     replication::HostOptions options;
@@ -283,7 +286,9 @@ void Node::make_front_ends() {
         [this] { return ready_checks(); },
         administration(),
         page_guard());
-    door_.open(*rest_);
+    grpc_ =
+        std::make_unique<grpc::GrpcService>(*kv_, registry_, [this] { return door_.is_ready(); });
+    door_.open(*rest_, grpc_.get());
     resp_ = std::make_unique<resp::RespServer>(
         *kv_, budget_.of(env::kHomeCore), resp_options(env_), registry_);
 }
@@ -360,7 +365,7 @@ Status Node::listen() {
         return accept(Protocol::kHttp, connection);
     };
     KVSTORE_TRY(http_listener_, env_.network.listen(config_.http_addr, accept_http));
-    // HTTP answers on the gRPC port too.
+    // Both ports speak both protocols.
     KVSTORE_TRY(grpc_listener_, env_.network.listen(config_.grpc_addr, accept_http));
     return {};
 }
@@ -613,11 +618,21 @@ void Node::add_engine_metrics() {
                                      "The size of the files of history.",
                                      {},
                                      sum_of(&storage::EngineStatistics::history_bytes)));
-    registrations_.push_back(
-        registry_.add_counter_callback("kvstore_storage_cold_reads_total",
-                                       "Keys that were looked up on the disk.",
-                                       {},
-                                       sum_of(&storage::EngineStatistics::load_count)));
+    // The counts of engines that have gone stay in the total.
+    auto cold_reads = [this, total = std::uint64_t{0}, seen = ShardCounts()]() mutable {
+        ShardCounts counts;
+        for (const replication::ShardStatistics& shard : host_->statistics()) {
+            const std::uint64_t now = counts[shard.description.id] = shard.engine.load_count;
+            const std::uint64_t before = seen[shard.description.id];
+            total += now >= before ? now - before : now;
+        }
+        seen = std::move(counts);
+        return static_cast<double>(total);
+    };
+    registrations_.push_back(registry_.add_counter_callback("kvstore_storage_cold_reads_total",
+                                                            "Keys that were looked up on the disk.",
+                                                            {},
+                                                            std::move(cold_reads)));
 }
 
 void Node::add_core_metrics() {

@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "env/env.h"
 #include "env/shared_budget.h"
+#include "frontend/grpc/service.h"
 #include "frontend/resp/server.h"
 #include "frontend/rest/service.h"
 #include "http/server.h"
@@ -115,6 +116,7 @@ private:
     FrontDoor door_;
     LeaderWatch leaders_;
     std::unique_ptr<rest::RestService> rest_;
+    std::unique_ptr<grpc::GrpcService> grpc_;
     std::unique_ptr<http::Server> http_;
     std::unique_ptr<resp::RespServer> resp_;
     std::unique_ptr<FrontCores> cores_;  // null: there is one core, or the others do not serve yet

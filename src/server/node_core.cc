@@ -23,6 +23,9 @@ NodeCore::NodeCore(kv::Kv& kv,
     : env_(kv.env()),
       home_(home.door),
       rest_(kv, home.registry, /*facts=*/{}, /*ready=*/{}, home.administration, home.guard),
+      grpc_(kv,
+            home.registry,
+            [this] { return env::on_core(&env_, env::kHomeCore, home_.is_ready()); }),
       http_(env_, *this, budget, home.http_options, &home.http),
       resp_(kv, budget, std::move(resp_options), home.registry, &home.resp) {}
 

@@ -6,18 +6,20 @@
 
 #include "async/task.h"
 #include "env/client_budget.h"
+#include "frontend/grpc/service.h"
 #include "frontend/resp/server.h"
 #include "frontend/rest/service.h"
 #include "http/server.h"
 #include "kv/administration.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
+#include "server/front_door.h"
 
 namespace kvstore::server {
 
 // The home core's front ends, and what the others are made like. All of it outlives them.
 struct HomeFrontEnds {
-    http::Service& door;  // answers every request
+    FrontDoor& door;  // answers every request
     http::Server& http;
     resp::RespServer& resp;
     kv::Administration& administration;
@@ -26,7 +28,7 @@ struct HomeFrontEnds {
     http::ServerOptions http_options;
 };
 
-// Answers HTTP requests for keys itself, and passes all others to the home core.
+// Answers gRPC, and HTTP requests for keys, itself, and passes all others to the home core.
 //
 // Lifetime  Made and destroyed on its core. Both servers are stopped before destruction.
 // Runs on   Its core.
@@ -44,10 +46,12 @@ private:
     bool try_handle(const http::Request& request, http::Response& response) override;
     async::Task<http::Response> handle(http::Request request) override;
     http::Response refuse(unsigned status, std::string_view why) override;
+    http::CallService* calls() override { return &grpc_; }
 
     env::Env& env_;
-    http::Service& home_;
+    FrontDoor& home_;
     rest::RestService rest_;
+    grpc::GrpcService grpc_;
     http::Server http_;
     resp::RespServer resp_;
 };

@@ -1,0 +1,212 @@
+// The methods that are one read or one command.
+#include <utility>
+#include <vector>
+
+#include <kvstore/v1/kv.pb.h>
+#include <kvstore/v1/transaction.pb.h>
+
+#include "frontend/grpc/internal/messages.h"
+#include "frontend/grpc/internal/methods.h"
+#include "frontend/grpc/internal/translate.h"
+
+namespace kvstore::grpc {
+namespace {
+
+async::Task<Status> answer_get(Shared* shared, http::Exchange* exchange) {
+    v1::GetRequest request;
+    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
+    env::ReadLoan loan(exchange->head().account);
+    KVSTORE_CO_TRY(const Target target,
+                   co_await target_of(&shared->kv, &request.call(), exchange, &loan));
+    std::optional<kv::OwnedRecord> found;
+    if (const Revision as_of(request.revision()); as_of != Revision()) {
+        KVSTORE_CO_TRY(
+            found, co_await shared->kv.get(target.context, target.keyspace, request.key(), as_of));
+    } else {
+        KVSTORE_CO_TRY(
+            found, co_await read_key(&shared->kv, &target, request.key(), kReplyValuesBytesMax));
+    }
+    v1::GetResponse reply;
+    if (found) {
+        put_record(request.key(), std::move(found->value), found->record, *reply.mutable_record());
+    }
+    reply.set_session(target.session());
+    co_return write_if_room(*exchange, reply);
+}
+
+// Fills in what the replies to Put and Delete have in common.
+template <typename Request, typename Reply>
+async::Task<Result<kv::OperationOutcome>> change_key(Shared* shared,
+                                                     http::Exchange* exchange,
+                                                     const Request* request,
+                                                     mvcc::Operation operation,
+                                                     Reply* reply) {
+    operation.key = request->key();
+    operation.wants_previous = request->previous();
+    if (request->has_only_if()) {
+        KVSTORE_CO_TRY(operation.condition, condition_of(request->only_if()));
+    }
+    KVSTORE_CO_TRY(const Target target,
+                   co_await target_of(&shared->kv, &request->call(), exchange, nullptr));
+    mvcc::Command command;
+    command.operations.push_back(operation);
+    KVSTORE_CO_TRY(kv::CommandOutcome outcome,
+                   co_await shared->kv.execute(target.context, target.keyspace, &command));
+    reply->set_revision(outcome.revision.value());
+    reply->set_session(target.session());
+    co_return std::move(outcome.operations.front());
+}
+
+template <typename Request, typename Reply>
+http::CallEnd answer_change(Shared& shared,
+                            http::Exchange& exchange,
+                            const Request& request,
+                            kv::OperationOutcome outcome,
+                            Reply& reply) {
+    const mvcc::Operation asked{.kind = mvcc::OperationKind::kPut,
+                                .wants_previous = request.previous(),
+                                .key = request.key()};
+    const Code code = outcome.code;
+    v1::Outcome told;
+    ReplyRoom room(exchange.head());
+    put_outcome(asked, std::move(outcome), Revision(), room, told);
+    if (told.has_error()) {
+        const bool is_done = told.error().effect() == v1::EFFECT_DONE;
+        return end_of(is_done ? http::CallCode::kUnknown : http::call_code_of({code, ""}),
+                      told.error());
+    }
+    if (told.has_record()) {
+        *reply.mutable_previous() = std::move(*told.mutable_record());
+    }
+    shared.writes.add();
+    exchange.write(reply.SerializeAsString());
+    return {};
+}
+
+template <typename Item, typename Made, typename Make>
+Status translate_all(const google::protobuf::RepeatedPtrField<Item>& items,
+                     std::string_view name,
+                     Make make,
+                     std::vector<Made>& to) {
+    for (const Item& item : items) {
+        const Result<Made> made = make(item);
+        if (!made.ok()) {
+            return made.status().with_context(std::string(name) + "[" + std::to_string(to.size()) +
+                                              "]");
+        }
+        to.push_back(*made);
+    }
+    return {};
+}
+
+Result<mvcc::KeyCondition> key_condition_of(const v1::Condition& condition) {
+    KVSTORE_TRY(const mvcc::Condition test, condition_of(condition.test()));
+    return mvcc::KeyCondition{.key = condition.key(), .condition = test};
+}
+
+Result<mvcc::Command> command_of(const v1::ExecuteRequest& request, const kv::Limits& limits) {
+    const int count = request.conditions_size() + request.then_size() + request.otherwise_size();
+    KVSTORE_TRY_OK(check_operation_count(static_cast<std::size_t>(count), limits));
+    mvcc::Command command;
+    KVSTORE_TRY_OK(
+        translate_all(request.conditions(), "conditions", key_condition_of, command.conditions));
+    KVSTORE_TRY_OK(translate_all(request.then(), "then", operation_of, command.operations));
+    KVSTORE_TRY_OK(
+        translate_all(request.otherwise(), "otherwise", operation_of, command.else_operations));
+    return command;
+}
+
+async::Task<Status> answer_execute(Shared* shared, http::Exchange* exchange) {
+    v1::ExecuteRequest request;
+    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
+    KVSTORE_CO_TRY(const mvcc::Command command, command_of(request, shared->kv.limits()));
+    env::ReadLoan loan(exchange->head().account);
+    KVSTORE_CO_TRY(const Target target,
+                   co_await target_of(&shared->kv, &request.call(), exchange, &loan));
+    KVSTORE_CO_TRY(kv::CommandOutcome outcome,
+                   co_await shared->kv.execute(target.context, target.keyspace, &command));
+    const auto& done = outcome.conditions_held ? command.operations : command.else_operations;
+    v1::ExecuteResponse reply;
+    ReplyRoom room(exchange->head());
+    for (std::size_t i = 0; i < done.size(); ++i) {
+        v1::Outcome& told = *reply.add_outcomes();
+        told.set_index(static_cast<std::uint32_t>(i));
+        put_outcome(done[i], std::move(outcome.operations[i]), outcome.revision, room, told);
+    }
+    reply.set_conditions_held(outcome.conditions_held);
+    reply.set_revision(outcome.revision.value());
+    reply.set_session(target.session());
+    shared->writes.add(outcome.changed ? 1 : 0);
+    exchange->write(reply.SerializeAsString());
+    co_return Status();
+}
+
+}  // namespace
+
+bool try_get(Shared& shared, const http::Request& head, ByteView message, Bytes& reply) {
+    v1::GetRequest request;
+    if (!parse_request(message, request).ok() || request.revision() != 0) {
+        return false;
+    }
+    Result<kv::CallContext> context = context_of(request.call());
+    kv::KeyspaceHandle keyspace = find_keyspace(shared.kv, request.call());
+    if (!context.ok() || keyspace == nullptr) {
+        return false;
+    }
+    const Target target{.context = *std::move(context), .keyspace = std::move(keyspace)};
+    mvcc::Record record;
+    const storage::Lookup found =
+        shared.kv.find(target.context, *target.keyspace, request.key(), &record);
+    if (found == storage::Lookup::kMustWait || !ReplyRoom(head).take(record.value.size()).ok()) {
+        return false;
+    }
+    v1::GetResponse answer;
+    if (found == storage::Lookup::kFound) {
+        put_record(request.key(), Bytes(record.value), record, *answer.mutable_record());
+    }
+    answer.set_session(target.session());
+    reply = answer.SerializeAsString();
+    return true;
+}
+
+Ending get(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_get(shared, exchange));
+}
+
+Ending put(Shared* shared, http::Exchange* exchange) {
+    v1::PutRequest request;
+    Status taken = co_await read_only_request(exchange, &request);
+    mvcc::Operation operation{.kind = mvcc::OperationKind::kPut, .argument = request.value()};
+    taken = taken.ok() ? set_lifetime(request.ttl_ms(), operation) : taken;
+    if (!taken.ok()) {
+        co_return end_of(taken);
+    }
+    v1::PutResponse reply;
+    auto outcome = co_await change_key(shared, exchange, &request, operation, &reply);
+    if (!outcome.ok()) {
+        co_return end_of(outcome.status());
+    }
+    reply.set_created(!outcome->had_previous);
+    co_return answer_change(*shared, *exchange, request, *std::move(outcome), reply);
+}
+
+Ending erase(Shared* shared, http::Exchange* exchange) {
+    v1::DeleteRequest request;
+    if (const Status taken = co_await read_only_request(exchange, &request); !taken.ok()) {
+        co_return end_of(taken);
+    }
+    const mvcc::Operation operation{.kind = mvcc::OperationKind::kDelete};
+    v1::DeleteResponse reply;
+    auto outcome = co_await change_key(shared, exchange, &request, operation, &reply);
+    if (!outcome.ok()) {
+        co_return end_of(outcome.status());
+    }
+    reply.set_deleted(outcome->number > 0);
+    co_return answer_change(*shared, *exchange, request, *std::move(outcome), reply);
+}
+
+Ending execute(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_execute(shared, exchange));
+}
+
+}  // namespace kvstore::grpc

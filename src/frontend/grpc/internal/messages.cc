@@ -1,0 +1,188 @@
+#include "frontend/grpc/internal/messages.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/wire_format.h>
+
+#include "base/clean_text.h"
+#include "base/coding.h"
+#include "base/json_escape.h"
+
+namespace kvstore::grpc {
+namespace {
+
+using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
+using google::protobuf::internal::WireFormat;
+using google::protobuf::internal::WireFormatLite;
+
+constexpr std::size_t kBytesPerField = 128;
+// A smaller reply is written without asking the budget first.
+constexpr std::size_t kAskedReplyBytes = 64U << 10U;
+constexpr std::size_t kErrorTextBytesMax = 600;
+constexpr std::uint32_t kRetryPauseMs = 100;
+
+Status malformed(const Descriptor& type) {
+    return {Code::kInvalidArgument, "the request is no valid " + type.full_name()};
+}
+
+// Looks before the library parses, which would keep unknown fields, log bad text and count nothing.
+// NOLINTNEXTLINE(misc-no-recursion): no message of ours contains itself
+Status check_fields(ByteView bytes, const Descriptor& type, std::size_t& count) {
+    for (Decoder from(bytes); !from.at_end();) {
+        const std::uint64_t tag = from.varint();
+        if (!from.ok() || tag > UINT32_MAX || tag >> 3U == 0) {
+            return malformed(type);
+        }
+        const FieldDescriptor* const field = type.FindFieldByNumber(static_cast<int>(tag >> 3U));
+        if (field == nullptr) {
+            return {Code::kUnimplemented,
+                    "this server does not know field " + std::to_string(tag >> 3U) + " of " +
+                        type.full_name() + "; leave it out, or upgrade the server"};
+        }
+        if (++count > kFieldsMax) {
+            return {Code::kTooLarge,
+                    "a request has at most " + std::to_string(kFieldsMax) +
+                        " fields; divide it into several"};
+        }
+        const WireFormatLite::WireType wire = WireFormat::WireTypeForField(field);
+        ByteView content;
+        if (wire == WireFormatLite::WIRETYPE_VARINT) {
+            from.varint();
+        } else {
+            KVSTORE_ASSERT(wire == WireFormatLite::WIRETYPE_LENGTH_DELIMITED);
+            content = from.length_prefixed();
+        }
+        if (!from.ok() || (tag & 7U) != static_cast<unsigned>(wire)) {
+            return malformed(type);
+        }
+        if (field->type() == FieldDescriptor::TYPE_STRING && !is_utf8(content)) {
+            return {Code::kInvalidArgument, field->full_name() + " must be UTF-8"};
+        }
+        if (field->type() == FieldDescriptor::TYPE_MESSAGE) {
+            KVSTORE_TRY_OK(check_fields(content, *field->message_type(), count));
+        }
+    }
+    return {};
+}
+
+v1::Reason reason_of(Code code) {
+    switch (code) {
+        case Code::kOk: return v1::REASON_UNSPECIFIED;
+        case Code::kNotFound: return v1::REASON_NOT_FOUND;
+        case Code::kAlreadyExists: return v1::REASON_ALREADY_EXISTS;
+        case Code::kInvalidArgument: return v1::REASON_INVALID_ARGUMENT;
+        case Code::kTooLarge: return v1::REASON_TOO_LARGE;
+        case Code::kConflict: return v1::REASON_CONFLICT;
+        case Code::kWrongType: return v1::REASON_WRONG_TYPE;
+        case Code::kOutOfRange: return v1::REASON_OUT_OF_RANGE;
+        case Code::kCompacted: return v1::REASON_COMPACTED;
+        case Code::kFutureRevision: return v1::REASON_FUTURE_REVISION;
+        case Code::kNotLeader:
+        case Code::kUnavailable:
+        case Code::kIoError: return v1::REASON_UNAVAILABLE;
+        case Code::kOverloaded: return v1::REASON_OVERLOADED;
+        case Code::kDeadlineExceeded: return v1::REASON_DEADLINE_EXCEEDED;
+        case Code::kDiskFull: return v1::REASON_DISK_FULL;
+        case Code::kMemoryFull: return v1::REASON_MEMORY_FULL;
+        case Code::kCorruption: return v1::REASON_CORRUPTION;
+        case Code::kUnauthenticated: return v1::REASON_UNAUTHENTICATED;
+        case Code::kPermissionDenied: return v1::REASON_PERMISSION_DENIED;
+        case Code::kUnimplemented: return v1::REASON_UNIMPLEMENTED;
+        case Code::kInternal: return v1::REASON_INTERNAL;
+    }
+    return v1::REASON_INTERNAL;
+}
+
+void put_bytes_field(Bytes& to, int number, ByteView content) {
+    put_varint(to, WireFormatLite::MakeTag(number, WireFormatLite::WIRETYPE_LENGTH_DELIMITED));
+    put_length_prefixed(to, content);
+}
+
+}  // namespace
+
+Result<std::size_t> parse_request(ByteView bytes, Message& request) {
+    std::size_t count = 1;
+    KVSTORE_TRY_OK(check_fields(bytes, *request.GetDescriptor(), count));
+    if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+        return malformed(*request.GetDescriptor());
+    }
+    return bytes.size() + (count * kBytesPerField);
+}
+
+async::Task<Result<std::size_t>> read_request(http::Exchange* exchange,
+                                              Message* request,
+                                              const std::size_t* held_bytes) {
+    KVSTORE_CO_TRY(const std::optional<Bytes> bytes, co_await exchange->read());
+    if (!bytes) {
+        co_return std::size_t{0};
+    }
+    KVSTORE_CO_TRY(const std::size_t memory_bytes, parse_request(*bytes, *request));
+    if (memory_bytes > env::ClientBudget::kExemptBytes) {
+        KVSTORE_CO_TRY_OK(exchange->head().make_room(memory_bytes));
+    }
+    exchange->hold(*held_bytes + memory_bytes);
+    co_return memory_bytes;
+}
+
+async::Task<Status> read_only_request(http::Exchange* exchange, Message* request) {
+    const std::size_t none = 0;
+    KVSTORE_CO_TRY(const std::size_t bytes, co_await read_request(exchange, request, &none));
+    KVSTORE_CO_TRY(const std::optional<Bytes> second, co_await exchange->read());
+    if (bytes == 0 || second) {
+        co_return Status(Code::kInvalidArgument, "this method takes exactly one request");
+    }
+    co_return Status();
+}
+
+Status ReplyRoom::take(std::size_t bytes) {
+    if (const std::size_t sum = bytes_ + bytes; sum > kAskedReplyBytes) {
+        // Its first part is in the socket's output too.
+        KVSTORE_TRY_OK(head_.make_room(sum + std::min(sum, 2 * env::Connection::kOutputHighWater)));
+    }
+    bytes_ += bytes;
+    return {};
+}
+
+Status write_if_room(http::Exchange& exchange, const Message& reply) {
+    KVSTORE_TRY_OK(ReplyRoom(exchange.head()).take(reply.ByteSizeLong()));
+    exchange.write(reply.SerializeAsString());
+    return {};
+}
+
+void put_error(const Status& why, v1::Error& error) {
+    error.set_reason(reason_of(why.code()));
+    // It may quote what a client sent.
+    error.set_message(clean_text(why.message().substr(0, kErrorTextBytesMax)));
+    error.set_effect(why.effect() == Effect::kNone ? v1::EFFECT_NONE : v1::EFFECT_UNKNOWN);
+    const bool may_pass =
+        error.reason() == v1::REASON_UNAVAILABLE || error.reason() == v1::REASON_OVERLOADED;
+    error.set_retry_after_ms(may_pass && why.effect() == Effect::kNone ? kRetryPauseMs : 0);
+}
+
+http::CallEnd end_of(const Status& why) {
+    if (why.ok()) {
+        return {};
+    }
+    v1::Error error;
+    put_error(why, error);
+    return end_of(http::call_code_of(why), error);
+}
+
+// No package has google.rpc.Status: code = 1, message = 2, and details = 3, each an Any.
+http::CallEnd end_of(http::CallCode code, const v1::Error& error) {
+    Bytes any;
+    put_bytes_field(any, 1, "type.googleapis.com/" + error.GetTypeName());
+    put_bytes_field(any, 2, error.SerializeAsString());
+    Bytes status;
+    put_varint(status, WireFormatLite::MakeTag(1, WireFormatLite::WIRETYPE_VARINT));
+    put_varint(status, static_cast<std::uint64_t>(code));
+    put_bytes_field(status, 2, error.message());
+    put_bytes_field(status, 3, any);
+    return {.code = code, .message = error.message(), .details = std::move(status)};
+}
+
+}  // namespace kvstore::grpc

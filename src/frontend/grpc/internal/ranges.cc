@@ -1,0 +1,99 @@
+// Scan and DeleteRange.
+#include <algorithm>
+#include <utility>
+
+#include <kvstore/v1/kv.pb.h>
+
+#include "frontend/grpc/internal/messages.h"
+#include "frontend/grpc/internal/methods.h"
+#include "frontend/grpc/internal/translate.h"
+
+namespace kvstore::grpc {
+namespace {
+
+// Far below the 4 MiB that gRPC clients take by default.
+constexpr std::size_t kPageBytes = 512U << 10U;
+constexpr std::size_t kPageRows = 1000;
+
+async::Task<Status> answer_erase_range(Shared* shared, http::Exchange* exchange) {
+    v1::DeleteRangeRequest request;
+    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
+    const mvcc::ScanRequest bounds = bounds_of(request.range());
+    if (bounds.from.empty() && bounds.to.empty() && !request.all()) {
+        co_return Status(Code::kInvalidArgument,
+                         "the range has no bound; set `all` to delete every key of the keyspace");
+    }
+    KVSTORE_CO_TRY(const Target target,
+                   co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
+    v1::DeleteRangeResponse reply;
+    if (bounds.to.empty() || bounds.from < bounds.to) {
+        KVSTORE_CO_TRY(const std::uint64_t count,
+                       co_await shared->kv.delete_range(
+                           target.context, target.keyspace, bounds.from, bounds.to));
+        reply.set_deleted(count);
+    }
+    reply.set_session(target.session());
+    shared->writes.add();
+    exchange->write(reply.SerializeAsString());
+    co_return Status();
+}
+
+// Sends the first page of `rest`, and takes it off. Returns: the page, without its rows.
+async::Task<Result<mvcc::ScanPage>> send_page(kv::Kv* kv,
+                                              http::Exchange* exchange,
+                                              Target target,
+                                              mvcc::ScanRequest* rest) {
+    env::ReadLoan loan(exchange->head().account);
+    target.context.loan = &loan;
+    KVSTORE_CO_TRY(mvcc::ScanPage page, co_await kv->scan(target.context, target.keyspace, *rest));
+    v1::ScanResponse reply;
+    for (mvcc::ScanRow& row : std::exchange(page.rows, {})) {
+        put_record(row.key, std::move(row.value), row.record, *reply.add_records());
+    }
+    reply.set_count(page.count);
+    reply.set_revision(page.revision.value());
+    reply.set_session(target.session());
+    if (page.has_more) {
+        (rest->reverse ? rest->to : rest->from) = page.next;
+        reply.mutable_rest()->set_start(rest->from);
+        reply.mutable_rest()->set_end(rest->to);
+    }
+    KVSTORE_CO_TRY_OK(write_if_room(*exchange, reply));
+    co_return page;
+}
+
+async::Task<Status> answer_scan(Shared* shared, http::Exchange* exchange) {
+    v1::ScanRequest request;
+    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
+    KVSTORE_CO_TRY(const Target target,
+                   co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
+    mvcc::ScanRequest rest = bounds_of(request.range());
+    rest.reverse = request.reverse();
+    rest.keys_only = request.keys_only();
+    rest.count_only = request.count_only();
+    rest.bytes_max = kPageBytes;
+    rest.as_of = Revision(request.revision());
+    for (std::uint64_t left = request.limit() != 0 ? request.limit() : UINT64_MAX;;) {
+        rest.limit = std::min({left, kPageRows, shared->kv.limits().scan_rows_max});
+        KVSTORE_CO_TRY(const mvcc::ScanPage page,
+                       co_await send_page(&shared->kv, exchange, target, &rest));
+        left -= std::min(left, page.count);
+        if (!page.has_more || left == 0) {
+            co_return Status();
+        }
+        co_await async::next_turn(shared->kv.env().scheduler);
+        KVSTORE_CO_TRY_OK(co_await exchange->wait_for_room());
+    }
+}
+
+}  // namespace
+
+Ending erase_range(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_erase_range(shared, exchange));
+}
+
+Ending scan(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_scan(shared, exchange));
+}
+
+}  // namespace kvstore::grpc

@@ -1,0 +1,224 @@
+#include "frontend/grpc/internal/translate.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "frontend/grpc/internal/messages.h"
+
+namespace kvstore::grpc {
+namespace {
+
+constexpr int kSessionsMax = 32;
+constexpr std::uint64_t kLifetimeMsMax = 1000ULL * 365 * 24 * 3600 * 1000;
+
+Status invalid(std::string message) {
+    return {Code::kInvalidArgument, std::move(message)};
+}
+
+Result<kv::Consistency> consistency_of(v1::Consistency level) {
+    switch (level) {
+        case v1::CONSISTENCY_UNSPECIFIED:
+        case v1::CONSISTENCY_LINEARIZABLE: return kv::Consistency::kLinearizable;
+        case v1::CONSISTENCY_CAUSAL: return kv::Consistency::kCausal;
+        case v1::CONSISTENCY_BOUNDED: return kv::Consistency::kBounded;
+        case v1::CONSISTENCY_EVENTUAL: return kv::Consistency::kEventual;
+        default:
+            return Status(Code::kUnimplemented,
+                          "this server does not know consistency " + std::to_string(level));
+    }
+}
+
+Status failure_of(Code code) {
+    switch (code) {
+        case Code::kConflict: return {code, "the condition does not hold; nothing was changed"};
+        case Code::kInvalidArgument:
+            return {Code::kWrongType, "the value is no whole number of 64 bits"};
+        case Code::kOutOfRange: return {code, "the sum would not fit 64 bits"};
+        case Code::kTooLarge: return {code, "the value would exceed limits.value_bytes_max"};
+        default: return {code, std::string(code_name(code))};
+    }
+}
+
+}  // namespace
+
+Result<kv::CallContext> context_of(const v1::Call& call) {
+    kv::CallContext context;
+    KVSTORE_TRY(context.consistency, consistency_of(call.consistency()));
+    if (call.max_staleness_ms() != 0) {
+        if (context.consistency != kv::Consistency::kBounded) {
+            return invalid("max_staleness_ms goes with CONSISTENCY_BOUNDED");
+        }
+        context.max_staleness = std::chrono::milliseconds(call.max_staleness_ms());
+    }
+    if (call.sessions_size() > kSessionsMax) {
+        return invalid("a call has at most " + std::to_string(kSessionsMax) +
+                       " sessions; the token of a reply stands for all that its request had");
+    }
+    context.session = std::make_shared<kv::SessionToken>();
+    for (const std::string& text : call.sessions()) {
+        if (!text.empty()) {
+            KVSTORE_TRY(const kv::SessionToken token, kv::SessionToken::parse(text));
+            context.session->merge(token);
+        }
+    }
+    return context;
+}
+
+kv::KeyspaceHandle find_keyspace(kv::Kv& kv, const v1::Call& call) {
+    return call.keyspace().empty() ? kv.default_keyspace() : kv.find_keyspace(call.keyspace());
+}
+
+std::string Target::session() const {
+    return context.session->empty() ? std::string() : context.session->text();
+}
+
+async::Task<Result<Target>> target_of(kv::Kv* kv,
+                                      const v1::Call* call,
+                                      const http::Exchange* exchange,
+                                      env::ReadLoan* loan) {
+    Target target{.context = {}, .keyspace = find_keyspace(*kv, *call)};
+    KVSTORE_CO_TRY(target.context, context_of(*call));
+    target.context.deadline = exchange->deadline();
+    target.context.trace = exchange->head().header("traceparent").value_or("");
+    target.context.loan = loan;
+    target.context.previous_bytes_max = kReplyValuesBytesMax;
+    if (target.keyspace == nullptr) {
+        const std::string name = call->keyspace().empty() ? "default" : call->keyspace();
+        KVSTORE_CO_TRY(target.keyspace, co_await kv->find_newest_keyspace(target.context, name));
+    }
+    co_return target;
+}
+
+async::Task<Result<std::optional<kv::OwnedRecord>>> read_key(kv::Kv* kv,
+                                                             const Target* target,
+                                                             Bytes key,
+                                                             std::size_t bytes_max) {
+    std::vector<Bytes> keys;
+    keys.push_back(std::move(key));
+    KVSTORE_CO_TRY(
+        auto records,
+        co_await kv->get_many(target->context, target->keyspace, std::move(keys), bytes_max));
+    co_return std::move(records.front());
+}
+
+Result<mvcc::Condition> condition_of(const v1::Test& test) {
+    using enum mvcc::ConditionKind;
+    switch (test.test_case()) {
+        case v1::Test::kPresent:
+            return mvcc::Condition{.kind = test.present() ? kPresent : kAbsent};
+        case v1::Test::kRevision:
+            return mvcc::Condition{.kind = kModRevision, .revision = Revision(test.revision())};
+        case v1::Test::kValue: return mvcc::Condition{.kind = kValue, .value = test.value()};
+        case v1::Test::kVersionCount:
+            return mvcc::Condition{.kind = kVersionCount,
+                                   .revision = Revision(test.version_count())};
+        case v1::Test::TEST_NOT_SET: break;
+    }
+    return invalid("a test needs one of present, revision, value and version_count");
+}
+
+Status set_lifetime(std::uint64_t ttl_ms, mvcc::Operation& put) {
+    if (ttl_ms > kLifetimeMsMax) {
+        return invalid("ttl_ms is at most a thousand years; with 0 the key does not expire");
+    }
+    put.expiry_mode = ttl_ms != 0 ? mvcc::ExpiryMode::kAfter : mvcc::ExpiryMode::kClear;
+    put.expires_at_ms = ttl_ms;
+    return {};
+}
+
+Result<mvcc::Operation> operation_of(const v1::Operation& operation) {
+    mvcc::Operation made{.wants_previous = operation.previous(), .key = operation.key()};
+    if (operation.has_only_if()) {
+        KVSTORE_TRY(made.condition, condition_of(operation.only_if()));
+    }
+    switch (operation.what_case()) {
+        case v1::Operation::kRead:
+            if (operation.has_only_if() || operation.previous()) {
+                return invalid("only_if and previous are for writes");
+            }
+            return made;
+        case v1::Operation::kPut:
+            made.kind = mvcc::OperationKind::kPut;
+            made.argument = operation.put().value();
+            KVSTORE_TRY_OK(set_lifetime(operation.put().ttl_ms(), made));
+            return made;
+        case v1::Operation::kRemove: made.kind = mvcc::OperationKind::kDelete; return made;
+        case v1::Operation::kIncrement:
+            made.kind = mvcc::OperationKind::kIncrement;
+            made.expiry_mode = mvcc::ExpiryMode::kKeep;
+            made.delta = operation.increment();
+            return made;
+        case v1::Operation::kAppend:
+            made.kind = mvcc::OperationKind::kAppend;
+            made.expiry_mode = mvcc::ExpiryMode::kKeep;
+            made.argument = operation.append();
+            return made;
+        case v1::Operation::WHAT_NOT_SET: break;
+    }
+    return invalid("an operation needs one of read, put, remove, increment and append");
+}
+
+Status check_operation_count(std::size_t count, const kv::Limits& limits) {
+    if (count > limits.batch_items_max) {
+        return {Code::kTooLarge,
+                "a request has at most " + std::to_string(limits.batch_items_max) +
+                    " operations and conditions (limits.batch_items_max); divide it into several"};
+    }
+    return {};
+}
+
+mvcc::ScanRequest bounds_of(const v1::Range& range) {
+    mvcc::ScanRequest bounds{.from = std::max(range.prefix(), range.start()),
+                             .to = prefix_end(range.prefix())};
+    if (!range.end().empty() && (bounds.to.empty() || range.end() < bounds.to)) {
+        bounds.to = range.end();
+    }
+    return bounds;
+}
+
+void put_record(ByteView key, Bytes value, const mvcc::Record& record, v1::Record& to) {
+    to.set_key(key.data(), key.size());
+    to.set_value(std::move(value));
+    to.set_revision(record.mod_revision.value());
+    to.set_create_revision(record.create_revision.value());
+    to.set_version_count(record.version_count);
+    to.set_expires_at_ms(record.expires_at_ms);
+}
+
+Status no_room_status() {
+    return {Code::kTooLarge, "the reply has no room for the value; ask for fewer at once"};
+}
+
+void put_outcome(const mvcc::Operation& operation,
+                 kv::OperationOutcome outcome,
+                 Revision revision,
+                 ReplyRoom& room,
+                 v1::Outcome& to) {
+    const bool is_read = operation.kind == mvcc::OperationKind::kGet;
+    if (outcome.code != Code::kOk && outcome.code != Code::kNotFound) {
+        put_error(failure_of(outcome.code), *to.mutable_error());
+        if (outcome.code == Code::kConflict && outcome.previous) {
+            to.mutable_error()->set_revision(outcome.previous->record.mod_revision.value());
+        }
+        return;
+    }
+    to.set_number(outcome.number);
+    to.set_changed(outcome.changed);
+    to.set_revision(outcome.changed ? revision.value() : 0);
+    if (!outcome.previous || !(is_read || operation.wants_previous)) {
+        return;
+    }
+    if (outcome.lacks_value ||
+        !room.take(operation.key.size() + outcome.previous->value.size()).ok()) {
+        put_error(no_room_status(), *to.mutable_error());
+        to.mutable_error()->set_effect(is_read ? v1::EFFECT_NONE : v1::EFFECT_DONE);
+        return;
+    }
+    kv::OwnedRecord& previous = *outcome.previous;
+    put_record(operation.key, std::move(previous.value), previous.record, *to.mutable_record());
+}
+
+}  // namespace kvstore::grpc

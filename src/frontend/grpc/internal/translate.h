@@ -1,0 +1,68 @@
+// The messages of the API as kv's terms, and back.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include <kvstore/v1/types.pb.h>
+
+#include "async/task.h"
+#include "frontend/grpc/internal/messages.h"
+#include "http/call.h"
+#include "kv/kv.h"
+
+namespace kvstore::grpc {
+
+// Of the values that one request reads, or asks for as `previous`. With keys and numbers they fit
+// a message of 32 MiB.
+inline constexpr std::size_t kReplyValuesBytesMax = 28U << 20U;
+
+// Level and session. Errors: kInvalidArgument, kUnimplemented.
+Result<kv::CallContext> context_of(const v1::Call& call);
+
+// Null when this node knows none of that name.
+[[nodiscard]] kv::KeyspaceHandle find_keyspace(kv::Kv& kv, const v1::Call& call);
+
+struct Target {
+    kv::CallContext context;
+    kv::KeyspaceHandle keyspace;
+
+    // The token for the reply.
+    [[nodiscard]] std::string session() const;
+};
+// `loan` outlives the target.
+// Errors: those of context_of() and Kv::find_newest_keyspace().
+async::Task<Result<Target>> target_of(kv::Kv* kv,
+                                      const v1::Call* call,
+                                      const http::Exchange* exchange,
+                                      env::ReadLoan* loan);
+
+// As Kv::get(), but the loan and `bytes_max` are asked before the value is copied.
+async::Task<Result<std::optional<kv::OwnedRecord>>> read_key(kv::Kv* kv,
+                                                             const Target* target,
+                                                             Bytes key,
+                                                             std::size_t bytes_max);
+
+// These view their messages. Errors: kInvalidArgument.
+Result<mvcc::Condition> condition_of(const v1::Test& test);
+Status set_lifetime(std::uint64_t ttl_ms, mvcc::Operation& put);
+Result<mvcc::Operation> operation_of(const v1::Operation& operation);
+
+// Errors: kTooLarge.
+Status check_operation_count(std::size_t count, const kv::Limits& limits);
+
+// Sets `from` and `to` alone.
+[[nodiscard]] mvcc::ScanRequest bounds_of(const v1::Range& range);
+
+void put_record(ByteView key, Bytes value, const mvcc::Record& record, v1::Record& to);
+[[nodiscard]] Status no_room_status();
+// `revision` is that of the operation's command.
+void put_outcome(const mvcc::Operation& operation,
+                 kv::OperationOutcome outcome,
+                 Revision revision,
+                 ReplyRoom& room,
+                 v1::Outcome& to);
+
+}  // namespace kvstore::grpc

@@ -1,0 +1,91 @@
+#include "frontend/grpc/service.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <utility>
+
+#include "frontend/grpc/internal/messages.h"
+#include "frontend/grpc/internal/methods.h"
+#include "kv/metrics.h"
+
+namespace kvstore::grpc {
+namespace {
+
+struct Method {
+    enum class Timed : std::uint8_t {
+        kYes,
+        kNo
+    };  // not where the client decides how long it takes
+
+    std::string_view path;
+    Ending (*answer)(Shared* shared, http::Exchange* exchange);
+    Timed timed = Timed::kYes;
+};
+
+constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
+
+constexpr std::array<Method, 11> kMethods{{
+    {kGetPath, get},
+    {"/kvstore.v1.KvService/Put", put},
+    {"/kvstore.v1.KvService/Delete", erase},
+    {"/kvstore.v1.KvService/DeleteRange", erase_range},
+    {"/kvstore.v1.KvService/Scan", scan, Method::Timed::kNo},
+    {"/kvstore.v1.KvService/Batch", batch, Method::Timed::kNo},
+    {"/kvstore.v1.TransactionService/Execute", execute},
+    {"/grpc.health.v1.Health/Check", check_health},
+    {"/grpc.health.v1.Health/Watch", watch_health, Method::Timed::kNo},
+    {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", reflect, Method::Timed::kNo},
+    {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", reflect, Method::Timed::kNo},
+}};
+
+}  // namespace
+
+GrpcService::GrpcService(kv::Kv& kv, metrics::Registry& registry, IsReady is_ready)
+    : shared_(std::make_unique<Shared>(Shared{
+          .kv = kv, .writes = kv::add_writes_counter(registry), .is_ready = std::move(is_ready)})),
+      requests_(registry.add_counter(
+          "kvstore_requests_total", "Requests answered, by protocol.", {{"protocol", "grpc"}})),
+      duration_(registry.add_histogram("kvstore_request_duration_seconds",
+                                       "Time from a whole request to its answer.",
+                                       {{"protocol", "grpc"}},
+                                       metrics::Unit::kNanoseconds,
+                                       metrics::HistogramForm::kSummary)) {}
+
+GrpcService::~GrpcService() = default;
+
+void GrpcService::record_since(MonotonicTime begin) {
+    duration_.record(static_cast<std::uint64_t>((shared_->kv.env().clock.now() - begin).count()));
+}
+
+bool GrpcService::try_call(const http::Request& head, ByteView message, Bytes& reply) {
+    if (head.path != kGetPath) {
+        return false;
+    }
+    const MonotonicTime begin = shared_->kv.env().clock.now();
+    if (!try_get(*shared_, head, message, reply)) {
+        return false;
+    }
+    requests_.add();
+    record_since(begin);
+    return true;
+}
+
+async::Task<http::CallEnd> GrpcService::call(http::Exchange* exchange) {
+    const std::string& path = exchange->head().path;
+    const auto* const method = std::ranges::find(kMethods, path, &Method::path);
+    requests_.add();
+    if (method == kMethods.end()) {
+        co_return end_of(
+            {Code::kUnimplemented,
+             "this server has no method " + path + "; reflection lists what there is"});
+    }
+    const MonotonicTime begin = shared_->kv.env().clock.now();
+    http::CallEnd end = co_await method->answer(shared_.get(), exchange);
+    if (method->timed == Method::Timed::kYes) {
+        record_since(begin);
+    }
+    co_return end;
+}
+
+}  // namespace kvstore::grpc

@@ -1,0 +1,39 @@
+// The gRPC API: api/kvstore/v1, health and reflection.
+#pragma once
+
+#include <memory>
+
+#include "async/task.h"
+#include "base/callback.h"
+#include "http/call.h"
+#include "kv/kv.h"
+#include "metrics/registry.h"
+
+namespace kvstore::grpc {
+
+struct Shared;
+
+// Lifetime  Owned by the node, above kv and below the HTTP server.
+// Runs on   One core; each has its own.
+class GrpcService final : public http::CallService {
+public:
+    // Tells what /readyz would.
+    using IsReady = Callback<async::Task<bool>()>;
+
+    GrpcService(kv::Kv& kv, metrics::Registry& registry, IsReady is_ready);
+    GrpcService(const GrpcService&) = delete;
+    GrpcService& operator=(const GrpcService&) = delete;
+    virtual ~GrpcService();
+
+    bool try_call(const http::Request& head, ByteView message, Bytes& reply) override;
+    async::Task<http::CallEnd> call(http::Exchange* exchange) override;
+
+private:
+    void record_since(MonotonicTime begin);
+
+    std::unique_ptr<Shared> shared_;
+    metrics::Counter& requests_;
+    metrics::Histogram& duration_;
+};
+
+}  // namespace kvstore::grpc

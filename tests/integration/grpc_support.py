@@ -1,0 +1,74 @@
+"""The official Python client of gRPC, with messages made from api/ for this run."""
+
+import functools
+import pathlib
+import subprocess
+import tempfile
+import types
+from typing import Any
+
+import grpc  # type: ignore[import]
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # type: ignore[import]
+
+API = pathlib.Path(__file__).resolve().parents[2] / "api"
+STANDARD = ("grpc/health/v1/health.proto", "grpc/reflection/v1/reflection.proto")
+
+
+@functools.cache
+def load() -> tuple[Any, Any]:
+    """Returns: all message classes by their short names, and the pool of descriptors."""
+    own = [str(path) for path in API.glob("kvstore/v1/*.proto")]
+    with tempfile.NamedTemporaryFile() as made:
+        command = ["protoc", f"-I{API}", "-I/usr/share/grpc-proto", f"-o{made.name}", "--include_imports"]
+        subprocess.run([*command, *own, *STANDARD], check=True)
+        files = descriptor_pb2.FileDescriptorSet.FromString(made.read()).file
+    pool = descriptor_pool.DescriptorPool()
+    for file in files:
+        pool.Add(file)
+    classes = message_factory.MessageFactory(pool).GetMessages([file.name for file in files])
+    return types.SimpleNamespace(**{name.rsplit(".", 1)[1]: kind for name, kind in classes.items()}), pool
+
+
+class Grpc:
+    """`client.Get(key=b"a")` calls a method of any service. Streams of requests are iterables of dicts."""
+
+    def __init__(self, port: int, **options: Any) -> None:
+        limits = [("grpc.max_receive_message_length", 32 << 20), ("grpc.enable_http_proxy", 0)]
+        self.channel = grpc.insecure_channel(f"127.0.0.1:{port}", [*limits, ("grpc.use_local_subchannel_pool", 1)],
+                                             **options)  # fmt: skip
+
+    def method(self, name: str) -> Any:
+        """Returns: the method as grpcio calls it, and the class of its requests."""
+        messages, pool = load()
+        services = ("kvstore.v1.KvService", "kvstore.v1.TransactionService", "grpc.health.v1.Health",
+                    "grpc.reflection.v1.ServerReflection")  # fmt: skip
+        (found,) = (m for s in services for m in pool.FindServiceByName(s).methods if m.name == name)
+        proto = descriptor_pb2.MethodDescriptorProto()
+        found.CopyToProto(proto)
+        shape = "_".join("stream" if side else "unary" for side in (proto.client_streaming, proto.server_streaming))
+        asked, told = getattr(messages, found.input_type.name), getattr(messages, found.output_type.name)
+        path = f"/{found.containing_service.full_name}/{name}"
+        return getattr(self.channel, shape)(path, asked.SerializeToString, told.FromString), asked
+
+    def __getattr__(self, name: str) -> Any:
+        method, asked = self.method(name)
+
+        def call(requests: Any = None, timeout: float = 60, **fields: Any) -> Any:
+            sent = asked(**fields) if requests is None else (asked(**request) for request in requests)
+            return method(sent, timeout=timeout)
+
+        return call
+
+
+def error_of(failure: Any) -> Any:
+    """The kvstore.v1.Error in the details of a failed call."""
+    messages, _ = load()
+    status = dict(failure.trailing_metadata())["grpc-status-details-bin"]
+    name = b"type.googleapis.com/kvstore.v1.Error"
+    # Behind the name stands the second field of an Any, as in a Record.
+    return messages.Error.FromString(messages.Record.FromString(status[status.index(name) + len(name):]).value)
+
+
+def name_of(message: Any, field: str) -> str:
+    """The name of an enum's value."""
+    return str(message.DESCRIPTOR.fields_by_name[field].enum_type.values_by_number[getattr(message, field)].name)
