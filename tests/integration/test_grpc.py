@@ -149,18 +149,6 @@ class OneNode(GrpcTestCase):
         self.assertEqual(sorted(reply.number for reply in replies), list(range(5000)))
         self.assertEqual(sorted(reply.outcomes[0].number for reply in replies), list(range(1, 5001)))
 
-    def test_replies_are_bounded_however_often_a_large_value_is_named(self) -> None:
-        value = bytes(16 << 20)
-        zipped = self.connect(self.one, compression=grpc.Compression.Gzip)
-        zipped.Put(key=b"large", value=value)
-        self.assertTrue(self.client.Get(key=b"large").record.value == value)
-        for first in ([], [put(b"a")]):
-            told = outcomes_of(self.client, [*first, *[read(b"large")] * 1000, read(b"none")])
-            self.assertEqual([outcome.HasField("error") for outcome in told[-1001:]], [False, *[True] * 999, False])
-        reply = self.client.Execute(then=[read(b"large"), put(b"large", previous=True)])
-        self.assertEqual(name_of(reply.outcomes[1].error, "effect"), "EFFECT_DONE")
-        self.assertEqual(self.client.Get(key=b"large").record.value, b"v")
-
     def test_execute_is_atomic_among_competitors(self) -> None:
         def add_one(_: int) -> None:
             while True:
@@ -214,6 +202,19 @@ class OneNode(GrpcTestCase):
 
 
 class UnderPressure(GrpcTestCase):
+    def test_replies_are_bounded_however_often_a_large_value_is_named(self) -> None:
+        value = bytes(16 << 20)
+        # Between cores, such an outcome is bounded by the budget alone, and fails as a whole.
+        client = self.connect(self.started("--cores", "1"), compression=grpc.Compression.Gzip)
+        client.Put(key=b"large", value=value)
+        self.assertTrue(client.Get(key=b"large").record.value == value)
+        for first in ([], [put(b"a")]):
+            told = outcomes_of(client, [*first, *[read(b"large")] * 1000, read(b"none")])
+            self.assertEqual([outcome.HasField("error") for outcome in told[-1001:]], [False, *[True] * 999, False])
+        reply = client.Execute(then=[read(b"large"), put(b"large", previous=True)])
+        self.assertEqual(name_of(reply.outcomes[1].error, "effect"), "EFFECT_DONE")
+        self.assertEqual(client.Get(key=b"large").record.value, b"v")
+
     def test_the_reply_to_a_write_never_costs_its_connection(self) -> None:
         client = self.connect(self.started("--limits-client-bytes-max", "16MiB", "--cores", "1"))
         client.Put(key=b"large", value=bytes(1 << 20))
