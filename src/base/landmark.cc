@@ -25,6 +25,12 @@ constexpr std::array<std::string_view, kLandmarks> kLandmarkNames = {
     "writes-wait-for-cut",
     "rows-evicted",
     "rows-read-back",
+    "request-repeated",
+    "write-waits-for-lock",
+    "read-asks-decision",
+    "transaction-recovered",
+    "shard-held",
+    "part-sent-early",
 };
 static_assert(!kLandmarkNames.back().empty(), "every landmark has a name");
 

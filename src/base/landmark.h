@@ -29,6 +29,12 @@ enum class Landmark : std::uint8_t {
     kWritesWaitForCut,      // changed rows take all the memory that they may
     kRowsEvicted,           // rows leave memory
     kRowsReadBack,          // a shard that did not fit is whole in memory again
+    kRequestRepeated,       // a request is answered from the outcome of an earlier attempt
+    kWriteWaitsForLock,     // a leader holds a command back
+    kReadAsksDecision,      // a read that met a lock asks the deciding shard
+    kTransactionRecovered,  // a leader ends a part whose coordinator is silent
+    kShardHeld,             // a reader keeps writers away for a moment
+    kPartSentEarly,         // a watch sends a part before its place in its shard
     kCount,
 };
 inline constexpr std::size_t kLandmarks = static_cast<std::size_t>(Landmark::kCount);

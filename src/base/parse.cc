@@ -219,6 +219,14 @@ std::string base64_encode(ByteView data) {
     return text;
 }
 
+std::string base64url_encode(ByteView data) {
+    std::string text = base64_encode(data);
+    text.resize(text.find_last_not_of('=') + 1);
+    std::ranges::replace(text, '+', '-');
+    std::ranges::replace(text, '/', '_');
+    return text;
+}
+
 std::optional<Bytes> base64_decode(std::string_view text) {
     const std::size_t size = text.size();
     while (text.ends_with('=')) {

@@ -30,6 +30,8 @@ namespace kvstore {
 
 // RFC 4648 with padding. decode takes both alphabets (base64 and base64url), padded or not.
 [[nodiscard]] std::string base64_encode(ByteView data);
+// The alphabet for URLs, without padding.
+[[nodiscard]] std::string base64url_encode(ByteView data);
 [[nodiscard]] std::optional<Bytes> base64_decode(std::string_view text);
 
 // The candidate that is most likely meant, or empty when none is near enough (edit distance at most

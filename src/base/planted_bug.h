@@ -107,6 +107,28 @@ enum class PlantedBug : std::uint8_t {
     kAnswerRepeatsRevision,  // some writes tell the revision of the one before
     kAnswerIsUnknown,        // some writes are done, and answered as if nobody knew
     kAnswerNeverComes,       // some writes are done and never answered
+    // ---- transactions, requests, watches and leases ----
+    kTxnDecidesBeforePrepares,    // commits though a part was not prepared
+    kTxnForgetsDecisionEarly,     // a decision goes while parts are still prepared
+    kTxnSettlesHalf,              // a part takes in its first write alone
+    kTxnRecoversByTime,           // an old part is aborted without asking
+    kTxnRefusesCommitted,         // the deciding shard denies its commit
+    kTxnSkipsRangeCheck,          // a range that was read always counts as unchanged
+    kTxnCommitsStaleRead,         // an interactive commit forgets the keys that it read
+    kTxnQueueOvertakes,           // a write passes one of its connection that waits
+    kTxnLeavesReadsUnlocked,      // a prepare locks only the keys that it writes
+    kTxnReadsPassLocks,           // a read shows the old value of a locked key
+    kTxnSkipsSecondLook,          // keys of several shards are each of their own moment
+    kTxnLatePrepareLocks,         // a prepare behind its abort is taken
+    kTxnSnapshotIgnoresLocks,     // a snapshot is the revisions of a first look
+    kRequestIsDoneAgain,          // a repeated request is not looked up
+    kRequestForgetsAndRepeats,    // an id from before the horizon is taken
+    kWatchSkipsFirstAfterResume,  // a position counts one revision too many
+    kWatchMarkOvertakesEvent,     // a mark does not wait for the changes before it
+    kWatchSplitsTransaction,      // each part is sent by itself
+    kWatchDropsEarlyNote,         // a position lacks the parts that were sent early
+    kLeaseEndsRenewedOne,         // a renewal is answered and not counted
+    kLeaseSparesOtherShards,      // keys outside the home of a lease stay
     kCount,
 };
 

@@ -26,6 +26,8 @@ std::string_view code_name(Code code) noexcept {
         case Code::kPermissionDenied: return "permission denied";
         case Code::kUnimplemented: return "unimplemented";
         case Code::kInternal: return "internal";
+        case Code::kLocked: return "locked";
+        case Code::kNoLease: return "no lease";
     }
     return "internal";
 }

@@ -36,6 +36,8 @@ enum class Code : std::uint8_t {
     kPermissionDenied,
     kUnimplemented,
     kInternal,
+    kLocked,   // a transaction is in the way; try again
+    kNoLease,  // the lease has ended, or never was
 };
 
 [[nodiscard]] std::string_view code_name(Code code) noexcept;

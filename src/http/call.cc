@@ -29,6 +29,8 @@ CallCode call_code_of(const Status& status) {
         case Code::kPermissionDenied: return CallCode::kPermissionDenied;
         case Code::kUnimplemented: return CallCode::kUnimplemented;
         case Code::kInternal: return CallCode::kInternal;
+        case Code::kLocked: return CallCode::kAborted;
+        case Code::kNoLease: return CallCode::kNotFound;
     }
     return CallCode::kInternal;
 }

@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "http/message.h"
+#include "http/outlet.h"
 
 namespace kvstore::http {
 
@@ -47,12 +48,9 @@ struct CallEnd {
 
 // One call. Messages go both ways until the service returns.
 //
-// Every wait ends early with one of these errors, which have no effect: kDeadlineExceeded, or
-// kUnavailable when the client has gone or the server stops.
-//
 // Lifetime  Until CallService::call() returns.
-// Runs on   The core of its server. One coroutine at a time may wait on it; any may write.
-class Exchange {
+// Runs on   The core of its server. One coroutine may read while another waits for room or pauses.
+class Exchange : public Outlet {
 public:
     // Path, metadata and peer.
     [[nodiscard]] virtual const Request& head() const = 0;
@@ -63,14 +61,6 @@ public:
     // Errors:  those of a wait; kTooLarge, kOverloaded; kInvalidArgument: damaged framing;
     //          kUnimplemented: an unknown compression.
     virtual async::Task<Result<std::optional<Bytes>>> read() = 0;
-    // Queues a message. It is dropped when the client has gone.
-    virtual void write(ByteView message) = 0;
-    // Suspends: until little of what was written is left to send.
-    virtual async::Task<Status> wait_for_room() = 0;
-    virtual async::Task<Status> pause(Duration span) = 0;
-
-    // Tells how much memory the service holds for this call now.
-    virtual void hold(std::size_t bytes) = 0;
 
 protected:
     ~Exchange() = default;

@@ -14,8 +14,11 @@
 #include "base/time.h"
 #include "env/client_budget.h"
 #include "kv/session_token.h"
+#include "txn/request_id.h"
 
 namespace kvstore::kv {
+
+struct Position;
 
 enum class Consistency : std::uint8_t { kLinearizable, kCausal, kBounded, kEventual };
 
@@ -46,6 +49,12 @@ struct CallContext {
     // Outcomes of one command lack the values beyond this sum, and those that `loan` refuses.
     // 0: they have all.
     std::size_t previous_bytes_max = 0;
+    // Of a write: it is done once, however often it is sent, and a repeat gets the first outcome.
+    // Needs level 2. Further errors: kOutOfRange (the id is too old or too new), kInvalidArgument
+    // (used for another request), kAlreadyExists (done, and the outcome was too large to be kept).
+    txn::RequestId request{};
+    // get() and scan() read this snapshot. Outlives the call. Null: they do not.
+    const Position* at = nullptr;
 };
 
 }  // namespace kvstore::kv

@@ -52,8 +52,8 @@ Status Keyspace::check_in(const KeyspaceShard& shard, ByteView key) const {
     }
     return {Code::kInvalidArgument,
             "keyspace '" + info_.name + "' has several shards, and key " + shown(key) +
-                " is not in the one that holds the other keys of this command; one command changes "
-                "one shard: send a command for each"};
+                " is not in the one that holds the other keys of this command; a command over "
+                "several shards needs level 2: end the upgrade, or send a command for each"};
 }
 
 Status Keyspace::check_in(const KeyspaceShard& shard, const mvcc::Operation& operation) const {

@@ -2,9 +2,10 @@
 // with the way to it.
 //
 // A shard is its id, never its bounds: those change when it is split or merged, and every request
-// looks up anew where its key is. One command changes one shard.
+// looks up anew where its key is. One entry of a log changes one shard.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -59,6 +60,13 @@ public:
     [[nodiscard]] const Bytes& range_end() const { return range_end_; }
     [[nodiscard]] bool contains(ByteView key) const {
         return key >= range_start_ && (range_end_.empty() || key < range_end_);
+    }
+    // The bounds of its part of a range.
+    [[nodiscard]] ByteView first_of(ByteView from) const {
+        return std::max<ByteView>(range_start_, from);
+    }
+    [[nodiscard]] ByteView end_of(ByteView to) const {
+        return to.empty() || (!range_end_.empty() && range_end_ < to) ? ByteView(range_end_) : to;
     }
     // Its keyspace was dropped, or it became part of another shard.
     [[nodiscard]] bool is_gone() const { return group_ == nullptr; }

@@ -9,6 +9,7 @@
 #include "kv/guest.h"
 #include "kv/guests.h"
 #include "kv/inside.h"
+#include "kv/internal/inner.h"
 #include "replication/shown_end.h"
 
 namespace kvstore::kv {
@@ -70,6 +71,7 @@ Kv::Kv(OpenKey /*key*/, env::Env& env, replication::Host& host, Options options)
       host_(host),
       options_(std::move(options)),
       memory_bytes_at_start_(options_.limits.memory_bytes_max),
+      inner_(std::make_unique<Inner>(*this)),
       gate_(env.scheduler) {}
 
 Kv::Kv(OpenKey /*key*/, env::Env& env, Kv& home, Guest& guest, replication::CoreShards& shards)
@@ -80,6 +82,7 @@ Kv::Kv(OpenKey /*key*/, env::Env& env, Kv& home, Guest& guest, replication::Core
       host_(shards.host()),
       options_(home.options_),
       memory_bytes_at_start_(home.memory_bytes_at_start_),
+      inner_(std::make_unique<Inner>(*this)),
       gate_(env.scheduler) {}
 
 Kv::~Kv() {

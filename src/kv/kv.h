@@ -48,6 +48,9 @@ struct KeyspaceStatistics {
 
 class Guest;
 class Guests;
+class Inner;
+struct Finding;
+struct Inquiry;
 struct RemoteRead;
 struct RemoteAnswer;
 
@@ -160,6 +163,7 @@ public:
                                                                      Counter counter);
 
     Status check_limits(const mvcc::Operation& operation) const;
+    Status check_limits(const mvcc::Command& command) const;
     // Checks limits and proposes. See Group::propose() for the outcome and the errors; and
     // kMemoryFull: the keyspace is on the memory engine, the operation may add data, and
     // Limits::memory_bytes_max is reached. kInvalidArgument: the keys are in several shards.
@@ -172,6 +176,14 @@ public:
                   const mvcc::Command& command,
                   replication::Proposal* proposal,
                   ShardId* shard = nullptr);
+
+    // As execute(), for what submit() cannot do: keys of several shards, and request ids. Copies the
+    // command. Commands that are submitted before `proposal` is told may overtake it. It is told the
+    // revision of the deciding shard, and context.session those of all.
+    void submit_slowly(CallContext context,
+                       KeyspaceHandle keyspace,
+                       const mvcc::Command& command,
+                       replication::Proposal* proposal);
 
     // ---- coroutines ----
 
@@ -189,7 +201,7 @@ public:
                                                         KeyspaceHandle keyspace,
                                                         Bytes key,
                                                         Revision as_of);
-    // Several keys, those of one shard at one moment; the answers stand in the order of the keys.
+    // Several keys, in their order. They are of one moment; below linearizable, those of one shard.
     // Errors: as get(); kTooLarge: the values have more than `values_bytes_max` bytes together.
     async::Task<Result<std::vector<std::optional<OwnedRecord>>>> get_many(
         CallContext context,
@@ -197,11 +209,10 @@ public:
         std::vector<Bytes> keys,
         std::size_t values_bytes_max = ~std::size_t{0});
 
-    // The views in `command` must live until the call returns: a caller keeps what they show in its
-    // own frame.
+    // Over several shards it is a transaction. The views in `command` must live until it returns.
     // Errors: as submit(), then as Proposal::on_failed(); kDeadlineExceeded: effect none when it
     //         had passed before the call, unknown when it passes before the outcome is known.
-    //         Conditions that do not hold are outcomes, not errors.
+    //         kLocked, kNoLease. Conditions that do not hold are outcomes, not errors.
     async::Task<Result<CommandOutcome>> execute(CallContext context,
                                                 KeyspaceHandle keyspace,
                                                 const mvcc::Command* command);
@@ -276,6 +287,7 @@ private:
     friend class Guest;
     friend class Guests;
     friend class FarRead;
+    friend class Inner;
     friend class SystemStore;
 
     // Any core may read the home core's.
@@ -285,15 +297,11 @@ private:
         std::atomic<std::uint64_t> bytes_max = 0;
     };
 
-    Status check_limits(const mvcc::Command& command) const;
     Status check_key(ByteView key, std::size_t bytes_max) const;
     Status check_value(ByteView value) const;
     void check_memory();
     // Errors: kMemoryFull.
     Status check_room(const Keyspace& keyspace) const;
-    static bool adds_data(const mvcc::Operation& operation);
-    // Whether its result can be larger than its argument: it is then proposed with our limit.
-    static bool grows(const mvcc::Operation& operation);
     async::Task<Status> open_catalog();
 
     Status submit_in(const Keyspace& keyspace,
@@ -325,6 +333,10 @@ private:
                                                   ShardHandle shard,
                                                   HoldersQuestion question);
 
+    async::Task<Result<Finding>> inquire_in(const CallContext* context,
+                                            ShardHandle shard,
+                                            const Inquiry* inquiry);
+
     // ---- calls on a keyspace as it is, dropped or not ----
     async::Task<Result<BatchOutcome>> execute_batch_in(
         const CallContext* context,
@@ -344,18 +356,6 @@ private:
     // Returns: ok: begin the call anew. Errors: `why`; those of find_newest_keyspace().
     async::Task<Status> renew(const CallContext* context, KeyspaceHandle* keyspace, Status why);
 
-    // ---- reads of several shards ----
-    struct ReadPart;
-    struct DividedRead;
-    async::Task<Result<Records>> get_divided(const CallContext* context,
-                                             KeyspaceHandle keyspace,
-                                             std::vector<Bytes>* keys,
-                                             std::size_t values_bytes_max);
-    async::Task<void> read_part(const CallContext* context,
-                                std::shared_ptr<DividedRead> read,
-                                std::size_t at,
-                                std::size_t values_bytes_max);
-
     // ---- shards that have no replica here (remote.cc) ----
     async::Task<Result<RemoteAnswer>> ask(const CallContext* context,
                                           ShardHandle shard,
@@ -370,6 +370,7 @@ private:
                                                      mvcc::ScanRequest request);
     async::Task<Result<Holders>> count_holders_here(ShardHandle shard, HoldersQuestion question);
     void on_ask(ShardId shard, rpc::Received request, rpc::Responder responder) override;
+    void tend_ledger(ShardId id) override;
     async::Task<void> serve(ShardId shard, Bytes request, rpc::Responder responder);
     async::Task<Result<RemoteAnswer>> answer(ShardId shard, Bytes request);
 
@@ -394,6 +395,7 @@ private:
     Memory memory_;
     env::TimerId memory_timer_;
     Status exclusion_;  // ok: none
+    std::unique_ptr<Inner> inner_;
     async::Gate gate_;
 };
 

@@ -29,18 +29,20 @@ struct OperationOutcome {
     bool had_previous = false;
     bool lacks_value = false;  // of `previous`: see CallContext::previous_bytes_max
     std::optional<OwnedRecord> previous;
-    Revision revision;  // of its command; set in a batch
+    Revision revision;  // of its shard behind the command; 0: not known
     std::int64_t number = 0;
     Bytes text;
 };
 
+// Of a transaction over shards, shard and revision are those of the deciding one.
 struct CommandOutcome {
     ShardId shard{};
     bool conditions_held = true;
-    Revision revision;
-    Version stamp;
+    Revision revision{};
+    Version stamp{};
     bool changed = false;
-    std::vector<OperationOutcome> operations;
+    bool is_repeat = false;  // see CallContext::request
+    std::vector<OperationOutcome> operations{};
 };
 
 // The outcomes of independent operations, each in the place of its operation.

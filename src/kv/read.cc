@@ -6,39 +6,16 @@
 #include "base/planted_bug.h"
 #include "kv/far_read.h"
 #include "kv/inside.h"
+#include "kv/internal/divided_read.h"
+#include "kv/internal/locked_read.h"
+#include "kv/internal/read_place.h"
 #include "kv/kv.h"
+#include "kv/position.h"
 #include "kv/readable.h"
-#include "kv/shard_records.h"
 #include "replication/shown_end.h"
 
 namespace kvstore::kv {
 namespace {
-
-// Whether the newest that is here is new enough for the level, but for what the session has seen.
-// One that is not asks the group for a barrier first.
-bool suits_level(const CallContext& context, ShardId shard, const replication::Group& group) {
-    if (group.can_read_now()) {
-        return true;
-    }
-    if (context.session != nullptr && context.session->has_forgotten(shard)) {
-        return false;
-    }
-    switch (context.consistency) {
-        case Consistency::kLinearizable: return false;
-        case Consistency::kBounded:
-            return group.staleness() <= context.max_staleness ||
-                   planted_bug(PlantedBug::kKvBoundedReadsAreEventual);
-        case Consistency::kCausal:
-        case Consistency::kEventual: return true;
-    }
-    return false;
-}
-
-Revision seen_by(const CallContext& context, ShardId shard) {
-    const bool is_session =
-        context.session != nullptr && !planted_bug(PlantedBug::kKvIgnoresSession);
-    return is_session ? context.session->seen(shard) : Revision();
-}
 
 void note_seen(const CallContext& context, ShardId shard, Revision revision) {
     if (context.session != nullptr) {
@@ -46,94 +23,15 @@ void note_seen(const CallContext& context, ShardId shard, Revision revision) {
     }
 }
 
-// A replica may move away while a read waits for it.
-Status check_is_here(const KeyspaceShard& shard) {
-    KVSTORE_TRY_OK(shard.check_not_gone());
-    if (!shard.group().has_replica()) {
-        return {Code::kUnavailable, "the shard has just left this node; read again"};
+// The revision at which a snapshot shows a shard.
+Result<Revision> revision_at(const Position& at,
+                             const Keyspace& keyspace,
+                             const KeyspaceShard& shard) {
+    KVSTORE_TRY(const Position::Place* const place, at.place_of(keyspace, shard.id()));
+    if (!place->early.empty()) {
+        return Status(Code::kInvalidArgument, "this position of a watch is no snapshot; take one");
     }
-    return {};
-}
-
-// Whether other nodes are to be asked. A replica that no record lists is about to go: its group
-// tells it nothing any more. One that believes to lead finds out by a barrier; of the others it
-// would ask the leader, which is itself.
-bool is_elsewhere(Kv& kv, const KeyspaceShard& shard) {
-    if (shard.is_gone()) {
-        return false;
-    }
-    if (!shard.group().has_replica()) {
-        return true;
-    }
-    const bool is_alone = kv.options().cluster.directory == nullptr;
-    const cluster::ShardRecord* const record =
-        is_alone ? nullptr : kv.view()->map->find(shard.id());
-    return record != nullptr && !lists(record->voters, kv.self()) &&
-           !lists(record->learners, kv.self()) && !is_led_here(kv.own_host(), shard.id());
-}
-
-// A read that cannot be made sure of is told what it may do instead.
-Status unconfirmed(const Status& why, const replication::Group& group) {
-    const bool is_lonely =
-        why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
-    if (!is_lonely || !group.health().ok()) {
-        return why;
-    }
-    return {why.code(),
-            std::string(why.message()) +
-                "; to see what this node holds, however old, read with ?consistency=eventual "
-                "(Redis: CLIENT CONSISTENCY eventual)"};
-}
-
-// What every read asks first: that the replica here is as fresh as the level and the session want.
-// `as_of` counts as seen: whether it exists is not for a replica that is behind to say.
-//
-// Suspends: until it is. Nothing that was known of the shard before still is.
-async::Task<Status> begin_read(env::Env* env,
-                               const CallContext* context,
-                               ShardHandle shard,
-                               Revision as_of = {}) {
-    if (context->deadline.has_passed(env->clock.now())) {
-        co_return Status(Code::kDeadlineExceeded, "the deadline has passed");
-    }
-    KVSTORE_CO_TRY_OK(check_is_here(*shard));
-    const bool is_ahead = as_of > shard->group().revision() && !shard->group().can_read_now();
-    if (is_ahead || !suits_level(*context, shard->id(), shard->group())) {
-        const Status barrier = co_await shard->group().read_barrier(context->deadline);
-        KVSTORE_CO_TRY_OK(shard->check_not_gone());
-        KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));
-        KVSTORE_CO_TRY_OK(check_is_here(*shard));
-    }
-    if (seen_by(*context, shard->id()) > shard->group().revision()) {
-        const Revision wanted = seen_by(*context, shard->id());
-        const Status applied = co_await shard->group().wait_applied(wanted, context->deadline);
-        KVSTORE_CO_TRY_OK(shard->check_not_gone());
-        KVSTORE_CO_TRY_OK(applied);
-        KVSTORE_CO_TRY_OK(check_is_here(*shard));
-    }
-    co_return check_replica(shard->group());
-}
-
-enum class Place : std::uint8_t { kHere, kElsewhere };
-
-// Where to read. A replica that leaves this node while it is waited for fails nobody, and neither
-// does one that was made a moment ago: the others are asked then.
-// Errors: as begin_read().
-async::Task<Result<Place>> find_place(Kv* kv,
-                                      const CallContext* context,
-                                      ShardHandle shard,
-                                      Revision as_of = {}) {
-    if (!is_elsewhere(*kv, *shard)) {
-        const Status ready = co_await begin_read(&kv->env(), context, shard, as_of);
-        if (ready.ok()) {
-            co_return Place::kHere;
-        }
-        if (!is_elsewhere(*kv, *shard) && (shard->is_gone() || !is_empty(shard->group()) ||
-                                           is_led_here(kv->own_host(), shard->id()))) {
-            co_return ready;
-        }
-    }
-    co_return Place::kElsewhere;
+    return place->revision;
 }
 
 using MaybeRecord = std::optional<OwnedRecord>;
@@ -169,21 +67,16 @@ std::uint64_t hiding_time(const env::Env& env, replication::Group& group, Beginn
 
 constexpr std::size_t kAnySize = ~std::size_t{0};
 
-Status too_many_values(std::size_t bytes_max) {
-    return {Code::kTooLarge,
-            "the values have more than " + std::to_string(bytes_max) +
-                " bytes together; ask for fewer keys"};
-}
-
 // Runs on any thread.
 Status borrow(env::ReadLoan* loan, std::size_t bytes) {
     return loan != nullptr ? loan->grow(bytes) : Status();
 }
 
-async::Task<Result<mvcc::ScanPage>> read_page(replication::Group* group,
-                                              const mvcc::ScanRequest* request,
-                                              const CallContext* context) {
-    mvcc::ScanPage page;
+async::Task<Status> read_page(replication::Group* group,
+                              const mvcc::ScanRequest* request,
+                              const CallContext* context,
+                              mvcc::ScanPage* to) {
+    mvcc::ScanPage& page = *to;
     const auto borrow_for_page = [&page, loan = context->loan] {
         std::size_t bytes = 0;
         for (const mvcc::ScanRow& row : page.rows) {
@@ -193,16 +86,14 @@ async::Task<Result<mvcc::ScanPage>> read_page(replication::Group* group,
     };
     if (request->as_of != Revision()) {
         KVSTORE_CO_TRY(page, co_await group->scan_past(*request, context->deadline));
-        KVSTORE_CO_TRY_OK(borrow_for_page());
-        co_return page;
+        co_return borrow_for_page();
     }
     replication::ViewWork find = [&](storage::View* view,
                                      const replication::ReplicaFacts& /*facts*/) -> Status {
         KVSTORE_TRY(page, mvcc::Shard::scan(view, *request));
         return borrow_for_page();
     };
-    KVSTORE_CO_TRY_OK(co_await group->read(std::move(find)));
-    co_return page;
+    co_return co_await group->read(std::move(find));
 }
 
 // Adds what a shard gave to the page of all, as far as there is room for: a shard gives one row
@@ -254,6 +145,88 @@ Result<std::optional<std::vector<MaybeRecord>>> find_all(const CallContext& cont
     return std::optional(std::move(records));
 }
 
+// Keys of one shard, read from a view.
+struct KeysInView {
+    Status read(storage::View* view, const replication::ReplicaFacts& facts) {
+        revision = facts.revision;
+        records.clear();
+        records.reserve(keys.size());
+        std::size_t bytes = 0;
+        for (const Bytes& key : keys) {
+            ByteView stored;
+            KVSTORE_TRY(const bool found, view->find(storage::Table::kCurrent, key, &stored));
+            if (!found) {
+                records.emplace_back();
+                continue;
+            }
+            const auto record = mvcc::decode_record(stored);
+            if (!record) {
+                return {Code::kCorruption, "unreadable record"};
+            }
+            if (record->mod_revision < facts.cleared_below) {
+                records.emplace_back();
+                continue;
+            }
+            bytes += record->value.size();
+            if (bytes > values_bytes_max) {
+                return too_many_values(values_bytes_max);
+            }
+            KVSTORE_TRY_OK(borrow(loan, record->value.size()));
+            records.push_back(record->has_expired(now)
+                                  ? MaybeRecord()
+                                  : MaybeRecord(OwnedRecord::copy_of(*record)));
+        }
+        return {};
+    }
+
+    const std::vector<Bytes>& keys;
+    std::uint64_t now;
+    std::size_t values_bytes_max;
+    env::ReadLoan* loan;
+    std::vector<MaybeRecord> records{};
+    Revision revision{};
+};
+
+async::Task<Result<std::vector<MaybeRecord>>> read_keys(Inner* inner,
+                                                        const CallContext* context,
+                                                        ShardHandle shard,
+                                                        const std::vector<Bytes>* keys,
+                                                        std::uint64_t now_ms,
+                                                        std::size_t values_bytes_max) {
+    KeysInView found{
+        .keys = *keys, .now = now_ms, .values_bytes_max = values_bytes_max, .loan = context->loan};
+    RowsRead read = [&found, &shard] {
+        return shard->group().read(
+            [&found](storage::View* view, const replication::ReplicaFacts& facts) {
+                return found.read(view, facts);
+            });
+    };
+    async::Task<Status> reading =
+        minds_locks(*context, *shard)
+            ? read_past_locks(inner, context, shard, read_claims(*keys), std::move(read))
+            : read();
+    const Status done = co_await std::move(reading);
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    KVSTORE_CO_TRY_OK(done);
+    note_seen(*context, shard->id(), found.revision);
+    for (MaybeRecord& record : found.records) {
+        if (record.has_value()) {
+            replication::show_end(record->record, shard->group());
+        }
+    }
+    co_return std::move(found.records);
+}
+
+async::Task<Result<std::vector<MaybeRecord>>> get_divided(Inner* inner,
+                                                          const CallContext* context,
+                                                          KeyspaceHandle keyspace,
+                                                          const std::vector<Bytes>* keys,
+                                                          std::size_t values_bytes_max) {
+    KVSTORE_CO_TRY(std::vector<ShardLook> looks,
+                   co_await look_at_keys(inner, context, keyspace, keys, values_bytes_max));
+    co_return take_records(looks, keys->size());
+}
+
 }  // namespace
 
 storage::Lookup Kv::find(const CallContext& context,
@@ -261,7 +234,7 @@ storage::Lookup Kv::find(const CallContext& context,
                          ByteView key,
                          mvcc::Record* record) {
     // What does not answer is told by get().
-    if (keyspace.is_dropped() || gate_.is_closing() || !exclusion_.ok()) {
+    if (keyspace.is_dropped() || gate_.is_closing() || !exclusion_.ok() || context.at != nullptr) {
         return storage::Lookup::kMustWait;
     }
     const ShardId id = keyspace.shard_of(key)->id();
@@ -325,6 +298,12 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get_in(const CallContext* co
         co_return lookup == storage::Lookup::kFound ? MaybeRecord(OwnedRecord::copy_of(record))
                                                     : MaybeRecord();
     }
+    if (minds_locks(*context, *shard)) {
+        const std::vector<Bytes> keys(1, *key);
+        KVSTORE_CO_TRY(Records records,
+                       co_await read_keys(inner_.get(), context, shard, &keys, now, kAnySize));
+        co_return std::move(records.front());
+    }
     Bytes stored;
     auto loading = co_await shard->group().load(*key, now, &stored);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
@@ -363,50 +342,8 @@ async::Task<Result<Kv::Records>> Kv::get_many_in(const CallContext* context,
             co_return *std::move(found);
         }
     }
-    Records records;
-    Revision revision;
-    replication::ViewWork find =
-        [keys, now, values_bytes_max, loan = context->loan, &records, &revision](
-            storage::View* view, const replication::ReplicaFacts& facts) -> Status {
-        revision = facts.revision;
-        records.reserve(keys->size());
-        std::size_t bytes = 0;
-        for (const Bytes& key : *keys) {
-            ByteView stored;
-            KVSTORE_TRY(const bool found, view->find(storage::Table::kCurrent, key, &stored));
-            if (!found) {
-                records.emplace_back();
-                continue;
-            }
-            const auto record = mvcc::decode_record(stored);
-            if (!record) {
-                return {Code::kCorruption, "unreadable record"};
-            }
-            if (record->mod_revision < facts.cleared_below) {
-                records.emplace_back();
-                continue;
-            }
-            bytes += record->value.size();
-            if (bytes > values_bytes_max) {
-                return too_many_values(values_bytes_max);
-            }
-            KVSTORE_TRY_OK(borrow(loan, record->value.size()));
-            records.push_back(record->has_expired(now)
-                                  ? MaybeRecord()
-                                  : MaybeRecord(OwnedRecord::copy_of(*record)));
-        }
-        return {};
-    };
-    const Status read = co_await shard->group().read(std::move(find));
-    KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    KVSTORE_CO_TRY_OK(read);
-    note_seen(*context, shard->id(), revision);
-    for (MaybeRecord& record : records) {
-        if (record.has_value()) {
-            replication::show_end(record->record, shard->group());
-        }
-    }
-    co_return records;
+    co_return co_await read_keys(
+        inner_.get(), context, std::move(shard), keys, now, values_bytes_max);
 }
 
 async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
@@ -427,9 +364,18 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_in(const CallContext* context,
     }
     const std::size_t rows_max = options_.limits.scan_rows_max;
     request.limit = request.limit == 0 ? rows_max : std::min(request.limit, rows_max);
-    auto read = co_await read_page(&shard->group(), &request, context);
+    mvcc::ScanPage page;
+    RowsRead read = [&] {
+        return read_page(&shard->group(), &request, context, &page);
+    };
+    const txn::Claim range{.key = request.from, .end = request.to, .is_range = true};
+    async::Task<Status> reading =
+        request.as_of == Revision() && minds_locks(*context, *shard)
+            ? read_past_locks(inner_.get(), context, shard, {range}, std::move(read))
+            : read();
+    const Status done = co_await std::move(reading);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
-    KVSTORE_CO_TRY(mvcc::ScanPage page, std::move(read));
+    KVSTORE_CO_TRY_OK(done);
     note_seen(*context, shard->id(), page.revision);
     for (mvcc::ScanRow& row : page.rows) {
         replication::show_end(row.record, shard->group());
@@ -475,6 +421,12 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
         if (why.ok()) {
             ShardHandle shard = keyspace->shard_of(key);
             const ShardId id = shard->id();
+            if (context.at != nullptr) {
+                KVSTORE_CO_TRY(as_of, revision_at(*context.at, *keyspace, *shard));
+                if (as_of == Revision()) {
+                    co_return MaybeRecord();  // the shard was empty
+                }
+            }
             auto found = co_await get_in(&context, std::move(shard), &key, as_of);
             if (found.ok()) {
                 if (found->has_value()) {
@@ -485,35 +437,6 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
             why = found.status();
         }
         KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, std::move(why)));
-    }
-}
-
-// The keys of a read that one shard holds, and then what they hold.
-struct Kv::ReadPart {
-    ShardHandle shard;
-    std::vector<Bytes> keys;
-    std::vector<std::size_t> places;  // in the answer
-    Result<Records> records = Records();
-};
-
-struct Kv::DividedRead {
-    explicit DividedRead(async::Scheduler& scheduler) : done(scheduler) {}
-
-    std::vector<ReadPart> parts;
-    std::size_t unanswered = 0;
-    async::OneShot<bool> done;
-};
-
-async::Task<void> Kv::read_part(const CallContext* context,
-                                std::shared_ptr<DividedRead> read,
-                                std::size_t at,
-                                std::size_t values_bytes_max) {
-    ShardHandle shard = read->parts[at].shard;
-    std::vector<Bytes>* const keys = &read->parts[at].keys;
-    auto records = co_await get_many_in(context, std::move(shard), keys, values_bytes_max);
-    read->parts[at].records = std::move(records);
-    if (--read->unanswered == 0) {
-        read->done.set(true);
     }
 }
 
@@ -530,7 +453,7 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Kv::get_many(
             async::Task<Result<Records>> read =
                 keyspace->shards().size() == 1
                     ? get_many_in(&context, keyspace->shards().front(), &keys, values_bytes_max)
-                    : get_divided(&context, keyspace, &keys, values_bytes_max);
+                    : get_divided(inner_.get(), &context, keyspace, &keys, values_bytes_max);
             auto records = co_await std::move(read);
             if (records.ok()) {
                 co_return records;
@@ -539,54 +462,6 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Kv::get_many(
         }
         KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, std::move(why)));
     }
-}
-
-async::Task<Result<Kv::Records>> Kv::get_divided(const CallContext* context,
-                                                 KeyspaceHandle keyspace,
-                                                 std::vector<Bytes>* keys,
-                                                 std::size_t values_bytes_max) {
-    const auto read = std::make_shared<DividedRead>(env_.scheduler);
-    for (std::size_t i = 0; i < keys->size(); ++i) {
-        const ShardHandle& shard = keyspace->shard_of((*keys)[i]);
-        auto part = std::ranges::find(read->parts, shard, &ReadPart::shard);
-        if (part == read->parts.end()) {
-            read->parts.emplace_back().shard = shard;
-            part = std::prev(read->parts.end());
-        }
-        part->keys.push_back(std::move((*keys)[i]));
-        part->places.push_back(i);
-    }
-    Records records(keys->size());
-    if (records.empty()) {
-        co_return records;
-    }
-    read->unanswered = read->parts.size();
-    for (std::size_t at = 0; at < read->parts.size(); ++at) {
-        async::spawn(read_part(context, read, at, values_bytes_max));
-    }
-    co_await read->done;
-    for (ReadPart& part : read->parts) {
-        for (std::size_t i = 0; i < part.places.size(); ++i) {
-            (*keys)[part.places[i]] = std::move(part.keys[i]);
-        }
-    }
-    std::size_t bytes = 0;
-    std::size_t next = 0;
-    for (ReadPart& part : read->parts) {
-        if (!part.records.ok()) {
-            co_return part.records.status();
-        }
-        for (std::size_t i = 0; i < part.places.size(); ++i) {
-            std::optional<OwnedRecord>& record = (*part.records)[i];
-            bytes += record.has_value() ? record->value.size() : 0;
-            const bool is_mixed = planted_bug(PlantedBug::kKvReadManyMixesShards);
-            records[is_mixed ? next++ : part.places[i]] = std::move(record);
-        }
-    }
-    if (bytes > values_bytes_max) {
-        co_return too_many_values(values_bytes_max);
-    }
-    co_return records;
 }
 
 async::Task<Result<mvcc::ScanPage>> Kv::scan(CallContext context,
@@ -607,7 +482,7 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
                                                  KeyspaceHandle keyspace,
                                                  mvcc::ScanRequest request) {
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
-    if (keyspace->shards().size() == 1) {
+    if (keyspace->shards().size() == 1 && context->at == nullptr) {
         ShardHandle shard = keyspace->shards().front();
         co_return co_await scan_in(context, std::move(shard), std::move(request));
     }
@@ -615,7 +490,7 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
         co_return Status(Code::kInvalidArgument,
                          "keyspace '" + keyspace->info().name +
                              "' has several shards, each with revisions of its own; a scan of the "
-                             "past reads one shard");
+                             "past needs the position of a snapshot");
     }
     const std::size_t rows_max = options_.limits.scan_rows_max;
     std::size_t limit = request.limit == 0 ? rows_max : std::min(request.limit, rows_max);
@@ -637,6 +512,12 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
         const std::size_t before = all.rows.size();
         mvcc::ScanRequest part = request;
         part.limit = limit;
+        if (context->at != nullptr) {
+            KVSTORE_CO_TRY(part.as_of, revision_at(*context->at, *keyspace, *shard));
+            if (part.as_of == Revision()) {
+                continue;  // the shard was empty
+            }
+        }
         auto read = co_await scan_in(context, shard, std::move(part));
         KVSTORE_CO_TRY(mvcc::ScanPage page, std::move(read));
         add_rows(std::move(page), request, all);

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "kv/inside.h"
+#include "kv/internal/inquiry.h"
 #include "kv/kv.h"
 #include "kv/readable.h"
 #include "kv/remote_read.h"
@@ -13,10 +14,11 @@ namespace {
 
 constexpr Duration kServePatience = std::chrono::seconds(5);
 
-// Weaker reads may be answered by a follower.
-replication::AskWhom whom(Consistency consistency) {
-    return consistency == Consistency::kLinearizable ? replication::AskWhom::kLeader
-                                                     : replication::AskWhom::kAnyReplica;
+// Weaker reads may be answered by a follower. A watch would wait in vain at one that is cut off.
+replication::AskWhom whom(const RemoteRead& read) {
+    return read.consistency == Consistency::kLinearizable || !read.inquiry.empty()
+               ? replication::AskWhom::kLeader
+               : replication::AskWhom::kAnyReplica;
 }
 
 void note_shown(const CallContext& context, std::string_view token) {
@@ -38,8 +40,7 @@ async::Task<Result<RemoteAnswer>> Kv::ask(const CallContext* context,
                         ? context->session->text()
                         : std::string();
     Bytes request = encode_remote_read(*read);
-    auto asked = co_await shard->group().ask(
-        std::move(request), whom(context->consistency), context->deadline);
+    auto asked = co_await shard->group().ask(std::move(request), whom(*read), context->deadline);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
     Result<RemoteAnswer> answered = Status(Code::kUnavailable, "no answer");
     if (asked.ok()) {
@@ -140,7 +141,11 @@ async::Task<Result<RemoteAnswer>> Kv::answer(ShardId shard, Bytes request) {
         KVSTORE_CO_TRY(*context.session, SessionToken::parse(read.session));
     }
     const std::shared_ptr<SessionToken> session = context.session;
-    if (read.scan.has_value()) {
+    if (!read.inquiry.empty()) {
+        KVSTORE_CO_TRY(const Inquiry inquiry, decode_inquiry(read.inquiry));
+        KVSTORE_CO_TRY(const Finding finding, co_await inquire_in(&context, handle, &inquiry));
+        answer.finding = encode_finding(finding);
+    } else if (read.scan.has_value()) {
         auto page = co_await scan_in(&context, handle, *std::move(read.scan));
         KVSTORE_CO_TRY(answer.page, std::move(page));
     } else if (read.as_of != Revision() && read.keys.size() == 1) {

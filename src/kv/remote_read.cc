@@ -11,6 +11,7 @@ constexpr std::uint64_t kFormat = 1;
 constexpr std::uint64_t kGet = 1;
 constexpr std::uint64_t kScan = 2;
 constexpr std::uint64_t kHolders = 3;
+constexpr std::uint64_t kInquiry = 4;
 
 constexpr std::uint64_t kReverse = 1;
 constexpr std::uint64_t kKeysOnly = 2;
@@ -60,10 +61,13 @@ mvcc::Record read_record(Decoder& from, Bytes* value) {
 Bytes encode_remote_read(const RemoteRead& read) {
     Bytes bytes;
     put_varint(bytes, kFormat);
-    put_varint(bytes, kind_of(read, read.scan.has_value()));
+    put_varint(bytes, read.inquiry.empty() ? kind_of(read, read.scan.has_value()) : kInquiry);
     put_varint(bytes, static_cast<std::uint64_t>(read.consistency));
     put_varint(bytes, read.max_staleness_ms);
     put_length_prefixed(bytes, read.session);
+    if (!read.inquiry.empty()) {
+        return bytes + read.inquiry;
+    }
     if (read.holders.has_value()) {
         put_varint(bytes, read.holders->index.value());
         put_varint(bytes, read.holders->wanted);
@@ -99,12 +103,14 @@ Result<RemoteRead> decode_remote_read(ByteView bytes) {
     const std::uint64_t consistency = from.varint();
     read.max_staleness_ms = from.varint();
     read.session = from.length_prefixed();
-    if (!from.ok() || format != kFormat || kind < kGet || kind > kHolders ||
+    if (!from.ok() || format != kFormat || kind < kGet || kind > kInquiry ||
         consistency > static_cast<std::uint64_t>(Consistency::kEventual)) {
         return unreadable("read");
     }
     read.consistency = static_cast<Consistency>(consistency);
-    if (kind == kHolders) {
+    if (kind == kInquiry && !from.at_end()) {
+        read.inquiry = from.bytes(from.rest().size());
+    } else if (kind == kHolders) {
         HoldersQuestion& question = read.holders.emplace();
         question.index = Index(from.varint());
         question.wanted = from.varint();
@@ -141,8 +147,11 @@ Result<RemoteRead> decode_remote_read(ByteView bytes) {
 Bytes encode_remote_answer(const RemoteAnswer& answer) {
     Bytes bytes;
     put_varint(bytes, kFormat);
-    put_varint(bytes, kind_of(answer, answer.page.has_value()));
+    put_varint(bytes, answer.finding.empty() ? kind_of(answer, answer.page.has_value()) : kInquiry);
     put_length_prefixed(bytes, answer.session);
+    if (!answer.finding.empty()) {
+        return bytes + answer.finding;
+    }
     if (answer.holders.has_value()) {
         put_varint(bytes, answer.holders->index.value());
         put_varint(bytes, answer.holders->count);
@@ -177,10 +186,12 @@ Result<RemoteAnswer> decode_remote_answer(ByteView bytes) {
     const std::uint64_t format = from.varint();
     const std::uint64_t kind = from.varint();
     answer.session = from.length_prefixed();
-    if (!from.ok() || format != kFormat || kind < kGet || kind > kHolders) {
+    if (!from.ok() || format != kFormat || kind < kGet || kind > kInquiry) {
         return unreadable("answer");
     }
-    if (kind == kHolders) {
+    if (kind == kInquiry && !from.at_end()) {
+        answer.finding = from.bytes(from.rest().size());
+    } else if (kind == kHolders) {
         Holders& holders = answer.holders.emplace();
         holders.index = Index(from.varint());
         holders.count = from.varint();

@@ -7,10 +7,12 @@
 //                 scan  from, to (length-prefixed), flags (1 reverse, 2 keys only, 4 count only),
 //                       limit, bytes_max, as_of
 //                 hold  index, wanted, wait ms
+//                 ask   an inquiry (internal/inquiry.h), from level 2 on
 //     answer    format (1), kind, session (length-prefixed token of what was shown), then
 //                 get   count, and for each a record: present (0, 1), and its fields
 //                 scan  count, flags (1: more), next, revision, row count, rows (key, record)
 //                 hold  index, count
+//                 ask   a finding
 //
 // Integers are varints. A record is flags of its kind, version (8 bytes), create and mod revision,
 // version count, lease, expiry, value.
@@ -32,7 +34,8 @@ struct RemoteRead {
     Consistency consistency = Consistency::kLinearizable;
     std::uint64_t max_staleness_ms = 0;
     std::string session;  // a token; empty: none
-    // One of the three.
+    // One of the four.
+    Bytes inquiry;
     std::optional<HoldersQuestion> holders;
     std::optional<mvcc::ScanRequest> scan;
     std::vector<Bytes> keys;
@@ -42,6 +45,7 @@ struct RemoteRead {
 
 struct RemoteAnswer {
     std::string session;
+    Bytes finding;
     std::optional<Holders> holders;
     std::optional<mvcc::ScanPage> page;
     std::vector<std::optional<OwnedRecord>> records;

@@ -65,11 +65,7 @@ std::string SessionToken::text() const {
         put_varint(bytes, mark.revision.value());
     }
     put_fixed(bytes, crc32c(bytes));
-    std::string text = base64_encode(bytes);
-    text.resize(text.find_last_not_of('=') + 1);
-    std::ranges::replace(text, '+', '-');
-    std::ranges::replace(text, '/', '_');
-    return text;
+    return base64url_encode(bytes);
 }
 
 void SessionToken::note_other(ShardId shard, Revision revision) {

@@ -48,6 +48,11 @@ public:
         }
         note_other(shard, revision);
     }
+    // The session has written to `shard` at a revision that is not known.
+    void forget(ShardId shard) {
+        std::erase_if(marks_, [shard](const Mark& mark) { return mark.shard == shard; });
+        has_forgotten_ = true;
+    }
     // From now on both what this has seen and what `other` has. Of a shard that either has
     // forgotten, nothing is known then.
     void merge(const SessionToken& other);

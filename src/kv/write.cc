@@ -5,107 +5,15 @@
 
 #include "async/sync.h"
 #include "base/planted_bug.h"
-#include "env/timer.h"
 #include "kv/inside.h"
+#include "kv/internal/coordinator.h"
+#include "kv/internal/lease_home.h"
+#include "kv/internal/request.h"
 #include "kv/kv.h"
+#include "replication/cores/calls.h"
 
 namespace kvstore::kv {
 namespace {
-
-// Collects the outcome of a command for the coroutine that waits for it.
-//
-// Lifetime  Shared by that coroutine and, from keep_until_told() on, by the outcome that is to
-//           come: a coroutine whose deadline passes goes away before it.
-class Collector final : public replication::Proposal {
-public:
-    // A failed condition shows the record that stands there. Many of them can name one large value.
-    enum class Conflicts : std::uint8_t { kWithValue, kWithoutValue };
-
-    Collector(env::Env& env,
-              const CallContext& context,
-              Conflicts conflicts = Conflicts::kWithValue)
-        : env_(env),
-          conflicts_(conflicts),
-          bytes_max_(context.previous_bytes_max),
-          loan_(context.loan),
-          done_(env.scheduler) {}
-    virtual ~Collector() = default;
-
-    void on_operation(std::size_t /*at*/, const mvcc::OperationResult& result) override {
-        OperationOutcome& outcome = outcome_.operations.emplace_back();
-        outcome.code = result.code;
-        outcome.changed = result.changed;
-        outcome.had_previous = result.had_previous;
-        if (result.previous) {
-            mvcc::Record previous = *result.previous;
-            if (result.code == Code::kConflict && conflicts_ == Conflicts::kWithoutValue) {
-                previous.value = {};
-            } else if (!try_keep(previous.value.size())) {
-                previous.value = {};
-                outcome.lacks_value = true;
-            }
-            outcome.previous = OwnedRecord::copy_of(previous);
-        }
-        outcome.number = result.number;
-        outcome.text = result.text;
-    }
-    void on_command(const mvcc::CommandResult& result) override {
-        outcome_.conditions_held = result.conditions_held;
-        outcome_.revision = result.revision;
-        outcome_.stamp = result.stamp;
-        outcome_.changed = result.changed;
-        tell(std::move(outcome_));
-    }
-    void on_failed(const Status& why) override { tell(why); }
-
-    void keep_until_told(std::shared_ptr<Collector> self, async::Deadline deadline) {
-        if (done_.is_set()) {
-            return;
-        }
-        self_ = std::move(self);
-        if (deadline.at != MonotonicTime::max()) {
-            timer_.start(deadline.at, [this] {
-                done_.set(Status(Code::kDeadlineExceeded,
-                                 Effect::kUnknown,
-                                 "the deadline passed before the outcome was known"));
-            });
-        }
-    }
-
-    async::OneShot<Result<CommandOutcome>>& done() { return done_; }
-
-private:
-    bool try_keep(std::size_t bytes) {
-        if (bytes_max_ == 0) {
-            return true;
-        }
-        // Once the deadline has passed, the loan is gone.
-        if (done_.is_set() || kept_bytes_ + bytes > bytes_max_ ||
-            (loan_ != nullptr && !loan_->grow(bytes).ok())) {
-            return false;
-        }
-        kept_bytes_ += bytes;
-        return true;
-    }
-
-    void tell(Result<CommandOutcome> outcome) {
-        timer_.cancel();
-        if (!done_.is_set()) {
-            done_.set(std::move(outcome));
-        }
-        const std::shared_ptr<Collector> last = std::move(self_);
-    }
-
-    env::Env& env_;
-    Conflicts conflicts_;
-    const std::size_t bytes_max_;
-    env::ReadLoan* const loan_;
-    std::size_t kept_bytes_ = 0;
-    CommandOutcome outcome_;
-    async::OneShot<Result<CommandOutcome>> done_;
-    env::Timer timer_{env_.clock};
-    std::shared_ptr<Collector> self_;
-};
 
 Status stopping_status() {
     return {Code::kUnavailable, "the server is stopping"};
@@ -127,8 +35,7 @@ struct BatchPart {
     KeyspaceShard* shard = nullptr;
     mvcc::Command command;
     std::vector<std::size_t> places;  // of its operations in the batch
-    std::shared_ptr<Collector> collector;
-    Status refused;
+    Pending collector;
 };
 
 Result<std::vector<BatchPart>> divide(const Keyspace& keyspace,
@@ -151,15 +58,26 @@ Result<std::vector<BatchPart>> divide(const Keyspace& keyspace,
     return parts;
 }
 
-// The key from which on a shard holds keys of the range, and the one before which.
-ByteView first_in(const KeyspaceShard& shard, const Bytes& from) {
-    return std::max<ByteView>(shard.range_start(), from);
-}
-ByteView end_in(const KeyspaceShard& shard, const Bytes& to) {
-    if (shard.range_end().empty() || to.empty()) {
-        return shard.range_end().empty() ? to : shard.range_end();
+async::Task<Result<std::vector<BatchPart>>> plan_batch(
+    Inner* inner,
+    const CallContext* context,
+    KeyspaceHandle keyspace,
+    const std::vector<mvcc::Operation>* operations) {
+    const bool has_leases = std::ranges::any_of(*operations, names_lease);
+    KVSTORE_CO_TRY_OK(has_leases || context->request.is_set() ? inner->check_level() : Status());
+    std::vector<mvcc::Operation> checked;
+    if (has_leases) {
+        checked = *std::exchange(operations, &checked);
+        for (mvcc::Operation& operation : checked) {
+            operation.delta = names_lease(operation) ? mvcc::kLeaseFailsAlone : operation.delta;
+        }
+        KVSTORE_CO_TRY_OK(co_await check_leases(inner, keyspace, &checked, context->deadline));
     }
-    return std::min<ByteView>(shard.range_end(), to);
+    KVSTORE_CO_TRY(std::vector<BatchPart> parts, divide(*keyspace, *operations));
+    for (BatchPart& part : parts) {
+        add_request(*context, part.command);
+    }
+    co_return parts;
 }
 
 bool deletes_whole(const KeyspaceShard& shard, const mvcc::Command& command) {
@@ -168,8 +86,88 @@ bool deletes_whole(const KeyspaceShard& shard, const mvcc::Command& command) {
     }
     const mvcc::Operation& only = command.operations.front();
     return only.kind == mvcc::OperationKind::kDeleteRange &&
-           only.condition.kind == mvcc::ConditionKind::kNone && only.key == first_in(shard, {}) &&
+           only.condition.kind == mvcc::ConditionKind::kNone && only.key == shard.range_start() &&
            only.argument == shard.range_end();
+}
+
+bool adds_data(const mvcc::Operation& operation) {
+    switch (operation.kind) {
+        case mvcc::OperationKind::kPut:
+        case mvcc::OperationKind::kIncrement:
+        case mvcc::OperationKind::kIncrementFloat:
+        case mvcc::OperationKind::kAppend:
+        case mvcc::OperationKind::kSetRange:
+        case mvcc::OperationKind::kCopy: return true;
+        default: return false;
+    }
+}
+
+// Whether its result can be larger than its argument: it is then proposed with our limit.
+bool grows(const mvcc::Operation& operation) {
+    return operation.kind == mvcc::OperationKind::kAppend ||
+           operation.kind == mvcc::OperationKind::kSetRange;
+}
+
+async::Task<Result<CommandOutcome>> execute_in(Inner* inner,
+                                               const CallContext* context,
+                                               KeyspaceHandle keyspace,
+                                               const mvcc::Command* command) {
+    const bool has_leases = std::ranges::any_of(command->operations, names_lease) ||
+                            std::ranges::any_of(command->else_operations, names_lease);
+    mvcc::Command changed;
+    if (has_leases || context->request.is_set()) {
+        KVSTORE_CO_TRY_OK(inner->check_level());
+        changed = *std::exchange(command, &changed);
+        add_request(*context, changed);
+        for (auto* operations : {&changed.operations, &changed.else_operations}) {
+            if (has_leases) {
+                KVSTORE_CO_TRY_OK(
+                    co_await check_leases(inner, keyspace, operations, context->deadline));
+            }
+        }
+    }
+    const Result<KeyspaceShard*> routed = keyspace->route(*command);
+    if (routed.status().code() == Code::kInvalidArgument && inner->check_level().ok()) {
+        KVSTORE_CO_TRY_OK(inner->kv().check_limits(*command));
+        const Sameness sameness{
+            .deciding = first_shard_of(*keyspace, *command),
+            .fingerprint = command->control ? command->control->fingerprint : 0};
+        co_return co_await execute_across(inner, context, keyspace, command, sameness);
+    }
+    KVSTORE_CO_TRY_OK(routed.status());
+    const ShardId shard = (*routed)->id();
+    if (context->conditions_of != ShardId() && shard != context->conditions_of) {
+        changed = without_hope(*std::exchange(command, &changed));
+    }
+    const Pending pending = inner->propose(*context, *keyspace, **routed, *command);
+    KVSTORE_CO_TRY(CommandOutcome outcome, co_await pending->done());
+    if (context->session != nullptr && !planted_bug(PlantedBug::kKvForgetsOwnWrites)) {
+        const bool is_first = planted_bug(PlantedBug::kKvNotesFirstShard);
+        context->session->note(is_first ? keyspace->shards().front()->id() : shard,
+                               outcome.revision);
+    }
+    outcome.shard = shard;
+    co_return outcome;
+}
+
+async::Task<void> execute_and_tell(Kv* kv,
+                                   CallContext context,
+                                   KeyspaceHandle keyspace,
+                                   Bytes copy,
+                                   replication::Proposal* proposal) {
+    mvcc::Command command;
+    Decoder copied(copy);
+    replication::take_command(copied, command);
+    const Result<CommandOutcome> outcome =
+        co_await kv->execute(std::move(context), keyspace, &command);
+    if (!outcome.ok()) {
+        proposal->on_failed(outcome.status());
+    } else if (std::ranges::any_of(outcome->operations, &OperationOutcome::lacks_value)) {
+        proposal->on_failed(
+            {Code::kTooLarge, Effect::kUnknown, "the outcome is too large to be sent"});
+    } else {
+        tell_outcome(*outcome, *proposal);
+    }
 }
 
 }  // namespace
@@ -226,7 +224,9 @@ Status Kv::check_limits(const mvcc::Command& command) const {
                     std::to_string(command.conditions.size()) + "; divide it into several"};
     }
     for (const mvcc::KeyCondition& condition : command.conditions) {
-        KVSTORE_TRY_OK(check_key(condition.key, options_.limits.key_bytes_max));
+        const bool is_range = condition.condition.kind == mvcc::ConditionKind::kRange;
+        KVSTORE_TRY_OK(
+            check_key(condition.key, options_.limits.key_bytes_max + (is_range ? 1 : 0)));
         KVSTORE_TRY_OK(check_value(condition.condition.value));
     }
     for (const auto* operations : {&command.operations, &command.else_operations}) {
@@ -246,23 +246,6 @@ Status Kv::check_room(const Keyspace& keyspace) const {
                 std::to_string(home_.memory_.bytes) + " bytes of " +
                 std::to_string(home_.memory_.bytes_max) +
                 " (limits.memory_bytes_max); delete keys or raise the limit"};
-}
-
-bool Kv::adds_data(const mvcc::Operation& operation) {
-    switch (operation.kind) {
-        case mvcc::OperationKind::kPut:
-        case mvcc::OperationKind::kIncrement:
-        case mvcc::OperationKind::kIncrementFloat:
-        case mvcc::OperationKind::kAppend:
-        case mvcc::OperationKind::kSetRange:
-        case mvcc::OperationKind::kCopy: return true;
-        default: return false;
-    }
-}
-
-bool Kv::grows(const mvcc::Operation& operation) {
-    return operation.kind == mvcc::OperationKind::kAppend ||
-           operation.kind == mvcc::OperationKind::kSetRange;
 }
 
 // ---- plain calls ----
@@ -320,8 +303,10 @@ Status Kv::submit_in(const Keyspace& keyspace,
     KVSTORE_TRY_OK(check_limits(command));
     if (deletes_whole(shard, command)) {
         // A shard does not know its bounds. Without any, it deletes all its keys in one step.
-        return shard.group().propose(mvcc::Operation{.kind = mvcc::OperationKind::kDeleteRange},
-                                     proposal);
+        return shard.group().propose(
+            mvcc::Command{.operations = {{.kind = mvcc::OperationKind::kDeleteRange}},
+                          .control = command.control},
+            proposal);
     }
     if (home_.memory_.is_full && (std::ranges::any_of(command.operations, adds_data) ||
                                   std::ranges::any_of(command.else_operations, adds_data))) {
@@ -343,6 +328,18 @@ Status Kv::submit_in(const Keyspace& keyspace,
     return shard.group().propose(bounded, proposal);
 }
 
+void Kv::submit_slowly(CallContext context,
+                       KeyspaceHandle keyspace,
+                       const mvcc::Command& command,
+                       replication::Proposal* proposal) {
+    Bytes copy;
+    replication::put_command(copy, command);
+    if (!gate_.spawn(execute_and_tell(
+            this, std::move(context), std::move(keyspace), std::move(copy), proposal))) {
+        proposal->on_failed(stopping_status());
+    }
+}
+
 // ---- coroutines ----
 
 async::Task<Result<CommandOutcome>> Kv::execute(CallContext context,
@@ -353,33 +350,12 @@ async::Task<Result<CommandOutcome>> Kv::execute(CallContext context,
     if (context.deadline.has_passed(env_.clock.now())) {
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
     }
-    const bool is_of_one = context.conditions_of != ShardId();
-    const mvcc::Command hopeless = is_of_one ? without_hope(*command) : mvcc::Command();
     for (;;) {
-        const auto collector = std::make_shared<Collector>(env_, context);
-        const auto routed = keyspace->route(*command);
-        const bool is_hopeless =
-            is_of_one && routed.ok() && (*routed)->id() != context.conditions_of;
-        const mvcc::Command& sent = is_hopeless ? hopeless : *command;
-        ShardId shard;
-        const Status refused = submit(*keyspace, sent, collector.get(), &shard);
-        if (!refused.ok()) {
-            KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, refused));
-            continue;
+        auto outcome = co_await execute_in(inner_.get(), &context, keyspace, command);
+        if (outcome.ok()) {
+            co_return outcome;
         }
-        collector->keep_until_told(collector, context.deadline);
-        auto outcome = co_await collector->done();
-        if (!outcome.ok()) {
-            KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, outcome.status()));
-            continue;
-        }
-        if (context.session != nullptr && !planted_bug(PlantedBug::kKvForgetsOwnWrites)) {
-            const bool is_first = planted_bug(PlantedBug::kKvNotesFirstShard);
-            context.session->note(is_first ? keyspace->shards().front()->id() : shard,
-                                  outcome->revision);
-        }
-        outcome->shard = shard;
-        co_return outcome;
+        KVSTORE_CO_TRY_OK(co_await renew(&context, &keyspace, outcome.status()));
     }
 }
 
@@ -403,7 +379,8 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
     if (context->deadline.has_passed(env_.clock.now())) {
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
     }
-    KVSTORE_CO_TRY(std::vector<BatchPart> parts, divide(*keyspace, *operations));
+    KVSTORE_CO_TRY(std::vector<BatchPart> parts,
+                   co_await plan_batch(inner_.get(), context, keyspace, operations));
     // All of them before any is waited for.
     for (BatchPart& part : parts) {
         const bool wants_values =
@@ -412,10 +389,8 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
             env_,
             *context,
             wants_values ? Collector::Conflicts::kWithValue : Collector::Conflicts::kWithoutValue);
-        part.refused = submit_in(*keyspace, *part.shard, part.command, part.collector.get());
-        if (part.refused.ok()) {
-            part.collector->keep_until_told(part.collector, context->deadline);
-        }
+        const Status taken = submit_in(*keyspace, *part.shard, part.command, part.collector.get());
+        Collector::expect(part.collector, taken, context->deadline);
     }
     BatchOutcome batch;
     const Status untold(Code::kUnavailable, Effect::kUnknown, "the outcome was not told");
@@ -428,12 +403,7 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
     bool is_nothing_done = true;
     for (std::size_t i = 0; i < parts.size(); ++i) {
         BatchPart& part = parts[i];
-        Result<CommandOutcome> outcome(untold);
-        if (part.refused.ok()) {
-            outcome = co_await part.collector->done();
-        } else {
-            outcome = part.refused;
-        }
+        Result<CommandOutcome> outcome = co_await part.collector->done();
         if (!outcome.ok()) {
             first_failure = first_failure.ok() ? outcome.status() : first_failure;
             is_nothing_done = is_nothing_done && outcome.status().effect() == Effect::kNone;
@@ -448,7 +418,6 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
         }
         batch.revision = parts.size() == 1 ? outcome->revision : Revision();
         for (std::size_t at = 0; at < part.places.size(); ++at) {
-            outcome->operations[at].revision = outcome->revision;
             batch.operations[part.places[at]] = std::move(outcome->operations[at]);
         }
     }
@@ -482,8 +451,8 @@ async::Task<Result<std::uint64_t>> Kv::delete_range_in(const CallContext* contex
     std::uint64_t deleted = 0;
     bool has_begun = false;
     for (const ShardHandle& shard : keyspace->overlapping(from, to)) {
-        const Bytes first(first_in(*shard, from));
-        const Bytes end(end_in(*shard, to));
+        const Bytes first(shard->first_of(from));
+        const Bytes end(shard->end_of(to));
         const std::vector<mvcc::Operation> operations{
             {.kind = mvcc::OperationKind::kDeleteRange, .key = first, .argument = end}};
         const auto outcome = co_await execute_batch_in(context, keyspace, &operations);

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/planted_bug.h"
+#include "mvcc/claims.h"
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/condition.h"
 
@@ -14,11 +15,11 @@ constexpr std::size_t kKeptRoomMax = 256U << 10U;
 
 }  // namespace
 
-Applier::Applier(storage::Engine& engine, ShardState& state)
-    : engine_(engine), state_(state), writer_(engine, state) {}
+Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
+    : engine_(engine), state_(state), ledger_(ledger), writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 16> kKinds = {{
+    static constexpr std::array<Kind, 23> kKinds = {{
         {},
         {.handler = &Applier::get, .on_one_key = true},
         {.handler = &Applier::put, .on_one_key = true},
@@ -35,8 +36,15 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::configure},
         {.handler = &Applier::move},
         {.handler = &Applier::raise_level},
+        {.handler = &Applier::grant_lease},
+        {.handler = &Applier::keep_lease},
+        {.handler = &Applier::keep_lease},
+        {.handler = &Applier::revoke_lease},
+        {.handler = &Applier::postpone_lease},
+        {.handler = &Applier::erase_leased},
+        {.handler = &Applier::drop_lease},
     }};
-    static_assert(kKinds.size() == static_cast<std::size_t>(OperationKind::kRaiseLevel) + 1);
+    static_assert(kKinds.size() == static_cast<std::size_t>(OperationKind::kDropLease) + 1);
     const auto at = static_cast<std::size_t>(kind);
     KVSTORE_ASSERT(at < kKinds.size());
     KVSTORE_ASSERT(kKinds[at].handler != nullptr);
@@ -52,25 +60,81 @@ Status Applier::apply(ByteView encoded, ApplySink* sink, std::optional<LongDelet
     }
     KVSTORE_TRY_OK(decode_command(encoded, command_));
     writer_.begin_command(command_.stamp);
+    unfinished_ = has_long_deletes_ ? &unfinished : nullptr;
+    if (command_.control) [[unlikely]] {
+        return apply_controlled(*command_.control, sink);
+    }
+    // Most commands have nothing that could refuse them.
+    if (command_.conditions.empty() && encoded_level(encoded) == kFirstLevel &&
+        ledger_.parts.locks().empty()) {
+        return run_operations(/*conditions_held=*/true, sink);
+    }
+    KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
+    return hold ? run_operations(*hold, sink) : Status();
+}
+
+Result<std::optional<bool>> Applier::admit_command(ApplySink* sink) {
+    const txn::LockTable& locks = ledger_.parts.locks();
+    if (!locks.empty() && locks.is_in_the_way(claims_of(command_))) {
+        KVSTORE_TRY_OK(refuse_command(locked_status(), sink));
+        return std::optional<bool>();
+    }
     KVSTORE_TRY(const bool hold, all_hold(command_.conditions));
+    if (const auto& control = command_.control;
+        control && control->step != Step::kNone && control->expects_held != hold) {
+        end_command(hold, sink);
+        return std::optional<bool>();
+    }
+    const Status leased = check_leases(hold ? command_.operations : command_.else_operations);
+    if (!leased.ok()) {
+        KVSTORE_TRY_OK(refuse_command(leased, sink));
+        return std::optional<bool>();
+    }
+    return std::optional(hold);
+}
+
+Status Applier::run_operations(bool conditions_held, ApplySink* sink) {
     const std::vector<Operation>& operations =
-        hold ? command_.operations : command_.else_operations;
+        conditions_held ? command_.operations : command_.else_operations;
     // A sink is told all results of a command in one turn.
-    unfinished_ = has_long_deletes_ && operations.size() == 1 ? &unfinished : nullptr;
+    if (operations.size() != 1) {
+        unfinished_ = nullptr;
+    }
     KVSTORE_TRY_OK(apply_operations(operations, sink));
-    if (unfinished) [[unlikely]] {
-        unfinished->conditions_held = hold;
-        unfinished->sink = sink;
+    if (unfinished_ != nullptr && unfinished_->has_value()) [[unlikely]] {
+        (*unfinished_)->conditions_held = conditions_held;
+        (*unfinished_)->sink = sink;
         return {};
     }
-    end_command(hold, sink);
+    end_command(conditions_held, sink);
     return {};
 }
 
-void Applier::end_long_delete(const LongDelete& ended) {
-    if (ended.sink != nullptr) {
-        ended.sink->on_operation(0, result_);
+void Applier::tell_operation(std::size_t at, ApplySink* sink) {
+    if (decision_ != nullptr) [[unlikely]] {
+        decision_->outcome.on_operation(at, result_);
+        ++decision_->operation_count;
     }
+    if (sink != nullptr) {
+        sink->on_operation(at, result_);
+    }
+}
+
+Status Applier::refuse_command(const Status& why, ApplySink* sink) {
+    writer_.publish();
+    if (sink != nullptr) {
+        sink->on_refused(why);
+    }
+    return {};
+}
+
+bool Applier::is_locked(ByteView key) const {
+    const txn::LockTable& locks = ledger_.parts.locks();
+    return !locks.empty() && locks.is_in_the_way(txn::Claim{.key = key, .is_write = true});
+}
+
+void Applier::end_long_delete(const LongDelete& ended) {
+    tell_operation(0, ended.sink);
     end_command(ended.conditions_held, ended.sink);
 }
 
@@ -81,6 +145,11 @@ Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink
     }
     writer_.begin_command(stamp);
     unfinished_ = nullptr;
+    if (is_lease(operation.lease) || !ledger_.parts.locks().empty()) [[unlikely]] {
+        command_ = {.operations = {operation}};
+        KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
+        return hold ? run_operations(*hold, sink) : Status();
+    }
     result_ = OperationResult();
     KVSTORE_TRY_OK(apply_operation(operation));
     if (sink != nullptr) {
@@ -103,18 +172,49 @@ void Applier::end_command(bool conditions_held, ApplySink* sink) {
     if (planted_bug(PlantedBug::kMvccRevisionSkipsOnNoop) && !writer_.has_changed()) {
         state_.revision = state_.revision.next();
     }
+    end_command(result_of_command(conditions_held), sink);
+}
+
+CommandResult Applier::result_of_command(bool conditions_held) const {
+    return {.conditions_held = conditions_held,
+            .revision = state_.revision,
+            .stamp = writer_.stamp(),
+            .changed = writer_.has_changed()};
+}
+
+void Applier::end_command(const CommandResult& result, ApplySink* sink) {
+    if (decision_ != nullptr) [[unlikely]] {
+        write_decision(result, sink);
+    }
     writer_.publish();
     if (sink != nullptr) {
-        sink->on_command({.conditions_held = conditions_held,
-                          .revision = state_.revision,
-                          .stamp = writer_.stamp(),
-                          .changed = writer_.has_changed()});
+        sink->on_command(result);
     }
     release_room();
 }
 
+Result<bool> Applier::range_holds(const KeyCondition& range) {
+    const std::uint64_t wanted = range.condition.revision.value();
+    if (wanted == 0 || planted_bug(PlantedBug::kTxnSkipsRangeCheck)) {
+        return true;
+    }
+    const ScanRequest request{
+        .from = Bytes(range.key), .to = Bytes(range.condition.value), .now_ms = writer_.now_ms()};
+    const auto view = engine_.view();
+    KVSTORE_TRY(const std::uint64_t sum,
+                Shard::sum_range(view.get(), request, writer_.clearings().cleared_below()));
+    return sum == wanted;
+}
+
 Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
     for (const KeyCondition& condition : conditions) {
+        if (condition.condition.kind == ConditionKind::kRange) [[unlikely]] {
+            KVSTORE_TRY(const bool is_unchanged, range_holds(condition));
+            if (!is_unchanged) {
+                return false;
+            }
+            continue;
+        }
         KVSTORE_TRY_OK(writer_.look_up(condition.key, found_));
         if (!holds(condition.condition, found_)) {
             return false;
@@ -135,8 +235,8 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
     for (const Operation& operation : operations) {
         result_ = OperationResult();
         KVSTORE_TRY_OK(apply_operation(operation));
-        if (sink != nullptr && (unfinished_ == nullptr || !unfinished_->has_value())) {
-            sink->on_operation(at, result_);
+        if (unfinished_ == nullptr || !unfinished_->has_value()) {
+            tell_operation(at, sink);
         }
         ++at;
     }

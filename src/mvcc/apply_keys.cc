@@ -92,9 +92,10 @@ Status Applier::move(const Operation& operation) {
     record.kind = source.record.kind;
     record.expires_at_ms = source.record.expires_at_ms;
     record.lease = source.record.lease;
-    writer_.put(to, found_, record);
-    if (operation.kind == OperationKind::kMove) {
-        writer_.erase(from, source, Change::Kind::kDelete);
+    const bool is_move = operation.kind == OperationKind::kMove;
+    writer_.put(to, found_, record, is_move ? Change::Cause::kMovedTo : Change::Cause::kCopiedTo);
+    if (is_move) {
+        writer_.erase(from, source, Change::Kind::kDelete, Change::Cause::kMovedFrom);
     }
     result_.changed = true;
     return {};
@@ -105,7 +106,8 @@ Status Applier::expire(const Operation& operation) {
     result_.had_previous = found_.present;
     const bool is_the_same =
         !found_.present && found_.record.mod_revision == operation.condition.revision;
-    if (!found_.exists || (!is_the_same && !planted_bug(PlantedBug::kMvccExpiresRewritten))) {
+    if (!found_.exists || is_locked(operation.key) ||
+        (!is_the_same && !planted_bug(PlantedBug::kMvccExpiresRewritten))) {
         refuse(Code::kConflict);
         return {};
     }

@@ -16,6 +16,17 @@ std::size_t value_bytes_max_of(const Operation& operation) {
     return operation.value_bytes_max != 0 ? operation.value_bytes_max : kValueBytesMax;
 }
 
+Change::Cause cause_of(OperationKind kind) {
+    switch (kind) {
+        case OperationKind::kIncrement: return Change::Cause::kIncrement;
+        case OperationKind::kIncrementFloat: return Change::Cause::kIncrementFloat;
+        case OperationKind::kAppend: return Change::Cause::kAppend;
+        case OperationKind::kSetRange: return Change::Cause::kSetRange;
+        case OperationKind::kSetExpiry: return Change::Cause::kSetExpiry;
+        default: return Change::Cause::kNone;
+    }
+}
+
 }  // namespace
 
 Status Applier::get(const Operation& operation) {
@@ -35,7 +46,12 @@ Status Applier::get(const Operation& operation) {
 }
 
 Status Applier::put(const Operation& operation) {
-    write(operation, operation.argument);
+    if (operation.delta == kLeaseFailsAlone) [[unlikely]] {
+        refuse(check_lease(operation));
+    }
+    if (result_.code == Code::kOk) {
+        write(operation, operation.argument);
+    }
     return {};
 }
 
@@ -136,7 +152,7 @@ void Applier::write(const Operation& operation, ByteView value) {
     } else if (keeps) {
         record.expires_at_ms = found_.record.expires_at_ms;
     }
-    writer_.put(operation.key, found_, record);
+    writer_.put(operation.key, found_, record, cause_of(operation.kind));
     result_.changed = true;
 }
 

@@ -3,7 +3,7 @@
 //     1 byte   the level of a shard from which on it takes the command (level_of())
 //     8 bytes  stamp, little-endian
 //     varint   how many conditions, operations, else operations (three varints)
-//     then each condition, each operation, each else operation:
+//     then each condition, each operation, each else operation, and a control if it has one:
 //
 //     condition            operation
 //       bytes  key           1 byte   kind
@@ -127,7 +127,7 @@ bool take_test(Decoder& decoder, Condition& condition) {
     condition.kind = static_cast<ConditionKind>(kind);
     condition.revision = Revision(decoder.varint());
     condition.value = decoder.length_prefixed();
-    return decoder.ok() && kind <= static_cast<std::uint8_t>(ConditionKind::kValueNot) &&
+    return decoder.ok() && kind <= static_cast<std::uint8_t>(ConditionKind::kRange) &&
            condition.value.size() <= kValueBytesMax;
 }
 
@@ -154,7 +154,7 @@ bool take_enums(unsigned kind, unsigned flags, Operation& operation) {
     operation.expiry_mode = static_cast<ExpiryMode>(mode);
     operation.expiry_condition = static_cast<ExpiryCondition>(condition);
     return kind >= static_cast<unsigned>(OperationKind::kGet) &&
-           kind <= static_cast<unsigned>(OperationKind::kRaiseLevel) &&
+           kind <= static_cast<unsigned>(OperationKind::kDropLease) &&
            mode <= static_cast<unsigned>(ExpiryMode::kAt) &&
            condition <= static_cast<unsigned>(ExpiryCondition::kOnlyIfSomeAndLess) &&
            (flags & ~kKnownFlags) == 0;
@@ -190,13 +190,17 @@ bool take_operation(Decoder& decoder, Operation& operation) {
         }
         operation.value_bytes_max = static_cast<std::uint32_t>(value_bytes_max);
     }
-    return decoder.ok() && sizes_are_allowed(operation);
+    return decoder.ok() && sizes_are_allowed(operation) &&
+           operation.condition.kind != ConditionKind::kRange;
 }
 
 bool take_condition(Decoder& decoder, KeyCondition& condition) {
     condition.key = decoder.length_prefixed();
-    return decoder.ok() && condition.key.size() <= kKeyBytesMax &&
-           take_test(decoder, condition.condition);
+    if (!decoder.ok() || !take_test(decoder, condition.condition)) {
+        return false;
+    }
+    const bool is_range = condition.condition.kind == ConditionKind::kRange;
+    return condition.key.size() <= kKeyBytesMax + (is_range ? 1 : 0);
 }
 
 template <typename Item>
@@ -234,9 +238,11 @@ bool take_command(Decoder& decoder, Command& command) {
         !counts_are_possible(conditions, operations, else_operations, decoder.rest().size())) {
         return false;
     }
+    command.control.reset();
     return take_items(decoder, conditions, take_condition, command.conditions) &&
            take_items(decoder, operations, take_operation, command.operations) &&
            take_items(decoder, else_operations, take_operation, command.else_operations) &&
+           (decoder.at_end() || decode_control(decoder, command.control.emplace())) &&
            decoder.at_end() && level == level_of(command);
 }
 
@@ -250,7 +256,13 @@ void collect_keys_of(const std::vector<Operation>& operations, std::vector<Bytes
                 break;
             case OperationKind::kCompact:
             case OperationKind::kConfigure:
-            case OperationKind::kRaiseLevel: break;
+            case OperationKind::kRaiseLevel:
+            case OperationKind::kGrantLease:
+            case OperationKind::kKeepLease:
+            case OperationKind::kLookAtLease:
+            case OperationKind::kRevokeLease:
+            case OperationKind::kPostponeLease:
+            case OperationKind::kDropLease: break;
             case OperationKind::kMove:
             case OperationKind::kCopy: keys.emplace_back(operation.argument); [[fallthrough]];
             default: keys.emplace_back(operation.key);
@@ -264,7 +276,10 @@ Level level_of(const Command& command) noexcept {
     const bool is_short = command.conditions.size() <= kShortCommandOperationsMax &&
                           command.operations.size() <= kShortCommandOperationsMax &&
                           command.else_operations.size() <= kShortCommandOperationsMax;
-    if (!is_short) {
+    const auto is_range = [](const KeyCondition& test) {
+        return test.condition.kind == ConditionKind::kRange;
+    };
+    if (!is_short || command.control || std::ranges::any_of(command.conditions, is_range)) {
         return Level(2);
     }
     Level level = kFirstLevel;
@@ -294,6 +309,9 @@ void encode_command(const Command& command, Bytes& to) {
     for (const Operation& operation : command.else_operations) {
         put_operation(operation, to);
     }
+    if (command.control) {
+        encode_control(*command.control, to);
+    }
 }
 
 void encode_command(Version stamp, const Operation& operation, Bytes& to) {
@@ -314,6 +332,12 @@ Status decode_command(ByteView encoded, Command& command) {
 
 Level encoded_level(ByteView encoded) noexcept {
     return Level(Decoder(encoded).fixed<std::uint8_t>());
+}
+
+bool is_prepare(ByteView encoded) {
+    Command command;
+    return encoded_level(encoded) > kFirstLevel && decode_command(encoded, command).ok() &&
+           command.control && command.control->step == Step::kPrepare;
 }
 
 ByteView first_key(ByteView encoded) noexcept {

@@ -18,6 +18,7 @@
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
+#include "mvcc/control.h"
 #include "mvcc/record.h"
 
 namespace kvstore::mvcc {
@@ -42,7 +43,24 @@ enum class OperationKind : std::uint8_t {
     // From now on the shard takes what level `delta` brings. Proposed only once every node that can
     // have a replica understands that level. A lower one changes nothing.
     kRaiseLevel = 15,
+    // ---- of level 2, on the lease that `lease` names (ledger/leases.h) ----
+    kGrantLease = 16,   // for `delta` ms
+    kKeepLease = 17,    // begins its time anew; the result's number is the time left
+    kLookAtLease = 18,  // the same, without beginning anew
+    kRevokeLease = 19,
+    kPostponeLease = 20,  // a guest that is due at `expires_at_ms` is due in `delta` ms
+    kDeleteLeased = 21,   // deletes `key` if it is tied to the lease, and that has ended
+    kDropLease = 22,      // forgets one that has ended and has no keys
 };
+
+// The `delta` of a kPut with a lease. With 0, a lease that is not alive in this shard refuses the
+// whole command.
+inline constexpr std::int64_t kLeaseWasChecked = 1;  // its home is another shard, which was asked
+inline constexpr std::int64_t kLeaseFailsAlone = 2;
+
+[[nodiscard]] inline Status no_lease_status() {
+    return {Code::kNoLease, "the lease has ended, or never was in this keyspace; nothing was done"};
+}
 
 enum class ConditionKind : std::uint8_t {
     kNone = 0,
@@ -56,6 +74,9 @@ enum class ConditionKind : std::uint8_t {
     kModRevisionLess = 7,
     kModRevisionGreater = 8,
     kValueNot = 9,
+    // Of level 2, for a command: the keys up to `value` (exclusive; empty: to the last) have the
+    // txn::RangeSum `revision`. With 0 it holds, and only claims them.
+    kRange = 10,
 };
 
 struct Condition {
@@ -112,6 +133,7 @@ struct Command {
     std::vector<KeyCondition> conditions{};
     std::vector<Operation> operations{};
     std::vector<Operation> else_operations{};  // done instead when a condition does not hold
+    std::optional<Control> control{};
 };
 
 // The level of a shard from which on it takes an operation: the one place that says so. Whatever is
@@ -121,7 +143,7 @@ struct Command {
 [[nodiscard]] constexpr Level level_of(const Operation& operation) noexcept {
     const bool is_first =
         operation.kind <= OperationKind::kCopy || operation.kind == OperationKind::kRaiseLevel;
-    return is_first ? kFirstLevel : Level(2);
+    return is_first && !is_lease(operation.lease) ? kFirstLevel : Level(2);
 }
 [[nodiscard]] Level level_of(const Command& command) noexcept;
 
@@ -147,6 +169,9 @@ Status decode_command(ByteView encoded, Command& command);
 
 // The level that a command needs, also one that this program cannot read. Other bytes: any.
 [[nodiscard]] Level encoded_level(ByteView encoded) noexcept;
+
+// Whether it is a prepare. False for bytes that are no command.
+[[nodiscard]] bool is_prepare(ByteView encoded);
 
 // A key that applying it reads first, most likely; empty where that takes more than a look. For
 // fetching ahead.
@@ -179,6 +204,7 @@ struct CommandResult {
     Revision revision;
     Version stamp;
     bool changed = false;
+    bool is_repeat = false;  // the outcome is that of an earlier command with the same request id
 };
 
 // Told the outcome of one command while it is applied, in order: each operation, then the command.
@@ -187,8 +213,8 @@ class ApplySink {
 public:
     virtual void on_operation(std::size_t at, const OperationResult& result) = 0;
     virtual void on_command(const CommandResult& result) = 0;
-    // Instead of both: the shard does not take the command at its level, on no replica. Nothing was
-    // done.
+    // Instead of on_command(): no replica takes the command, and it has done nothing. It may need a
+    // higher level or a lease, or meet a lock.
     virtual void on_refused(const Status& /*why*/) {}
 
 protected:

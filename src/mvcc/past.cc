@@ -77,6 +77,16 @@ void merge_rows(std::vector<ScanRow> replaced, const ScanRequest& request, ScanP
     cut_page(request, page);
 }
 
+std::pair<Change::Kind, Change::Cause> meaning_of(std::uint8_t filed_kind) {
+    static_assert(static_cast<std::uint8_t>(Change::Kind::kTooMany) ==
+                  storage::history::kChangeKindMax);
+    const auto cause = static_cast<Change::Cause>(filed_kind);
+    if (cause < Change::Cause::kIncrement || cause > Change::Cause::kMovedFrom) {
+        return {static_cast<Change::Kind>(filed_kind), Change::Cause::kNone};
+    }
+    return {cause == Change::Cause::kMovedFrom ? Change::Kind::kDelete : Change::Kind::kPut, cause};
+}
+
 // Narrows the range to about `count` keys of kCurrent.
 Status narrow(storage::View& view, std::size_t count, ScanRequest& part) {
     const auto rows = view.cursor(storage::Table::kCurrent);
@@ -196,7 +206,9 @@ async::Task<Result<std::vector<Change>>> Past::changes(Revision from, std::size_
     KVSTORE_CO_TRY(auto logged, co_await shard_.engine().changes()->read_changes(from, bytes_max));
     for (storage::LoggedChange& change : logged) {
         const bool goes_on = !changes.empty() && changes.back().revision == change.revision;
-        changes.push_back({.kind = static_cast<Change::Kind>(change.kind),
+        const auto [kind, cause] = meaning_of(change.kind);
+        changes.push_back({.kind = kind,
+                           .cause = cause,
                            .revision = change.revision,
                            .number = goes_on ? changes.back().number + 1 : 0,
                            .key = std::move(change.key),

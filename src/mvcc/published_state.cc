@@ -10,6 +10,12 @@ storage::Lookup PublishedState::find(storage::PointReader& rows,
                                      Record* record) const {
     const std::uint64_t word = word_.load(std::memory_order_acquire);
     const Revision cleared_below(cleared_below_.load(std::memory_order_acquire));
+    if (has_locks_.load(std::memory_order_acquire)) [[unlikely]] {
+        const LockFilter::Place place(key);
+        if ((locks_[place.word()].load(std::memory_order_acquire) & place.bit()) != 0) {
+            return storage::Lookup::kMustWait;
+        }
+    }
     const storage::Lookup found = rows.find(key, stored);
     // The reader's loads acquire, so one that saw a row of a command sees its odd word here.
     const bool is_whole = word % 2 == 0 && word_.load(std::memory_order_acquire) == word;
@@ -28,6 +34,13 @@ storage::Lookup PublishedState::find(storage::PointReader& rows,
     }
     *record = *decoded;
     return storage::Lookup::kFound;
+}
+
+void PublishedState::set_locks(const LockFilter* locks) {
+    for (std::size_t i = 0; locks != nullptr && i < locks_.size(); ++i) {
+        store_if_changed(locks_[i], locks->words[i]);
+    }
+    store_if_changed(has_locks_, locks != nullptr);
 }
 
 void PublishedState::hide_rows() {

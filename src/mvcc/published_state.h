@@ -5,12 +5,14 @@
 // has changed. The second look keeps it from a value that the same command overwrites.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 
 #include "base/atomic.h"
 #include "base/bytes.h"
 #include "base/id.h"
+#include "mvcc/lock_filter.h"
 #include "mvcc/record.h"
 #include "storage/engine.h"
 
@@ -24,7 +26,7 @@ public:
     // ---- for readers ----
 
     // As Shard::find(), but shows records that have expired. The record views `*stored`.
-    // Returns: kMustWait also while a command of several rows is applied.
+    // Returns: kMustWait also while a command of several rows is applied, or the key may be locked.
     storage::Lookup find(storage::PointReader& rows,
                          ByteView key,
                          Bytes* stored,
@@ -49,6 +51,8 @@ public:
         store_if_changed(expiring_key_count_, expiring, std::memory_order_relaxed);
     }
     void set_history_ms(std::uint64_t history_ms) { store_if_changed(history_ms_, history_ms); }
+    // Null: no key is locked for writing. Requires: the rows are hidden.
+    void set_locks(const LockFilter* locks);
     // Either may be called twice in a row.
     void hide_rows();
     void show_rows(Revision cleared_below);
@@ -57,6 +61,8 @@ private:
     // Single writes leave this cache line alone.
     alignas(64) std::atomic<std::uint64_t> word_ = 1;
     std::atomic<std::uint64_t> cleared_below_ = 0;
+    std::atomic<bool> has_locks_ = false;
+    std::array<std::atomic<std::uint64_t>, LockFilter::kWords> locks_{};
 
     alignas(64) std::atomic<std::uint64_t> revision_ = 0;
     std::atomic<std::uint64_t> key_count_ = 0;

@@ -54,6 +54,9 @@ struct Record {
 [[nodiscard]] constexpr std::uint64_t lease_of_wall_time(std::uint64_t wall_ms) {
     return wall_ms << 1U | 1U;
 }
+[[nodiscard]] constexpr bool is_lease(std::uint64_t lease) {
+    return lease != 0 && lease % 2 == 0;
+}
 // 0: `lease` remembers no date.
 [[nodiscard]] constexpr std::uint64_t wall_time_of(std::uint64_t lease) {
     return (lease & 1U) != 0 ? lease >> 1U : 0;

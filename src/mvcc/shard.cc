@@ -21,7 +21,8 @@ Shard::Shard(OnlyByOpen /*key*/, storage::Engine& engine, const ShardState& stat
     : engine_(engine),
       state_(state),
       applied_(applied),
-      applier_(std::make_unique<internal::Applier>(engine, state_)) {}
+      ledger_(std::make_unique<Ledger>(engine, state_.ledger_digest)),
+      applier_(std::make_unique<internal::Applier>(engine, state_, *ledger_)) {}
 
 Shard::~Shard() = default;
 
@@ -67,6 +68,10 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
     KVSTORE_CO_TRY(shard->applier_->writer().clearings(),
                    co_await internal::Clearings::load(engine));
     KVSTORE_CO_TRY_OK(co_await shard->applier_->writer().history().load());
+    if (state.level > kFirstLevel) {
+        KVSTORE_CO_TRY_OK(shard->ledger_->load(*engine));
+    }
+    shard->ledger_->deletions.note_all(state.revision);
     co_return shard;
 }
 
@@ -230,6 +235,9 @@ Status Shard::fail(Status failure) {
 Lookup Shard::find(ByteView key, std::uint64_t now_ms, Record* record) {
     if (is_being_deleted(key)) [[unlikely]] {
         return Lookup::kAbsent;
+    }
+    if (ledger_->parts.is_written(key)) [[unlikely]] {
+        return Lookup::kMustWait;
     }
     ByteView stored;
     const Lookup found = engine_.find(Table::kCurrent, key, &stored);

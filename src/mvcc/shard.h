@@ -9,6 +9,7 @@
 //               "cleared"...                      -> deletes of all records that are being swept
 //
 //               "filed"                           -> the revision after which history is in files
+//               "~"...                            -> the ledger (ledger/ledger.h)
 //               "history"...                      -> of those files (storage/history/catalog.h)
 //
 // From level 2 on, history goes to files (past.h). Below it, and on an engine without files,
@@ -29,6 +30,7 @@
 #include "base/level.h"
 #include "base/planted_bug.h"
 #include "base/status.h"
+#include "mvcc/change.h"
 #include "mvcc/command.h"
 #include "mvcc/record.h"
 #include "storage/engine.h"
@@ -40,6 +42,7 @@ class Applier;
 }  // namespace internal
 
 class PublishedState;
+struct Ledger;
 struct SweepSlice;
 
 // kConfigure with this history closes the shard for good: its keyspace was dropped. It is longer
@@ -63,23 +66,17 @@ struct ShardState {
     std::int64_t clock_ahead_ms = 0;
     // Sum modulo 2^64 of the hashes of all (key, record) in kCurrent: order-free, so it can roll.
     std::uint64_t digest = 0;
+    // The same of the ledger's rows. It is not stored, and so 0 in a state that was read from a view.
+    std::uint64_t ledger_digest = 0;
     // Decides which commands it takes (level_of()). It begins at the first, and rises by its log.
     Level level = kFirstLevel;
 
+    // The number that replicas compare.
+    [[nodiscard]] std::uint64_t whole_digest() const { return digest + ledger_digest; }
     // Later writes are refused without effect, and its records are not shown.
     [[nodiscard]] bool is_closed() const {
         return history_ms == kClosingHistoryMs && !planted_bug(PlantedBug::kMvccForgetsClosing);
     }
-};
-
-// One change, as it stands in the log table.
-struct Change {
-    enum class Kind : std::uint8_t { kPut = 1, kDelete = 2, kExpire = 3, kClear = 4 };
-    Kind kind = Kind::kPut;
-    Revision revision;
-    std::uint32_t number = 0;  // within its revision
-    Bytes key;
-    Bytes stored_record;  // decode_record(); for deletes only version and revisions mean anything
 };
 
 struct ScanRequest {
@@ -203,7 +200,8 @@ public:
     // ---- reads at the newest state ----
 
     // The record of `key`, if it has not expired at `now_ms`. Views last until the next call on the
-    // shard or the end of the turn. kMustWait also where the record is unreadable: load() names it.
+    // shard or the end of the turn. kMustWait also where the record is unreadable, which load()
+    // names, or locked for writing, which load() ignores.
     storage::Lookup find(ByteView key, std::uint64_t now_ms, Record* record);
     // The same when find() answers kMustWait. `*stored` holds the bytes that the record views.
     async::Task<Result<std::optional<Record>>> load(Bytes key, std::uint64_t now_ms, Bytes* stored);
@@ -211,6 +209,7 @@ public:
     // reads the table itself must skip them.
     [[nodiscard]] Revision cleared_below() const;
 
+    [[nodiscard]] const Ledger& ledger() const { return *ledger_; }
     // As of the last whole command.
     [[nodiscard]] const ShardState& state() const {
         return long_delete_ ? long_delete_->before : state_;
@@ -261,6 +260,11 @@ public:
     static Result<std::vector<Change>> changes(storage::View* view,
                                                Revision from,
                                                std::size_t bytes_max);
+    // The txn::RangeSum of the records from `request.from` to `request.to` at `request.now_ms`; 0
+    // where they are too many. Errors: kCorruption, kIoError.
+    static Result<std::uint64_t> sum_range(storage::View* view,
+                                           const ScanRequest& request,
+                                           Revision cleared_below);
     // Counts records, recomputes the digest and checks every table against the others.
     // Errors: kCorruption with the key (escaped) and what is wrong.
     static Status verify(storage::View* view);
@@ -329,6 +333,7 @@ private:
     bool stored_ = true;             // kMeta has state_
     bool is_engine_behind_ = false;  // said its last commit
     Status failure_;                 // of apply() or the sweep; final
+    std::unique_ptr<Ledger> ledger_;
     std::unique_ptr<internal::Applier> applier_;
     std::optional<LongDelete> long_delete_;
     std::uint64_t committed_bytes_ = 0;  // of the values written before the open batch

@@ -2,14 +2,15 @@
 // been applied; make sure a read is not stale.
 //
 // What a host hands out (strong/routed_group.h) reaches the shard from wherever it is asked: the
-// replica on this node where there is one, and the nodes that have others. The interface hands
-// out no part of the replica, so that an implementation can stand for one on another core.
+// replica on this node where there is one, and the nodes that have others. An implementation can
+// stand for a replica on another core; it then answers only what that core has published.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "async/deadline.h"
 #include "async/task.h"
@@ -35,6 +36,10 @@ public:
     // yet be applied; on_operation() may then have been called for some operations.
     virtual void on_failed(const Status& why) = 0;
     void on_refused(const Status& why) final { on_failed(why); }
+
+    // A command that waits for a lock holds up the later ones of its lane. A connection whose
+    // commands must keep their order gives them one lane; connections may share it. 0: none.
+    std::uint16_t lane = 0;
 
 protected:
     ~Proposal() = default;
@@ -99,7 +104,8 @@ public:
 
     // Proposes a command that the group stamps itself. Ends of keys are dates by the wall clock
     // (ExpiryMode::kAt), or spans (kAfter), which the leader counts. Bytes are copied before the
-    // call returns. Commands of one core are applied in the order in which they were proposed.
+    // call returns. Commands of one core are applied in the order in which they were proposed,
+    // unless one waits for a lock (Proposal::lane).
     //
     // Outcome: through `proposal`, after the command is as durable as the node's durability says
     //          and has been applied.
@@ -174,6 +180,18 @@ public:
     // kFutureRevision or kDeadlineExceeded.
     virtual async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                           async::Deadline deadline) = 0;
+    // As mvcc::Past::changes(). Suspends and fails as scan_past().
+    virtual async::Task<Result<std::vector<mvcc::Change>>> changes(Revision /*from*/,
+                                                                   std::size_t /*bytes_max*/) {
+        co_return Status(Code::kUnavailable, "the shard is not here");
+    }
+    // As wait_applied(), for a revision that need not exist yet.
+    virtual async::Task<Status> wait_for_revision(Revision /*revision*/,
+                                                  async::Deadline /*deadline*/) {
+        co_return Status(Code::kUnavailable, "the shard is not here");
+    }
+    // Its locks, decisions and leases, until the caller suspends. Null: no replica on this core.
+    [[nodiscard]] virtual const mvcc::Ledger* ledger() { return nullptr; }
     // Runs `work` within the call. Errors: kUnavailable where read() would wait; those of `work`.
     virtual Status read_at_once(ViewWork work) = 0;
 

@@ -123,6 +123,9 @@ class AskServer {
 public:
     // There is a replica of the shard here, which leads when the leader was asked.
     virtual void on_ask(ShardId shard, rpc::Received request, rpc::Responder responder) = 0;
+    // The replica on this core leads, and its ledger may have something that is due. Called about
+    // ten times a second then.
+    virtual void tend_ledger(ShardId /*shard*/) {}
 
 protected:
     ~AskServer() = default;

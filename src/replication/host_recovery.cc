@@ -69,9 +69,16 @@ async::Task<void> NodeHost::note_engine(ShardDescription description, Index dura
 }
 
 void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> group) {
-    auto maintenance = std::make_unique<Maintenance>(
-        env_, *group, MaintenanceOptions{.snapshot_interval = options_.snapshot_interval});
     const ShardId id = description.id;
+    auto maintenance = std::make_unique<Maintenance>(
+        env_,
+        *group,
+        MaintenanceOptions{.snapshot_interval = options_.snapshot_interval},
+        [this, id] {
+            if (AskServer* const server = routes_.ask_server()) {
+                server->tend_ledger(id);
+            }
+        });
     replicas_.emplace(id,
                       Replica{.description = std::move(description),
                               .group = std::move(group),

@@ -112,6 +112,14 @@ async::Task<Result<mvcc::ScanPage>> LocalGroup::scan_past(mvcc::ScanRequest requ
     co_return co_await past.scan(std::move(request));
 }
 
+async::Task<Result<std::vector<mvcc::Change>>> LocalGroup::changes(Revision from,
+                                                                   std::size_t bytes_max) {
+    GroupViews views(*this, env_.clock, async::Deadline::never());
+    KVSTORE_CO_TRY_OK(views.check());
+    mvcc::Past past(shard(), views);
+    co_return co_await past.changes(from, bytes_max);
+}
+
 async::Task<Result<std::optional<Revision>>> LocalGroup::revision_before(std::uint64_t before_ms) {
     GroupViews views(*this, env_.clock, async::Deadline::never());
     KVSTORE_CO_TRY_OK(views.check());

@@ -39,6 +39,11 @@ public:
     async::Task<Status> read(ViewWork work) override;
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override;
+    async::Task<Result<std::vector<mvcc::Change>>> changes(Revision from,
+                                                           std::size_t bytes_max) override;
+    [[nodiscard]] const mvcc::Ledger* ledger() override {
+        return has_replica() ? &shard().ledger() : nullptr;
+    }
     Status read_at_once(ViewWork work) override;
     // As mvcc::Past::revision_before(). Suspends and fails as load().
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);

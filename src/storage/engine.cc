@@ -26,4 +26,17 @@ async::Task<Result<KeySlice>> Engine::prefetch_range(Bytes from, Bytes to, Slice
     co_return read_slice(*view(), from, to, bounds, /*values=*/nullptr);
 }
 
+Status visit_ledger_in(const View& view, Engine::RowVisitor& visitor) {
+    const auto rows = view.cursor(Table::kMeta);
+    for (rows->seek(kLedgerPrefix); rows->valid() && rows->key().starts_with(kLedgerPrefix);
+         rows->next()) {
+        KVSTORE_TRY_OK(visitor(rows->key(), rows->value()));
+    }
+    return rows->status();
+}
+
+Status Engine::visit_ledger(RowVisitor visitor) {
+    return visit_ledger_in(*view(), visitor);
+}
+
 }  // namespace kvstore::storage

@@ -18,6 +18,7 @@
 
 #include "async/task.h"
 #include "base/bytes.h"
+#include "base/callback.h"
 #include "base/id.h"
 #include "base/status.h"
 
@@ -37,6 +38,9 @@ enum class Table : std::uint8_t {
     kHistory,
 };
 inline constexpr std::size_t kTableCount = 5;
+
+// Rows of kMeta with this prefix may be many. A view need not show them: see visit_ledger().
+inline constexpr ByteView kLedgerPrefix = "~";
 
 enum class Lookup : std::uint8_t {
     kFound,
@@ -140,6 +144,9 @@ struct KeySlice {
 Result<KeySlice> read_slice(
     const View& view, ByteView from, ByteView to, SliceBounds bounds, std::vector<Bytes>* values);
 
+// Engine::visit_ledger() over a view that shows those rows.
+Status visit_ledger_in(const View& view, Callback<Status(ByteView key, ByteView value)>& visitor);
+
 struct EngineStatistics {
     std::uint64_t key_count = 0;     // of kCurrent; an estimate where rows were evicted
     std::uint64_t memory_bytes = 0;  // held in memory for this shard
@@ -217,6 +224,10 @@ public:
     // A view of everything committed and put so far.
     [[nodiscard]] virtual std::unique_ptr<View> view() = 0;
     [[nodiscard]] virtual bool view_blocks() const = 0;
+
+    // Shows the rows under kLedgerPrefix in order, until the visitor fails. Never blocks.
+    using RowVisitor = Callback<Status(ByteView key, ByteView value)>;
+    virtual Status visit_ledger(RowVisitor visitor);
 
     // ---- writes: atomic from one commit to the next ----
 

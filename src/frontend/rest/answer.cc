@@ -82,7 +82,8 @@ http::Response json_response(unsigned status, const json::value& value) {
 unsigned http_status(Code code) {
     switch (code) {
         case Code::kOk: return 200;
-        case Code::kNotFound: return 404;
+        case Code::kNotFound:
+        case Code::kNoLease: return 404;
         case Code::kAlreadyExists: return 409;
         case Code::kInvalidArgument: return 400;
         case Code::kTooLarge: return 413;
@@ -93,6 +94,7 @@ unsigned http_status(Code code) {
         case Code::kFutureRevision: return 400;
         case Code::kNotLeader: return 503;
         case Code::kUnavailable:
+        case Code::kLocked:
         case Code::kIoError: return 503;
         case Code::kOverloaded: return 429;
         case Code::kDeadlineExceeded: return 504;

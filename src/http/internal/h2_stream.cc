@@ -158,21 +158,24 @@ Status H2Stream::check_waiting() const {
 }
 
 async::Task<void> H2Stream::wait(MonotonicTime until) {
-    KVSTORE_ASSERT(waiter_ == nullptr);
+    auto* const place = std::ranges::find(waiters_, nullptr);
+    KVSTORE_ASSERT(place != waiters_.end());
     async::OneShot<bool> woken(connection_.env().scheduler);
     env::Timer timer(connection_.env().clock);
     until = std::min(until, deadline_.at);
     if (until != MonotonicTime::max()) {
         timer.start(until, [this] { wake(); });
     }
-    waiter_ = &woken;
+    *place = &woken;
     connection_.settle();
     co_await woken;
 }
 
 void H2Stream::wake() {
-    if (waiter_ != nullptr) {
-        std::exchange(waiter_, nullptr)->set(/*value=*/true);
+    for (async::OneShot<bool>*& waiter : waiters_) {
+        if (waiter != nullptr) {
+            std::exchange(waiter, nullptr)->set(/*value=*/true);
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 // One stream of an HTTP/2 connection: a gRPC call, or a plain request.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -61,6 +62,7 @@ private:
     void write(ByteView message) override;
     async::Task<Status> wait_for_room() override;
     async::Task<Status> pause(Duration span) override;
+    void nudge() override;
     void hold(std::size_t bytes) override;
 
     void note_call_headers(MonotonicTime now);
@@ -98,7 +100,8 @@ private:
     StreamSizes sizes_;  // as the connection knows them
     std::size_t held_bytes_ = 0;
     std::size_t inflating_bytes_ = 0;
-    async::OneShot<bool>* waiter_ = nullptr;
+    std::array<async::OneShot<bool>*, 2> waiters_{};  // a reader and a writer
+    bool is_nudged_ = false;
 
     bool is_call_ = false;
     bool is_gzip_ = false;

@@ -218,11 +218,16 @@ async::Task<Status> H2Stream::pause(Duration span) {
     env::Clock& clock = connection_.env().clock;
     for (const MonotonicTime until = clock.now() + span;;) {
         KVSTORE_CO_TRY_OK(check_waiting());
-        if (clock.now() >= until) {
+        if (std::exchange(is_nudged_, false) || clock.now() >= until) {
             co_return Status();
         }
         co_await wait(until);
     }
+}
+
+void H2Stream::nudge() {
+    is_nudged_ = true;
+    wake();
 }
 
 void H2Stream::hold(std::size_t bytes) {

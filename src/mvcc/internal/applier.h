@@ -9,10 +9,14 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "mvcc/command.h"
+#include "mvcc/internal/entries.h"
 #include "mvcc/internal/float_text.h"
 #include "mvcc/internal/record_writer.h"
+#include "mvcc/ledger/ledger.h"
+#include "mvcc/outcome_codec.h"
 #include "mvcc/shard.h"
 #include "storage/engine.h"
+#include "txn/mark.h"
 
 namespace kvstore::mvcc::internal {
 
@@ -21,7 +25,7 @@ namespace kvstore::mvcc::internal {
 // Never      Allocates for a command that is like an earlier one: its buffers keep their room.
 class Applier {
 public:
-    Applier(storage::Engine& engine, ShardState& state);
+    Applier(storage::Engine& engine, ShardState& state, Ledger& ledger);
 
     // Applies one encoded command and tells `sink` (may be null) what came of it.
     // Errors: kCorruption, kIoError; the command may be half done then.
@@ -52,6 +56,34 @@ private:
     };
     static const Kind& kind_of(OperationKind kind);
 
+    // A command whose outcome is to be written down: a request with an id, or a commit.
+    struct Decision {
+        explicit Decision(const Control& control)
+            : id(control.id),
+              request(control.request),
+              fingerprint(control.fingerprint),
+              note(control.note) {}
+
+        txn::Id id;
+        txn::RequestId request;
+        std::uint64_t fingerprint;
+        Bytes note;
+        std::optional<txn::Mark> mark;  // of a commit; its last part is this shard's
+        OutcomeWriter outcome{Requests::kOutcomeBytesMax};
+        std::size_t operation_count = 0;
+    };
+
+    // Looks at locks, conditions and leases.
+    // Returns: whether the conditions hold; nullopt: the command is answered, and does nothing.
+    Result<std::optional<bool>> admit_command(ApplySink* sink);
+    Status run_operations(bool conditions_held, ApplySink* sink);
+    void tell_operation(std::size_t at, ApplySink* sink);
+    // Returns: ok, since a refusal is an outcome.
+    Status refuse_command(const Status& why, ApplySink* sink);
+    [[nodiscard]] bool is_locked(ByteView key) const;
+    [[nodiscard]] CommandResult result_of_command(bool conditions_held) const;
+    void end_command(const CommandResult& result, ApplySink* sink);
+    Result<bool> range_holds(const KeyCondition& range);
     // Tells that the shard does not take what needs `level`.
     void refuse_above(Level level, ApplySink* sink) const;
     void end_command(bool conditions_held, ApplySink* sink);
@@ -91,8 +123,32 @@ private:
     Status raise_level(const Operation& operation);
     [[nodiscard]] bool takes_expiry(const Operation& operation) const;
 
+    // ---- transactions and requests: apply_control.cc ----
+    Status apply_controlled(const Control& control, ApplySink* sink);
+    // Returns: whether the request was done before; `sink` was told then.
+    Result<bool> answer_repeat(const Control& control, ApplySink* sink);
+    Status decide(const Control& control, ApplySink* sink);
+    void write_decision(const CommandResult& result, ApplySink* sink);
+    Status prepare(const Control& control, ApplySink* sink);
+    Status settle(const Control& control, ApplySink* sink);
+    Status take_in(const PreparedPart& part);
+    Status refuse_transaction(const Control& control, ApplySink* sink);
+    [[nodiscard]] CommandTime time() const;
+
+    // ---- leases: apply_leases.cc ----
+    [[nodiscard]] Code check_lease(const Operation& operation) const;
+    [[nodiscard]] Status check_leases(const std::vector<Operation>& operations) const;
+    Status grant_lease(const Operation& operation);
+    Status keep_lease(const Operation& operation);
+    Status revoke_lease(const Operation& operation);
+    Status postpone_lease(const Operation& operation);
+    Status erase_leased(const Operation& operation);
+    Status drop_lease(const Operation& operation);
+
     storage::Engine& engine_;
     ShardState& state_;
+    Ledger& ledger_;
+    std::unique_ptr<Decision> decision_;  // null: none is being applied
     RecordWriter writer_;
     Command command_;
     OperationResult result_;

@@ -17,6 +17,7 @@ bool holds(const Condition& condition, const Found& found) {
         case ConditionKind::kModRevisionLess: return record.mod_revision < condition.revision;
         case ConditionKind::kModRevisionGreater: return record.mod_revision > condition.revision;
         case ConditionKind::kValueNot: return found.present && record.value != condition.value;
+        case ConditionKind::kRange: break;  // not of one key
     }
     return false;
 }

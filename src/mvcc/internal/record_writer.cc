@@ -19,6 +19,11 @@ std::uint64_t hash_of(const Found& found) {
     return entry_hash(found.key_hash, found.stored.substr(0, head_size), found.record.value);
 }
 
+std::uint8_t filed_kind(Change::Kind kind, Change::Cause cause = {}) {
+    return cause != Change::Cause::kNone ? static_cast<std::uint8_t>(cause)
+                                         : static_cast<std::uint8_t>(kind);
+}
+
 Record removal_of(const Found& old, Version stamp, Revision revision) {
     Record removal;
     removal.version = stamp;
@@ -37,6 +42,7 @@ void RecordWriter::begin_command(Version stamp) {
     }
     changed_ = false;
     number_ = 0;
+    mark_.clear();
     if (is_collecting_) {
         is_collecting_ = false;
         own_keys_ = std::vector<Bytes>();
@@ -53,6 +59,8 @@ void RecordWriter::publish_to(PublishedState* published) {
     published_ = published;
     if (published != nullptr) {
         published->set_revision(state_.revision);
+        published->hide_rows();
+        publish_locks();
     }
 }
 
@@ -61,6 +69,12 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
     found.present = false;
     found.was_cleared = false;
     found.key_hash = hash64(key);
+    if (const auto kept = kept_ != nullptr ? kept_->find(key) : std::nullopt) [[unlikely]] {
+        found.stored = *kept;
+        found.record = decode_record(*kept).value_or(Record());
+        found.exists = found.present = !kept->empty();
+        return {};
+    }
     switch (engine_.find(Table::kCurrent, key, &found.stored)) {
         case storage::Lookup::kFound: found.exists = true; break;
         case storage::Lookup::kAbsent: break;
@@ -90,7 +104,34 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
     return {};
 }
 
-void RecordWriter::put(ByteView key, const Found& old, Record record) {
+void RecordWriter::fill_in(const Found& old, Revision revision, Record& record) const {
+    record.version = state_.last_stamp;
+    record.mod_revision = revision;
+    record.create_revision = old.present ? old.record.create_revision : revision;
+    record.version_count = old.present ? old.record.version_count + 1 : 1;
+}
+
+void RecordWriter::keep(ByteView key, const Found& old, Record record, Change::Cause cause) {
+    fill_in(old, state_.revision.next(), record);
+    Bytes stored(RecordHead(record).bytes());
+    stored.append(record.value);
+    kept_->add(key, std::move(stored), cause);
+}
+
+void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to) {
+    if (is_lease(from)) {
+        ledger_.leases.untie(from, key);
+    }
+    if (is_lease(to)) {
+        ledger_.leases.tie(to, key, now_ms_);
+    }
+}
+
+void RecordWriter::put(ByteView key, const Found& old, Record record, Change::Cause cause) {
+    if (kept_ != nullptr) [[unlikely]] {
+        keep(key, old, record, cause);
+        return;
+    }
     begin_change();
     expired_count_ += old.exists && !old.present ? 1U : 0U;
     if (old.exists) {
@@ -107,17 +148,17 @@ void RecordWriter::put(ByteView key, const Found& old, Record record) {
             log_removal(Change::Kind::kExpire, key, old);
         }
     }
-    record.version = state_.last_stamp;
-    record.mod_revision = state_.revision;
-    record.create_revision = old.present ? old.record.create_revision : state_.revision;
-    record.version_count = old.present ? old.record.version_count + 1 : 1;
+    fill_in(old, state_.revision, record);
     const RecordHead head(record);
     if (keeps_files()) {
         if (old.exists && !old.present) {
             file_removal(Change::Kind::kExpire, key, old);
         }
-        file_change(
-            Change::Kind::kPut, key, head.bytes(), record.value, old.present ? &old : nullptr);
+        file_change(filed_kind(Change::Kind::kPut, cause),
+                    key,
+                    head.bytes(),
+                    record.value,
+                    old.present ? &old : nullptr);
     } else if (keeps_history()) {
         log_change(Change::Kind::kPut, key, record, number_++);
     }
@@ -128,23 +169,32 @@ void RecordWriter::put(ByteView key, const Found& old, Record record) {
     state_.digest += entry_hash(old.key_hash, head.bytes(), record.value);
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
     written_bytes_ += record.value.size();
+    if (old.record.lease != record.lease) [[unlikely]] {
+        move_lease(key, old.record.lease, record.lease);
+    }
 }
 
-void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind) {
+void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause) {
     KVSTORE_ASSERT(old.exists);
     KVSTORE_ASSERT(kind != Change::Kind::kPut);
+    if (kept_ != nullptr) [[unlikely]] {
+        kept_->add(key, {}, cause);
+        return;
+    }
     begin_change();
     expired_count_ += old.present ? 0U : 1U;
     state_.digest -= hash_of(old);
     --state_.key_count;
     if (keeps_files()) {
-        file_removal(kind, key, old);
+        file_removal(kind, key, old, cause);
     } else if (keeps_history()) {
         keep_base(key, old);
         log_removal(kind, key, old);
     }
     move_expiry(key, old.record.expires_at_ms, 0);
     engine_.erase(Table::kCurrent, key);
+    move_lease(key, old.record.lease, 0);
+    ledger_.deletions.note(old.key_hash, state_.revision);
 }
 
 void RecordWriter::erase_all() {
@@ -168,6 +218,8 @@ void RecordWriter::erase_all() {
     if (state_.expiring_key_count > 0) {
         engine_.erase_range(Table::kExpiry, {}, {});
     }
+    ledger_.leases.untie_all();
+    ledger_.deletions.note_all(state_.revision);
     state_.key_count = 0;
     state_.expiring_key_count = 0;
     state_.digest = 0;
@@ -259,6 +311,8 @@ void RecordWriter::begin_change() {
     }
     if (!keeps_history()) {
         state_.compacted_revision = state_.revision;
+    } else if (!mark_.empty() && keeps_files()) [[unlikely]] {
+        file_change(filed_kind(Change::Kind::kMark), {}, mark_, {}, /*old=*/nullptr);
     }
 }
 
@@ -292,9 +346,9 @@ void RecordWriter::keep_base(ByteView key, const Found& old) {
 }
 
 void RecordWriter::file_change(
-    Change::Kind kind, ByteView key, ByteView head, ByteView value, const Found* old) {
+    std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old) {
     storage::history::Entry entry;
-    entry.kind = static_cast<std::uint8_t>(kind);
+    entry.kind = kind;
     entry.revision = state_.revision;
     entry.time_ms = state_.last_stamp.milliseconds();
     entry.key = key;
@@ -308,9 +362,12 @@ void RecordWriter::file_change(
     written_bytes_ += value.size() + entry.replaced.size();
 }
 
-void RecordWriter::file_removal(Change::Kind kind, ByteView key, const Found& old) {
+void RecordWriter::file_removal(Change::Kind kind,
+                                ByteView key,
+                                const Found& old,
+                                Change::Cause cause) {
     const RecordHead head(removal_of(old, state_.last_stamp, state_.revision));
-    file_change(kind, key, head.bytes(), {}, old.exists ? &old : nullptr);
+    file_change(filed_kind(kind, cause), key, head.bytes(), {}, old.exists ? &old : nullptr);
 }
 
 void RecordWriter::log_removal(Change::Kind kind, ByteView key, const Found& old) {

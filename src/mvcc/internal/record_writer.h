@@ -12,7 +12,9 @@
 #include "base/status.h"
 #include "mvcc/internal/clearing.h"
 #include "mvcc/internal/filed_history.h"
+#include "mvcc/internal/kept_records.h"
 #include "mvcc/internal/sweep_slice.h"
+#include "mvcc/ledger/ledger.h"
 #include "mvcc/published_state.h"
 #include "mvcc/record.h"
 #include "mvcc/shard.h"
@@ -38,8 +40,8 @@ struct Found {
 //   every change of a command has the command's one revision; the log numbers them from 0
 class RecordWriter {
 public:
-    RecordWriter(storage::Engine& engine, ShardState& state)
-        : engine_(engine), state_(state), history_(engine, state) {}
+    RecordWriter(storage::Engine& engine, ShardState& state, Ledger& ledger)
+        : engine_(engine), state_(state), ledger_(ledger), history_(engine, state) {}
 
     // Begins a command: its time is `stamp`, raised above the last command's where it is not.
     void begin_command(Version stamp);
@@ -57,15 +59,27 @@ public:
     // from `old` and the command.
     // Requires: `old` was looked up at `key` since its last change. `key` and the value are not
     //           bytes of the engine.
-    void put(ByteView key, const Found& old, Record record);
+    void put(ByteView key, const Found& old, Record record, Change::Cause cause = {});
     // Removes what was found at `key`.
     // Requires: as put(), and old.exists. `kind` is kDelete or kExpire.
-    void erase(ByteView key, const Found& old, Change::Kind kind);
+    void erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause = {});
     // Deletes all records at once. With history that is a clearing (clearing.h).
     // Requires: there are records. With history, none is of the command's own revision.
     void erase_all();
 
+    // ---- transactions over shards ----
+    // Puts and erasures go to `kept` from now on, and change nothing else. Null: not any more.
+    void keep_in(KeptRecords* kept) { kept_ = kept; }
+    // If the command changes anything, its history begins with this txn::Mark.
+    void mark_changes(Bytes mark) { mark_ = std::move(mark); }
+
     // ---- readers on other cores ----
+    // Requires: the rows are hidden.
+    void publish_locks() {
+        if (published_ != nullptr) {
+            published_->set_locks(ledger_.parts.filter());
+        }
+    }
     void publish_to(PublishedState* published);
     // Keeps them away until the next publish().
     void hide_rows() {
@@ -115,6 +129,9 @@ public:
 
 private:
     void begin_change();
+    void keep(ByteView key, const Found& old, Record record, Change::Cause cause);
+    void fill_in(const Found& old, Revision revision, Record& record) const;
+    void move_lease(ByteView key, std::uint64_t from, std::uint64_t to);
     void move_expiry(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms);
     void keep_base(ByteView key, const Found& old);
     void track(ByteView key, const Found& old);
@@ -125,12 +142,15 @@ private:
     [[nodiscard]] bool keeps_files() const { return keeps_history() && history_.filed_after(); }
     // `old`: the record that it ends; null: none. Requires: the engine was not written since.
     void file_change(
-        Change::Kind kind, ByteView key, ByteView head, ByteView value, const Found* old);
-    void file_removal(Change::Kind kind, ByteView key, const Found& old);
+        std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old);
+    void file_removal(Change::Kind kind, ByteView key, const Found& old, Change::Cause cause = {});
 
     storage::Engine& engine_;
     ShardState& state_;
+    Ledger& ledger_;
     FiledHistory history_;
+    KeptRecords* kept_ = nullptr;
+    Bytes mark_;
     bool is_collecting_ = false;
     std::vector<Bytes> own_keys_;
     PublishedState* published_ = nullptr;

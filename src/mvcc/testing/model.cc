@@ -256,7 +256,7 @@ Model::Told Model::apply_one(const Operation& operation) {
             compacted_ = history_ms_ == 0 || operation.delta == 0 ? revision_ : compacted_;
             history_ms_ = static_cast<std::uint64_t>(operation.delta);
             return {};
-        case OperationKind::kRaiseLevel: return {};  // no record shows it
+        default: return {};  // no record shows it
         case OperationKind::kIncrementFloat: break;
     }
     KVSTORE_ASSERT(false);

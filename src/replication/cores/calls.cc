@@ -8,6 +8,7 @@ namespace {
 
 static_assert(std::is_trivially_copyable_v<mvcc::Operation>);
 static_assert(std::is_trivially_copyable_v<mvcc::KeyCondition>);
+static_assert(std::is_trivially_copyable_v<mvcc::Control>);
 static_assert(std::is_trivially_copyable_v<mvcc::OperationResult>);
 static_assert(std::is_trivially_copyable_v<mvcc::CommandResult>);
 
@@ -55,6 +56,11 @@ void put_command(Bytes& to, const mvcc::Command& command) {
     }
     put_operations(to, command.operations);
     put_operations(to, command.else_operations);
+    put_fixed(to, command.control.has_value());
+    if (const auto& control = command.control) {
+        put_fixed(to, *control);
+        to.append(control->mark).append(control->settled).append(control->note);
+    }
 }
 
 void take_command(Decoder& from, mvcc::Command& command) {
@@ -66,6 +72,13 @@ void take_command(Decoder& from, mvcc::Command& command) {
     }
     take_operations(from, command.operations);
     take_operations(from, command.else_operations);
+    command.control.reset();
+    if (from.fixed<bool>()) {
+        mvcc::Control& control = command.control.emplace(from.fixed<mvcc::Control>());
+        take_view(from, control.mark);
+        take_view(from, control.settled);
+        take_view(from, control.note);
+    }
 }
 
 void put_record(Bytes& to, const std::optional<mvcc::Record>& record) {

@@ -132,13 +132,15 @@ ForeignGroup::ForeignGroup(ShardCaller& caller, const ShardPlace& place)
       window_(place.window) {}
 
 Status ForeignGroup::propose(const mvcc::Operation& operation, Proposal* proposal) {
-    const CallHead head = head_of(CallKind::kOperation);
+    CallHead head = head_of(CallKind::kOperation);
+    head.lane = proposal != nullptr ? proposal->lane : 0;
     put_operation(caller_.begin_call(head), operation);
     return caller_.end_call(there_, head, proposal, /*read=*/nullptr);
 }
 
 Status ForeignGroup::propose(const mvcc::Command& command, Proposal* proposal) {
-    const CallHead head = head_of(CallKind::kCommand);
+    CallHead head = head_of(CallKind::kCommand);
+    head.lane = proposal != nullptr ? proposal->lane : 0;
     put_command(caller_.begin_call(head), command);
     return caller_.end_call(there_, head, proposal, /*read=*/nullptr);
 }

@@ -186,7 +186,7 @@ void ShardServer::on_call(ByteView request, const env::ReplyPath& path) {
     } else if (head.kind == CallKind::kReadInTurn) {
         read(group, queue, call, path);
     } else if (queue != nullptr) {
-        propose(*queue, head.kind, call, path);
+        propose(*queue, head, call, path);
     } else {
         put_failure(
             reply_,
@@ -195,10 +195,11 @@ void ShardServer::on_call(ByteView request, const env::ReplyPath& path) {
     }
 }
 
-void ShardServer::propose(Queue& queue, CallKind kind, Decoder call, const env::ReplyPath& path) {
+void ShardServer::propose(Queue& queue, CallHead head, Decoder call, const env::ReplyPath& path) {
     Visit& visit = push(queue, path);
     visit.state = Visit::State::kProposed;
-    visit.is_command = kind == CallKind::kCommand;
+    visit.lane = head.lane;
+    visit.is_command = head.kind == CallKind::kCommand;
     Status taken;
     if (visit.is_command) {
         mvcc::Command command;

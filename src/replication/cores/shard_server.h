@@ -47,7 +47,7 @@ private:
     [[nodiscard]] Served* find_served(const CallHead& head) const;
     void on_call_ahead(ByteView request) override;
     void on_call(ByteView request, const env::ReplyPath& path) override;
-    void propose(Queue& queue, CallKind kind, Decoder call, const env::ReplyPath& path);
+    void propose(Queue& queue, CallHead head, Decoder call, const env::ReplyPath& path);
     // `turn`: the queue in whose order it stands; null: in none.
     void read(Group* group, const Queue* turn, Decoder keys, const env::ReplyPath& path);
     Visit& push(Queue& queue, const env::ReplyPath& path);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "mvcc/ledger/ledger.h"
 #include "replication/strong/entry_payload.h"
 
 namespace kvstore::replication {
@@ -85,6 +86,13 @@ void ApplyLoop::collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys)
     if (entry.kind == raft::EntryKind::kCommand &&
         mvcc::decode_command(peek_command(entry.data.view()), command_).ok()) {
         mvcc::collect_keys(command_, keys);
+        const bool settles = command_.control && command_.control->step == mvcc::Step::kSettle;
+        if (const auto* part =
+                settles ? shard_->ledger().parts.find(command_.control->id) : nullptr) {
+            for (const mvcc::KeptWrite& write : part->writes) {
+                keys.emplace_back(write.key);
+            }
+        }
     }
     if (command_.operations.capacity() + command_.conditions.capacity() > kBatchCommandsMax) {
         command_ = {};
@@ -239,7 +247,7 @@ bool ApplyLoop::apply_front() {
 
 void ApplyLoop::note_digest() {
     if (DigestTrail::is_kept(applied_) && !is_in_command()) {
-        digests_.add({.index = applied_, .digest = shard_->state().digest});
+        digests_.add({.index = applied_, .digest = shard_->state().whole_digest()});
     }
 }
 

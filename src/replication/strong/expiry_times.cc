@@ -16,7 +16,7 @@ constexpr std::uint64_t kNoDate = mvcc::lease_of_wall_time(0);
 
 // One that really is a lease: there is no room for more.
 bool has_lease(const Operation& operation) {
-    return operation.lease != 0 && operation.lease % 2 == 0;
+    return mvcc::is_lease(operation.lease);
 }
 
 template <typename Change>

@@ -54,6 +54,11 @@ Result<ForwardRequest> decode_forward_request(ByteView bytes) {
     return request;
 }
 
+void pack_lane(std::uint16_t lane, Bytes& command) {
+    constexpr std::size_t kStampOffset = 1;
+    store_fixed(&command.at(kStampOffset), lane);
+}
+
 void encode_leader_answer(const LeaderAnswer& answer, Bytes& to) {
     put_fixed(to, kFormat);
     put_varint(to, answer.leader.value());

@@ -7,7 +7,7 @@
 //         4 digests     nothing
 //         5 diverged    the digest that a majority holds (digest_trail.h)
 //
-// Answers: an outcome (outcome_codec.h); a leader (format (1 byte: 1), node, term); what the asked
+// Answers: an outcome (mvcc/outcome_codec.h); a leader (format (1 byte: 1), node, term); what the asked
 // service says; digests (digest_trail.h); nothing. Integers are varints. docs/internals/wire.md
 // shows an example.
 #pragma once
@@ -43,6 +43,12 @@ struct ForwardRequest {
 void encode_forward_request(const ForwardRequest& request, Bytes& to);
 // Errors: kCorruption; kUnimplemented: a format or kind of a later version.
 Result<ForwardRequest> decode_forward_request(ByteView bytes);
+
+// A forwarded command has its Proposal::lane as the counter of its stamp, which no leader keeps.
+void pack_lane(std::uint16_t lane, Bytes& command);
+[[nodiscard]] inline std::uint16_t lane_of(const mvcc::Command& forwarded) {
+    return forwarded.stamp.counter();
+}
 
 struct LeaderAnswer {
     NodeId leader;  // 0: none is known

@@ -5,9 +5,9 @@
 
 #include "base/assert.h"
 #include "mvcc/command.h"
+#include "mvcc/outcome_codec.h"
 #include "replication/strong/digest_trail.h"
 #include "replication/strong/forward_codec.h"
-#include "replication/strong/outcome_codec.h"
 
 namespace {
 
@@ -55,12 +55,12 @@ void check_digests(ByteView input) {
 }
 
 void check_outcome(ByteView input) {
-    replication::OutcomeWriter first;
-    if (!replication::replay_outcome(input, &first).ok()) {
+    mvcc::OutcomeWriter first;
+    if (!mvcc::replay_outcome(input, &first).ok()) {
         return;
     }
-    replication::OutcomeWriter second;
-    KVSTORE_ASSERT(replication::replay_outcome(first.bytes(), &second).ok());
+    mvcc::OutcomeWriter second;
+    KVSTORE_ASSERT(mvcc::replay_outcome(first.bytes(), &second).ok());
     KVSTORE_ASSERT(second.bytes() == first.bytes());
 }
 

@@ -29,10 +29,14 @@ mvcc::Operation moved_end(const mvcc::DatedKey& key, std::int64_t ahead_ms) {
 
 }  // namespace
 
-Maintenance::Maintenance(env::Env& env, RaftGroup& group, MaintenanceOptions options)
+Maintenance::Maintenance(env::Env& env,
+                         RaftGroup& group,
+                         MaintenanceOptions options,
+                         Callback<void()> tend_ledger)
     : env_(env),
       group_(group),
       options_(options),
+      tend_ledger_(std::move(tend_ledger)),
       gate_(env.scheduler),
       expiry_nap_(env),
       compaction_nap_(env),
@@ -100,12 +104,27 @@ async::Task<void> Maintenance::expire_loop() {
         if (group_.shard().cleared_below() != Revision()) {
             compaction_nap_.cut_short();
         }
-        is_due = group_.shard().state().expiring_key_count > 0 && group_.is_leader();
-        bool more = is_due;
+        bool more = group_.shard().state().expiring_key_count > 0 && group_.is_leader();
+        is_due = look_at_ledger() || more;
         while (more && !is_stopping_) {
             more = co_await expire_some();
+            if (more) {
+                look_at_ledger();  // a lock may be all that keeps these keys from going
+            }
         }
     }
+}
+
+bool Maintenance::look_at_ledger() {
+    if (is_stopping_ || !group_.is_leader() || group_.shard().state().is_closed()) {
+        return false;
+    }
+    const mvcc::Ledger& ledger = group_.shard().ledger();
+    const bool is_lively = ledger.is_lively();
+    if (is_lively || ledger.has_old(group_.now_ms())) {
+        tend_ledger_();
+    }
+    return is_lively;
 }
 
 // Proposes the expiry of records that have run out. Returns: whether there may be more.
@@ -177,7 +196,8 @@ async::Task<void> Maintenance::keep_time() {
     const bool has_history = state.history_ms != 0 && state.compacted_revision != state.revision;
     // What is under way was stamped, and may be about to give a key its end.
     const bool is_timeless =
-        state.expiring_key_count == 0 && !has_history && group_.has_nothing_under_way();
+        state.expiring_key_count == 0 && !has_history && group_.has_nothing_under_way() &&
+        !group_.shard().ledger().is_lively() && group_.shard().ledger().requests.empty();
     if (is_timeless) {
         group_.clock().begin_anew();
     }

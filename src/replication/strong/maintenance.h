@@ -31,7 +31,11 @@ struct MaintenanceOptions {
 // Never     Touches the engine after request_stop(), but for what is under way.
 class Maintenance {
 public:
-    Maintenance(env::Env& env, RaftGroup& group, MaintenanceOptions options);
+    // `tend_ledger`: see AskServer::tend_ledger().
+    Maintenance(env::Env& env,
+                RaftGroup& group,
+                MaintenanceOptions options,
+                Callback<void()> tend_ledger);
     Maintenance(const Maintenance&) = delete;
     Maintenance& operator=(const Maintenance&) = delete;
     ~Maintenance() = default;
@@ -75,6 +79,8 @@ private:
     // the keys that are to end at a date.
     async::Task<void> keep_time();
     async::Task<Status> move_dated(std::int64_t ahead_ms);
+    // Returns: whether to look again soon.
+    bool look_at_ledger();
     async::Task<bool> expire_some();
     async::Task<Status> propose_expiry(std::vector<mvcc::ExpiredKey> expired);
     async::Task<void> compact_history();
@@ -87,6 +93,7 @@ private:
     env::Env& env_;
     RaftGroup& group_;
     MaintenanceOptions options_;
+    Callback<void()> tend_ledger_;
     async::Gate gate_;
     Nap expiry_nap_;
     Nap compaction_nap_;

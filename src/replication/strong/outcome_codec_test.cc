@@ -1,4 +1,4 @@
-#include "replication/strong/outcome_codec.h"
+#include "mvcc/outcome_codec.h"
 
 #include <cstdint>
 #include <deque>
@@ -49,7 +49,7 @@ mvcc::Record full_record() {
 
 Bytes written(const std::vector<mvcc::OperationResult>& operations,
               const mvcc::CommandResult& command) {
-    OutcomeWriter writer;
+    mvcc::OutcomeWriter writer;
     for (std::size_t at = 0; at < operations.size(); ++at) {
         writer.on_operation(at, operations[at]);
     }
@@ -71,7 +71,7 @@ void expect_same(const mvcc::Record& one, const mvcc::Record& other) {
 
 void expect_comes_back(const mvcc::OperationResult& result) {
     Heard heard;
-    ASSERT_TRUE(replay_outcome(written({result}, {}), &heard).ok());
+    ASSERT_TRUE(mvcc::replay_outcome(written({result}, {}), &heard).ok());
     ASSERT_EQ(heard.operations.size(), 1U);
     const mvcc::OperationResult& back = heard.operations[0];
     EXPECT_EQ(back.code, result.code);
@@ -107,7 +107,7 @@ TEST(OutcomeCodec, EveryFieldOfACommandComesBack) {
                                           .stamp = Version(UINT64_MAX - 1),
                                           .changed = !held};
         Heard heard;
-        ASSERT_TRUE(replay_outcome(written({}, command), &heard).ok());
+        ASSERT_TRUE(mvcc::replay_outcome(written({}, command), &heard).ok());
         EXPECT_TRUE(heard.operations.empty());
         ASSERT_TRUE(heard.command.has_value());
         EXPECT_EQ(heard.command->conditions_held, command.conditions_held);
@@ -123,7 +123,7 @@ TEST(OutcomeCodec, OperationsComeInTheirOrder) {
         operations[i].number = static_cast<std::int64_t>(i);
     }
     Heard heard;
-    ASSERT_TRUE(replay_outcome(written(operations, {}), &heard).ok());
+    ASSERT_TRUE(mvcc::replay_outcome(written(operations, {}), &heard).ok());
     ASSERT_EQ(heard.operations.size(), operations.size());
     EXPECT_EQ(heard.operations[999].number, 999);
 }
@@ -137,7 +137,7 @@ TEST(OutcomeCodec, AnOutcomeLooksAsItIsDocumented) {
 
 TEST(OutcomeCodec, NobodyNeedsToListen) {
     EXPECT_TRUE(
-        replay_outcome(written({{.previous = full_record(), .text = {}}}, {}), nullptr).ok());
+        mvcc::replay_outcome(written({{.previous = full_record(), .text = {}}}, {}), nullptr).ok());
 }
 
 TEST(OutcomeCodec, WhatIsCutShortOrWrongNeverTellsOfTheCommand) {
@@ -146,7 +146,7 @@ TEST(OutcomeCodec, WhatIsCutShortOrWrongNeverTellsOfTheCommand) {
                 {.revision = Revision(300), .stamp = Version(300)});
     for (std::size_t size = 0; size < whole.size(); ++size) {
         Heard heard;
-        EXPECT_EQ(replay_outcome(ByteView(whole).substr(0, size), &heard).code(),
+        EXPECT_EQ(mvcc::replay_outcome(ByteView(whole).substr(0, size), &heard).code(),
                   Code::kCorruption);
         EXPECT_FALSE(heard.command.has_value()) << size;
     }
@@ -157,19 +157,20 @@ TEST(OutcomeCodec, WhatIsCutShortOrWrongNeverTellsOfTheCommand) {
                                Bytes("\x01\x02\x04\x00\x00", 5),      // flags of a command
                                Bytes("\x01\x01\x00\x04\x00\x00\x00", 7)}) {  // an empty record
         Heard heard;
-        EXPECT_EQ(replay_outcome(wrong, &heard).code(), Code::kCorruption);
+        EXPECT_EQ(mvcc::replay_outcome(wrong, &heard).code(), Code::kCorruption);
         EXPECT_FALSE(heard.command.has_value());
     }
 }
 
 TEST(OutcomeCodec, ACodeOfALaterVersionIsAnInternalError) {
     Heard heard;
-    ASSERT_TRUE(replay_outcome(Bytes("\x01\x01\xfe\x00\x00\x00\x02\x01\x00\x00", 10), &heard).ok());
+    ASSERT_TRUE(
+        mvcc::replay_outcome(Bytes("\x01\x01\xfe\x00\x00\x00\x02\x01\x00\x00", 10), &heard).ok());
     EXPECT_EQ(heard.operations.at(0).code, Code::kInternal);
 }
 
 TEST(OutcomeCodec, AnOutcomeThatIsTooLargeSaysSo) {
-    OutcomeWriter writer(100);
+    mvcc::OutcomeWriter writer(100);
     const Bytes text(60, 'x');
     writer.on_operation(0, {.previous = {}, .text = text});
     EXPECT_TRUE(writer.is_whole());

@@ -7,9 +7,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
-#include "replication/strong/expiry_times.h"
-#include "replication/strong/long_command.h"
-#include "replication/strong/table_room.h"
 
 namespace kvstore::replication {
 namespace {
@@ -17,9 +14,6 @@ namespace {
 // Election timeouts for which the log goes on growing for a member that takes nothing of it: enough
 // to install a state, or to start again.
 constexpr std::uint32_t kStalledRoundsMax = 12;
-
-// What is kept of the memory in which commands are encoded.
-constexpr std::size_t kKeptScratchMax = 1U << 20U;
 
 Status being_replaced() {
     return {Code::kUnavailable, "the replica's state is being replaced by a newer one"};
@@ -49,6 +43,7 @@ RaftGroup::RaftGroup(GroupShared& shared,
       apply_(shared.env, *this),
       writer_(id, log_),
       pending_(shared.proposal_bytes),
+      queue_(shared.env.clock, *this, shared.proposal_bytes),
       reads_(shared.env.scheduler),
       waiters_(shared.env),
       idle_(shared.env.scheduler),
@@ -72,163 +67,6 @@ RaftGroup::RaftGroup(GroupShared& shared,
 
 RaftGroup::~RaftGroup() {
     release_room();
-}
-
-// ---- proposals ----
-
-Status RaftGroup::admit(std::size_t command_size) {
-    KVSTORE_ASSERT(life_ != Life::kRecovering);
-    if (!health_.ok()) {
-        return Status(health_.code(), Effect::kNone, std::string(health_.message()));
-    }
-    if (shard_->state().is_closed()) {
-        return closed_status();
-    }
-    if (life_ >= Life::kEnding) {
-        return {Code::kUnavailable, "the server is stopping"};
-    }
-    if (node_ && !node_->is_leader()) {
-        return not_leader();
-    }
-    if (shared_.proposal_bytes.value() + command_size > shared_.proposal_bytes_max ||
-        (shared_.wal != nullptr && shared_.wal->is_backed_up())) {
-        return {Code::kOverloaded, "too many writes under way; try again"};
-    }
-    if (apply_.is_out_of_room()) {
-        return {Code::kDiskFull, "the disk has no space for the shard's data"};
-    }
-    // It would wait in the log for room, and hold up every write behind it.
-    if (command_size > mvcc::kShortCommandBytesMax && command_size > shared_.free_bytes) {
-        return {Code::kDiskFull,
-                "the disk has no space for a command this long; divide it into several"};
-    }
-    if (writer_.is_waiting()) {
-        return {Code::kDiskFull, "the disk has no space for what the shard was given already"};
-    }
-    if (shared_.wal != nullptr) {
-        KVSTORE_TRY_OK(
-            shared_.wal->check_append(kEntryChecksumSize + command_size, shared_.gathered_bytes));
-    }
-    return check_commits();
-}
-
-Status RaftGroup::stuck_status(Code code) {
-    return {code,
-            "no majority of the shard's nodes stores writes; their disks may be full or hung, "
-            "which /readyz on each node tells"};
-}
-
-Status RaftGroup::not_leader() const {
-    const NodeId leader = node_->leader();
-    return {Code::kNotLeader,
-            leader == raft::kNoNode ? "no leader is known"
-                                    : "node " + std::to_string(leader.value()) + " leads"};
-}
-
-Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) {
-    KVSTORE_TRY_OK(rise_to(mvcc::level_of(operation)));
-    KVSTORE_TRY_OK(check_table_room(engine_->fill(), shard_->state().history_ms != 0, operation));
-    const Version stamp = clock_.stamp();
-    const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
-    const mvcc::Operation& proposed = settled ? *settled : operation;
-    if (!node_ && apply_.can_apply_at_once() &&
-        operation.kind != mvcc::OperationKind::kDeleteRange) {
-        KVSTORE_TRY_OK(admit(0));
-        apply_.apply_at_once(stamp, proposed, proposal);
-        return {};
-    }
-    Bytes encoded = std::move(scratch_);
-    encoded.clear();
-    mvcc::encode_command(stamp, proposed, encoded);
-    Status status = gather(encoded, proposal);
-    scratch_ = std::move(encoded);
-    return status;
-}
-
-Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
-    KVSTORE_TRY_OK(rise_to(mvcc::level_of(command)));
-    KVSTORE_TRY_OK(check_table_room(engine_->fill(), shard_->state().history_ms != 0, command));
-    Bytes encoded = std::move(scratch_);
-    encoded.clear();
-    mvcc::Command stamped = command;
-    stamped.stamp = clock_.stamp();
-    settle_ends(stamped, clock_);
-    mvcc::encode_command(stamped, encoded);
-    Status status;
-    if (is_long(command, encoded.size())) {
-        status = is_alone_ ? rise_to(Level(2)) : long_command_status(command, encoded.size());
-    }
-    if (status.ok()) {
-        status = gather(encoded, proposal);
-    }
-    if (encoded.capacity() <= kKeptScratchMax) {
-        scratch_ = std::move(encoded);
-    }
-    return status;
-}
-
-Status RaftGroup::gather(ByteView command, Proposal* proposal) {
-    KVSTORE_TRY_OK(admit(command.size()));
-    if (node_ && pending_.empty()) {
-        batch_began_ = shared_.env.clock.now();
-    }
-    pending_.gather(proposal, command.size());
-    if (!node_) {
-        const Index index = last_index().next();
-        pending_.place_gathered({.term = apply_.meta().term, .first = index});
-        apply_.push({.term = apply_.meta().term, .index = index, .data = arena_.seal(command)});
-        if (engine_->is_resident()) {
-            apply_.run();
-        } else {
-            // A log makes groups of what comes in a turn; without one the turn does.
-            apply_.commit_later();
-        }
-        return {};
-    }
-    reserve_room(command.size());
-    gathered_.push_back(arena_.seal(command));
-    run_soon();
-    return {};
-}
-
-void RaftGroup::propose_gathered() {
-    if (gathered_.empty()) {
-        return;
-    }
-    const Result<raft::Proposed> proposed = node_->propose(gathered_);
-    if (!proposed.ok()) {
-        refuse_gathered(proposed.status());
-        return;
-    }
-    gathered_.clear();
-    pending_.place_gathered(*proposed);
-}
-
-void RaftGroup::refuse_gathered(const Status& why) {
-    gathered_.clear();
-    pending_.refuse_gathered(why);
-}
-
-// Of commands that are being applied the loop tells what becomes of them, unless they wait for room
-// on a full disk: that may take days.
-void RaftGroup::fail_pending(const Status& why) {
-    refuse_gathered(Status(why.code(), Effect::kNone, std::string(why.message())));
-    const Status unknown =
-        planted_bug(PlantedBug::kGroupDeniesLostProposals) ? why : why.with_unknown_effect();
-    const Index applying = apply_.is_out_of_room() ? apply_.applied() : apply_.last_pushed();
-    pending_.give_up(apply_.is_quiet() ? Index() : applying, unknown);
-    changes_.give_up(unknown);
-    lost_at_.reset();
-    note_idle();
-}
-
-void RaftGroup::reserve_room(std::size_t bytes) {
-    reserved_bytes_ += bytes;
-    shared_.gathered_bytes += bytes;
-}
-
-void RaftGroup::release_room() {
-    shared_.gathered_bytes -= std::exchange(reserved_bytes_, 0);
 }
 
 // ---- the two sides of a Ready ----
@@ -299,11 +137,13 @@ void RaftGroup::note_role(const raft::SoftState& soft) {
         lost_at_.reset();
         clock_.take_in(shard_->state());
         clock_.lead();
+        expect_earlier_locks();
         return;
     }
     clock_.follow();
     is_caught_up_ = false;
     update_window();
+    queue_.refuse_all({Code::kUnavailable, "the leader changed while the write waited for a lock"});
     if (!lost_at_ && has_waiting_callers()) {
         lost_at_ = shared_.env.clock.now();
     }
@@ -458,6 +298,7 @@ void RaftGroup::on_applied(Index index) {
     update_window();
     release_reads(index);
     waiters_.on_applied(shard_->state().revision);
+    queue_.on_applied(index);
     if (apply_.meta().term > served_term_) {
         // Who was asked before leads no more, or could not answer yet.
         served_term_ = apply_.meta().term;
@@ -673,6 +514,16 @@ async::Task<Status> RaftGroup::wait_applied(Revision revision, async::Deadline d
     co_return applied;
 }
 
+async::Task<Status> RaftGroup::wait_for_revision(Revision revision, async::Deadline deadline) {
+    if (!health_.ok() || life_ >= Life::kEnding) {
+        co_return Status(Code::kUnavailable, "this replica follows its shard no more");
+    }
+    if (shard_->state().revision >= revision) {
+        co_return Status();
+    }
+    co_return co_await waiters_.wait(revision, deadline);
+}
+
 void RaftGroup::fail_reads(const Status& why) {
     reads_.fail_all(why);
     waiters_.fail_all(why);
@@ -701,7 +552,8 @@ void RaftGroup::release_reads(Index applied) {
 std::vector<DigestPoint> RaftGroup::digests() const {
     const std::deque<DigestPoint>& trail = apply_.digests().points();
     std::vector<DigestPoint> points(trail.begin(), trail.end());
-    const DigestPoint newest{.index = shard_->applied_index(), .digest = shard_->state().digest};
+    const DigestPoint newest{.index = shard_->applied_index(),
+                             .digest = shard_->state().whole_digest()};
     if (points.empty() || points.back().index < newest.index) {
         points.push_back(newest);
     }
@@ -760,7 +612,9 @@ async::Task<Status> RaftGroup::stop() {
     if (!is_alone_ && !lost_at_) {
         lost_at_ = shared_.env.clock.now();
     }
-    fail_reads({Code::kUnavailable, "the server is stopping"});
+    const Status stopping(Code::kUnavailable, "the server is stopping");
+    fail_reads(stopping);
+    queue_.refuse_all(stopping);
     if (!is_idle()) {
         co_await idle_;
     }

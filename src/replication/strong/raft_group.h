@@ -36,12 +36,14 @@
 #include "replication/strong/group_shared.h"
 #include "replication/strong/hand_over.h"
 #include "replication/strong/history_check.h"
+#include "replication/strong/lock_queue.h"
 #include "replication/strong/member_state.h"
 #include "replication/strong/pending_changes.h"
 #include "replication/strong/pending_proposals.h"
 #include "replication/strong/raft_log.h"
 #include "replication/strong/read_rounds.h"
 #include "replication/strong/ready_writer.h"
+#include "replication/strong/received_state.h"
 #include "replication/strong/revision_waiters.h"
 #include "replication/strong/row_hold.h"
 #include "replication/strong/shard_clock.h"
@@ -49,21 +51,6 @@
 #include "storage/wal/wal.h"
 
 namespace kvstore::replication {
-
-class RaftGroup;
-
-// A shard's state that was received whole and waits aside to take the place of a replica's.
-//
-// Lifetime  In the frame of whoever awaits RaftGroup::install_snapshot().
-class ReceivedState {
-public:
-    // Puts it in the place of the replica's engine, which was closed, durably, and opens it.
-    // Errors: kIoError, kDiskFull, kCorruption: the replica has no state any more.
-    virtual async::Task<Result<std::unique_ptr<storage::Engine>>> adopt() = 0;
-
-protected:
-    ~ReceivedState() = default;
-};
 
 // Lifetime   Owned by the host; stop() or abandon() before destruction. `shared` outlives it.
 // Runs on    One core.
@@ -76,7 +63,8 @@ protected:
 class RaftGroup final : public LocalGroup,
                         private storage::WalClient,
                         private async::TurnEndHook,
-                        private ApplyOwner {
+                        private ApplyOwner,
+                        private LockQueueOwner {
 public:
     // The group of a replica whose engine is open. `founders` are the voters with which it began;
     // none for a member that joined later and is sent what it lacks. They count only until the
@@ -112,6 +100,7 @@ public:
     // cut to what this member is known to have.
     [[nodiscard]] Duration staleness() const override;
     async::Task<Status> wait_applied(Revision revision, async::Deadline deadline) override;
+    async::Task<Status> wait_for_revision(Revision revision, async::Deadline deadline) override;
     [[nodiscard]] std::uint64_t now_ms() const override { return clock_.now_ms(); }
     [[nodiscard]] std::int64_t ahead_ms() const override { return clock_.ahead_ms(); }
     [[nodiscard]] mvcc::Shard& shard() override { return *shard_; }
@@ -278,7 +267,13 @@ private:
         return drives_core() && standing_ == Standing::kMember;
     }
 
-    // ---- proposals ----
+    // ---- proposals (raft_group_proposals.cc) ----
+    Status propose_now(const mvcc::Command& command, Proposal* proposal) override;
+    [[nodiscard]] const mvcc::Parts& parts() const override { return shard_->ledger().parts; }
+    [[nodiscard]] bool may_meet_locks() const {
+        return !queue_.is_idle() || !parts().locks().empty();
+    }
+    void expect_earlier_locks();
     Status admit(std::size_t command_size);
     [[nodiscard]] Status not_leader() const;
     Status gather(ByteView command, Proposal* proposal);
@@ -357,6 +352,7 @@ private:
     Bytes scratch_;
     std::vector<raft::Payload> gathered_;
     PendingProposals pending_;  // the last gathered_.size() are not in the log
+    LockQueue queue_;
     std::size_t reserved_bytes_ = 0;
     ReadRounds reads_;
     HandOver hand_over_;

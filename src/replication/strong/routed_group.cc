@@ -7,10 +7,10 @@
 
 #include "base/assert.h"
 #include "base/planted_bug.h"
+#include "mvcc/outcome_codec.h"
 #include "replication/strong/expiry_times.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/long_command.h"
-#include "replication/strong/outcome_codec.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
@@ -243,6 +243,7 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
         return {Code::kOverloaded, "too many writes wait for other nodes; try again"};
     }
     shared_.bytes += size;
+    pack_lane(proposal != nullptr ? proposal->lane : 0, command);
     auto added = std::make_unique<Forward>(
         this, proposal, std::move(command), shared_.env.clock.now() + kPatience);
     added->number = next_number_++;
@@ -364,7 +365,7 @@ void RoutedGroup::propose_here(const Forward& forward) {
 void RoutedGroup::on_answer(std::uint64_t number, ByteView answer) {
     const std::unique_ptr<Forward> taken = take(under_way_, number);
     settle(number);
-    const Status told = replay_outcome(answer, taken->proposal);
+    const Status told = mvcc::replay_outcome(answer, taken->proposal);
     if (!told.ok()) {
         taken->fail(told.with_unknown_effect());
     }

@@ -74,6 +74,15 @@ public:
     async::Task<Status> read(ViewWork work) override;
     async::Task<Result<mvcc::ScanPage>> scan_past(mvcc::ScanRequest request,
                                                   async::Deadline deadline) override;
+    async::Task<Result<std::vector<mvcc::Change>>> changes(Revision from,
+                                                           std::size_t bytes_max) override {
+        return replica_ != nullptr ? replica_->changes(from, bytes_max)
+                                   : LocalGroup::changes(from, bytes_max);
+    }
+    async::Task<Status> wait_for_revision(Revision revision, async::Deadline deadline) override {
+        return replica_ != nullptr ? replica_->wait_for_revision(revision, deadline)
+                                   : LocalGroup::wait_for_revision(revision, deadline);
+    }
     void note_damage(const Status& why) override;
     void show_in(const std::shared_ptr<Window>& window) override;
     [[nodiscard]] const Status& health() const override;

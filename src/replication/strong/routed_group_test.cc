@@ -13,8 +13,8 @@
 #include <gtest/gtest.h>
 
 #include "base/log.h"
+#include "mvcc/outcome_codec.h"
 #include "replication/strong/forward_codec.h"
-#include "replication/strong/outcome_codec.h"
 #include "replication/testing/host_cluster.h"
 #include "wire/topics.h"
 

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "mvcc/outcome_codec.h"
 #include "replication/strong/forward_codec.h"
-#include "replication/strong/outcome_codec.h"
 #include "replication/strong/routed_group.h"
 #include "replication/testing/scripted_transport.h"
 #include "replication/testing/told.h"
@@ -119,7 +119,7 @@ protected:
         on_core([&] { call.fail(why); });
     }
     void answer(const std::string& line) {
-        OutcomeWriter writer;
+        mvcc::OutcomeWriter writer;
         writer.on_operation(0, {});
         writer.on_command({});
         Call& call = call_of(line);

@@ -5,9 +5,9 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
+#include "mvcc/outcome_codec.h"
 #include "replication/strong/digest_checks.h"
 #include "replication/strong/expiry_times.h"
-#include "replication/strong/outcome_codec.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
@@ -39,7 +39,7 @@ public:
 
 private:
     rpc::Responder responder_;
-    OutcomeWriter writer_;
+    mvcc::OutcomeWriter writer_;
 };
 
 Status stopping() {
@@ -109,6 +109,7 @@ void serve_proposal(RaftGroup* group, const ForwardRequest& request, rpc::Respon
     }
     RemoteProposal* const proposal =
         std::make_unique<RemoteProposal>(std::move(responder)).release();
+    proposal->lane = lane_of(command);
     const Status taken = group->propose(command, proposal);
     if (!taken.ok()) {
         proposal->on_failed(taken);

@@ -49,6 +49,7 @@ public:
         shared_.bytes.share(sum, shared_.bytes_max);
     }
     void set_ask_server(AskServer* server) { ask_server_ = server; }
+    [[nodiscard]] AskServer* ask_server() const { return ask_server_; }
     void tick();
     // Refuses what waits, and what comes.
     void refuse();

@@ -23,7 +23,13 @@ namespace kvstore::replication {
         case mvcc::OperationKind::kGet:
         case mvcc::OperationKind::kCompact:
         case mvcc::OperationKind::kConfigure:
-        case mvcc::OperationKind::kRaiseLevel: break;
+        case mvcc::OperationKind::kRaiseLevel:
+        case mvcc::OperationKind::kKeepLease:
+        case mvcc::OperationKind::kLookAtLease:
+        case mvcc::OperationKind::kRevokeLease:
+        case mvcc::OperationKind::kPostponeLease:
+        case mvcc::OperationKind::kDropLease: break;
+        case mvcc::OperationKind::kDeleteLeased:
         case mvcc::OperationKind::kDelete:
         case mvcc::OperationKind::kExpire: fits = fill.history < kDeletingMax; break;
         case mvcc::OperationKind::kDeleteRange:

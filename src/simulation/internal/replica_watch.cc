@@ -67,13 +67,13 @@ std::string ReplicaWatch::look(Fleet& fleet) {
             }
             auto& seen = seen_[shard.description.id];
             const auto [at, is_new] = seen.try_emplace(shard.applied,
-                                                       Seen{.digest = shard.state.digest,
+                                                       Seen{.digest = shard.state.whole_digest(),
                                                             .revision = shard.state.revision,
                                                             .node = member->name});
             if (!is_new && at->second.node != member->name) {
                 ++compared_count_;
             }
-            if (at->second.digest != shard.state.digest ||
+            if (at->second.digest != shard.state.whole_digest() ||
                 at->second.revision != shard.state.revision) {
                 return "shard " + std::to_string(shard.description.id.value()) + " at index " +
                        std::to_string(shard.applied.value()) + " is another on " + member->name +

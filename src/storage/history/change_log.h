@@ -37,6 +37,11 @@ struct PastRow {
 };
 
 struct LoggedChange {
+    // A revision with more than this is read as one change of the kind history::kChangeKindMax,
+    // whose key and record are its lowest and its highest key.
+    static constexpr std::size_t kRevisionBytesMax = 48U << 20U;
+    static constexpr std::size_t kOverheadBytes = 16;  // of each change in that sum
+
     std::uint8_t kind = 0;
     Revision revision;
     Bytes key;

@@ -14,6 +14,57 @@ using history::ChangeFile;
 using history::Selection;
 using history::Span;
 
+namespace {
+
+// Gathers changes in the order of their revisions. See LoggedChange for those that are too large.
+class ChangeList {
+public:
+    void add(const history::Entry& entry) {
+        if (changes.empty() || changes.back().revision != entry.revision) {
+            first_ = changes.size();
+            bytes_ = 0;
+        }
+        if (bytes_ > LoggedChange::kRevisionBytesMax) {
+            widen(changes.back(), entry.key);
+            return;
+        }
+        changes.push_back({.kind = entry.kind,
+                           .revision = entry.revision,
+                           .key = Bytes(entry.key),
+                           .record = Bytes(entry.head)});
+        bytes_ += LoggedChange::kOverheadBytes + entry.key.size() + entry.head.size();
+        if (bytes_ > LoggedChange::kRevisionBytesMax) {
+            sum_up();
+        }
+    }
+
+    std::vector<LoggedChange> changes;
+
+private:
+    static void widen(LoggedChange& all, ByteView key) {
+        if (key < all.key) {
+            all.key = key;
+        } else if (key > all.record) {
+            all.record = key;
+        }
+    }
+
+    void sum_up() {
+        LoggedChange all = changes.back();
+        all.kind = history::kChangeKindMax;
+        all.record = all.key;
+        for (; changes.size() > first_; changes.pop_back()) {
+            widen(all, changes.back().key);
+        }
+        changes.push_back(std::move(all));
+    }
+
+    std::size_t first_ = 0;  // of the last revision
+    std::size_t bytes_ = 0;
+};
+
+}  // namespace
+
 // One read, over the files as they stood at its beginning.
 //
 // Lifetime  In the frame of its read.
@@ -249,7 +300,7 @@ async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision 
                                                                        std::size_t bytes_max) {
     Reader reader(*this, Revision(std::max<std::uint64_t>(from.value(), 1) - 1));
     KVSTORE_CO_TRY_OK(reader.check());
-    std::vector<LoggedChange> changes;
+    ChangeList list;
     Revision until = last_;  // falls to the revision that fills the answer
     std::uint64_t bytes = 0;
     for (const FilePtr& file : reader.files()) {
@@ -266,15 +317,12 @@ async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision 
         };
         history::EntryVisitor take = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
             if (entry.kind != 0 && entry.revision >= from && entry.revision <= until) {
-                changes.push_back({.kind = entry.kind,
-                                   .revision = entry.revision,
-                                   .key = Bytes(entry.key),
-                                   .record = Bytes(entry.head)});
+                list.add(entry);
             }
         };
         KVSTORE_CO_TRY_OK(co_await reader.visit(file.get(), std::move(is_next), std::move(take)));
     }
-    co_return changes;
+    co_return std::move(list.changes);
 }
 
 async::Task<Result<std::optional<Revision>>> ChangeLog::revision_before(std::uint64_t before_ms) {

@@ -93,6 +93,8 @@ v1::Reason reason_of(Code code) {
         case Code::kPermissionDenied: return v1::REASON_PERMISSION_DENIED;
         case Code::kUnimplemented: return v1::REASON_UNIMPLEMENTED;
         case Code::kInternal: return v1::REASON_INTERNAL;
+        case Code::kLocked: return v1::REASON_LOCKED;
+        case Code::kNoLease: return v1::REASON_NO_LEASE;
     }
     return v1::REASON_INTERNAL;
 }

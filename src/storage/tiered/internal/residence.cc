@@ -259,6 +259,8 @@ std::unique_ptr<View> Residence::view(sorted::Use use, Pieces pieces) {
     for (rows.seek({}); rows.valid();) {
         if (pieces == Pieces::kLeftOut && history::is_piece_key(rows.key())) {
             rows.seek(prefix_end(history::kPiecePrefix));
+        } else if (pieces == Pieces::kLeftOut && rows.key().starts_with(kLedgerPrefix)) {
+            rows.seek(prefix_end(kLedgerPrefix));
         } else {
             meta.put(rows.key(), rows.value(), {});
             rows.next();

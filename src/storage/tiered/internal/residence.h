@@ -77,7 +77,7 @@ public:
     // A read has blocked the core. While filling, about as much time goes into that.
     void note_blocking_read();
 
-    enum class Pieces : std::uint8_t { kLeftOut, kShown };  // of history, in kMeta
+    enum class Pieces : std::uint8_t { kLeftOut, kShown };  // of history, and the ledger
     // Requires: the tables are not whole.
     [[nodiscard]] std::unique_ptr<View> view(sorted::Use use, Pieces pieces);
 

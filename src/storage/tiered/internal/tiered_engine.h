@@ -61,6 +61,7 @@ public:
     void erase_range(Table table, ByteView from, ByteView to) override;
     Status commit(Index applied) override;
     async::Task<Status> commit_when_ready(Index applied) override;
+    Status visit_ledger(RowVisitor visitor) override;
     [[nodiscard]] ChangeLog* changes() override { return &history_; }
 
     [[nodiscard]] Index applied_index() const override { return tables_.applied(); }

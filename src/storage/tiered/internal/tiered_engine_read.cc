@@ -230,6 +230,10 @@ Result<bool> TieredEngine::find_blocking(Table table, ByteView key, ByteView* va
     return exists;
 }
 
+Status TieredEngine::visit_ledger(RowVisitor visitor) {
+    return visit_ledger_in(memory::MemoryView(&tables_), visitor);
+}
+
 std::unique_ptr<View> TieredEngine::view() {
     if (tables_.is_whole()) {
         return std::make_unique<memory::MemoryView>(&tables_);

@@ -1,0 +1,155 @@
+#include "kv/internal/inquiry.h"
+
+#include <utility>
+
+#include "kv/internal/read_place.h"
+#include "mvcc/ledger/ledger.h"
+#include "replication/shown_end.h"
+
+namespace kvstore::kv {
+namespace {
+
+// A node that stops waits for those that wait.
+constexpr Duration kChangeWait = std::chrono::milliseconds(500);
+constexpr std::size_t kChangePageBytes = 256U << 10U;
+constexpr std::size_t kLeasedKeysPageBytes = 2U << 20U;
+
+async::Task<Result<bool>> is_key_unchanged(ShardHandle shard, const Bytes* key, Revision since) {
+    mvcc::Record record;
+    storage::Lookup found = shard->group().find(*key, /*now_ms=*/0, &record);
+    if (found == storage::Lookup::kMustWait) {
+        Bytes stored;
+        auto loading = co_await shard->group().load(*key, /*now_ms=*/0, &stored);
+        KVSTORE_CO_TRY_OK(check_is_here(*shard));
+        KVSTORE_CO_TRY(const replication::LoadedRecord loaded, std::move(loading));
+        found = loaded.record ? storage::Lookup::kFound : storage::Lookup::kAbsent;
+        record = loaded.record.value_or(record);
+    }
+    co_return found == storage::Lookup::kFound
+        ? record.mod_revision <= since
+        : !shard->group().ledger()->deletions.may_have_gone_after(*key, since);
+}
+
+// Rows that are unchanged after the locks were looked at were so then too.
+async::Task<Result<bool>> is_unchanged(ShardHandle shard, const Inquiry* inquiry) {
+    std::vector<txn::Claim> claims = read_claims(inquiry->keys);
+    for (const Inquiry::Range& range : inquiry->ranges) {
+        claims.push_back({.key = range.from, .end = range.to, .is_range = true});
+    }
+    if (shard->group().ledger()->parts.locks().is_in_the_way(claims)) {
+        co_return false;
+    }
+    if (shard->group().revision() == inquiry->revision) {
+        co_return true;
+    }
+    for (const Bytes& key : inquiry->keys) {
+        KVSTORE_CO_TRY(const bool is_same, co_await is_key_unchanged(shard, &key, inquiry->revision));
+        if (!is_same) {
+            co_return false;
+        }
+    }
+    bool holds = true;
+    for (std::size_t i = 0; i < inquiry->ranges.size() && holds; ++i) {
+        replication::ViewWork check = [&holds, &range = inquiry->ranges[i], now = shard->group().now_ms()](
+                storage::View* view, const replication::ReplicaFacts& facts) -> Status {
+            const mvcc::ScanRequest request{.from = range.from, .to = range.to, .now_ms = now};
+            KVSTORE_TRY(const std::uint64_t sum,
+                        mvcc::Shard::sum_range(view, request, facts.cleared_below));
+            holds = sum == range.sum;
+            return {};
+        };
+        KVSTORE_CO_TRY_OK(co_await shard->group().read(std::move(check)));
+        KVSTORE_CO_TRY_OK(check_is_here(*shard));
+    }
+    co_return holds;
+}
+
+void show_ends(std::vector<mvcc::Change>& changes, replication::Group& group) {
+    for (mvcc::Change& change : changes) {
+        auto record = change.kind == mvcc::Change::Kind::kPut
+                          ? mvcc::decode_record(change.stored_record)
+                          : std::nullopt;
+        if (!record || record->expires_at_ms == 0) {
+            continue;
+        }
+        const std::size_t head_size = change.stored_record.size() - record->value.size();
+        replication::show_end(*record, group);
+        change.stored_record.replace(0, head_size, mvcc::RecordHead(*record).bytes());
+    }
+}
+
+async::Task<Result<std::vector<mvcc::Change>>> read_changes(env::Env* env,
+                                                            ShardHandle shard,
+                                                            Revision from) {
+    const auto deadline = async::Deadline::after(env->clock.now(), kChangeWait);
+    const Status waited = co_await shard->group().wait_for_revision(from, deadline);
+    KVSTORE_CO_TRY_OK(check_is_here(*shard));
+    if (waited.code() == Code::kDeadlineExceeded) {
+        co_return std::vector<mvcc::Change>();
+    }
+    KVSTORE_CO_TRY_OK(waited);
+    auto read = co_await shard->group().changes(from, kChangePageBytes);
+    KVSTORE_CO_TRY_OK(check_is_here(*shard));
+    if (read.ok()) {
+        show_ends(*read, shard->group());
+    }
+    co_return read;
+}
+
+void add_if_alive(const mvcc::Leases& leases, LeaseId id, std::uint64_t now_ms, Finding& finding) {
+    if (const mvcc::Lease* const lease = leases.find_alive(id, now_ms)) {
+        finding.holds = true;
+        finding.leases.push_back(
+            {.lease = id, .ttl_ms = lease->ttl_ms, .left_ms = lease->due_ms - now_ms});
+    }
+}
+
+void add_leased_keys(const mvcc::Lease& lease, ByteView from, Finding& finding) {
+    std::size_t bytes = 0;
+    for (auto key = lease.keys.lower_bound(from); key != lease.keys.end() &&
+         finding.keys.size() < kLeasePageMax && bytes < kLeasedKeysPageBytes; ++key) {
+        bytes += finding.keys.emplace_back(*key).size();
+    }
+}
+
+void look_in_ledger(const mvcc::Ledger& ledger,
+                    const Inquiry& inquiry,
+                    std::uint64_t now_ms,
+                    Finding& finding) {
+    const mvcc::Leases& leases = ledger.leases;
+    if (inquiry.kind == Inquiry::Kind::kDecision) {
+        const mvcc::Verdict* const verdict = ledger.verdicts.find(inquiry.transaction);
+        finding.holds = verdict != nullptr && verdict->is_committed();
+        finding.mark = finding.holds ? verdict->mark : Bytes();
+    } else if (inquiry.kind == Inquiry::Kind::kLease) {
+        add_if_alive(leases, inquiry.lease, now_ms, finding);
+    } else if (inquiry.kind == Inquiry::Kind::kLeases) {
+        for (auto at = leases.all().upper_bound(inquiry.lease);
+             at != leases.all().end() && finding.leases.size() < kLeasePageMax; ++at) {
+            add_if_alive(leases, at->first, now_ms, finding);
+        }
+    } else if (const mvcc::Lease* const lease = leases.find(inquiry.lease)) {
+        finding.holds = !lease->has_ended(now_ms);
+        add_leased_keys(*lease, inquiry.from, finding);
+    }
+}
+
+}  // namespace
+
+async::Task<Result<Finding>> answer_inquiry(env::Env* env, ShardHandle shard, const Inquiry* inquiry) {
+    replication::Group& group = shard->group();
+    Finding finding;
+    finding.revision = group.revision();
+    finding.compacted = group.facts().compacted_revision;
+    finding.has_write_locks = group.ledger()->parts.locks().has_writes();
+    if (inquiry->kind == Inquiry::Kind::kUnchanged) {
+        KVSTORE_CO_TRY(finding.holds, co_await is_unchanged(shard, inquiry));
+    } else if (inquiry->kind == Inquiry::Kind::kChanges) {
+        KVSTORE_CO_TRY(finding.changes, co_await read_changes(env, shard, inquiry->revision.next()));
+    } else {
+        look_in_ledger(*group.ledger(), *inquiry, group.now_ms(), finding);
+    }
+    co_return finding;
+}
+
+}  // namespace kvstore::kv

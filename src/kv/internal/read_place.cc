@@ -1,0 +1,125 @@
+#include "kv/internal/read_place.h"
+
+#include "base/planted_bug.h"
+#include "kv/readable.h"
+#include "kv/shard_records.h"
+
+namespace kvstore::kv {
+namespace {
+
+// Whether other nodes are to be asked. A replica that no record lists is about to go: its group
+// tells it nothing any more. One that believes to lead finds out by a barrier; of the others it
+// would ask the leader, which is itself.
+bool is_elsewhere(Kv& kv, const KeyspaceShard& shard) {
+    if (shard.is_gone()) {
+        return false;
+    }
+    if (!shard.group().has_replica()) {
+        return true;
+    }
+    const bool is_alone = kv.options().cluster.directory == nullptr;
+    const cluster::ShardRecord* const record =
+        is_alone ? nullptr : kv.view()->map->find(shard.id());
+    return record != nullptr && !lists(record->voters, kv.self()) &&
+           !lists(record->learners, kv.self()) && !is_led_here(kv.own_host(), shard.id());
+}
+
+// A read that cannot be made sure of is told what it may do instead.
+Status unconfirmed(const Status& why, const replication::Group& group) {
+    const bool is_lonely =
+        why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
+    if (!is_lonely || !group.health().ok()) {
+        return why;
+    }
+    return {why.code(),
+            std::string(why.message()) +
+                "; to see what this node holds, however old, read with ?consistency=eventual "
+                "(Redis: CLIENT CONSISTENCY eventual)"};
+}
+
+}  // namespace
+
+bool suits_level(const CallContext& context, ShardId shard, const replication::Group& group) {
+    if (group.can_read_now()) {
+        return true;
+    }
+    if (context.session != nullptr && context.session->has_forgotten(shard)) {
+        return false;
+    }
+    switch (context.consistency) {
+        case Consistency::kLinearizable: return false;
+        case Consistency::kBounded:
+            return group.staleness() <= context.max_staleness ||
+                   planted_bug(PlantedBug::kKvBoundedReadsAreEventual);
+        case Consistency::kCausal:
+        case Consistency::kEventual: return true;
+    }
+    return false;
+}
+
+Revision seen_by(const CallContext& context, ShardId shard) {
+    const bool is_session =
+        context.session != nullptr && !planted_bug(PlantedBug::kKvIgnoresSession);
+    return is_session ? context.session->seen(shard) : Revision();
+}
+
+Status check_is_here(const KeyspaceShard& shard) {
+    KVSTORE_TRY_OK(shard.check_not_gone());
+    if (!shard.group().has_replica()) {
+        return {Code::kUnavailable, "the shard has just left this node; read again"};
+    }
+    return {};
+}
+
+async::Task<Status> begin_read(env::Env* env,
+                               const CallContext* context,
+                               ShardHandle shard,
+                               Revision as_of) {
+    if (context->deadline.has_passed(env->clock.now())) {
+        co_return Status(Code::kDeadlineExceeded, "the deadline has passed");
+    }
+    KVSTORE_CO_TRY_OK(check_is_here(*shard));
+    const bool is_ahead = as_of > shard->group().revision() && !shard->group().can_read_now();
+    if (is_ahead || !suits_level(*context, shard->id(), shard->group())) {
+        const Status barrier = co_await shard->group().read_barrier(context->deadline);
+        KVSTORE_CO_TRY_OK(shard->check_not_gone());
+        KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));
+        KVSTORE_CO_TRY_OK(check_is_here(*shard));
+    }
+    if (seen_by(*context, shard->id()) > shard->group().revision()) {
+        const Revision wanted = seen_by(*context, shard->id());
+        const Status applied = co_await shard->group().wait_applied(wanted, context->deadline);
+        KVSTORE_CO_TRY_OK(shard->check_not_gone());
+        KVSTORE_CO_TRY_OK(applied);
+        KVSTORE_CO_TRY_OK(check_is_here(*shard));
+    }
+    co_return check_replica(shard->group());
+}
+
+async::Task<Result<Place>> find_place(Kv* kv,
+                                      const CallContext* context,
+                                      ShardHandle shard,
+                                      Revision as_of) {
+    if (!is_elsewhere(*kv, *shard)) {
+        const Status ready = co_await begin_read(&kv->env(), context, shard, as_of);
+        if (ready.ok()) {
+            co_return Place::kHere;
+        }
+        if (!is_elsewhere(*kv, *shard) && (shard->is_gone() || !is_empty(shard->group()) ||
+                                           is_led_here(kv->own_host(), shard->id()))) {
+            co_return ready;
+        }
+    }
+    co_return Place::kElsewhere;
+}
+
+std::vector<txn::Claim> read_claims(const std::vector<Bytes>& keys) {
+    std::vector<txn::Claim> claims;
+    claims.reserve(keys.size());
+    for (const Bytes& key : keys) {
+        claims.push_back({.key = key});
+    }
+    return claims;
+}
+
+}  // namespace kvstore::kv

@@ -1,0 +1,76 @@
+// What a core needs to try something over several shards: a number for each try, and patience.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "async/deadline.h"
+#include "async/task.h"
+#include "kv/internal/inner.h"
+#include "mvcc/control.h"
+
+namespace kvstore::kv {
+
+// The id of one try. While it lives, no shard forgets what became of that.
+class Ticket {
+public:
+    explicit Ticket(Inner& inner) : inner_(inner), number_(++inner.last_number) {
+        if (inner.coordinator == 0) {
+            inner.coordinator = inner.env().entropy.next() | 1U;
+        }
+        inner.open_numbers.insert(number_);
+    }
+    Ticket(const Ticket&) = delete;
+    Ticket& operator=(const Ticket&) = delete;
+    ~Ticket() { inner_.open_numbers.erase(number_); }
+
+    [[nodiscard]] txn::Id id() const { return {.coordinator = inner_.coordinator, .number = number_}; }
+    [[nodiscard]] mvcc::Control control(mvcc::Step step) const {
+        return {.step = step, .id = id(), .open_from = *inner_.open_numbers.begin()};
+    }
+
+private:
+    Inner& inner_;
+    std::uint64_t number_;
+};
+
+// Paces the tries of one call.
+class Tries {
+public:
+    static constexpr Duration kPatience = std::chrono::seconds(10);
+
+    Tries(Inner& inner, async::Deadline deadline)
+        : inner_(inner), began_(inner.env().clock.now()), deadline_(deadline) {}
+
+    [[nodiscard]] std::uint32_t count() const { return count_; }
+    // How long a leader is to leave the locks of the next try alone. A call that is slow gets longer.
+    [[nodiscard]] std::uint32_t patience_ms(std::uint32_t least_ms) const {
+        const Duration spent = std::min(inner_.env().clock.now() - began_, kPatience);
+        return least_ms + static_cast<std::uint32_t>(spent / std::chrono::milliseconds(1));
+    }
+
+    // Waits a random moment before the next try. Errors: `why`, when there is to be none.
+    async::Task<Status> pause(Status why) {
+        constexpr Duration kFirstPause = std::chrono::microseconds(200);
+        constexpr std::uint32_t kDoublingsMax = 7;
+        env::Env& env = inner_.env();
+        const auto longest = static_cast<std::uint64_t>(kFirstPause.count())
+                             << std::min(count_++, kDoublingsMax);
+        co_await env.clock.sleep(Duration(static_cast<Duration::rep>(env.entropy.next() % longest)));
+        if (deadline_.has_passed(env.clock.now())) {
+            co_return Status(Code::kDeadlineExceeded,
+                             why.effect(),
+                             "the deadline has passed: " + std::string(why.message()));
+        }
+        const bool gives_up = inner_.gate().is_closing() || env.clock.now() - began_ > kPatience;
+        co_return gives_up ? why : Status();
+    }
+
+private:
+    Inner& inner_;
+    MonotonicTime began_;
+    async::Deadline deadline_;
+    std::uint32_t count_ = 0;
+};
+
+}  // namespace kvstore::kv

@@ -1,0 +1,74 @@
+#include "kv/position.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "base/coding.h"
+#include "base/crc32c.h"
+#include "base/parse.h"
+
+namespace kvstore::kv {
+namespace {
+
+constexpr std::uint8_t kPositionFormat = 1;
+
+Status no_position() {
+    return {Code::kInvalidArgument, "the position is not one that a watch or a snapshot gave"};
+}
+
+}  // namespace
+
+Result<Position> Position::parse(std::string_view text) {
+    const Bytes bytes = base64_decode(text).value_or(Bytes());
+    const ByteView body = ByteView(bytes).substr(0, bytes.size() - sizeof(std::uint32_t));
+    if (bytes.size() < sizeof(std::uint32_t) || load_fixed<std::uint32_t>(&bytes[body.size()]) != crc32c(body)) {
+        return no_position();
+    }
+    return decode(body);
+}
+
+Result<Position> Position::decode(ByteView body) {
+    Decoder from(body);
+    const auto format = from.fixed<std::uint8_t>();
+    Position position{.keyspace = ShardId(from.varint()), .places = {}};
+    while (from.ok() && !from.at_end()) {
+        Place& place = position.places.emplace_back();
+        place.shard = ShardId(from.varint());
+        place.revision = Revision(from.varint());
+        for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
+            place.early.push_back(place.revision.plus(from.varint()));
+        }
+    }
+    return from.ok() && format == kPositionFormat ? Result<Position>(std::move(position)) : no_position();
+}
+
+std::string Position::text() const {
+    Bytes bytes;
+    put_fixed(bytes, kPositionFormat);
+    put_varint(bytes, keyspace.value());
+    for (const Place& place : places) {
+        put_varint(bytes, place.shard.value());
+        put_varint(bytes, place.revision.value());
+        put_varint(bytes, place.early.size());
+        for (const Revision early : place.early) {
+            put_varint(bytes, early.value() - place.revision.value());
+        }
+    }
+    put_fixed(bytes, crc32c(bytes));
+    return base64url_encode(bytes);
+}
+
+Result<const Position::Place*> Position::place_of(const Keyspace& of, ShardId shard) const {
+    if (keyspace != of.info().shard) {
+        return Status(Code::kCompacted,
+                      "the position is of another keyspace, or of an earlier '" + of.info().name +
+                          "' that was dropped; read anew");
+    }
+    const auto found = std::ranges::find(places, shard, &Place::shard);
+    if (found == places.end()) {
+        return Status(Code::kInvalidArgument, "the position was taken for another range of keys");
+    }
+    return &*found;
+}
+
+}  // namespace kvstore::kv

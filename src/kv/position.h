@@ -1,0 +1,50 @@
+// A place in the history of a keyspace: a revision for each of some shards. It names a snapshot, or
+// where a watch goes on.
+//
+// As text, in base64url without padding:
+//
+//     format     byte    1
+//     keyspace   varint  the first shard that it had
+//     places     varint shard, varint revision, varint count, and so many early revisions, each as
+//                its distance from `revision`
+//     checksum   4 bytes, little-endian: CRC-32C of all before it
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/id.h"
+#include "base/status.h"
+#include "kv/keyspace.h"
+
+namespace kvstore::kv {
+
+struct Position {
+    struct Place {
+        ShardId shard;
+        Revision revision;  // the last that was seen
+        // Later ones that a watch has sent already, with the other parts of their transactions.
+        std::vector<Revision> early{};
+
+        friend bool operator==(const Place&, const Place&) = default;
+    };
+
+    // Errors: kInvalidArgument: not what text() gave.
+    static Result<Position> parse(std::string_view text);
+    // The same of the bytes before the checksum.
+    static Result<Position> decode(ByteView body);
+    // For headers and URLs as it is.
+    [[nodiscard]] std::string text() const;
+
+    // Errors: kCompacted: it is of another keyspace, or of one that was dropped.
+    //         kInvalidArgument: it was taken for a range without this shard.
+    [[nodiscard]] Result<const Place*> place_of(const Keyspace& of, ShardId shard) const;
+
+    ShardId keyspace;  // KeyspaceInfo::shard
+    std::vector<Place> places;
+
+    friend bool operator==(const Position&, const Position&) = default;
+};
+
+}  // namespace kvstore::kv

@@ -1,0 +1,288 @@
+// Commands with a control: the steps of transactions over shards, and requests that are done once.
+#include <algorithm>
+#include <utility>
+
+#include "base/landmark.h"
+#include "base/planted_bug.h"
+#include "mvcc/claims.h"
+#include "mvcc/internal/applier.h"
+#include "txn/mark.h"
+
+namespace kvstore::mvcc::internal {
+namespace {
+
+// By each request, and by a kForget.
+constexpr std::size_t kForgottenInPassing = 4;
+constexpr std::size_t kForgottenAtOnce = 2048;
+
+Status transaction_over() {
+    return {Code::kLocked, "the transaction was given up; nothing was done, try again"};
+}
+
+bool can_be_kept(const Operation& operation) {
+    std::vector<txn::Claim> claims;
+    add_claims(operation, claims);
+    return !claims.empty() && !claims.front().is_range;
+}
+
+// Passes on an outcome that was stored, with one more result behind those of its operations.
+class Retelling final : public ApplySink {
+public:
+    Retelling(ApplySink& sink, std::optional<ByteView> appendix, bool is_repeat)
+        : sink_(sink), appendix_(appendix), is_repeat_(is_repeat) {}
+    virtual ~Retelling() = default;
+
+    void on_operation(std::size_t at, const OperationResult& result) override {
+        sink_.on_operation(at, result);
+        count_ = at + 1;
+    }
+    void on_command(const CommandResult& result) override {
+        if (appendix_) {
+            sink_.on_operation(count_, {.previous = std::nullopt, .text = *appendix_});
+        }
+        CommandResult told = result;
+        told.is_repeat = is_repeat_;
+        sink_.on_command(told);
+    }
+
+private:
+    ApplySink& sink_;
+    std::optional<ByteView> appendix_;
+    bool is_repeat_;
+    std::size_t count_ = 0;
+};
+
+}  // namespace
+
+Status Applier::apply_controlled(const Control& control, ApplySink* sink) {
+    for (Decoder settled(control.settled); settled.ok() && !settled.at_end();) {
+        ledger_.verdicts.note_settled(txn::take_id(settled));
+    }
+    if (control.open_from != 0) {
+        ledger_.verdicts.raise_floor(
+            {.coordinator = control.id.coordinator, .number = control.open_from});
+    }
+    switch (control.step) {
+        case Step::kNone:
+        case Step::kCommit: return decide(control, sink);
+        case Step::kPrepare: return prepare(control, sink);
+        case Step::kSettle:
+        case Step::kAbort: return settle(control, sink);
+        case Step::kRefuse: return refuse_transaction(control, sink);
+        case Step::kForget: break;
+    }
+    ledger_.requests.forget_some(writer_.now_ms(), kForgottenAtOnce);
+    for (const txn::Id floor : ledger_.verdicts.find_old(writer_.now_ms())) {
+        ledger_.verdicts.raise_floor(floor);
+    }
+    end_command(/*conditions_held=*/true, sink);
+    return {};
+}
+
+CommandTime Applier::time() const {
+    const auto date = static_cast<std::int64_t>(writer_.now_ms()) - state_.clock_ahead_ms;
+    return {.now_ms = writer_.now_ms(),
+            .wall_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(date, 0))};
+}
+
+// ---- requests ----
+
+Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
+    const auto found = control.request.is_set() && !planted_bug(PlantedBug::kRequestIsDoneAgain)
+                           ? ledger_.requests.find(control.request)
+                           : std::nullopt;
+    if (!found || sink == nullptr) {
+        return found.has_value();
+    }
+    reach(Landmark::kRequestRepeated);
+    if (found->fingerprint != control.fingerprint) {
+        sink->on_refused({Code::kInvalidArgument,
+                          "the request id was used for another request; give each its own"});
+    } else if (found->outcome.empty()) {
+        sink->on_refused(done_without_outcome_status());
+    } else {
+        // The sink may call into the engine.
+        const Bytes outcome(found->outcome);
+        const Bytes note(found->note);
+        const auto appendix =
+            control.step != Step::kNone ? std::optional<ByteView>(note) : std::nullopt;
+        Retelling retelling(*sink, appendix, /*is_repeat=*/true);
+        KVSTORE_TRY_OK(replay_outcome(outcome, &retelling));
+    }
+    return true;
+}
+
+Status Applier::decide(const Control& control, ApplySink* sink) {
+    const bool is_commit = control.step == Step::kCommit;
+    std::optional<txn::Mark> mark = is_commit ? txn::decode_mark(control.mark) : std::nullopt;
+    if (is_commit && (!mark || ledger_.verdicts.is_over(control.id))) {
+        return refuse_command(transaction_over(), sink);
+    }
+    KVSTORE_TRY(const bool is_repeat, answer_repeat(control, sink));
+    if (is_repeat) {
+        return {};
+    }
+    if (control.request.is_set()) {
+        ledger_.requests.forget_some(writer_.now_ms(), kForgottenInPassing);
+        if (Status fresh = ledger_.requests.check_new(control.request, time()); !fresh.ok()) {
+            return refuse_command(fresh, sink);
+        }
+    }
+    KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
+    if (!hold) {
+        return {};
+    }
+    decision_ = std::make_unique<Decision>(control);
+    if (mark) {
+        mark->parts.push_back(
+            {.shard = control.deciding, .before = state_.revision, .changes = true});
+        writer_.mark_changes(txn::encode_mark(*mark));
+        decision_->mark = std::move(mark);
+        unfinished_ = nullptr;
+    }
+    return run_operations(*hold, sink);
+}
+
+void Applier::write_decision(const CommandResult& result, ApplySink* sink) {
+    const std::unique_ptr<Decision> decision = std::move(decision_);
+    decision->outcome.on_command(result);
+    const bool is_whole = decision->outcome.is_whole();
+    const ByteView outcome = is_whole ? ByteView(decision->outcome.bytes()) : ByteView();
+    if (decision->request.is_set()) {
+        ledger_.requests.add(
+            decision->request,
+            time(),
+            {.fingerprint = decision->fingerprint, .note = decision->note, .outcome = outcome});
+    }
+    if (!decision->mark) {
+        return;
+    }
+    txn::Mark& mark = *decision->mark;
+    mark.parts.back().changes = result.changed;
+    const Bytes encoded = txn::encode_mark(mark);
+    const bool has_others = mark.parts.size() > 1;
+    ledger_.verdicts.add(
+        decision->id,
+        {.kind = has_others ? Verdict::Kind::kUnsettled : Verdict::Kind::kCommitted,
+         .at_ms = writer_.now_ms(),
+         .revision = result.revision,
+         .mark = encoded,
+         .outcome = Bytes(outcome)});
+    if (sink != nullptr) {
+        sink->on_operation(decision->operation_count, {.previous = std::nullopt, .text = encoded});
+    }
+}
+
+// ---- transactions ----
+
+Status Applier::prepare(const Control& control, ApplySink* sink) {
+    const bool is_late =
+        ledger_.verdicts.is_over(control.id) && !planted_bug(PlantedBug::kTxnLatePrepareLocks);
+    if (is_late || ledger_.parts.find(control.id) != nullptr) {
+        return refuse_command(transaction_over(), sink);
+    }
+    if (ledger_.parts.is_full()) {
+        return refuse_command({Code::kLocked, "too many transactions are under way; try again"},
+                              sink);
+    }
+    if (!std::ranges::all_of(command_.operations, can_be_kept) ||
+        !std::ranges::all_of(command_.else_operations, can_be_kept)) {
+        return refuse_command(
+            {Code::kInvalidArgument, "a transaction over several shards cannot delete a range"},
+            sink);
+    }
+    KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
+    if (!hold) {
+        return {};
+    }
+    KeptRecords kept;
+    unfinished_ = nullptr;
+    writer_.hide_rows();
+    writer_.keep_in(&kept);
+    const Status ran =
+        apply_operations(*hold ? command_.operations : command_.else_operations, sink);
+    writer_.keep_in(nullptr);
+    KVSTORE_TRY_OK(ran);
+    if (kept.is_too_large()) {
+        return refuse_command({Code::kTooLarge,
+                               "a transaction over several shards writes at most " +
+                                   std::to_string(Parts::kKeptBytesMax) + " bytes in each"},
+                              sink);
+    }
+    std::vector<txn::Claim> claims = claims_of(command_);
+    if (planted_bug(PlantedBug::kTxnLeavesReadsUnlocked) && control.deciding != ShardId()) {
+        std::erase_if(claims, [](const txn::Claim& claim) { return !claim.is_write; });
+    }
+    const PartHead head{.deciding = control.deciding,
+                        .tries = control.tries,
+                        .due_ms = writer_.now_ms() + control.patience_ms};
+    ledger_.parts.add(control.id, head, claims, kept.writes());
+    writer_.publish_locks();
+    end_command(*hold, sink);
+    return {};
+}
+
+Status Applier::take_in(const PreparedPart& part) {
+    for (const KeptWrite& write : part.writes) {
+        KVSTORE_TRY_OK(writer_.look_up(write.key, found_));
+        if (const std::optional<Record> record = decode_record(write.stored)) {
+            writer_.put(write.key, found_, *record, write.cause);
+        } else if (found_.exists) {
+            writer_.erase(write.key, found_, Change::Kind::kDelete, write.cause);
+        }
+        if (planted_bug(PlantedBug::kTxnSettlesHalf)) {
+            break;
+        }
+    }
+    return {};
+}
+
+Status Applier::settle(const Control& control, ApplySink* sink) {
+    const PreparedPart* const part = ledger_.parts.find(control.id);
+    const bool was_prepared = part != nullptr;
+    if (was_prepared) {
+        writer_.hide_rows();
+        if (control.step == Step::kSettle) {
+            writer_.mark_changes(Bytes(control.mark));
+            KVSTORE_TRY_OK(take_in(*part));
+        }
+        ledger_.parts.remove(control.id);
+        writer_.publish_locks();
+    }
+    const Verdict* const earlier = ledger_.verdicts.find(control.id);
+    CommandResult result = result_of_command(was_prepared);
+    if (!ledger_.verdicts.is_over(control.id)) {
+        ledger_.verdicts.add(control.id, {.at_ms = writer_.now_ms(), .revision = state_.revision});
+    } else if (!was_prepared && earlier != nullptr && !earlier->is_committed()) {
+        result.revision = earlier->revision;
+    }
+    end_command(result, sink);
+    return {};
+}
+
+Status Applier::refuse_transaction(const Control& control, ApplySink* sink) {
+    const Verdict* const verdict = ledger_.verdicts.find(control.id);
+    if (verdict != nullptr && verdict->is_committed() &&
+        !planted_bug(PlantedBug::kTxnRefusesCommitted)) {
+        if (sink == nullptr) {
+            return {};
+        }
+        Retelling retelling(*sink, verdict->mark, /*is_repeat=*/false);
+        if (verdict->outcome.empty()) {
+            retelling.on_command({.revision = verdict->revision, .stamp = writer_.stamp()});
+            return {};
+        }
+        return replay_outcome(verdict->outcome, &retelling);
+    }
+    if (verdict == nullptr && ledger_.verdicts.is_below_floor(control.id)) {
+        return refuse_command({Code::kCompacted, "the transaction is forgotten"}, sink);
+    }
+    if (verdict == nullptr) {
+        ledger_.verdicts.add(control.id, {.at_ms = writer_.now_ms(), .revision = state_.revision});
+    }
+    KVSTORE_TRY(const bool is_repeat, answer_repeat(control, sink));
+    return is_repeat ? Status()
+                     : refuse_command({Code::kConflict, "the transaction was refused"}, sink);
+}
+
+}  // namespace kvstore::mvcc::internal

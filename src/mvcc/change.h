@@ -1,0 +1,45 @@
+// One change in the history of a shard.
+#pragma once
+
+#include <cstdint>
+
+#include "base/bytes.h"
+#include "base/id.h"
+
+namespace kvstore::mvcc {
+
+struct Change {
+    enum class Kind : std::uint8_t {
+        kPut = 1,
+        kDelete = 2,
+        kExpire = 3,
+        kClear = 4,
+        // The first of a revision that is part of a transaction over shards. Its record is a
+        // txn::Mark.
+        kMark = 5,
+        // Stands for a whole revision that is too large to be read. Its key is the lowest that
+        // changed, and its record the highest. Never stored.
+        kTooMany = 15,
+    };
+    // The operation behind a put or delete. History files store it in the place of the kind.
+    enum class Cause : std::uint8_t {
+        kNone = 0,
+        kIncrement = 6,
+        kIncrementFloat = 7,
+        kAppend = 8,
+        kSetRange = 9,
+        kSetExpiry = 10,
+        kMovedTo = 11,
+        kCopiedTo = 12,
+        kMovedFrom = 13,  // the only one of a delete
+    };
+
+    Kind kind = Kind::kPut;
+    Cause cause = Cause::kNone;
+    Revision revision;
+    std::uint32_t number = 0;  // within its revision
+    Bytes key;
+    Bytes stored_record;  // decode_record(); for deletes only version and revisions mean anything
+};
+
+}  // namespace kvstore::mvcc

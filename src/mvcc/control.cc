@@ -1,0 +1,55 @@
+// Layout of a control; integers are varints:
+//
+//     step, expects_held
+//     with a step:     id (16 bytes), tries, open_from, deciding, patience_ms, mark, settled
+//     request (16 bytes; zero: none)
+//     with a request:  fingerprint (8 bytes), note
+#include "mvcc/control.h"
+
+#include "base/coding.h"
+
+namespace kvstore::mvcc {
+
+void encode_control(const Control& control, Bytes& to) {
+    put_varint(to, static_cast<std::uint64_t>(control.step));
+    put_varint(to, control.expects_held ? 1 : 0);
+    if (control.step != Step::kNone) {
+        txn::put_id(to, control.id);
+        put_varint(to, control.tries);
+        put_varint(to, control.open_from);
+        put_varint(to, control.deciding.value());
+        put_varint(to, control.patience_ms);
+        put_length_prefixed(to, control.mark);
+        put_length_prefixed(to, control.settled);
+    }
+    put_big_endian64(to, control.request.high);
+    put_big_endian64(to, control.request.low);
+    if (control.request.is_set()) {
+        put_fixed(to, control.fingerprint);
+        put_length_prefixed(to, control.note);
+    }
+}
+
+bool decode_control(Decoder& from, Control& control) {
+    const std::uint64_t step = from.varint();
+    const std::uint64_t expects_held = from.varint();
+    control = {.step = static_cast<Step>(step), .expects_held = expects_held != 0};
+    if (control.step != Step::kNone) {
+        control.id = txn::take_id(from);
+        control.tries = static_cast<std::uint32_t>(from.varint());
+        control.open_from = from.varint();
+        control.deciding = ShardId(from.varint());
+        control.patience_ms = static_cast<std::uint32_t>(from.varint());
+        control.mark = from.length_prefixed();
+        control.settled = from.length_prefixed();
+    }
+    control.request.high = from.big_endian64();
+    control.request.low = from.big_endian64();
+    if (control.request.is_set()) {
+        control.fingerprint = from.fixed<std::uint64_t>();
+        control.note = from.length_prefixed();
+    }
+    return from.ok() && step <= static_cast<std::uint64_t>(Step::kForget) && expects_held <= 1;
+}
+
+}  // namespace kvstore::mvcc

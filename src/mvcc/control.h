@@ -1,0 +1,58 @@
+// What a command carries beside its operations, from level 2 on: its step in a transaction over
+// shards, and the id of its request. docs/internals/transactions.md has the protocol.
+#pragma once
+
+#include <cstdint>
+
+#include "base/bytes.h"
+#include "base/coding.h"
+#include "base/id.h"
+#include "txn/id.h"
+#include "txn/request_id.h"
+
+namespace kvstore::mvcc {
+
+// A shard that cannot take a prepare or commit now refuses it with kLocked. One whose conditions are
+// not as expected answers without operations.
+enum class Step : std::uint8_t {
+    kNone = 0,
+    // Locks, runs the operations, and keeps the records that they make. The answer has the shard's
+    // revision, and the kept records have the next one.
+    kPrepare = 1,
+    // Runs the operations and decides. Behind their results comes one more, whose text is the
+    // whole mark; of a repeated request it is the note.
+    kCommit = 2,
+    // Both unlock. conditions_held tells whether the part was still prepared. kSettle takes the kept
+    // records in first, and its answer has their revision.
+    kSettle = 3,
+    kAbort = 4,
+    // Answers as kCommit did, or makes sure that it never will: refused with kConflict. With
+    // kCompacted the shard has forgotten, so every part is settled or was never committed.
+    kRefuse = 5,
+    // Forgets the decisions in `settled`, and whatever else is old.
+    kForget = 6,
+};
+
+// Views its bytes.
+struct Control {
+    Step step = Step::kNone;
+    bool expects_held = true;  // of the conditions, and so which list is run
+    std::uint32_t tries = 0;
+    txn::Id id{};
+    std::uint64_t open_from = 0;  // the coordinator has ended all lower numbers
+    // A prepare without one is a hold: it only reads, and its leader ends it after `patience_ms`.
+    ShardId deciding{};
+    std::uint32_t patience_ms = 0;
+    ByteView mark{};     // kCommit: of the other parts. kSettle: of all
+    ByteView settled{};  // ids of this shard's decisions whose parts have all settled
+
+    txn::RequestId request{};
+    std::uint64_t fingerprint = 0;  // tells a repeat from another request under the same id
+    ByteView note{};                // remembered with the request
+};
+
+void encode_control(const Control& control, Bytes& to);
+// Returns: false when it is malformed.
+[[nodiscard]] bool decode_control(Decoder& from, Control& control);
+
+}  // namespace kvstore::mvcc

@@ -1,0 +1,44 @@
+// The writes of a prepare. Its later operations see them, and nothing else does.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "mvcc/ledger/parts.h"
+
+namespace kvstore::mvcc::internal {
+
+// Lifetime  Within its command, whose keys it views.
+class KeptRecords {
+public:
+    // `stored` is a record; empty: the key is deleted.
+    void add(ByteView key, Bytes stored, Change::Cause cause) {
+        bytes_ += key.size() + stored.size();
+        if (!is_too_large()) {
+            const ByteView kept = records_.emplace_back(std::move(stored));
+            writes_.push_back({.key = key, .stored = kept, .cause = cause});
+            newest_.insert_or_assign(key, kept);
+        }
+    }
+    // Nullopt: the key was not written.
+    [[nodiscard]] std::optional<ByteView> find(ByteView key) const {
+        const auto found = newest_.find(key);
+        return found != newest_.end() ? std::optional(found->second) : std::nullopt;
+    }
+    // Writes are missing then.
+    [[nodiscard]] bool is_too_large() const { return bytes_ > Parts::kKeptBytesMax; }
+    [[nodiscard]] const std::vector<KeptWrite>& writes() const { return writes_; }
+
+private:
+    std::deque<Bytes> records_;
+    std::vector<KeptWrite> writes_;
+    std::map<ByteView, ByteView> newest_;
+    std::size_t bytes_ = 0;
+};
+
+}  // namespace kvstore::mvcc::internal

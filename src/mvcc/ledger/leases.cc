@@ -1,0 +1,109 @@
+#include "mvcc/ledger/leases.h"
+
+#include <vector>
+
+#include "base/assert.h"
+#include "base/coding.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+Bytes lease_name(std::uint64_t id, ByteView key = {}) {
+    Bytes name;
+    put_big_endian64(name, id);
+    return name.append(key);
+}
+
+// Once in its lease, and once as a row.
+std::size_t memory_of_tied(ByteView key) {
+    constexpr std::size_t kOverhead = 128;
+    return kOverhead + (2 * key.size());
+}
+
+}  // namespace
+
+const Lease* Leases::find(std::uint64_t id) const {
+    const auto found = leases_.find(id);
+    return found != leases_.end() ? &found->second : nullptr;
+}
+
+const Lease* Leases::find_alive(std::uint64_t id, std::uint64_t now_ms) const {
+    const Lease* const lease = find(id);
+    return lease != nullptr && !lease->is_guest() && !lease->has_ended(now_ms) ? lease : nullptr;
+}
+
+void Leases::set(std::uint64_t id, LeaseTerms terms) {
+    LeaseTerms& stored = leases_[id];
+    schedule_of(stored).erase({stored.due_ms, id});
+    stored = terms;
+    schedule_of(terms).emplace(terms.due_ms, id);
+    Bytes value;
+    put_varint(value, terms.ttl_ms);
+    put_varint(value, terms.due_ms);
+    put_varint(value, terms.is_revoked ? 1 : 0);
+    rows_.put(RowKind::kLease, lease_name(id), value);
+}
+
+void Leases::drop(std::uint64_t id) {
+    const auto node = leases_.extract(id);
+    KVSTORE_ASSERT(!node.empty() && node.mapped().keys.empty());
+    schedule_of(node.mapped()).erase({node.mapped().due_ms, id});
+    rows_.erase(RowKind::kLease, lease_name(id));
+}
+
+void Leases::tie(std::uint64_t id, ByteView key, std::uint64_t now_ms) {
+    if (find(id) == nullptr) {
+        set(id, {.due_ms = now_ms});
+    }
+    leases_[id].keys.emplace(key);
+    key_memory_ += memory_of_tied(key);
+    rows_.put(RowKind::kLeasedKey, lease_name(id, key), {});
+}
+
+void Leases::untie(std::uint64_t id, ByteView key) {
+    const auto found = leases_.find(id);
+    if (found == leases_.end() || found->second.keys.erase(Bytes(key)) == 0) {
+        return;
+    }
+    key_memory_ -= memory_of_tied(key);
+    rows_.erase(RowKind::kLeasedKey, lease_name(id, key));
+    if (found->second.is_guest() && found->second.keys.empty()) {
+        drop(id);
+    }
+}
+
+void Leases::untie_all() {
+    for (auto at = leases_.begin(); at != leases_.end() && key_memory_ > 0;) {
+        const std::uint64_t id = at->first;
+        const std::vector<Bytes> keys(at->second.keys.begin(), at->second.keys.end());
+        ++at;
+        for (const Bytes& key : keys) {
+            untie(id, key);
+        }
+    }
+}
+
+bool Leases::load(ByteView name, ByteView value) {
+    Decoder named(name);
+    const std::uint64_t id = named.big_endian64();
+    Decoder from(value);
+    Lease& lease = leases_[id];
+    lease.ttl_ms = from.varint();
+    lease.due_ms = from.varint();
+    lease.is_revoked = from.varint() != 0;
+    schedule_of(lease).emplace(lease.due_ms, id);
+    return named.at_end() && from.at_end();
+}
+
+bool Leases::load_key(ByteView name) {
+    Decoder named(name);
+    const auto found = leases_.find(named.big_endian64());
+    if (!named.ok() || found == leases_.end()) {
+        return false;
+    }
+    found->second.keys.emplace(named.rest());
+    key_memory_ += memory_of_tied(named.rest());
+    return true;
+}
+
+}  // namespace kvstore::mvcc

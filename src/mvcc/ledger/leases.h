@@ -1,0 +1,83 @@
+// The leases of a shard, and the keys that are tied to them.
+//
+// A lease lives in one shard, its home. In another shard that has keys of it, it is a guest: that
+// shard's leader asks the home when the lease could have run out.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "base/bytes.h"
+#include "mvcc/ledger/rows.h"
+
+namespace kvstore::mvcc {
+
+struct LeaseTerms {
+    std::uint64_t ttl_ms = 0;  // 0: a guest
+    // By the shard's time: when it ends; of a guest, when its home is to be asked.
+    std::uint64_t due_ms = 0;
+    bool is_revoked = false;  // of a guest: its home has ended it, in whatever way
+
+    [[nodiscard]] bool is_guest() const { return ttl_ms == 0; }
+    [[nodiscard]] bool has_ended(std::uint64_t now_ms) const {
+        return is_revoked || (!is_guest() && due_ms <= now_ms);
+    }
+};
+
+struct Lease : LeaseTerms {
+    std::set<Bytes, std::less<>> keys{};
+};
+
+// Invariants  a record has a lease exactly if that lease lists its key
+//             a guest has keys
+class Leases {
+public:
+    static constexpr std::size_t kCountMax = 2'000'000;
+    static constexpr std::size_t kKeyMemoryMax = 1U << 30U;
+
+    // (due_ms, id)
+    using Schedule = std::set<std::pair<std::uint64_t, std::uint64_t>>;
+
+    explicit Leases(LedgerRows& rows) : rows_(rows) {}
+
+    [[nodiscard]] const std::map<std::uint64_t, Lease>& all() const { return leases_; }
+    [[nodiscard]] const Lease* find(std::uint64_t id) const;
+    // Null unless this is its home and it has not ended.
+    [[nodiscard]] const Lease* find_alive(std::uint64_t id, std::uint64_t now_ms) const;
+    [[nodiscard]] bool has_room_for_keys() const { return key_memory_ < kKeyMemoryMax; }
+    // Those that end when they are due. Revoked ones are due at 0.
+    [[nodiscard]] const Schedule& ends() const { return ends_; }
+    // The other guests.
+    [[nodiscard]] const Schedule& questions() const { return questions_; }
+
+    // Makes it where it is missing.
+    void set(std::uint64_t id, LeaseTerms terms);
+    // Requires: it is there, without keys.
+    void drop(std::uint64_t id);
+
+    // A lease that is not known becomes a guest, due at once.
+    void tie(std::uint64_t id, ByteView key, std::uint64_t now_ms);
+    void untie(std::uint64_t id, ByteView key);
+    void untie_all();
+
+    // Both return false for a row that is malformed.
+    bool load(ByteView name, ByteView value);
+    bool load_key(ByteView name);
+
+private:
+    Schedule& schedule_of(const LeaseTerms& terms) {
+        return terms.is_guest() && !terms.is_revoked ? questions_ : ends_;
+    }
+
+    LedgerRows& rows_;
+    std::map<std::uint64_t, Lease> leases_;
+    Schedule ends_;
+    Schedule questions_;
+    std::size_t key_memory_ = 0;
+};
+
+}  // namespace kvstore::mvcc

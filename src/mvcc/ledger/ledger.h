@@ -1,0 +1,49 @@
+// A shard's logged state beside its records: transactions, request ids and leases. All of it is in
+// memory, and written through to rows of the engine in the batch of the command that changes it.
+#pragma once
+
+#include <cstdint>
+
+#include "base/status.h"
+#include "mvcc/ledger/deletions.h"
+#include "mvcc/ledger/leases.h"
+#include "mvcc/ledger/parts.h"
+#include "mvcc/ledger/requests.h"
+#include "mvcc/ledger/rows.h"
+#include "mvcc/ledger/verdicts.h"
+#include "storage/engine.h"
+
+namespace kvstore::mvcc {
+
+// Lifetime  Owned by its shard, which alone changes it.
+// Runs on   The core of its group.
+struct Ledger {
+    // A part or decision that is older has lost its coordinator, most likely.
+    static constexpr std::uint32_t kPatienceMs = 1'000;
+
+    Ledger(storage::Engine& engine, std::uint64_t& digest) : rows(engine, digest) {}
+    Ledger(const Ledger&) = delete;
+    Ledger& operator=(const Ledger&) = delete;
+    ~Ledger() = default;
+
+    // Errors: kCorruption.
+    Status load(storage::Engine& engine);
+
+    // Whether something may become due within a second.
+    [[nodiscard]] bool is_lively() const {
+        return !parts.all().empty() || !verdicts.unsettled().empty() || !leases.all().empty();
+    }
+    // Whether a kForget would find something old.
+    [[nodiscard]] bool has_old(std::uint64_t now_ms) const {
+        return requests.has_old(now_ms) || !verdicts.find_old(now_ms).empty();
+    }
+
+    LedgerRows rows;
+    Parts parts{rows};
+    Verdicts verdicts{rows};
+    Requests requests{rows};
+    Leases leases{rows};
+    Deletions deletions;
+};
+
+}  // namespace kvstore::mvcc

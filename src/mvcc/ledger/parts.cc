@@ -1,0 +1,146 @@
+#include "mvcc/ledger/parts.h"
+
+#include "base/assert.h"
+#include "base/coding.h"
+#include "mvcc/record.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+// A part may be larger than any row can be.
+constexpr std::size_t kPartRowBytes = 1U << 20U;
+
+constexpr unsigned kClaimsWrite = 1;
+constexpr unsigned kClaimsRange = 2;
+
+Bytes part_row_name(txn::Id id, std::size_t offset) {
+    Bytes name;
+    txn::put_id(name, id);
+    put_big_endian64(name, offset);
+    return name;
+}
+
+Bytes encode_part(PartHead head,
+                  std::span<const txn::Claim> claims,
+                  std::span<const KeptWrite> writes) {
+    Bytes bytes;
+    put_varint(bytes, head.deciding.value());
+    put_varint(bytes, head.tries);
+    put_varint(bytes, head.due_ms);
+    put_varint(bytes, claims.size());
+    for (const txn::Claim& claim : claims) {
+        put_varint(bytes,
+                   (claim.is_write ? kClaimsWrite : 0U) | (claim.is_range ? kClaimsRange : 0U));
+        put_length_prefixed(bytes, claim.key);
+        put_length_prefixed(bytes, claim.is_range ? claim.end : ByteView());
+    }
+    put_varint(bytes, writes.size());
+    for (const KeptWrite& write : writes) {
+        put_fixed(bytes, write.cause);
+        put_length_prefixed(bytes, write.key);
+        put_length_prefixed(bytes, write.stored);
+    }
+    return bytes;
+}
+
+bool decode_part(PreparedPart& part) {
+    Decoder from(part.bytes);
+    part.head.deciding = ShardId(from.varint());
+    part.head.tries = static_cast<std::uint32_t>(from.varint());
+    part.head.due_ms = from.varint();
+    for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
+        const std::uint64_t flags = from.varint();
+        txn::Claim& claim = part.claims.emplace_back();
+        claim.is_write = flags == kClaimsWrite;
+        claim.is_range = flags == kClaimsRange;
+        claim.key = from.length_prefixed();
+        claim.end = from.length_prefixed();
+        if (flags > kClaimsRange) {
+            return false;
+        }
+    }
+    for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
+        KeptWrite& write = part.writes.emplace_back();
+        write.cause = from.fixed<Change::Cause>();
+        write.key = from.length_prefixed();
+        write.stored = from.length_prefixed();
+        if (write.cause > Change::Cause::kMovedFrom ||
+            (!write.stored.empty() && !decode_record(write.stored))) {
+            return false;
+        }
+    }
+    return from.at_end();
+}
+
+}  // namespace
+
+const PreparedPart* Parts::find(txn::Id id) const {
+    const auto found = parts_.find(id);
+    return found != parts_.end() ? &found->second : nullptr;
+}
+
+void Parts::add(txn::Id id,
+                PartHead head,
+                std::span<const txn::Claim> claims,
+                std::span<const KeptWrite> writes) {
+    PreparedPart& part = parts_[id];
+    part.bytes = encode_part(head, claims, writes);
+    for (std::size_t at = 0; at < part.bytes.size(); at += kPartRowBytes) {
+        rows_.put(
+            RowKind::kPart, part_row_name(id, at), ByteView(part.bytes).substr(at, kPartRowBytes));
+    }
+    const bool is_readable = take_in(id, part);
+    KVSTORE_ASSERT(is_readable);
+}
+
+bool Parts::take_in(txn::Id id, PreparedPart& part) {
+    if (!decode_part(part)) {
+        return false;
+    }
+    if (filter_ == nullptr) {
+        filter_ = std::make_unique<CountedLockFilter>();
+    }
+    for (const txn::Claim& claim : part.claims) {
+        if (claim.is_write) {
+            filter_->add(claim.key);
+        }
+    }
+    locks_.add(id, part.claims);
+    bytes_ += part.bytes.size();
+    return true;
+}
+
+void Parts::remove(txn::Id id) {
+    const auto node = parts_.extract(id);
+    KVSTORE_ASSERT(!node.empty());
+    const PreparedPart& part = node.mapped();
+    for (std::size_t at = 0; at < part.bytes.size(); at += kPartRowBytes) {
+        rows_.erase(RowKind::kPart, part_row_name(id, at));
+    }
+    for (const txn::Claim& claim : part.claims) {
+        if (claim.is_write) {
+            filter_->remove(claim.key);
+        }
+    }
+    locks_.remove(id);
+    bytes_ -= part.bytes.size();
+}
+
+bool Parts::load(ByteView name, ByteView value) {
+    Decoder from(name);
+    Bytes& bytes = parts_[txn::take_id(from)].bytes;
+    const bool follows = from.big_endian64() == bytes.size();
+    bytes.append(value);
+    return follows && from.at_end();
+}
+
+bool Parts::end_loading() {
+    for (auto& [id, part] : parts_) {
+        if (!take_in(id, part)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+}  // namespace kvstore::mvcc

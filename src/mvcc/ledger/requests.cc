@@ -1,0 +1,113 @@
+#include "mvcc/ledger/requests.h"
+
+#include <algorithm>
+#include <string>
+
+#include "base/coding.h"
+#include "base/planted_bug.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+// The memory of a request beside its row's value.
+constexpr std::size_t kRequestOverhead = 128;
+// Lack of room forgets nothing younger, or the horizon would shut out the ids of the present.
+constexpr std::uint64_t kRequestKeptMsMin = 2'000;
+
+Bytes request_name(txn::RequestId id) {
+    Bytes name;
+    put_big_endian64(name, id.high);
+    put_big_endian64(name, id.low);
+    return name;
+}
+
+std::optional<Remembered> decode_request(ByteView value, std::uint64_t& since_ms) {
+    Decoder from(value);
+    Remembered remembered;
+    since_ms = from.varint();
+    remembered.fingerprint = from.fixed<std::uint64_t>();
+    remembered.note = from.length_prefixed();
+    remembered.outcome = from.rest();
+    return from.ok() ? std::optional(remembered) : std::nullopt;
+}
+
+}  // namespace
+
+std::optional<Remembered> Requests::find(txn::RequestId id) const {
+    const auto row = rows_.find(RowKind::kRequest, request_name(id));
+    std::uint64_t since_ms = 0;
+    return row ? decode_request(*row, since_ms) : std::nullopt;
+}
+
+Status Requests::check_new(txn::RequestId id, CommandTime time) const {
+    const auto told_time = [time] {
+        return "; the server's time is " + std::to_string(time.wall_ms) + " ms since 1970";
+    };
+    if (id.time_ms() != 0 && id.time_ms() <= horizon_ms_ &&
+        !planted_bug(PlantedBug::kRequestForgetsAndRepeats)) {
+        return {Code::kOutOfRange,
+                "the request id is too old: this attempt did nothing, and whether an earlier one "
+                "did is not known any more" +
+                    told_time()};
+    }
+    if (id.time_ms() > time.wall_ms + kAheadMsMax) {
+        return {Code::kOutOfRange, "the request id is more than a day ahead" + told_time()};
+    }
+    if (bytes_ > kBytesMax) {
+        return {Code::kOverloaded, "the shard has no room for more request ids; try again"};
+    }
+    return {};
+}
+
+void Requests::add(txn::RequestId id, CommandTime time, const Remembered& remembered) {
+    const std::uint64_t ahead_ms = id.time_ms() - std::min(id.time_ms(), time.wall_ms);
+    Bytes value;
+    put_varint(value, time.now_ms + ahead_ms);
+    put_fixed(value, remembered.fingerprint);
+    put_length_prefixed(value, remembered.note);
+    value.append(remembered.outcome);
+    rows_.put(RowKind::kRequest, request_name(id), value);
+    by_age_.emplace(time.now_ms + ahead_ms, id);
+    bytes_ += kRequestOverhead + value.size();
+}
+
+void Requests::forget_some(std::uint64_t now_ms, std::size_t count_max) {
+    const std::uint64_t horizon_before = horizon_ms_;
+    for (std::size_t count = 0; !empty(); ++count) {
+        const auto [since_ms, id] = *by_age_.begin();
+        const bool lacks_room = bytes_ > kBytesMax && since_ms + kRequestKeptMsMin <= now_ms;
+        if (!lacks_room && (count >= count_max || !has_old(now_ms))) {
+            break;
+        }
+        const Bytes name = request_name(id);
+        bytes_ -= kRequestOverhead + rows_.find(RowKind::kRequest, name).value_or("").size();
+        rows_.erase(RowKind::kRequest, name);
+        by_age_.erase(by_age_.begin());
+        horizon_ms_ = std::max(horizon_ms_, id.time_ms());
+    }
+    if (horizon_ms_ != horizon_before) {
+        Bytes value;
+        put_varint(value, horizon_ms_);
+        rows_.put(RowKind::kHorizon, {}, value);
+    }
+}
+
+bool Requests::load_horizon(ByteView value) {
+    Decoder from(value);
+    horizon_ms_ = from.varint();
+    return from.at_end();
+}
+
+bool Requests::load(ByteView name, ByteView value) {
+    Decoder named(name);
+    txn::RequestId id;
+    id.high = named.big_endian64();
+    id.low = named.big_endian64();
+    std::uint64_t since_ms = 0;
+    const bool is_readable = decode_request(value, since_ms).has_value();
+    by_age_.emplace(since_ms, id);
+    bytes_ += kRequestOverhead + value.size();
+    return named.at_end() && is_readable;
+}
+
+}  // namespace kvstore::mvcc

@@ -1,0 +1,74 @@
+// The outcomes of requests that have an id.
+//
+// The horizon is the newest time in an id that was forgotten. Ids up to it are refused, so a request
+// whose id tells its time is never done twice.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "base/status.h"
+#include "mvcc/ledger/rows.h"
+#include "txn/request_id.h"
+
+namespace kvstore::mvcc {
+
+// Views its row.
+struct Remembered {
+    std::uint64_t fingerprint = 0;
+    ByteView note;
+    ByteView outcome;  // outcome_codec.h; empty: too large
+};
+
+// The time of a command, by the shard's count and as a date.
+struct CommandTime {
+    std::uint64_t now_ms = 0;
+    std::uint64_t wall_ms = 0;
+};
+
+class Requests {
+public:
+    static constexpr std::uint64_t kKeptMs = 300'000;
+    static constexpr std::size_t kBytesMax = 64U << 20U;
+    // Enough for a batch of 10,000 writes.
+    static constexpr std::size_t kOutcomeBytesMax = 128U << 10U;
+    static constexpr std::uint64_t kAheadMsMax = 24 * 3'600'000;
+
+    explicit Requests(LedgerRows& rows) : rows_(rows) {}
+
+    [[nodiscard]] bool empty() const { return by_age_.empty(); }
+    [[nodiscard]] bool has_old(std::uint64_t now_ms) const {
+        return !empty() && by_age_.begin()->first + kKeptMs <= now_ms;
+    }
+    // The views last until the next call on the engine.
+    [[nodiscard]] std::optional<Remembered> find(txn::RequestId id) const;
+
+    // For a request that was not found. Errors: kOutOfRange: too old or too new. kOverloaded.
+    [[nodiscard]] Status check_new(txn::RequestId id, CommandTime time) const;
+    void add(txn::RequestId id, CommandTime time, const Remembered& remembered);
+    // Forgets up to `count_max` that are old, and those for which there is no room.
+    void forget_some(std::uint64_t now_ms, std::size_t count_max);
+
+    // Both return false for a row that is malformed.
+    bool load_horizon(ByteView value);
+    bool load(ByteView name, ByteView value);
+
+private:
+    LedgerRows& rows_;
+    // By the shard's time of its command, or when its id's time comes, if that is later.
+    std::set<std::pair<std::uint64_t, txn::RequestId>> by_age_;
+    std::uint64_t horizon_ms_ = 0;
+    std::size_t bytes_ = 0;
+};
+
+// The answer to a repeat, where the first outcome was not kept.
+[[nodiscard]] inline Status done_without_outcome_status() {
+    return {Code::kAlreadyExists,
+            Effect::kUnknown,
+            "the request was done, and its outcome was too large to be kept"};
+}
+
+}  // namespace kvstore::mvcc

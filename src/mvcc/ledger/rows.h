@@ -1,0 +1,42 @@
+// The ledger's rows in the engine. docs/internals/transactions.md has their bytes.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "base/bytes.h"
+#include "storage/engine.h"
+
+namespace kvstore::mvcc {
+
+// The byte behind storage::kLedgerPrefix. Rows are loaded in this order.
+enum class RowKind : char {
+    kFloor = 'f',
+    kHorizon = 'h',
+    kLease = 'l',
+    kLeasedKey = 'm',
+    kPart = 'p',
+    kRequest = 'r',
+    kVerdict = 'v',
+};
+
+// Keeps the sum of the rows' hashes in `digest`.
+class LedgerRows {
+public:
+    LedgerRows(storage::Engine& engine, std::uint64_t& digest) : engine_(engine), digest_(digest) {}
+
+    // Requires: `value` is not bytes of the engine.
+    void put(RowKind kind, ByteView name, ByteView value);
+    void erase(RowKind kind, ByteView name);
+    // The view lasts until the next call on the engine.
+    [[nodiscard]] std::optional<ByteView> find(RowKind kind, ByteView name) const;
+    // Counts a row that was stored before.
+    void count(ByteView key, ByteView value);
+
+private:
+    storage::Engine& engine_;
+    std::uint64_t& digest_;
+    mutable Bytes key_;  // of the last find()
+};
+
+}  // namespace kvstore::mvcc

@@ -1,0 +1,73 @@
+// The transactions that are over in a shard: those that it decided, and parts that have ended.
+//
+// A verdict stays until all parts of its transaction have settled and its coordinator's floor has
+// passed it. A shard takes no prepare or commit from below the floor, so none that comes late finds
+// its transaction unknown.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "base/id.h"
+#include "mvcc/ledger/rows.h"
+#include "txn/id.h"
+
+namespace kvstore::mvcc {
+
+struct Verdict {
+    enum class Kind : std::uint8_t {
+        kEnded = 0,      // refused here, or a part that was settled or aborted
+        kUnsettled = 1,  // committed here, and other parts may be prepared yet
+        kCommitted = 2,
+    };
+
+    Kind kind = Kind::kEnded;
+    std::uint64_t at_ms = 0;
+    Revision revision{};  // of its changes here
+    Bytes mark{};
+    Bytes outcome{};  // outcome_codec.h; empty: too large
+
+    [[nodiscard]] bool is_committed() const { return kind != Kind::kEnded; }
+};
+
+class Verdicts {
+public:
+    // After so long the floor of a silent coordinator rises by itself.
+    static constexpr std::uint64_t kKeptMs = 300'000;
+
+    explicit Verdicts(LedgerRows& rows) : rows_(rows) {}
+
+    [[nodiscard]] const Verdict* find(txn::Id id) const;
+    [[nodiscard]] bool is_below_floor(txn::Id id) const;
+    [[nodiscard]] bool is_over(txn::Id id) const {
+        return find(id) != nullptr || is_below_floor(id);
+    }
+    [[nodiscard]] const std::set<txn::Id>& unsettled() const { return unsettled_; }
+    // For each coordinator with old verdicts, the floor that forgets them.
+    [[nodiscard]] std::vector<txn::Id> find_old(std::uint64_t now_ms) const;
+
+    // Requires: not is_over(id).
+    void add(txn::Id id, Verdict verdict);
+    void note_settled(txn::Id id);
+    void raise_floor(txn::Id floor);
+
+    // Both return false for a row that is malformed.
+    bool load_floor(ByteView name, ByteView value);
+    bool load(ByteView name, ByteView value);
+
+private:
+    using Map = std::map<txn::Id, Verdict>;
+
+    void store(txn::Id id, const Verdict& verdict);
+    Map::iterator forget(Map::iterator at);
+
+    LedgerRows& rows_;
+    std::map<std::uint64_t, std::uint64_t> floors_;  // by coordinator
+    Map verdicts_;
+    std::set<txn::Id> unsettled_;
+};
+
+}  // namespace kvstore::mvcc

@@ -1,0 +1,117 @@
+// A leader's commands that wait for locks before they are proposed.
+//
+// Only the leader proposes, so it knows every lock: those that are applied, and those of prepares
+// under way. A command that would be refused for one waits here, behind earlier ones for the same
+// keys and of the same lane. A transaction waits only for one of a lower rank, and only briefly.
+// The shard checks again when it applies, so nothing here decides about safety.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "base/status.h"
+#include "env/timer.h"
+#include "mvcc/ledger/ledger.h"
+#include "replication/group.h"
+#include "replication/node_count.h"
+#include "txn/lock_table.h"
+
+namespace kvstore::replication {
+
+// The group, as the queue sees it.
+class LockQueueOwner {
+public:
+    // As Group::propose(), past the queue.
+    virtual Status propose_now(const mvcc::Command& command, Proposal* proposal) = 0;
+    [[nodiscard]] virtual const mvcc::Parts& parts() const = 0;
+
+protected:
+    ~LockQueueOwner() = default;
+};
+
+// Lifetime  Owned by its group. Ends after refuse_all(), and after all that it proposed was told.
+// Runs on   The core of its group.
+class LockQueue {
+public:
+    static constexpr std::size_t kCountMax = 10'000;
+    static constexpr Duration kTransactionPatience = std::chrono::milliseconds(50);
+    static constexpr Duration kPatience = std::chrono::seconds(5);
+
+    // `bytes` counts what is under way in all groups of the core.
+    LockQueue(env::Clock& clock, LockQueueOwner& owner, NodeCount& bytes)
+        : clock_(clock), owner_(owner), bytes_(bytes), timer_(clock) {}
+
+    // While this holds and the shard has no locks, a command without a control may pass it by.
+    [[nodiscard]] bool is_idle() const {
+        return waiting_.empty() && preparing_ranks_.empty() && unknown_until_ == Index();
+    }
+
+    // As Group::propose(). Errors: also kLocked, here or through `proposal`.
+    Status propose(const mvcc::Command& command, Proposal* proposal);
+
+    // An earlier leader's prepares stand in the log up to `index`. Everything waits for them.
+    void expect_locks_until(Index index) { unknown_until_ = index; }
+    void on_applied(Index index) {
+        if (has_news_ || unknown_until_ != Index()) [[unlikely]] {
+            note_applied(index);
+        }
+    }
+    // Requires: `why` has no effect.
+    void refuse_all(const Status& why);
+
+private:
+    class Tracked;
+    enum class Turn : std::uint8_t { kGo, kWait, kGiveUp };
+
+    // Never moves, since its command and claims view its bytes.
+    struct Waiting {
+        Bytes bytes;
+        mvcc::Command command;
+        std::vector<txn::Claim> claims;
+        Proposal* proposal = nullptr;
+        std::uint16_t lane = 0;
+        MonotonicTime until;
+    };
+    // The commands that a command must not overtake.
+    struct Ahead {
+        void add(std::uint64_t number, const Waiting& waiting);
+        void remove(std::uint64_t number, const Waiting& waiting);
+
+        txn::LockTable claims;
+        std::map<std::uint16_t, std::size_t> lanes;
+    };
+    using Line = std::map<std::uint64_t, Waiting>;
+
+    [[nodiscard]] Turn judge(const mvcc::Command& command,
+                             const std::vector<txn::Claim>& claims,
+                             std::uint16_t lane,
+                             const Ahead& ahead) const;
+    [[nodiscard]] std::vector<txn::Rank> find_holders(const std::vector<txn::Claim>& claims) const;
+    Status send(const mvcc::Command& command,
+                const std::vector<txn::Claim>& claims,
+                Proposal* proposal);
+    Status hold_back(const mvcc::Command& command, Proposal* proposal);
+    Line::node_type take(Line::iterator at);
+    void note_applied(Index index);
+    void look();
+    void look_later();
+
+    env::Clock& clock_;
+    LockQueueOwner& owner_;
+    NodeCount& bytes_;
+    Line waiting_;
+    Ahead all_waiting_;
+    std::uint64_t last_number_ = 0;
+    txn::LockTable preparing_;
+    std::map<txn::Id, txn::Rank> preparing_ranks_;
+    std::multiset<txn::Id> ending_;  // whatever is proposed now comes behind their unlocking
+    Index unknown_until_;
+    bool has_news_ = false;
+    bool is_looking_ = false;
+    env::Timer timer_;
+};
+
+}  // namespace kvstore::replication
