@@ -40,14 +40,15 @@ class Grpc:
     def method(self, name: str) -> Any:
         """Returns: the method as grpcio calls it, and the class of its requests."""
         messages, pool = load()
-        services = ("kvstore.v1.KvService", "kvstore.v1.TransactionService", "grpc.health.v1.Health",
-                    "grpc.reflection.v1.ServerReflection")  # fmt: skip
-        (found,) = (m for s in services for m in pool.FindServiceByName(s).methods if m.name == name)
+        services = ("kvstore.v1.KvService", "kvstore.v1.TransactionService", "kvstore.v1.WatchService",
+                    "kvstore.v1.LeaseService", "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection")  # fmt: skip
+        # Health has a Watch too: there `name` is "Health.Watch".
+        found = next(m for s in services for m in pool.FindServiceByName(s).methods if m.full_name.endswith(f".{name}"))
         proto = descriptor_pb2.MethodDescriptorProto()
         found.CopyToProto(proto)
         shape = "_".join("stream" if side else "unary" for side in (proto.client_streaming, proto.server_streaming))
         asked, told = getattr(messages, found.input_type.name), getattr(messages, found.output_type.name)
-        path = f"/{found.containing_service.full_name}/{name}"
+        path = f"/{found.containing_service.full_name}/{found.name}"
         return getattr(self.channel, shape)(path, asked.SerializeToString, told.FromString), asked
 
     def __getattr__(self, name: str) -> Any:

@@ -187,7 +187,7 @@ class OneNode(GrpcTestCase):
         self.assertEqual(name_of(self.client.Check(service="kvstore.v1.KvService"), "status"), "SERVING")
         with self.fails(Code.NOT_FOUND, "NOT_FOUND"):
             self.client.Check(service="other")
-        health = self.client.Watch()
+        health = getattr(self.client, "Health.Watch")()
         requests: queue.Queue[Any] = queue.Queue()
         self.addCleanup(requests.put, None)
         batch = self.client.Batch(iter(requests.get, None))

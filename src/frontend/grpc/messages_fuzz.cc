@@ -4,7 +4,9 @@
 
 #include <grpc/reflection/v1/reflection.pb.h>
 #include <kvstore/v1/kv.pb.h>
+#include <kvstore/v1/lease.pb.h>
 #include <kvstore/v1/transaction.pb.h>
+#include <kvstore/v1/watch.pb.h>
 
 #include "base/assert.h"
 #include "frontend/grpc/internal/messages.h"
@@ -29,6 +31,9 @@ Request parsed(ByteView bytes) {
 void play(ByteView bytes) {
     parsed<::grpc::reflection::v1::ServerReflectionRequest>(bytes);
     parsed<v1::ExecuteRequest>(bytes);
+    parsed<v1::InteractRequest>(bytes);
+    parsed<v1::WatchRequest>(bytes);
+    parsed<v1::KeepLeaseRequest>(bytes);
     const auto scan = parsed<v1::ScanRequest>(bytes);
     KVSTORE_ASSERT(bounds_of(scan.range()).from >= scan.range().prefix());
     const auto batch = parsed<v1::BatchRequest>(bytes);

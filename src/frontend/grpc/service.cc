@@ -25,7 +25,7 @@ struct Method {
 
 constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
 
-constexpr std::array<Method, 11> kMethods{{
+constexpr std::array<Method, 19> kMethods{{
     {kGetPath, get},
     {"/kvstore.v1.KvService/Put", put},
     {"/kvstore.v1.KvService/Delete", erase},
@@ -33,6 +33,14 @@ constexpr std::array<Method, 11> kMethods{{
     {"/kvstore.v1.KvService/Scan", scan, Method::Timed::kNo},
     {"/kvstore.v1.KvService/Batch", batch, Method::Timed::kNo},
     {"/kvstore.v1.TransactionService/Execute", execute},
+    {"/kvstore.v1.TransactionService/Interact", interact, Method::Timed::kNo},
+    {"/kvstore.v1.TransactionService/Snapshot", snapshot},
+    {"/kvstore.v1.WatchService/Watch", watch, Method::Timed::kNo},
+    {"/kvstore.v1.LeaseService/GrantLease", grant_lease},
+    {"/kvstore.v1.LeaseService/KeepLease", keep_lease, Method::Timed::kNo},
+    {"/kvstore.v1.LeaseService/RevokeLease", revoke_lease},
+    {"/kvstore.v1.LeaseService/GetLease", get_lease},
+    {"/kvstore.v1.LeaseService/ListLeases", list_leases, Method::Timed::kNo},
     {"/grpc.health.v1.Health/Check", check_health},
     {"/grpc.health.v1.Health/Watch", watch_health, Method::Timed::kNo},
     {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", reflect, Method::Timed::kNo},

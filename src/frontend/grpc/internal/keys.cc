@@ -16,10 +16,11 @@ async::Task<Status> answer_get(Shared* shared, http::Exchange* exchange) {
     v1::GetRequest request;
     KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
     env::ReadLoan loan(exchange->head().account);
-    KVSTORE_CO_TRY(const Target target,
-                   co_await target_of(&shared->kv, &request.call(), exchange, &loan));
+    KVSTORE_CO_TRY(Target target, co_await target_of(&shared->kv, &request.call(), exchange, &loan));
+    kv::Position position;
+    KVSTORE_CO_TRY_OK(read_at(request.position(), request.revision(), &position, target));
     std::optional<kv::OwnedRecord> found;
-    if (const Revision as_of(request.revision()); as_of != Revision()) {
+    if (const Revision as_of(request.revision()); as_of != Revision() || target.context.at != nullptr) {
         KVSTORE_CO_TRY(
             found, co_await shared->kv.get(target.context, target.keyspace, request.key(), as_of));
     } else {
@@ -54,6 +55,7 @@ async::Task<Result<kv::OperationOutcome>> change_key(Shared* shared,
                    co_await shared->kv.execute(target.context, target.keyspace, &command));
     reply->set_revision(outcome.revision.value());
     reply->set_session(target.session());
+    reply->set_repeated_request(outcome.is_repeat);
     co_return std::move(outcome.operations.front());
 }
 
@@ -131,8 +133,10 @@ async::Task<Status> answer_execute(Shared* shared, http::Exchange* exchange) {
     for (std::size_t i = 0; i < done.size(); ++i) {
         v1::Outcome& told = *reply.add_outcomes();
         told.set_index(static_cast<std::uint32_t>(i));
-        put_outcome(done[i], std::move(outcome.operations[i]), outcome.revision, room, told);
+        const Revision revision = outcome.operations[i].revision;
+        put_outcome(done[i], std::move(outcome.operations[i]), revision, room, told);
     }
+    reply.set_repeated_request(outcome.is_repeat);
     reply.set_conditions_held(outcome.conditions_held);
     reply.set_revision(outcome.revision.value());
     reply.set_session(target.session());
@@ -145,7 +149,7 @@ async::Task<Status> answer_execute(Shared* shared, http::Exchange* exchange) {
 
 bool try_get(Shared& shared, const http::Request& head, ByteView message, Bytes& reply) {
     v1::GetRequest request;
-    if (!parse_request(message, request).ok() || request.revision() != 0) {
+    if (!parse_request(message, request).ok() || request.revision() != 0 || !request.position().empty()) {
         return false;
     }
     Result<kv::CallContext> context = context_of(request.call());
@@ -177,7 +181,7 @@ Ending put(Shared* shared, http::Exchange* exchange) {
     v1::PutRequest request;
     Status taken = co_await read_only_request(exchange, &request);
     mvcc::Operation operation{.kind = mvcc::OperationKind::kPut, .argument = request.value()};
-    taken = taken.ok() ? set_lifetime(request.ttl_ms(), operation) : taken;
+    taken = taken.ok() ? set_lifetime(request.ttl_ms(), request.lease(), operation) : taken;
     if (!taken.ok()) {
         co_return end_of(taken);
     }

@@ -43,12 +43,10 @@ Status check_fields(ByteView bytes, const Descriptor& type, std::size_t& count) 
                     "this server does not know field " + std::to_string(tag >> 3U) + " of " +
                         type.full_name() + "; leave it out, or upgrade the server"};
         }
-        if (++count > kFieldsMax) {
-            return {Code::kTooLarge,
-                    "a request has at most " + std::to_string(kFieldsMax) +
-                        " fields; divide it into several"};
-        }
-        const WireFormatLite::WireType wire = WireFormat::WireTypeForField(field);
+        // A list of numbers may come packed or one by one.
+        const bool is_single = field->is_packed() && (tag & 7U) == WireFormatLite::WIRETYPE_VARINT;
+        const WireFormatLite::WireType wire =
+            is_single ? WireFormatLite::WIRETYPE_VARINT : WireFormat::WireTypeForField(field);
         ByteView content;
         if (wire == WireFormatLite::WIRETYPE_VARINT) {
             from.varint();
@@ -58,6 +56,13 @@ Status check_fields(ByteView bytes, const Descriptor& type, std::size_t& count) 
         }
         if (!from.ok() || (tag & 7U) != static_cast<unsigned>(wire)) {
             return malformed(type);
+        }
+        const auto ends_number = [](char byte) { return static_cast<unsigned char>(byte) < 0x80; };
+        count += 1 + static_cast<std::size_t>(field->is_packed() ? std::ranges::count_if(content, ends_number) : 0);
+        if (count > kFieldsMax) {
+            return {Code::kTooLarge,
+                    "a request has at most " + std::to_string(kFieldsMax) +
+                        " fields; divide it into several"};
         }
         if (field->type() == FieldDescriptor::TYPE_STRING && !is_utf8(content)) {
             return {Code::kInvalidArgument, field->full_name() + " must be UTF-8"};
@@ -160,7 +165,10 @@ void put_error(const Status& why, v1::Error& error) {
     // It may quote what a client sent.
     error.set_message(clean_text(why.message().substr(0, kErrorTextBytesMax)));
     error.set_effect(why.effect() == Effect::kNone ? v1::EFFECT_NONE : v1::EFFECT_UNKNOWN);
-    const bool may_pass =
+    if (why.code() == Code::kAlreadyExists && why.effect() == Effect::kUnknown) {
+        error.set_effect(v1::EFFECT_DONE);  // see kv::CallContext::request
+    }
+    const bool may_pass = error.reason() == v1::REASON_LOCKED ||
         error.reason() == v1::REASON_UNAVAILABLE || error.reason() == v1::REASON_OVERLOADED;
     error.set_retry_after_ms(may_pass && why.effect() == Effect::kNone ? kRetryPauseMs : 0);
 }

@@ -38,6 +38,20 @@ Ending scan(Shared* shared, http::Exchange* exchange);
 // ---- batch.cc ----
 Ending batch(Shared* shared, http::Exchange* exchange);
 
+// ---- interact.cc ----
+Ending interact(Shared* shared, http::Exchange* exchange);
+Ending snapshot(Shared* shared, http::Exchange* exchange);
+
+// ---- watch.cc ----
+Ending watch(Shared* shared, http::Exchange* exchange);
+
+// ---- leases.cc ----
+Ending grant_lease(Shared* shared, http::Exchange* exchange);
+Ending keep_lease(Shared* shared, http::Exchange* exchange);
+Ending revoke_lease(Shared* shared, http::Exchange* exchange);
+Ending get_lease(Shared* shared, http::Exchange* exchange);
+Ending list_leases(Shared* shared, http::Exchange* exchange);
+
 // ---- standard.cc ----
 Ending check_health(Shared* shared, http::Exchange* exchange);
 Ending watch_health(Shared* shared, http::Exchange* exchange);

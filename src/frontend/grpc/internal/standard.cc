@@ -10,7 +10,9 @@
 #include <grpc/reflection/v1/reflection.pb.h>
 #include <grpc/reflection/v1alpha/reflection.pb.h>
 #include <kvstore/v1/kv.pb.h>
+#include <kvstore/v1/lease.pb.h>
 #include <kvstore/v1/transaction.pb.h>
+#include <kvstore/v1/watch.pb.h>
 
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
@@ -34,7 +36,7 @@ std::vector<std::string> service_names() {
                                    ServerReflectionRequest::descriptor(),
                                    HealthCheckRequest::descriptor(),
                                    v1::GetRequest::descriptor(),
-                                   v1::ExecuteRequest::descriptor()}) {
+                                   v1::ExecuteRequest::descriptor(), v1::WatchRequest::descriptor(), v1::Lease::descriptor()}) {
         names.push_back(type->file()->service(0)->full_name());
     }
     return names;

@@ -36,6 +36,7 @@ Status failure_of(Code code) {
         case Code::kConflict: return {code, "the condition does not hold; nothing was changed"};
         case Code::kInvalidArgument:
             return {Code::kWrongType, "the value is no whole number of 64 bits"};
+        case Code::kNoLease: return mvcc::no_lease_status();
         case Code::kOutOfRange: return {code, "the sum would not fit 64 bits"};
         case Code::kTooLarge: return {code, "the value would exceed limits.value_bytes_max"};
         default: return {code, std::string(code_name(code))};
@@ -56,6 +57,9 @@ Result<kv::CallContext> context_of(const v1::Call& call) {
     if (call.sessions_size() > kSessionsMax) {
         return invalid("a call has at most " + std::to_string(kSessionsMax) +
                        " sessions; the token of a reply stands for all that its request had");
+    }
+    if (!call.request_id().empty()) {
+        KVSTORE_TRY(context.request, txn::RequestId::parse(call.request_id()));
     }
     context.session = std::make_shared<kv::SessionToken>();
     for (const std::string& text : call.sessions()) {
@@ -120,7 +124,26 @@ Result<mvcc::Condition> condition_of(const v1::Test& test) {
     return invalid("a test needs one of present, revision, value and version_count");
 }
 
-Status set_lifetime(std::uint64_t ttl_ms, mvcc::Operation& put) {
+Status read_at(const std::string& text, std::uint64_t revision, kv::Position* kept, Target& target) {
+    if (text.empty()) {
+        return {};
+    }
+    if (revision != 0) {
+        return invalid("give a position or a revision, not both");
+    }
+    KVSTORE_TRY(*kept, kv::Position::parse(text));
+    target.context.at = kept;
+    return {};
+}
+
+Status set_lifetime(std::uint64_t ttl_ms, std::uint64_t lease, mvcc::Operation& put) {
+    if (lease != 0 && ttl_ms != 0) {
+        return invalid("give a key a lease or a time to live, not both");
+    }
+    if (lease != 0 && !mvcc::is_lease(lease)) {
+        return mvcc::no_lease_status();
+    }
+    put.lease = lease;
     if (ttl_ms > kLifetimeMsMax) {
         return invalid("ttl_ms is at most a thousand years; with 0 the key does not expire");
     }
@@ -143,7 +166,7 @@ Result<mvcc::Operation> operation_of(const v1::Operation& operation) {
         case v1::Operation::kPut:
             made.kind = mvcc::OperationKind::kPut;
             made.argument = operation.put().value();
-            KVSTORE_TRY_OK(set_lifetime(operation.put().ttl_ms(), made));
+            KVSTORE_TRY_OK(set_lifetime(operation.put().ttl_ms(), operation.put().lease(), made));
             return made;
         case v1::Operation::kRemove: made.kind = mvcc::OperationKind::kDelete; return made;
         case v1::Operation::kIncrement:
@@ -186,6 +209,7 @@ void put_record(ByteView key, Bytes value, const mvcc::Record& record, v1::Recor
     to.set_create_revision(record.create_revision.value());
     to.set_version_count(record.version_count);
     to.set_expires_at_ms(record.expires_at_ms);
+    to.set_lease(mvcc::is_lease(record.lease) ? record.lease : 0);
 }
 
 Status no_room_status() {

@@ -12,6 +12,7 @@
 #include "frontend/grpc/internal/messages.h"
 #include "http/call.h"
 #include "kv/kv.h"
+#include "kv/position.h"
 
 namespace kvstore::grpc {
 
@@ -47,8 +48,13 @@ async::Task<Result<std::optional<kv::OwnedRecord>>> read_key(kv::Kv* kv,
 
 // These view their messages. Errors: kInvalidArgument.
 Result<mvcc::Condition> condition_of(const v1::Test& test);
-Status set_lifetime(std::uint64_t ttl_ms, mvcc::Operation& put);
+// Errors: also kNoLease.
+Status set_lifetime(std::uint64_t ttl_ms, std::uint64_t lease, mvcc::Operation& put);
 Result<mvcc::Operation> operation_of(const v1::Operation& operation);
+
+// Lets the target read the snapshot that `text` names, if any, which `*kept` then holds.
+// Errors: kInvalidArgument.
+Status read_at(const std::string& text, std::uint64_t revision, kv::Position* kept, Target& target);
 
 // Errors: kTooLarge.
 Status check_operation_count(std::size_t count, const kv::Limits& limits);

@@ -1,0 +1,130 @@
+// LeaseService.
+#include "kv/leases.h"
+
+#include <utility>
+#include <vector>
+
+#include <kvstore/v1/lease.pb.h>
+
+#include "frontend/grpc/internal/messages.h"
+#include "frontend/grpc/internal/methods.h"
+#include "frontend/grpc/internal/translate.h"
+
+namespace kvstore::grpc {
+namespace {
+
+void put_lease(const kv::LeaseFacts& facts, v1::Lease& to) {
+    to.set_lease(facts.lease);
+    to.set_ttl_ms(facts.ttl_ms);
+    to.set_left_ms(facts.left_ms);
+}
+
+template <typename Request>
+async::Task<Result<Target>> begin_call(Shared* shared, http::Exchange* exchange, Request* request) {
+    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, request));
+    co_return co_await target_of(&shared->kv, &request->call(), exchange, nullptr);
+}
+
+async::Task<Status> answer_grant(Shared* shared, http::Exchange* exchange) {
+    v1::GrantLeaseRequest request;
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    KVSTORE_CO_TRY(const kv::LeaseId lease,
+                   co_await kv::grant_lease(&shared->kv, target.context, target.keyspace, request.ttl_ms()));
+    v1::GrantLeaseResponse reply;
+    reply.set_lease(lease);
+    exchange->write(reply.SerializeAsString());
+    co_return Status();
+}
+
+async::Task<Status> answer_keep(Shared* shared, http::Exchange* exchange) {
+    for (const std::size_t none = 0;;) {
+        KVSTORE_CO_TRY_OK(co_await exchange->wait_for_room());
+        v1::KeepLeaseRequest request;
+        KVSTORE_CO_TRY(const std::size_t bytes, co_await read_request(exchange, &request, &none));
+        if (bytes == 0) {
+            co_return Status();
+        }
+        KVSTORE_CO_TRY(const Target target, co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
+        const std::vector<kv::LeaseId> leases(request.leases().begin(), request.leases().end());
+        KVSTORE_CO_TRY(const std::vector<std::uint64_t> ttls,
+                       co_await kv::keep_leases(&shared->kv, target.context, target.keyspace, leases));
+        v1::KeepLeaseResponse reply;
+        for (std::size_t i = 0; i < leases.size(); ++i) {
+            (ttls[i] != 0 ? reply.mutable_kept() : reply.mutable_gone())->Add(leases[i]);
+        }
+        exchange->hold(0);
+        exchange->write(reply.SerializeAsString());
+    }
+}
+
+async::Task<Status> answer_revoke(Shared* shared, http::Exchange* exchange) {
+    v1::RevokeLeaseRequest request;
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    KVSTORE_CO_TRY_OK(co_await kv::revoke_lease(&shared->kv, target.context, target.keyspace, request.lease()));
+    v1::RevokeLeaseResponse reply;
+    reply.set_session(target.session());
+    exchange->write(reply.SerializeAsString());
+    co_return Status();
+}
+
+async::Task<Status> answer_get_lease(Shared* shared, http::Exchange* exchange) {
+    v1::GetLeaseRequest request;
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    KVSTORE_CO_TRY(const kv::LeaseFacts facts,
+                   co_await kv::look_at_lease(&shared->kv, target.context, target.keyspace, request.lease()));
+    v1::GetLeaseResponse reply;
+    put_lease(facts, *reply.mutable_lease());
+    if (request.keys()) {
+        KVSTORE_CO_TRY(std::vector<Bytes> keys,
+                       co_await kv::list_leased_keys(
+                           &shared->kv, target.context, target.keyspace, facts.lease, request.keys_from()));
+        for (Bytes& key : keys) {
+            reply.add_keys(std::move(key));
+        }
+    }
+    co_return write_if_room(*exchange, reply);
+}
+
+async::Task<Status> answer_list_leases(Shared* shared, http::Exchange* exchange) {
+    v1::ListLeasesRequest request;
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    for (kv::LeaseId after = 0;;) {
+        KVSTORE_CO_TRY(const std::vector<kv::LeaseFacts> page,
+                       co_await kv::list_leases(&shared->kv, target.context, target.keyspace, after));
+        if (page.empty()) {
+            co_return Status();
+        }
+        v1::ListLeasesResponse reply;
+        for (const kv::LeaseFacts& facts : page) {
+            put_lease(facts, *reply.add_leases());
+        }
+        after = page.back().lease;
+        exchange->write(reply.SerializeAsString());
+        co_await async::next_turn(shared->kv.env().scheduler);
+        KVSTORE_CO_TRY_OK(co_await exchange->wait_for_room());
+    }
+}
+
+}  // namespace
+
+Ending grant_lease(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_grant(shared, exchange));
+}
+
+Ending keep_lease(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_keep(shared, exchange));
+}
+
+Ending revoke_lease(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_revoke(shared, exchange));
+}
+
+Ending get_lease(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_get_lease(shared, exchange));
+}
+
+Ending list_leases(Shared* shared, http::Exchange* exchange) {
+    co_return end_of(co_await answer_list_leases(shared, exchange));
+}
+
+}  // namespace kvstore::grpc

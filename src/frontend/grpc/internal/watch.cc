@@ -1,0 +1,369 @@
+// Watch: one coroutine reads the requests of a stream, and one gives its watches their turns.
+#include "kv/watch.h"
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include <kvstore/v1/watch.pb.h>
+
+#include "async/sync.h"
+#include "frontend/grpc/internal/messages.h"
+#include "frontend/grpc/internal/methods.h"
+#include "frontend/grpc/internal/translate.h"
+#include "kv/snapshot.h"
+
+namespace kvstore::grpc {
+namespace {
+
+constexpr std::size_t kWatchesMax = 10'000;
+// Starts and marks under way; no further request is read above it.
+constexpr std::size_t kErrandsMax = 256;
+constexpr std::size_t kOpenMarksMax = 1'000;  // of one watch
+// A turn ends behind the transaction that passes the first. A reply ends at the second.
+constexpr std::size_t kWatchTurnBytes = 32U << 10U;
+constexpr std::size_t kWatchReplyBytes = 1U << 20U;
+constexpr std::size_t kEventOverhead = 48;
+constexpr std::size_t kWatchMemory = 1024;  // for each shard
+constexpr Duration kProgressInterval = std::chrono::seconds(15);
+
+v1::Event::Kind kind_of(mvcc::Change::Kind kind) {
+    switch (kind) {
+        case mvcc::Change::Kind::kPut: return v1::Event::KIND_PUT;
+        case mvcc::Change::Kind::kExpire: return v1::Event::KIND_EXPIRE;
+        case mvcc::Change::Kind::kClear: return v1::Event::KIND_CLEAR;
+        default: return v1::Event::KIND_DELETE;
+    }
+}
+
+std::size_t size_of(const kv::WatchEvent& event) {
+    return kEventOverhead + event.key.size() + event.record.value.size();
+}
+
+std::size_t size_of(const kv::WatchBatch& batch) {
+    std::size_t bytes = 0;
+    for (const kv::WatchEvent& event : batch.events) {
+        bytes += size_of(event);
+    }
+    return bytes;
+}
+
+Result<kv::WatchRequest> request_of(const v1::WatchRequest::Start& start) {
+    const mvcc::ScanRequest bounds = bounds_of(start.range());
+    kv::WatchRequest request{.from = bounds.from, .to = bounds.to};
+    if (start.keys_case() == v1::WatchRequest::Start::kKey) {
+        request = {.from = start.key(), .to = start.key() + '\0'};
+    }
+    if (start.after_case() == v1::WatchRequest::Start::kPosition) {
+        KVSTORE_TRY(request.position, kv::Position::parse(start.position()));
+    } else if (start.after_case() == v1::WatchRequest::Start::kRevision) {
+        request.after = Revision(start.revision());
+    }
+    return request;
+}
+
+// Lifetime  In the frame of its call.
+class WatchStream {
+public:
+    WatchStream(Shared& shared, http::Exchange& exchange)
+        : kv_(shared.kv), exchange_(exchange), has_ended_errand_(kv_.env().scheduler), running_(kv_.env().scheduler) {}
+
+    async::Task<Status> serve() {
+        running_.spawn(read_requests());
+        const Status served = co_await give_turns();
+        co_await running_.close();
+        watches_.clear();
+        co_return served;
+    }
+
+private:
+    struct Entry : std::enable_shared_from_this<Entry> {
+        std::uint64_t number = 0;
+        kv::KeyspaceHandle keyspace;
+        Bytes from;
+        Bytes to;
+        std::unique_ptr<kv::Watch> watch;  // null: it is being opened
+        std::vector<std::uint64_t> early_marks;
+        std::string told;  // the last position
+        std::size_t open_marks = 0;
+        std::size_t memory_bytes = 0;
+        bool is_queued = false;
+        bool wants_progress = false;
+        bool has_ended = false;
+    };
+    using EntryPtr = std::shared_ptr<Entry>;
+
+    // ---- requests ----
+
+    async::Task<void> read_requests() {
+        read_end_ = co_await take_requests();
+        exchange_.nudge();
+    }
+
+    async::Task<Status> take_requests() {
+        for (;;) {
+            while (errands_ >= kErrandsMax) {
+                has_ended_errand_.reset();
+                co_await has_ended_errand_;
+            }
+            KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
+            v1::WatchRequest request;
+            KVSTORE_CO_TRY(const std::size_t bytes, co_await read_request(&exchange_, &request, &held_bytes_));
+            if (bytes == 0) {
+                co_return Status();
+            }
+            KVSTORE_CO_TRY_OK(take(std::move(request), bytes));
+            exchange_.hold(held_bytes_);
+        }
+    }
+
+    Status take(v1::WatchRequest request, std::size_t bytes) {
+        const auto known = watches_.find(request.watch());
+        if (request.has_start() && known == watches_.end()) {
+            const EntryPtr entry = watches_[request.watch()] = std::make_shared<Entry>();
+            entry->number = request.watch();
+            charge(*entry, 2 * bytes);
+            start_errand(entry, open(entry, std::move(*request.mutable_start())));
+            return {};
+        }
+        if (request.has_start() || (!request.has_cancel() && request.mark() == 0)) {
+            return {Code::kInvalidArgument,
+                    "a request starts a watch under a number that is free, cancels one, or asks for "
+                    "a mark other than 0"};
+        }
+        // It may have ended while the request was on its way.
+        const EntryPtr entry = known != watches_.end() ? known->second : nullptr;
+        if (entry != nullptr && request.has_cancel()) {
+            end(*entry, {});
+        } else if (entry != nullptr && ++entry->open_marks > kOpenMarksMax) {
+            end(*entry, {Code::kOverloaded, "too many marks were asked for and not read"});
+        } else if (entry != nullptr && entry->watch == nullptr) {
+            entry->early_marks.push_back(request.mark());
+        } else if (entry != nullptr) {
+            start_errand(entry, find_goal(entry, request.mark()));
+        }
+        return {};
+    }
+
+    void charge(Entry& entry, std::size_t bytes) {
+        entry.memory_bytes += bytes;
+        held_bytes_ += bytes;
+    }
+
+    void start_errand(EntryPtr entry, async::Task<Status> errand) {
+        running_.spawn(run_errand(std::move(entry), std::move(errand)));
+    }
+    async::Task<void> run_errand(EntryPtr entry, async::Task<Status> errand) {
+        ++errands_;
+        const Status done = co_await std::move(errand);
+        if (!done.ok()) {
+            end(*entry, done);
+        }
+        --errands_;
+        has_ended_errand_.set();
+    }
+
+    async::Task<Status> open(EntryPtr entry, v1::WatchRequest::Start start) {
+        if (watches_.size() > kWatchesMax) {
+            co_return Status(Code::kTooLarge, "a stream has at most 10,000 watches; open another");
+        }
+        KVSTORE_CO_TRY(kv::WatchRequest request, request_of(start));
+        KVSTORE_CO_TRY(const Target target, co_await target_of(&kv_, &start.call(), &exchange_, nullptr));
+        entry->keyspace = target.keyspace;
+        entry->from = request.from;
+        entry->to = request.to;
+        Callback<void()> on_ready = [this, raw = entry.get()] { enqueue(*raw); };
+        KVSTORE_CO_TRY(entry->watch,
+                       co_await kv::Watch::open(&kv_, target.context, target.keyspace, std::move(request), std::move(on_ready)));
+        if (entry->has_ended) {
+            co_return Status();
+        }
+        const std::size_t bytes = kWatchMemory * entry->watch->position().places.size();
+        KVSTORE_CO_TRY_OK(exchange_.head().make_room(bytes));
+        charge(*entry, bytes);
+        exchange_.hold(held_bytes_);
+        v1::WatchResponse reply;
+        reply.set_started(true);
+        send_with_position(*entry, entry->watch->position(), reply);
+        enqueue(*entry);
+        for (const std::uint64_t mark : std::exchange(entry->early_marks, {})) {
+            start_errand(entry, find_goal(entry, mark));
+        }
+        co_return Status();
+    }
+
+    async::Task<Status> find_goal(EntryPtr entry, std::uint64_t mark) {
+        KVSTORE_CO_TRY(kv::Position goal,
+                       co_await kv::take_snapshot(&kv_, kv::CallContext(), entry->keyspace, entry->from, entry->to));
+        entry->watch->add_mark(std::move(goal), mark);
+        enqueue(*entry);
+        co_return Status();
+    }
+
+    // Requires: the caller shares the entry.
+    void end(Entry& entry, const Status& why) {
+        if (std::exchange(entry.has_ended, true)) {
+            return;
+        }
+        v1::WatchResponse reply;
+        reply.set_watch(entry.number);
+        reply.set_ended(true);
+        if (!why.ok()) {
+            put_error(why, *reply.mutable_error());
+        }
+        exchange_.write(reply.SerializeAsString());
+        held_bytes_ -= entry.memory_bytes;
+        exchange_.hold(held_bytes_);
+        watches_.erase(entry.number);
+        exchange_.nudge();
+    }
+
+    // ---- replies ----
+
+    void enqueue(Entry& entry) {
+        if (!std::exchange(entry.is_queued, true)) {
+            ready_.push_back(entry.weak_from_this());
+            if (ready_.size() == 1) {
+                exchange_.nudge();
+            }
+        }
+    }
+
+    async::Task<Status> give_turns() {
+        env::Clock& clock = kv_.env().clock;
+        MonotonicTime progress_at = clock.now() + kProgressInterval;
+        while (!read_end_ || (read_end_->ok() && !watches_.empty())) {
+            if (clock.now() >= progress_at) {
+                ask_for_progress();
+                progress_at = clock.now() + kProgressInterval;
+            }
+            if (ready_.empty()) {
+                KVSTORE_CO_TRY_OK(co_await exchange_.pause(progress_at - clock.now()));
+                continue;
+            }
+            for (std::size_t left = ready_.size(); left > 0; --left) {
+                KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
+                const EntryPtr entry = ready_.front().lock();
+                ready_.pop_front();
+                if (entry != nullptr && !entry->has_ended) {
+                    KVSTORE_CO_TRY_OK(co_await give_turn(entry));
+                }
+            }
+            if (!ready_.empty()) {
+                co_await async::next_turn(kv_.env().scheduler);
+            }
+        }
+        co_return *read_end_;
+    }
+
+    void ask_for_progress() {
+        for (const auto& [number, entry] : watches_) {
+            if (entry->watch != nullptr) {
+                entry->wants_progress = true;
+                enqueue(*entry);
+            }
+        }
+    }
+
+    async::Task<Status> give_turn(EntryPtr entry) {
+        entry->is_queued = false;
+        reply_.Clear();
+        Result<bool> taken = true;
+        for (std::size_t bytes = 0; bytes < kWatchTurnBytes && reply_.mark() == 0;) {
+            const kv::Position before = bytes > 0 ? entry->watch->position() : kv::Position();
+            taken = entry->watch->take(batch_);
+            if (!taken.ok() || !*taken) {
+                break;
+            }
+            // A reply without a position holds a part of one transaction, and nothing else.
+            if (reply_.events_size() > 0 && bytes + size_of(batch_) > kWatchReplyBytes) {
+                send_with_position(*entry, before, reply_);
+                reply_.Clear();
+                bytes = 0;
+            }
+            for (std::size_t next = add_events(0, bytes); next < batch_.events.size(); next = add_events(next, bytes)) {
+                reply_.set_watch(entry->number);
+                exchange_.write(reply_.SerializeAsString());
+                v1::WatchResponse().Swap(&reply_);
+                bytes = 0;
+                KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
+                if (entry->has_ended) {
+                    co_return Status();
+                }
+            }
+            reply_.set_mark(batch_.mark.value_or(0));
+            entry->open_marks -= batch_.mark ? 1U : 0U;
+        }
+        batch_.clear();
+        end_turn(*entry, taken);
+        co_return Status();
+    }
+
+    // Adds the batch's events from `first` on, while they fit. Returns: the first that does not.
+    std::size_t add_events(std::size_t first, std::size_t& bytes) {
+        std::size_t next = first;
+        for (; next < batch_.events.size(); ++next) {
+            const kv::WatchEvent& event = batch_.events[next];
+            const std::size_t size = size_of(event);
+            if (next > first && bytes + size > kWatchReplyBytes) {
+                break;
+            }
+            bytes += size;
+            v1::Event& added = *reply_.add_events();
+            added.set_kind(kind_of(event.kind));
+            put_record(event.key, Bytes(event.record.value), event.record, *added.mutable_record());
+            added.set_end(event.end.data(), event.end.size());
+            added.set_more(next + 1 < batch_.events.size());
+        }
+        return next;
+    }
+
+    void end_turn(Entry& entry, const Result<bool>& taken) {
+        const bool has_moved =
+            std::exchange(entry.wants_progress, false) && entry.watch->position().text() != entry.told;
+        if (reply_.events_size() > 0 || reply_.mark() != 0 || has_moved) {
+            send_with_position(entry, entry.watch->position(), reply_);
+        }
+        if (reply_.GetCachedSize() > static_cast<int>(kWatchTurnBytes / 8)) {
+            v1::WatchResponse().Swap(&reply_);
+            batch_ = {};
+        }
+        if (!taken.ok()) {
+            end(entry, taken.status());
+        } else if (*taken) {
+            enqueue(entry);
+        }
+    }
+
+    void send_with_position(Entry& entry, const kv::Position& position, v1::WatchResponse& reply) {
+        entry.told = position.text();
+        reply.set_watch(entry.number);
+        reply.set_position(entry.told);
+        exchange_.write(reply.SerializeAsString());
+    }
+
+    kv::Kv& kv_;
+    http::Exchange& exchange_;
+    std::map<std::uint64_t, EntryPtr> watches_;
+    std::deque<std::weak_ptr<Entry>> ready_;
+    // Reused from turn to turn.
+    kv::WatchBatch batch_;
+    v1::WatchResponse reply_;
+    std::optional<Status> read_end_;  // why no more requests are read
+    std::size_t held_bytes_ = 0;
+    std::size_t errands_ = 0;
+    async::Event has_ended_errand_;
+    async::Gate running_;
+};
+
+}  // namespace
+
+Ending watch(Shared* shared, http::Exchange* exchange) {
+    WatchStream stream(*shared, *exchange);
+    co_return end_of(co_await stream.serve());
+}
+
+}  // namespace kvstore::grpc

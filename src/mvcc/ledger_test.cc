@@ -1,0 +1,294 @@
+// Transactions over shards, request ids and leases, as one shard applies them.
+#include "mvcc/ledger/ledger.h"
+
+#include <gtest/gtest.h>
+
+#include "mvcc/testing/shard_fixture.h"
+#include "txn/mark.h"
+#include "txn/range_sum.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+using testing::Outcome;
+using enum OperationKind;
+
+class Ledgered : public ::testing::Test, public testing::ShardFixture {
+protected:
+    Ledgered() { run_one({.kind = kRaiseLevel, .delta = 2}); }
+
+    // Everything in memory comes back from the rows.
+    void restart() {
+        const std::uint64_t digest = state().whole_digest();
+        reopen();
+        ASSERT_EQ(state().whole_digest(), digest);
+    }
+    const Ledger& ledger() { return shard().ledger(); }
+};
+
+class LedgerTransactions : public Ledgered {
+protected:
+    static Control control(Step step, std::uint64_t number, std::uint64_t open_from = 0) {
+        return {.step = step, .id = {.coordinator = 1, .number = number}, .open_from = open_from, .deciding = ShardId(9)};
+    }
+    Outcome step(Step step, std::uint64_t number, std::uint64_t open_from = 0) {
+        return run(Command{.control = control(step, number, open_from)});
+    }
+    Outcome prepare(std::uint64_t number, std::vector<Operation> operations, std::vector<KeyCondition> conditions = {}) {
+        return run(Command{.conditions = std::move(conditions),
+                           .operations = std::move(operations),
+                           .control = control(Step::kPrepare, number)});
+    }
+    Outcome commit(std::uint64_t number) {
+        const Bytes mark = txn::encode_mark(
+            {.id = control(Step::kCommit, number).id, .parts = {{.shard = ShardId(3), .before = {}, .is_prepared = true}}});
+        Command command{.operations = {{.kind = kIncrement, .key = "n", .delta = 1}}, .control = control(Step::kCommit, number)};
+        command.control->mark = mark;
+        return run(command);
+    }
+    Code try_put(ByteView key) { return run(Operation{.kind = kPut, .key = key}).refusal.code(); }
+};
+
+TEST_F(LedgerTransactions, APrepareShowsNothingUntilItSettlesAtOneRevision) {
+    put("a", "1");
+    put("gone", "x");
+
+    const Outcome prepared = prepare(1, {{.kind = kIncrement, .key = "a", .delta = 2},
+                                         {.kind = kAppend, .key = "a", .argument = "0"},
+                                         {.kind = kMove, .key = "gone", .argument = "b"},
+                                         {.kind = kGet, .key = "gone"}});
+    restart();
+
+    EXPECT_EQ(prepared.operations[0].result.number, 3);
+    EXPECT_FALSE(prepared.operations[3].has_record);
+    EXPECT_EQ(revision(), Revision(2));
+    Record record;
+    EXPECT_EQ(shard().find("a", 0, &record), storage::Lookup::kMustWait);
+    EXPECT_EQ(value("a"), "1");
+    EXPECT_EQ(step(Step::kSettle, 1).command.revision, Revision(3));
+    EXPECT_EQ(value("a"), "30");
+    EXPECT_EQ(find("a")->version_count, 3U);
+    EXPECT_EQ(value("b"), "x");
+    EXPECT_EQ(value("gone"), std::nullopt);
+    EXPECT_TRUE(verify().ok());
+}
+
+TEST_F(LedgerTransactions, ASecondSettleDoesNothingAndTellsTheRevisionOfTheFirst) {
+    prepare(1, {{.kind = kIncrement, .key = "a", .delta = 1}});
+    step(Step::kSettle, 1);
+    put("b", "");
+
+    const Outcome again = step(Step::kSettle, 1);
+
+    EXPECT_FALSE(again.command.conditions_held);
+    EXPECT_EQ(again.command.revision, Revision(1));
+    EXPECT_EQ(value("a"), "1");
+}
+
+TEST_F(LedgerTransactions, LocksKeepOutWhatConflictsAndNothingElse) {
+    put_until("w", "", now_ms() + 1);
+    prepare(1, {{.kind = kDelete, .key = "w"}},
+            {{.key = "r"}, {.key = "s", .condition = {.kind = ConditionKind::kRange, .value = "t"}}});
+    set_now_ms(now_ms() + 10);
+
+    for (const char* key : {"w", "r", "s1"}) {
+        EXPECT_EQ(try_put(key), Code::kLocked) << key;
+    }
+    EXPECT_EQ(run(Operation{.kind = kDeleteRange}).refusal.code(), Code::kLocked);
+    EXPECT_EQ(run_plain_in_batch(Version(now_ms(), 0), {.kind = kGet, .key = "w"}).refusal.code(), Code::kLocked);
+    EXPECT_EQ(run_one({.kind = kExpire, .key = "w", .condition = {.revision = Revision(1)}}).result.code, Code::kConflict);
+    EXPECT_EQ(try_put("t"), Code::kOk);
+    EXPECT_TRUE(prepare(2, {{.kind = kGet, .key = "r"}}).refusal.ok());
+    step(Step::kAbort, 1);
+    EXPECT_EQ(try_put("w"), Code::kOk);
+}
+
+TEST_F(LedgerTransactions, APrepareThatComesLateLocksNothing) {
+    step(Step::kAbort, 5);
+    restart();
+    EXPECT_EQ(prepare(5, {{.kind = kPut, .key = "a"}}).refusal.code(), Code::kLocked);
+
+    step(Step::kAbort, 7, /*open_from=*/7);
+    restart();
+
+    EXPECT_EQ(ledger().verdicts.find(control(Step::kAbort, 5).id), nullptr);
+    EXPECT_EQ(prepare(5, {{.kind = kPut, .key = "a"}}).refusal.code(), Code::kLocked);
+    EXPECT_TRUE(ledger().parts.locks().empty());
+}
+
+TEST_F(LedgerTransactions, OfCommitAndRefuseTheFirstDecides) {
+    EXPECT_EQ(step(Step::kRefuse, 1).refusal.code(), Code::kConflict);
+    EXPECT_EQ(commit(1).refusal.code(), Code::kLocked);
+    const Outcome committed = commit(2);
+    restart();
+
+    const Outcome told = step(Step::kRefuse, 2);
+
+    ASSERT_EQ(told.operations.size(), 2U);
+    EXPECT_EQ(told.operations[0].result.number, 1);
+    EXPECT_EQ(told.operations[1].text, committed.operations[1].text);
+    EXPECT_EQ(commit(2).refusal.code(), Code::kLocked);
+    EXPECT_EQ(value("n"), "1");
+}
+
+TEST_F(LedgerTransactions, ADecisionOutlivesItsCoordinatorUntilThePartsHaveSettled) {
+    commit(1);
+    step(Step::kAbort, 8, /*open_from=*/8);
+    set_now_ms(now_ms() + (2 * Verdicts::kKeptMs));
+    step(Step::kForget, 0);
+    EXPECT_TRUE(step(Step::kRefuse, 1).refusal.ok());
+
+    Bytes settled;
+    txn::put_id(settled, control(Step::kCommit, 1).id);
+    run(Command{.control = Control{.step = Step::kForget, .settled = settled}});
+
+    EXPECT_EQ(step(Step::kRefuse, 1).refusal.code(), Code::kCompacted);
+    EXPECT_FALSE(ledger().is_lively() || ledger().has_old(now_ms()));
+}
+
+TEST_F(LedgerTransactions, ARangeConditionFailsWhenAKeyAppears) {
+    put("a", "");
+    txn::RangeSum sum;
+    sum.add("a", revision());
+    const Command guarded{.conditions = {{.key = "", .condition = {.kind = ConditionKind::kRange, .revision = Revision(sum.value()), .value = "c"}}}};
+    put("c", "");
+    EXPECT_TRUE(run(guarded).command.conditions_held);
+
+    put("b", "");
+
+    EXPECT_FALSE(run(guarded).command.conditions_held);
+}
+
+TEST_F(LedgerTransactions, APartLargerThanARowComesBackAndOneTooLargeIsRefused) {
+    const Bytes large(15U << 20U, 'x');
+    const Operation write{.kind = kPut, .key = "a", .argument = large};
+
+    EXPECT_EQ(prepare(1, {write, write, write}).refusal.code(), Code::kTooLarge);
+    prepare(2, {write});
+    restart();
+    step(Step::kSettle, 2);
+
+    EXPECT_TRUE(value("a") == large);
+}
+
+class LedgerRequests : public Ledgered {
+protected:
+    Outcome increment(txn::RequestId id, std::uint64_t fingerprint = 0) {
+        return run(Command{.operations = {{.kind = kIncrement, .key = "n", .delta = 1}},
+                           .control = Control{.request = id, .fingerprint = fingerprint}});
+    }
+    static txn::RequestId made_at(std::uint64_t ms) { return {.high = ms << 16U, .low = 1}; }
+    void wait_and_forget(std::uint64_t ms) {
+        set_now_ms(now_ms() + ms);
+        run(Command{.control = Control{.step = Step::kForget}});
+        restart();
+    }
+};
+
+TEST_F(LedgerRequests, ARepeatGetsTheFirstOutcomeAndLaterARefusal) {
+    const txn::RequestId id = made_at(now_ms());
+    increment(id);
+    wait_and_forget(Requests::kKeptMs - 1);
+
+    const Outcome again = increment(id);
+    EXPECT_TRUE(again.command.is_repeat);
+    EXPECT_EQ(again.only().result.number, 1);
+    EXPECT_EQ(increment(id, 2).refusal.code(), Code::kInvalidArgument);
+
+    wait_and_forget(1);
+    EXPECT_EQ(increment(id).refusal.code(), Code::kOutOfRange);
+    EXPECT_EQ(value("n"), "1");
+}
+
+TEST_F(LedgerRequests, AClientWhoseClockIsAheadShutsNobodyOut) {
+    increment(made_at(now_ms() + 3'600'000));
+    for (int round = 0; round < 20; ++round) {
+        wait_and_forget(Requests::kKeptMs);
+        EXPECT_TRUE(increment(made_at(now_ms() - 1'000)).refusal.ok());
+    }
+}
+
+TEST_F(LedgerRequests, AnOutcomeTooLargeToKeepIsNotDoneAgain) {
+    put("a", Bytes(Requests::kOutcomeBytesMax, 'x'));
+    const Command command{.operations = {{.kind = kAppend, .wants_previous = true, .key = "a", .argument = "y"}},
+                          .control = Control{.request = made_at(now_ms())}};
+    run(command);
+
+    EXPECT_EQ(run(command).refusal.code(), Code::kAlreadyExists);
+    EXPECT_EQ(value("a")->size(), Requests::kOutcomeBytesMax + 1);
+}
+
+TEST_F(LedgerRequests, TheOldestGoWhenThereIsNoRoom) {
+    put("a", Bytes(Requests::kOutcomeBytesMax / 2, 'x'));
+    const std::uint64_t began = now_ms();
+    for (std::size_t i = 0; i < 3 * Requests::kBytesMax / Requests::kOutcomeBytesMax; ++i) {
+        set_now_ms(now_ms() + 10);
+        ASSERT_TRUE(run(Command{.operations = {{.kind = kGet, .key = "a"}},
+                                .control = Control{.request = made_at(now_ms())}}).refusal.ok());
+    }
+    EXPECT_EQ(increment(made_at(began + 10)).refusal.code(), Code::kOutOfRange);
+}
+
+class LedgerLeases : public Ledgered {
+protected:
+    static constexpr std::uint64_t kLease = 42;
+
+    LedgerLeases() { ask(kGrantLease, {}, 1'000); }
+    Code ask(OperationKind kind, ByteView key = {}, std::int64_t delta = 0) {
+        const Outcome outcome = run(Operation{.kind = kind, .key = key, .delta = delta, .lease = kLease});
+        return outcome.refusal.ok() ? outcome.only().result.code : outcome.refusal.code();
+    }
+    std::vector<Bytes> tied() {
+        const Lease* const lease = ledger().leases.find(kLease);
+        return {lease->keys.begin(), lease->keys.end()};
+    }
+};
+
+TEST_F(LedgerLeases, NobodyEndsOneBeforeItsTimeAndNobodyKeepsItAfterwards) {
+    ask(kPut, "a");
+    set_now_ms(now_ms() + 999);
+    EXPECT_EQ(ask(kKeepLease), Code::kOk);
+    restart();
+    set_now_ms(now_ms() + 999);
+    EXPECT_EQ(ask(kDeleteLeased, "a"), Code::kConflict);
+
+    set_now_ms(now_ms() + 1);
+
+    EXPECT_EQ(ask(kKeepLease), Code::kNoLease);
+    EXPECT_EQ(ask(kPut, "b"), Code::kNoLease);
+    EXPECT_EQ(ask(kDropLease), Code::kConflict);
+    EXPECT_EQ(ask(kDeleteLeased, "a"), Code::kOk);
+    EXPECT_EQ(ask(kDropLease), Code::kOk);
+    EXPECT_EQ(state().ledger_digest, 0U);
+}
+
+TEST_F(LedgerLeases, ItsKeysFollowWhatBecomesOfTheirRecords) {
+    for (const char* key : {"deleted", "moved", "replaced", "counted", "expiring"}) {
+        ask(kPut, key);
+    }
+
+    erase("deleted");
+    run_one({.kind = kMove, .key = "moved", .argument = "there"});
+    put("replaced", "");
+    run_one({.kind = kAppend, .expiry_mode = ExpiryMode::kKeep, .key = "counted", .argument = "1"});
+    run_one({.kind = kSetExpiry, .expiry_mode = ExpiryMode::kAt, .key = "expiring", .expires_at_ms = now_ms() + 5, .lease = 1});
+    restart();
+    EXPECT_EQ(tied(), (std::vector<Bytes>{"counted", "there"}));
+
+    erase_range("", "");
+    EXPECT_EQ(tied(), std::vector<Bytes>());
+}
+
+TEST_F(LedgerLeases, AGuestComesWithItsFirstKeyAndGoesWithItsLast) {
+    run_one({.kind = kPut, .key = "a", .delta = kLeaseWasChecked, .lease = 44});
+    restart();
+    EXPECT_EQ(ledger().leases.questions().size(), 1U);
+    EXPECT_EQ(run_one({.kind = kLookAtLease, .lease = 44}).result.code, Code::kNoLease);
+
+    erase("a");
+
+    EXPECT_EQ(ledger().leases.find(44), nullptr);
+}
+
+}  // namespace
+}  // namespace kvstore::mvcc
