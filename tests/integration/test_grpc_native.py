@@ -186,7 +186,7 @@ class Watches(Native):
 
     def test_a_flush_is_one_event_and_a_drop_is_the_end(self) -> None:
         watcher = self.watcher(range={"prefix": b"k"})
-        self.execute(put(b"k1"))
+        self.execute(put(b"k1"), put(b"z"))
         self.client.DeleteRange(call=PARTS, all=True)
         (_, (cleared,)) = watcher.so_far()
         self.assertEqual((name_of(cleared, "kind"), cleared.record.key, cleared.end), ("KIND_CLEAR", b"k", b"l"))
