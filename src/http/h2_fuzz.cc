@@ -40,6 +40,7 @@ private:
     void step(H2Client& client, std::uint8_t what, std::uint32_t stream, ByteView bytes) {
         constexpr std::array kPaths{"/now", "/echo", "/sum", "/flood", "/deaf", "/stuck", "/no"};
         constexpr std::array kNames{"x-say", "grpc-timeout", "grpc-encoding", "content-type"};
+        constexpr std::array kPlainPaths{"/", "/feed?", "/flood?"};
         const std::size_t choice = what / 12U;
         const char* const path = kPaths[choice % kPaths.size()];
         switch (what % 12U) {
@@ -51,7 +52,7 @@ private:
             case 2:
                 client.begin({{":method", "PUT"},
                               {":scheme", "http"},
-                              {":path", "/" + Bytes(bytes)},
+                              {":path", kPlainPaths[choice % kPlainPaths.size()] + Bytes(bytes)},
                               {"host", "n1"}});
                 break;
             case 3: client.write(stream, bytes); break;

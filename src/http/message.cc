@@ -93,6 +93,7 @@ std::optional<std::string_view> Request::parameter(std::string_view name) const 
 
 std::string_view reason_phrase(unsigned status) {
     switch (status) {
+        case 101: return "Switching Protocols";
         case 200: return "OK";
         case 201: return "Created";
         case 204: return "No Content";
@@ -112,6 +113,7 @@ std::string_view reason_phrase(unsigned status) {
         case 415: return "Unsupported Media Type";
         case 417: return "Expectation Failed";
         case 422: return "Unprocessable Content";
+        case 426: return "Upgrade Required";
         case 428: return "Precondition Required";
         case 429: return "Too Many Requests";
         case 431: return "Request Header Fields Too Large";

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +14,8 @@
 #include "env/network.h"
 
 namespace kvstore::http {
+
+class Feed;
 
 enum class Method : std::uint8_t { kGet, kHead, kPut, kPost, kDelete, kPatch, kOptions, kOther };
 
@@ -38,6 +41,8 @@ struct Request {
     env::Address peer;
     // The connection's share of the memory, valid until the request is answered. Null: no bound.
     env::ClientAccount* account = nullptr;
+    // The feed of its answer will be sent as the messages of a WebSocket.
+    bool is_websocket = false;
 
     [[nodiscard]] std::optional<std::string_view> header(std::string_view name) const {
         return find_header(headers, name);
@@ -56,6 +61,9 @@ struct Response {
     std::string content_type;  // empty: none is sent
     Headers headers;           // others than Content-Type, Content-Length, Connection
     Bytes body;
+    // Writes the body instead (feed.h). Not in an answer of Service::try_handle(). A connection of
+    // HTTP/1.1 ends with it.
+    std::shared_ptr<Feed> feed{};
 };
 
 [[nodiscard]] std::string_view reason_phrase(unsigned status);

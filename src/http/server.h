@@ -111,8 +111,8 @@ public:
     [[nodiscard]] Streams release(env::MoveOrder order);
     void adopt(Streams streams);
 
-    // Closes idle connections, lets requests under way finish and sends their answers. Requests
-    // that have not come whole by then get 503.
+    // Closes idle connections, lets requests under way finish and sends their answers. Feeds end.
+    // Requests that have not come whole by then get 503.
     // Suspends: until the last handler has ended, and at most stop_timeout longer.
     async::Task<void> stop();
 

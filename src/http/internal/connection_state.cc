@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "http/feed.h"
 
 namespace kvstore::http {
 namespace {
@@ -56,6 +57,9 @@ void Server::ConnectionState::on_closed(const Status& reason) {
         timer_ = env::TimerId();
     }
     connection_ = nullptr;
+    if (feed_ != nullptr) {
+        feed_->on_closed();
+    }
     flow_.reset();
     reader_.reset();
     account_.update();
@@ -87,6 +91,9 @@ bool Server::ConnectionState::try_hand_over() {
 
 void Server::ConnectionState::close_when_idle() {
     keep_alive_ = false;
+    if (feed_ != nullptr) {
+        feed_->on_server_stops();
+    }
     if (!is_answering_ && !reader_ && !is_closing_) {
         is_closing_ = true;
         connection_->close(env::Connection::CloseMode::kAfterFlush);
@@ -122,6 +129,12 @@ void Server::ConnectionState::advance() {
     while (may_take() && take()) {
     }
     is_advancing_ = false;
+    if (feed_ != nullptr && connection_ != nullptr) {
+        feed_->on_input();
+        if (has_input_ended_) {
+            feed_->on_input_end();
+        }
+    }
     settle();
 }
 
@@ -212,7 +225,19 @@ void Server::ConnectionState::finish_request() {
 
 async::Task<void> Server::ConnectionState::answer_later(std::shared_ptr<ConnectionState> self,
                                                         Request request) {
-    const Response response = co_await self->server_.service_.handle(std::move(request));
+    std::optional<internal::Handshake> handshake;
+    request.is_websocket = !self->is_http_10_ && internal::names_websocket(request);
+    if (request.is_websocket) {
+        handshake = internal::shake_hands(request);
+    }
+    Response response = co_await self->server_.service_.handle(std::move(request));
+    if (response.feed != nullptr && handshake) {
+        response = self->upgrade(std::move(response), *std::exchange(handshake, std::nullopt));
+    }
+    if (response.feed != nullptr && self->connection_ != nullptr && !self->is_closing_) {
+        co_await self->send_feed(std::move(response));
+        co_return;
+    }
     self->is_answering_ = false;
     self->answering_bytes_ = 0;
     if (self->connection_ == nullptr || self->is_closing_) {
@@ -223,6 +248,45 @@ async::Task<void> Server::ConnectionState::answer_later(std::shared_ptr<Connecti
 }
 
 // ---- answers ----
+
+// Returns: `response` with status 101, or a refusal.
+Response Server::ConnectionState::upgrade(Response response, const internal::Handshake& handshake) {
+    if (handshake.why.empty()) {
+        response.status = handshake.status;
+        response.content_type.clear();
+    } else {
+        server_.count_refusal();
+        response = server_.service_.refuse(handshake.status, handshake.why);
+    }
+    response.headers.insert(
+        response.headers.end(), handshake.headers.begin(), handshake.headers.end());
+    return response;
+}
+
+// Closes the connection behind the feed. Until then it counts as answering, so it has no timeout.
+async::Task<void> Server::ConnectionState::send_feed(Response response) {
+    using enum internal::FeedForm;
+    const auto form = response.status == 101 ? kWebSocket : (is_http_10_ ? kRaw : kChunked);
+    append_feed_head(connection_->output(), response, form);
+    connection_->flush_later();
+    const std::shared_ptr<Feed> feed = std::exchange(response, {}).feed;
+    answering_bytes_ = 0;
+    if (body_mode_ == internal::BodyMode::kSend) {
+        internal::H1Feed outlet(server_.env_, *connection_, account_, form);
+        feed_ = &outlet;
+        if (server_.is_stopping_) {
+            outlet.on_server_stops();
+        }
+        advance();
+        co_await feed->run(&outlet);
+        outlet.finish();
+        feed_ = nullptr;
+    }
+    is_answering_ = false;
+    if (connection_ != nullptr && !std::exchange(is_closing_, true)) {
+        connection_->close(env::Connection::CloseMode::kAfterFlush);
+    }
+}
 
 // The answer to a write is always sent, since a refusal would say that nothing was done.
 void Server::ConnectionState::send_if_room(const Response& response) {
@@ -368,7 +432,9 @@ bool Server::ConnectionState::admit(std::size_t bytes) {
 env::Holding Server::ConnectionState::measure() {
     const std::size_t arriving =
         reader_ ? kRequestOverhead + reader_->head_size() + reader_->body_size() : 0;
-    return {.bytes = flow_ ? flow_->measure() + arriving : 0, .pinned_bytes = answering_bytes_};
+    const std::size_t fed = feed_ != nullptr ? feed_->held_bytes() : 0;
+    return {.bytes = flow_ ? flow_->measure() + arriving + fed : 0,
+            .pinned_bytes = answering_bytes_};
 }
 
 std::string Server::ConnectionState::describe() const {

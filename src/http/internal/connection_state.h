@@ -13,9 +13,11 @@
 #include "env/client_flow.h"
 #include "env/clock.h"
 #include "env/network.h"
+#include "http/internal/h1_feed.h"
 #include "http/internal/link.h"
 #include "http/internal/request_reader.h"
 #include "http/internal/response_writer.h"
+#include "http/internal/websocket.h"
 #include "http/server.h"
 
 namespace kvstore::http {
@@ -60,6 +62,8 @@ private:
     void note_headers();
     void finish_request();
     static async::Task<void> answer_later(std::shared_ptr<ConnectionState> self, Request request);
+    [[nodiscard]] Response upgrade(Response response, const internal::Handshake& handshake);
+    async::Task<void> send_feed(Response response);
     void send_if_room(const Response& response);
     void send(const Response& response);
     void send_and_close(const Response& response);
@@ -77,7 +81,8 @@ private:
     std::uint64_t number_;         // in server_.connections_
     env::Connection* connection_;  // null once closed
     std::optional<internal::RequestReader> reader_;
-    std::size_t answering_bytes_ = 0;  // of the request under way
+    std::size_t answering_bytes_ = 0;   // of the request under way
+    internal::H1Feed* feed_ = nullptr;  // while its answer goes on
     env::ClientAccount account_;
     std::optional<env::ClientFlow> flow_;  // empty once closed
 

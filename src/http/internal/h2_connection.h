@@ -26,7 +26,7 @@ struct MovedH2 final : env::DetachedConnection {
 
 // In bytes.
 struct StreamSizes {
-    std::size_t input = 0;     // headers, and what has come and was not read
+    std::size_t input = 0;     // headers, what has come and was not read, what a feed holds
     std::size_t output = 0;    // what was written and not sent
     std::size_t admitted = 0;  // of a large message that is arriving
     std::size_t held = 0;      // by the service

@@ -135,7 +135,8 @@ void H2Stream::on_closed() {
 void H2Stream::recount() {
     const auto prefix = large_ == Large::kAdmitted ? parse_prefix(input_.view()) : std::nullopt;
     const StreamSizes now{
-        .input = is_closed_ ? 0 : kStreamOverhead + head_bytes_ + input_.memory_bytes(),
+        .input =
+            is_closed_ ? 0 : kStreamOverhead + head_bytes_ + input_.memory_bytes() + feed_bytes_,
         .output = output_.memory_bytes(),
         .admitted = prefix ? prefix->size : 0,
         .held = held_bytes_ + inflating_bytes_};
@@ -251,6 +252,10 @@ async::Task<void> H2Stream::serve_plain() {
         }
     }
     send_plain(response);
+    if (!is_closed_ && answer_ == Answer::kOpen) {
+        std::shared_ptr<Feed> feed = std::exchange(response, {}).feed;
+        co_await serve_feed(std::move(feed));
+    }
 }
 
 void H2Stream::send_plain(const Response& response) {
@@ -260,7 +265,8 @@ void H2Stream::send_plain(const Response& response) {
     connection_.note_work(response.body.size());
     const std::string status = std::to_string(response.status);
     const std::string length = std::to_string(response.body.size());
-    const bool may_have_body = response.status != 204 && response.status != 304;
+    const bool may_have_body =
+        response.status != 204 && response.status != 304 && response.feed == nullptr;
     std::vector<Field> fields{{":status", status}};
     if (!response.content_type.empty()) {
         fields.emplace_back("content-type", response.content_type);
@@ -272,10 +278,11 @@ void H2Stream::send_plain(const Response& response) {
     if (may_have_body && head_.method != Method::kHead) {
         output_.back() = response.body;
     }
-    answer_ = Answer::kWritten;
+    const bool goes_on = response.feed != nullptr && head_.method != Method::kHead;
+    answer_ = goes_on ? Answer::kOpen : Answer::kWritten;
     recount();
     using enum H2Session::Body;
-    connection_.session().respond(id_, fields, output_.size() > 0 ? kFollows : kNone);
+    connection_.session().respond(id_, fields, goes_on || output_.size() > 0 ? kFollows : kNone);
 }
 
 }  // namespace kvstore::http::internal

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -55,6 +56,10 @@ private:
     async::Task<void> serve_plain();
     void send_plain(const Response& response);
 
+    // ---- h2_stream_feed.cc ----
+    class BodyOutlet;
+    async::Task<void> serve_feed(std::shared_ptr<Feed> feed);
+
     // ---- h2_stream_call.cc ----
     [[nodiscard]] const Request& head() const override { return head_; }
     [[nodiscard]] async::Deadline deadline() const override { return deadline_; }
@@ -99,6 +104,7 @@ private:
 
     StreamSizes sizes_;  // as the connection knows them
     std::size_t held_bytes_ = 0;
+    std::size_t feed_bytes_ = 0;  // held by a feed, which ends with the stream
     std::size_t inflating_bytes_ = 0;
     std::array<async::OneShot<bool>*, 2> waiters_{};  // a reader and a writer
     bool is_nudged_ = false;

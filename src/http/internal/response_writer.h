@@ -19,4 +19,16 @@ enum class Afterwards : std::uint8_t {
 
 void append_response(Bytes& to, const Response& response, BodyMode body, Afterwards afterwards);
 
+// How the body of a feed is sent.
+enum class FeedForm : std::uint8_t {
+    kChunked,
+    kRaw,  // to a client of HTTP/1.0
+    kWebSocket,
+};
+
+// Everything before the body of a feed. The connection ends with that body.
+void append_feed_head(Bytes& to, const Response& response, FeedForm form);
+// An empty chunk ends the body.
+void append_chunk(Bytes& to, ByteView bytes);
+
 }  // namespace kvstore::http::internal

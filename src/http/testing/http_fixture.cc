@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/parse.h"
+#include "http/internal/websocket.h"
 
 namespace kvstore::http::testing {
 namespace {
@@ -81,6 +82,44 @@ void RawClient::read_on() {
 
 // ---- the service ----
 
+class ScriptedService::ScriptedFeed final : public Feed {
+public:
+    ScriptedFeed(ScriptedService& service, Request request)
+        : service_(service), request_(std::move(request)) {}
+
+    async::Task<void> run(FeedOutlet* outlet) override {
+        constexpr Duration kForEver = std::chrono::hours(24);
+        const Bytes message(10'000, 'x');
+        ++service_.feed_count;
+        service_.feeding = outlet;
+        outlet->hold(parse_uint64(request_.parameter("hold").value_or("")).value_or(0));
+        outlet->write("hello");
+        Status going;
+        while (request_.path == "/flood" && going.ok()) {
+            outlet->write(message);
+            service_.fed_bytes += message.size();
+            going = co_await outlet->wait_for_room();
+        }
+        while (request_.path == "/feed" && going.ok()) {
+            going = co_await outlet->pause(kForEver);
+            if (going.ok()) {
+                outlet->write_piece("a");
+                outlet->write_piece("");
+                outlet->write("bc");
+                going = co_await outlet->wait_for_room();
+            }
+        }
+        if (!going.ok()) {
+            outlet->write(going.message());
+        }
+        service_.feeding = nullptr;
+    }
+
+private:
+    ScriptedService& service_;
+    Request request_;
+};
+
 Response ScriptedService::answer(const Request& request) {
     Response response;
     response.content_type = "text/plain";
@@ -104,6 +143,14 @@ bool ScriptedService::try_handle(const Request& request, Response& response) {
 
 async::Task<Response> ScriptedService::handle(Request request) {
     requests.push_back(request);
+    if (request.path == "/feed" || request.path == "/flood" || request.path == "/short") {
+        Response response;
+        response.feed = std::make_shared<ScriptedFeed>(*this, request);
+        if (request.parameter("late")) {
+            co_await env_.clock.sleep(delay);
+        }
+        co_return response;
+    }
     if (!request.path.starts_with("/soon")) {
         co_await env_.clock.sleep(delay);
     }
@@ -161,6 +208,20 @@ std::string HttpFixture::post(std::string_view target, std::string_view body) {
     return "POST " + std::string(target) +
            " HTTP/1.1\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" +
            std::string(body);
+}
+
+std::string masked_frame(unsigned first, std::string_view payload) {
+    constexpr std::string_view kMask = "\x37\xfa\x21\x3d";
+    std::string frame;
+    internal::append_frame(frame, internal::Opcode::kText, internal::Fragment::kLast, payload);
+    frame.resize(frame.size() - payload.size());
+    frame[0] = static_cast<char>(first);
+    frame[1] = static_cast<char>(frame[1] | '\x80');
+    frame += kMask;
+    for (std::size_t i = 0; i < payload.size(); ++i) {
+        frame += static_cast<char>(payload[i] ^ kMask[i % kMask.size()]);
+    }
+    return frame;
 }
 
 unsigned status_of(std::string_view answer) {

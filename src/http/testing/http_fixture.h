@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "env/network.h"
+#include "http/feed.h"
 #include "http/server.h"
 #include "http/testing/h2_client.h"
 #include "sim/world.h"
@@ -64,6 +65,9 @@ private:
 //     /now...    at once
 //     /big?n=    at once, with so many bytes
 //     /soon...   from a coroutine that does not wait
+//     /feed      a feed: "hello", "abc" in pieces at each nudge, and why it ends; with `?late` after `delay`
+//     /flood     a feed of 10,000 bytes a message without an end; it holds `?hold=` bytes
+//     /short     a feed of "hello" alone
 //     others     after `delay`
 class ScriptedService final : public Service {
 public:
@@ -78,8 +82,13 @@ public:
     Duration delay = std::chrono::seconds(1);
     std::vector<Request> requests{};  // in the order in which they came
     int done_count = 0;               // of those that waited
+    FeedOutlet* feeding = nullptr;    // of the feed that runs
+    int feed_count = 0;               // of those that began
+    std::size_t fed_bytes = 0;        // by /flood
 
 private:
+    class ScriptedFeed;
+
     Response answer(const Request& request);
 
     env::Env& env_;
@@ -109,6 +118,9 @@ protected:
     std::unique_ptr<Server> server_;
     std::unique_ptr<env::Listener> listener_;
 };
+
+// A WebSocket frame of a client. `first` is its first byte.
+std::string masked_frame(unsigned first, std::string_view payload);
 
 // "HTTP/1.1 200 OK..." to 200; 0 when it is no answer.
 unsigned status_of(std::string_view answer);

@@ -1,0 +1,32 @@
+// Answers that go on: a response whose body is written for as long as the client listens.
+#pragma once
+
+#include "async/task.h"
+#include "base/bytes.h"
+#include "http/outlet.h"
+
+namespace kvstore::http {
+
+// Sends messages as the bytes of a body, or as text messages of a WebSocket. The memory that hold()
+// tells counts as freed when the connection ends.
+class FeedOutlet : public Outlet {
+public:
+    // Queues a piece of a message. More pieces may follow, and write() gives the last.
+    virtual void write_piece(ByteView piece) = 0;
+
+protected:
+    ~FeedOutlet() = default;
+};
+
+// Lifetime  Owned by its Response. It is never run for HEAD, or when the client has gone before.
+// Runs on   The core of the server.
+class Feed {
+public:
+    virtual ~Feed() = default;
+
+    // Writes the body, which ends when this returns. It must return soon after a wait has failed;
+    // what it writes until then is sent if the client still listens.
+    virtual async::Task<void> run(FeedOutlet* outlet) = 0;
+};
+
+}  // namespace kvstore::http
