@@ -15,7 +15,7 @@ libisal-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
 libgtest-dev libgmock-dev libbenchmark-dev
 redis-server redis-tools python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace
-python3-grpcio python3-protobuf
+python3-grpcio python3-protobuf python3-websockets
 flake8 mypy
 """.split()
 

@@ -65,6 +65,7 @@ class HttpApi(ServerTestCase):
     def test_every_operation_of_the_contract_is_served(self):
         space = {"name": "made", "engine": "lsm", "history": "1h"}
         pair = {"key": "old", "value": "1"}
+        lease = "/v1/leases/" + self.call("POST", "/v1/leases", {"ttl_seconds": 600}, status=201).json()["lease"]
         for method, target, body, status in (
             ("PUT", "/v1/keys/a", {"value": "1"}, 201), ("GET", "/v1/keys/a", None, 200),
             ("DELETE", "/v1/keys/a", None, 200), ("POST", "/v1/keys/n/increment", None, 200),
@@ -72,6 +73,10 @@ class HttpApi(ServerTestCase):
             ("POST", "/v1/batch/put", {"items": [{"key": "b", "value": "2"}]}, 200),
             ("POST", "/v1/batch/get", {"keys": ["b", "absent"]}, 200),
             ("POST", "/v1/batch/delete", {"keys": ["b", {"key": "absent"}]}, 200),
+            ("POST", "/v1/transaction", {"operations": [{"op": "get", "key": "n"}]}, 200),
+            ("POST", "/v1/snapshot", None, 200), ("GET", "/v1/watch/a?position=none", None, 400),
+            ("GET", "/v1/leases", None, 200), ("GET", lease, None, 200),
+            ("POST", lease + "/keep", None, 200), ("DELETE", lease, None, 204),
             ("POST", "/v1/keyspaces", space, 201), ("GET", "/v1/keyspaces", None, 200),
             ("GET", "/v1/keyspaces/made", None, 200),
             ("PATCH", "/v1/keyspaces/made", {"history": "5m"}, 200),

@@ -5,6 +5,8 @@
 #include "base/parse.h"
 #include "base/text_encoding.h"
 #include "frontend/rest/internal/json_cost.h"
+#include "frontend/rest/internal/names.h"
+#include "kv/leases.h"
 
 namespace kvstore::rest {
 namespace {
@@ -113,11 +115,15 @@ std::string_view effect_name(const Status& error) {
     return error.effect() == Effect::kNone ? "none" : "unknown";
 }
 
-http::Response problem(const Status& error) {
+json::object problem_object(const Status& error) {
     const unsigned status = http_status(error.code());
     json::object body = problem_body(status, code_name(error.code()), error.message());
     body["effect"] = effect_name(error);
-    return problem_response(status, std::move(body));
+    return body;
+}
+
+http::Response problem(const Status& error) {
+    return problem_response(http_status(error.code()), problem_object(error));
 }
 
 http::Response problem(unsigned status, std::string_view title, std::string_view detail) {
@@ -166,6 +172,9 @@ void put_record(json::object& to,
     to["version_count"] = record.version_count;
     // 64 bits do not fit the numbers of JavaScript: text.
     to["version"] = std::to_string(record.version.raw());
+    if (mvcc::is_lease(record.lease)) {
+        to["lease"] = kv::lease_text(record.lease);
+    }
     if (record.expires_at_ms != 0) {
         to["expires_at_ms"] = record.expires_at_ms;
         to["ttl_seconds"] =
@@ -224,6 +233,14 @@ Result<json::object> parse_keys_body(const http::Request& request, std::size_t i
         return invalid("'keyspace' has no effect in the body: name it in the URL, as ?keyspace=");
     }
     return body;
+}
+
+Status check_empty_body(const http::Request& request) {
+    if (request.body.empty()) {
+        return {};
+    }
+    KVSTORE_TRY(const json::object body, parse_keys_body(request));
+    return check_only_members(body, {});
 }
 
 Result<std::optional<Bytes>> bytes_member(const json::object& from, std::string_view name) {

@@ -20,7 +20,7 @@ constexpr std::size_t kAnswerBytesMax = 64U << 20U;
 struct BatchItem {
     Bytes key;
     Bytes value;
-    std::optional<std::uint64_t> ttl_seconds;
+    Lifetime lifetime;
     OwnedCondition condition;
 };
 
@@ -28,7 +28,7 @@ Status invalid(std::string message) {
     return {Code::kInvalidArgument, std::move(message)};
 }
 
-Result<BatchItem> read_item(const json::value& value) {
+Result<BatchItem> read_item(const http::Request& request, const json::value& value) {
     if (!value.is_object()) {
         return invalid("must be an object with 'key' and 'value'");
     }
@@ -42,16 +42,17 @@ Result<BatchItem> read_item(const json::value& value) {
     }
     item.key = *std::move(key);
     item.value = *std::move(content);
-    KVSTORE_TRY(item.ttl_seconds, number_member(object, "ttl_seconds", 1, kTtlSecondsMax));
+    KVSTORE_TRY(item.lifetime, lifetime_of(request, object));
     KVSTORE_TRY(item.condition, expected_condition(object));
     return item;
 }
 
 Result<std::vector<BatchItem>> read_items(const http::Request& request, std::size_t count_max) {
-    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "lease"}));
     KVSTORE_TRY(const json::object body, parse_keys_body(request, count_max));
     constexpr std::string_view kInItems = "it belongs to each item";
-    KVSTORE_TRY_OK(check_misplaced(body, {"ttl_seconds", "expected", "expected_base64"}, kInItems));
+    KVSTORE_TRY_OK(
+        check_misplaced(body, {"ttl_seconds", "lease", "expected", "expected_base64"}, kInItems));
     if (request.parameter("ttl_seconds")) {
         return invalid("'?ttl_seconds=' has no effect here: " + std::string(kInItems));
     }
@@ -59,7 +60,7 @@ Result<std::vector<BatchItem>> read_items(const http::Request& request, std::siz
     std::vector<BatchItem> items;
     items.reserve(array->size());
     for (const json::value& value : *array) {
-        auto item = read_item(value);
+        auto item = read_item(request, value);
         if (!item.ok()) {
             return item.status().with_context("items[" + std::to_string(items.size()) + "]");
         }
@@ -70,6 +71,9 @@ Result<std::vector<BatchItem>> read_items(const http::Request& request, std::siz
 
 Result<std::vector<Bytes>> read_keys(const http::Request& request, std::size_t count_max) {
     KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "consistency", "max_staleness"}));
+    if (request.parameter("position")) {
+        return invalid("'?position=' has no effect here: GET /v1/keys reads a snapshot");
+    }
     KVSTORE_TRY(const json::object body, parse_keys_body(request, count_max));
     return keys_member(body, "keys", count_max);
 }
@@ -156,7 +160,8 @@ async::Task<http::Response> RestService::batch_put(http::Request request, kv::Ca
         operation.key = item.key;
         operation.argument = item.value;
         operation.condition = item.condition.view();
-        set_ttl(operation, item.ttl_seconds);
+        item.lifetime.give_to(operation);
+        operation.delta = item.lifetime.lease != 0 ? mvcc::kLeaseFailsAlone : 0;
     }
     const auto outcome = co_await kv_.execute_batch(std::move(context), keyspace, &operations);
     if (!outcome.ok()) {

@@ -17,7 +17,7 @@ namespace json = boost::json;
 struct Increment {
     Bytes key;
     std::int64_t by = 1;
-    std::optional<std::uint64_t> ttl_seconds;
+    Lifetime lifetime;
     OwnedCondition condition;
 };
 
@@ -45,7 +45,10 @@ Result<Increment> read_increment(const http::Request& request) {
     }
     KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));
     KVSTORE_TRY(increment.condition, one_condition(increment.condition, expected));
-    KVSTORE_TRY(increment.ttl_seconds, ttl_of(request, body));
+    KVSTORE_TRY(increment.lifetime, lifetime_of(request, body));
+    if (increment.lifetime.lease != 0) {
+        return Status(Code::kInvalidArgument, "'lease' has no effect here: PUT takes it");
+    }
     KVSTORE_TRY(increment.by, step_of(request, body));
     return increment;
 }
@@ -68,7 +71,7 @@ async::Task<http::Response> RestService::increment_key(http::Request request,
     operation.delta = increment->by;
     operation.condition = increment->condition.view();
     operation.expiry_mode = mvcc::ExpiryMode::kKeep;
-    set_ttl(operation, increment->ttl_seconds);
+    increment->lifetime.give_to(operation);
     mvcc::Command command;
     command.operations.push_back(operation);
     context.conditions_of = increment->condition.shard;

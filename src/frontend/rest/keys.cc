@@ -56,7 +56,7 @@ struct KeyWrite {
     Bytes key;
     Bytes value;
     OwnedCondition condition;
-    std::optional<std::uint64_t> ttl_seconds;
+    Lifetime lifetime;
     bool wants_previous = false;
 };
 
@@ -75,12 +75,12 @@ Result<json::object> parse_put_body(const http::Request& request) {
 Result<KeyWrite> read_put(const http::Request& request) {
     KeyWrite write;
     KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
-    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "prev", "ttl_seconds"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "prev", "ttl_seconds", "lease"}));
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(const OwnedCondition header, header_condition(request));
     if (is_raw(request)) {
         write.value = request.body;
-        KVSTORE_TRY(write.ttl_seconds, ttl_of(request, {}));
+        KVSTORE_TRY(write.lifetime, lifetime_of(request, {}));
         write.condition = header;
         return write;
     }
@@ -91,7 +91,7 @@ Result<KeyWrite> read_put(const http::Request& request) {
         return Status(Code::kInvalidArgument, "the body needs 'value' or 'value_base64'");
     }
     write.value = *std::move(value);
-    KVSTORE_TRY(write.ttl_seconds, ttl_of(request, body));
+    KVSTORE_TRY(write.lifetime, lifetime_of(request, body));
     KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));
     KVSTORE_TRY(write.condition, one_condition(header, expected));
     return write;
@@ -148,6 +148,7 @@ Result<mvcc::ScanRequest> read_scan(const http::Request& request, const kv::Limi
                                      "consistency",
                                      "max_staleness",
                                      "revision",
+                                     "position",
                                      "prefix",
                                      "from",
                                      "to",
@@ -228,9 +229,10 @@ bool RestService::try_get_key(const http::Request& request, http::Response& resp
 async::Task<http::Response> RestService::get_key(http::Request request, kv::CallContext context) {
     auto key = rest_of_path(request, kKeysPrefix);
     const auto revision = number_parameter(request, "revision", 1, ~0ULL);
-    const Status names =
-        check_parameters(request, {"keyspace", "consistency", "max_staleness", "revision"});
-    for (const Status& status : {key.status(), revision.status(), names}) {
+    const Status names = check_parameters(
+        request, {"keyspace", "consistency", "max_staleness", "revision", "position"});
+    const auto position = position_of(request);
+    for (const Status& status : {key.status(), revision.status(), position.status(), names}) {
         if (!status.ok()) {
             co_return problem(status);
         }
@@ -240,6 +242,7 @@ async::Task<http::Response> RestService::get_key(http::Request request, kv::Call
         co_return keyspace_not_found(request);
     }
     const Revision as_of(revision->value_or(0));
+    context.at = position->has_value() ? &**position : nullptr;
     const auto found = co_await kv_.get(std::move(context), keyspace, *key, as_of);
     if (!found.ok()) {
         co_return problem(found.status());
@@ -267,7 +270,7 @@ async::Task<http::Response> RestService::put_key(http::Request request, kv::Call
     operation.argument = write->value;
     operation.condition = write->condition.view();
     operation.wants_previous = write->wants_previous;
-    set_ttl(operation, write->ttl_seconds);
+    write->lifetime.give_to(operation);
     mvcc::Command command;
     command.operations.push_back(operation);
     context.conditions_of = write->condition.shard;
@@ -328,14 +331,16 @@ async::Task<http::Response> RestService::delete_key(http::Request request,
 
 async::Task<http::Response> RestService::list_keys(http::Request request, kv::CallContext context) {
     auto scan = read_scan(request, kv_.limits());
-    if (!scan.ok()) {
-        co_return problem(scan.status());
+    const auto position = position_of(request);
+    if (!scan.ok() || !position.ok()) {
+        co_return problem(scan.ok() ? position.status() : scan.status());
     }
     const kv::KeyspaceHandle keyspace = keyspace_of(request);
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
     const bool keys_only = scan->keys_only;
+    context.at = position->has_value() ? &**position : nullptr;
     const auto page = co_await kv_.scan(std::move(context), keyspace, *std::move(scan));
     if (!page.ok()) {
         co_return problem(page.status());

@@ -33,6 +33,33 @@ Result<Bytes> key_item(const json::value& value) {
     return *std::move(key);
 }
 
+Result<std::optional<std::uint64_t>> ttl_of(const http::Request& request,
+                                            const json::object& body) {
+    KVSTORE_TRY(const auto member, number_member(body, "ttl_seconds", 1, kTtlSecondsMax));
+    KVSTORE_TRY(const auto parameter, number_parameter(request, "ttl_seconds", 1, kTtlSecondsMax));
+    if (member && parameter && *member != *parameter) {
+        return invalid("'ttl_seconds' is another in the query than in the body; give it once");
+    }
+    return member ? member : parameter;
+}
+
+// 0: none.
+Result<kv::LeaseId> lease_of(const http::Request& request, const json::object& body) {
+    std::optional<std::string_view> text = request.parameter("lease");
+    if (const json::value* member = body.if_contains("lease");
+        member != nullptr && !member->is_null()) {
+        if (!member->is_string()) {
+            return invalid("'lease' must be a string, as POST /v1/leases gave it");
+        }
+        const std::string_view named(member->as_string().data(), member->as_string().size());
+        if (text && *text != named) {
+            return invalid("'lease' is another in the query than in the body; give it once");
+        }
+        text = named;
+    }
+    return text ? kv::parse_lease(*text) : Result<kv::LeaseId>(0);
+}
+
 }  // namespace
 
 // The array member `name`, with at most `count_max` items.
@@ -135,21 +162,38 @@ Result<OwnedCondition> one_condition(const OwnedCondition& header, const OwnedCo
     return header;
 }
 
-Result<std::optional<std::uint64_t>> ttl_of(const http::Request& request,
-                                            const json::object& body) {
-    KVSTORE_TRY(const auto member, number_member(body, "ttl_seconds", 1, kTtlSecondsMax));
-    KVSTORE_TRY(const auto parameter, number_parameter(request, "ttl_seconds", 1, kTtlSecondsMax));
-    if (member && parameter && *member != *parameter) {
-        return invalid("'ttl_seconds' is another in the query than in the body; give it once");
-    }
-    return member ? member : parameter;
-}
-
-void set_ttl(mvcc::Operation& operation, const std::optional<std::uint64_t>& ttl_seconds) {
+void Lifetime::give_to(mvcc::Operation& operation) const {
+    operation.lease = lease;
     if (ttl_seconds) {
         operation.expiry_mode = mvcc::ExpiryMode::kAfter;
         operation.expires_at_ms = *ttl_seconds * 1000;
     }
+}
+
+Result<Lifetime> lifetime_of(const http::Request& request, const json::object& body) {
+    Lifetime lifetime;
+    KVSTORE_TRY(lifetime.ttl_seconds, ttl_of(request, body));
+    KVSTORE_TRY(lifetime.lease, lease_of(request, body));
+    if (lifetime.ttl_seconds && lifetime.lease != 0) {
+        return invalid("give 'ttl_seconds' or 'lease', not both: a leased key ends with its lease");
+    }
+    return lifetime;
+}
+
+Result<std::optional<kv::Position>> position_of(const http::Request& request,
+                                                std::string_view rival) {
+    const auto text = request.parameter("position");
+    if (!text) {
+        return std::optional<kv::Position>();
+    }
+    if (request.parameter(rival)) {
+        return invalid("give ?position= or ?" + std::string(rival) + "=, not both");
+    }
+    auto position = kv::Position::parse(*text);
+    if (!position.ok()) {
+        return position.status().with_context("?position=");
+    }
+    return std::optional(*std::move(position));
 }
 
 Status operation_status(const kv::OperationOutcome& outcome) {

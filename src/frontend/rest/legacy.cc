@@ -30,14 +30,14 @@ struct LegacyWrite {
     Bytes key;
     Bytes value;
     OwnedCondition condition;
-    std::optional<std::uint64_t> ttl_seconds;
+    Lifetime lifetime;
 };
 
 enum class Needs : std::uint8_t { kKey, kValue };
 
 // They take the names of the newer paths too.
 Result<LegacyWrite> read_write(const http::Request& request, Needs needs) {
-    KVSTORE_TRY_OK(check_write_parameters(request, {"key", "keyspace", "ttl_seconds"}));
+    KVSTORE_TRY_OK(check_write_parameters(request, {"key", "keyspace", "ttl_seconds", "lease"}));
     json::object body;
     if (needs == Needs::kValue || !request.body.empty()) {
         KVSTORE_TRY(body, parse_keys_body(request));
@@ -52,7 +52,7 @@ Result<LegacyWrite> read_write(const http::Request& request, Needs needs) {
             return Status(Code::kInvalidArgument, "'value' is missing");
         }
         write.value = *std::move(value);
-        KVSTORE_TRY(write.ttl_seconds, ttl_of(request, body));
+        KVSTORE_TRY(write.lifetime, lifetime_of(request, body));
     }
     return write;
 }
@@ -74,7 +74,7 @@ async::Task<http::Response> RestService::legacy_set(http::Request request,
     operation.key = write->key;
     operation.argument = write->value;
     operation.condition = write->condition.view();
-    set_ttl(operation, write->ttl_seconds);
+    write->lifetime.give_to(operation);
     mvcc::Command command;
     command.operations.push_back(operation);
     const auto outcome = co_await kv_.execute(std::move(context), keyspace, &command);

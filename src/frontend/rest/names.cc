@@ -16,7 +16,7 @@ using Names = std::initializer_list<std::string_view>;
 constexpr std::size_t kSpelledSizeMin = 5;
 
 // Usual words, in plain letters, and what they stand for.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 29> kSynonyms{{
+constexpr std::array<std::pair<std::string_view, std::string_view>, 31> kSynonyms{{
     {"ttl", "ttl_seconds"},
     {"ttlms", "ttl_seconds"},
     {"ttlsecs", "ttl_seconds"},
@@ -27,6 +27,8 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 29> kSynonym
     {"expiry", "ttl_seconds"},
     {"expiration", "ttl_seconds"},
     {"lifetime", "ttl_seconds"},
+    {"leaseid", "lease"},
+    {"snapshot", "position"},
     {"expect", "expected"},
     {"expectedvalue", "expected"},
     {"cas", "expected"},
@@ -89,10 +91,31 @@ Status refuse(std::string_view name, std::string_view meant) {
             "'" + std::string(name) + "' is not known; did you mean '" + std::string(meant) + "'?"};
 }
 
+bool is_among(std::string_view name, Names names) {
+    return std::ranges::find(names, name) != names.end();
+}
+
+Status refuse_unknown(std::string_view name, Names known) {
+    constexpr std::size_t kQuotedBytesMax = 100;
+    name = name.substr(0, kQuotedBytesMax);
+    if (name == "keyspace") {
+        return {Code::kInvalidArgument, "'keyspace' belongs in the URL, as ?keyspace="};
+    }
+    if (const std::string_view meant = meant_by(name, known); !meant.empty()) {
+        return refuse(name, meant);
+    }
+    std::string why = "'" + std::string(name) + "' is not known; ";
+    why += known.size() == 0 ? "leave it out" : "known here:";
+    for (const std::string_view each : known) {
+        why += " " + std::string(each);
+    }
+    return {Code::kInvalidArgument, std::move(why)};
+}
+
 }  // namespace
 
 std::string_view meant_by(std::string_view name, Names known) {
-    if (std::ranges::find(known, name) != known.end()) {
+    if (is_among(name, known)) {
         return {};
     }
     const std::string plain = plain_letters(name);
@@ -135,6 +158,29 @@ Status check_write_parameters(const http::Request& request, Names known) {
         }
     }
     return check_parameters(request, known);
+}
+
+Status check_only_members(const json::object& body, Names known) {
+    for (const auto& member : body) {
+        const std::string_view name(member.key().data(), member.key().size());
+        const bool is_coded = is_among(name, {"key_base64", "value_base64", "expected_base64"});
+        if (!is_among(is_coded ? name.substr(0, name.find('_')) : name, known)) {
+            return refuse_unknown(name, known);
+        }
+    }
+    return {};
+}
+
+Status check_only_parameters(const http::Request& request, Names known) {
+    for (const auto& [name, value] : request.query) {
+        if (is_among(name, known) || is_among(name, {"keyspace", "consistency", "max_staleness"})) {
+            continue;
+        }
+        const bool means_keyspace = is_meant(plain_letters(name), "keyspace");
+        return (means_keyspace ? refuse(name, "keyspace") : refuse_unknown(name, known))
+            .with_context("the query");
+    }
+    return {};
 }
 
 Status check_misplaced(const json::object& body, Names names, std::string_view where) {

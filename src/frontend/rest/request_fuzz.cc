@@ -34,7 +34,7 @@ constexpr int kAliveEvery = 64;
 constexpr std::size_t kPiecesMax = 6;
 
 // What the input is put behind; the first is nothing: the input is all that is sent.
-constexpr std::array<std::string_view, 8> kBodies = {
+constexpr std::array<std::string_view, 10> kBodies = {
     "",
     "PUT /v1/keys/k",
     "DELETE /v1/keys/k",
@@ -43,16 +43,24 @@ constexpr std::array<std::string_view, 8> kBodies = {
     "POST /v1/batch/delete",
     "POST /v1/keyspaces",
     "POST /Set",
+    "POST /v1/transaction",
+    "POST /v1/leases",
 };
-constexpr std::array<std::string_view, 6> kTargets = {"GET /v1/keys?",
+constexpr std::array<std::string_view, 8> kTargets = {"GET /v1/keys?",
                                                       "GET /v1/keys/",
                                                       "PUT /v1/keys/",
                                                       "GET /kvstore?",
                                                       "POST /v1/cluster/members/",
-                                                      "DELETE /v1/cluster/members/"};
+                                                      "DELETE /v1/cluster/members/",
+                                                      "GET /v1/watch/",
+                                                      "GET /v1/leases/"};
 
-constexpr std::array<std::string_view, 5> kHeaders = {
-    "Host: ", "Origin: ", "If-Match: ", "If-None-Match: ", "Content-Encoding: "};
+constexpr std::array<std::string_view, 6> kHeaders = {"Host: ",
+                                                      "Origin: ",
+                                                      "If-Match: ",
+                                                      "If-None-Match: ",
+                                                      "Content-Encoding: ",
+                                                      "Idempotency-Key: "};
 
 struct Received {
     kvstore::env::Connection* connection = nullptr;
@@ -87,6 +95,7 @@ public:
         host_ = *std::move(host);
         kvstore::kv::Kv::Options kv_options;
         kv_options.defaults.engine = kvstore::replication::EngineKind::kMemory;
+        kv_options.level = kvstore::kNewestLevel;
         kv_options.limits.keyspace_count_max = 8;
         auto kv = world_.block_on(machine_,
                                   kvstore::kv::Kv::open(&machine_.env(), host_.get(), kv_options));

@@ -12,6 +12,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/watch_feed.h"
 #include "kv/metrics.h"
 
 namespace kvstore::rest {
@@ -52,6 +53,20 @@ http::Method method_of(const http::Request& request) {
     return is_get ? http::Method::kGet : request.method;
 }
 
+// Not set without the header. Its draft standard puts the text in quotes, and most clients do not.
+Result<txn::RequestId> request_id_of(const http::Request& request) {
+    constexpr std::string_view kHeader = "Idempotency-Key";
+    auto text = request.header(kHeader);
+    if (!text) {
+        return txn::RequestId();
+    }
+    if (text->size() >= 2 && text->starts_with('"') && text->ends_with('"')) {
+        text = text->substr(1, text->size() - 2);
+    }
+    const auto id = txn::RequestId::parse(*text);
+    return id.ok() ? id : id.status().with_context(std::string(kHeader));
+}
+
 }  // namespace
 
 // A path, exact or with a name in it, and what it answers to one method.
@@ -85,6 +100,14 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kPost, "/v1/batch/put", false, &S::batch_put},
         {kPost, "/v1/batch/get", false, &S::batch_get},
         {kPost, "/v1/batch/delete", false, &S::batch_delete},
+        {kPost, "/v1/transaction", false, &S::transact},
+        {kPost, "/v1/snapshot", false, &S::take_snapshot},
+        {kGet, kWatchPrefix, true, &S::watch_keys},
+        {kPost, "/v1/leases", false, &S::grant_lease},
+        {kGet, "/v1/leases", false, &S::list_leases},
+        {kPost, kLeasesPrefix, true, &S::keep_lease, kKeepSuffix},
+        {kGet, kLeasesPrefix, true, &S::get_lease},
+        {kDelete, kLeasesPrefix, true, &S::revoke_lease},
         {kGet, "/v1/keyspaces", false, &S::list_keyspaces},
         {kPost, "/v1/keyspaces", false, &S::create_keyspace},
         {kGet, "/v1/keyspaces/", true, &S::get_keyspace},
@@ -298,8 +321,18 @@ async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
     }
     env::ReadLoan loan(request.account);
     context->loan = &loan;
-    const bool is_write =
-        method_of(request) != http::Method::kGet && answer != &RestService::batch_get;
+    const bool is_write = method_of(request) != http::Method::kGet &&
+                          answer != &RestService::batch_get &&
+                          answer != &RestService::take_snapshot;
+    // Below this level the header is ignored, as it is by the older members.
+    constexpr Level kWritesHaveIds{2};
+    if (is_write && !request.path.starts_with(kLeasesPrefix) && kv_.level() >= kWritesHaveIds) {
+        const auto id = request_id_of(request);
+        if (!id.ok()) {
+            co_return problem(id.status());
+        }
+        context->request = *id;
+    }
     http::Response response = co_await (this->*answer)(std::move(request), *context);
     if (is_write && response.status < 300) {
         measured_.writes.add();

@@ -51,7 +51,7 @@ public:
                 kv::Administration& administration,
                 PageGuard guard = PageGuard());
 
-    // Whether the request reads or writes keys. All others need the home core.
+    // Whether the request is about keys or leases. All others need the home core.
     [[nodiscard]] static bool asks_for_data(const http::Request& request);
 
     bool try_handle(const http::Request& request, http::Response& response) override;
@@ -86,6 +86,18 @@ private:
     async::Task<http::Response> batch_put(http::Request request, kv::CallContext context);
     async::Task<http::Response> batch_get(http::Request request, kv::CallContext context);
     async::Task<http::Response> batch_delete(http::Request request, kv::CallContext context);
+
+    // ---- transactions, snapshots and watches ----
+    async::Task<http::Response> transact(http::Request request, kv::CallContext context);
+    async::Task<http::Response> take_snapshot(http::Request request, kv::CallContext context);
+    async::Task<http::Response> watch_keys(http::Request request, kv::CallContext context);
+
+    // ---- leases ----
+    async::Task<http::Response> grant_lease(http::Request request, kv::CallContext context);
+    async::Task<http::Response> list_leases(http::Request request, kv::CallContext context);
+    async::Task<http::Response> get_lease(http::Request request, kv::CallContext context);
+    async::Task<http::Response> keep_lease(http::Request request, kv::CallContext context);
+    async::Task<http::Response> revoke_lease(http::Request request, kv::CallContext context);
 
     // ---- keyspaces ----
     async::Task<http::Response> list_keyspaces(http::Request request);

@@ -23,6 +23,8 @@ namespace kvstore::rest {
 // "none" or "unknown".
 [[nodiscard]] std::string_view effect_name(const Status& error);
 
+// The members of a problem.
+[[nodiscard]] boost::json::object problem_object(const Status& error);
 // problem+json with `effect`; 429 and 503 carry Retry-After.
 [[nodiscard]] http::Response problem(const Status& error);
 [[nodiscard]] http::Response problem(unsigned status,
@@ -36,8 +38,8 @@ namespace kvstore::rest {
 // "name" where the bytes are UTF-8, "name_base64" where they are not.
 void put_bytes(boost::json::object& to, std::string_view name, ByteView bytes);
 
-// The fields of a record: value, version, revisions, expiry. `now_ms` turns expiry into seconds
-// left.
+// The fields of a record: value, version, revisions, lease, expiry. `now_ms` turns expiry into
+// seconds left.
 void put_record(boost::json::object& to,
                 ByteView value,
                 const mvcc::Record& record,
@@ -58,6 +60,9 @@ Result<boost::json::object> parse_object(const http::Request& request, std::size
 // The same for a request on keys. Errors: also when the body names another keyspace than the URL.
 Result<boost::json::object> parse_keys_body(const http::Request& request,
                                             std::size_t items_max = 0);
+
+// Errors: kInvalidArgument: there is a body, and it is no empty object.
+[[nodiscard]] Status check_empty_body(const http::Request& request);
 
 // A member that is bytes: `name` as text, or `name_base64`. Nullopt when neither is there.
 // Errors: kInvalidArgument: both, not text, not base64.

@@ -12,11 +12,15 @@
 #include "base/status.h"
 #include "http/message.h"
 #include "kv/kv.h"
+#include "kv/leases.h"
+#include "kv/position.h"
 
 namespace kvstore::rest {
 
 inline constexpr std::string_view kKeysPrefix = "/v1/keys/";
 inline constexpr std::string_view kIncrementSuffix = "/increment";
+inline constexpr std::string_view kLeasesPrefix = "/v1/leases/";
+inline constexpr std::string_view kKeepSuffix = "/keep";
 // What the clock of a shard can count, and so as much as any protocol gives a key.
 inline constexpr std::uint64_t kTtlSecondsMax = 9'223'372'036'854'775;
 
@@ -59,14 +63,24 @@ Result<OwnedCondition> one_condition(const OwnedCondition& header, const OwnedCo
 
 // What the body of a put, and an item of a batch, may say.
 inline constexpr std::initializer_list<std::string_view> kMembersOfPut{
-    "value", "value_base64", "ttl_seconds", "expected", "expected_base64"};
+    "value", "value_base64", "ttl_seconds", "lease", "expected", "expected_base64"};
 
-// `ttl_seconds` of the body, or of the query. Errors: kInvalidArgument, also where they differ.
-Result<std::optional<std::uint64_t>> ttl_of(const http::Request& request,
-                                            const boost::json::object& body);
+// How long a key lives. At most one of both is given.
+struct Lifetime {
+    std::optional<std::uint64_t> ttl_seconds;
+    kv::LeaseId lease = 0;
 
-// Sets the expiry of a put: after `ttl_seconds`, where they are given.
-void set_ttl(mvcc::Operation& operation, const std::optional<std::uint64_t>& ttl_seconds);
+    // Leaves the operation as it is where neither is given.
+    void give_to(mvcc::Operation& operation) const;
+};
+
+// `ttl_seconds` and `lease` of the body, or of the query.
+// Errors: kInvalidArgument, also where body and query differ; kNoLease: no lease has such a number.
+Result<Lifetime> lifetime_of(const http::Request& request, const boost::json::object& body);
+
+// `?position=`, which excludes the parameter `rival`. Errors: kInvalidArgument.
+Result<std::optional<kv::Position>> position_of(const http::Request& request,
+                                                std::string_view rival = "revision");
 
 // An operation's error that is no failed condition; ok otherwise. It changed nothing.
 // Returns: kWrongType (no integer), kOutOfRange (overflow), kTooLarge, ...

@@ -3,7 +3,7 @@
 // A name that is not known is ignored, so programs may send more than a node reads. But `Expected`
 // and `ttl` would drop a condition and a lifetime without a word. So a name is refused where it is
 // a known one but for its case, its dashes or one letter, or a usual word for it, and the known one
-// is missing.
+// is missing. Transactions, snapshots, watches and leases refuse every name that they do not know.
 #pragma once
 
 #include <initializer_list>
@@ -30,6 +30,14 @@ namespace kvstore::rest {
 // And of a write, which takes no condition there.
 [[nodiscard]] Status check_write_parameters(const http::Request& request,
                                             std::initializer_list<std::string_view> known);
+
+// Refuses all but `known`; `key`, `value` and `expected` may end in _base64.
+// Errors: kInvalidArgument with the right name, or with all that are known.
+[[nodiscard]] Status check_only_members(const boost::json::object& body,
+                                        std::initializer_list<std::string_view> known);
+// The same for the query, where `keyspace`, `consistency` and `max_staleness` are always known.
+[[nodiscard]] Status check_only_parameters(const http::Request& request,
+                                           std::initializer_list<std::string_view> known);
 
 // For what is known elsewhere, and would have no effect here. Errors: kInvalidArgument with `where`
 // it belongs.

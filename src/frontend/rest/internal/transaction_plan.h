@@ -1,0 +1,23 @@
+// The body of POST /v1/transaction as a command.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "http/message.h"
+#include "kv/kv.h"
+
+namespace kvstore::rest {
+
+struct TransactionPlan {
+    mvcc::Command command;
+    std::deque<Bytes> bytes;  // that the command views
+};
+
+// Errors: kInvalidArgument that says where; kTooLarge: more than `count_max` conditions and
+//         operations; kNoLease; those of parse_keys_body().
+Status read_transaction(const http::Request& request, std::size_t count_max, TransactionPlan& plan);
+
+}  // namespace kvstore::rest

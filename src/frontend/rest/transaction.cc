@@ -1,0 +1,138 @@
+// POST /v1/transaction and POST /v1/snapshot.
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "frontend/rest/internal/answer.h"
+#include "frontend/rest/internal/json_cost.h"
+#include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/names.h"
+#include "frontend/rest/internal/transaction_plan.h"
+#include "frontend/rest/service.h"
+#include "kv/snapshot.h"
+
+namespace kvstore::rest {
+namespace {
+
+namespace json = boost::json;
+
+// Of the values in one answer.
+constexpr std::size_t kResultValuesBytesMax = 64U << 20U;
+
+void put_failure(json::object& to, const Status& why) {
+    to["ok"] = false;
+    to["error"] = code_name(why.code());
+    to["detail"] = why.message();
+}
+
+json::object result_of(const mvcc::Operation& operation,
+                       const kv::OperationOutcome& outcome,
+                       std::uint64_t now_ms) {
+    const bool is_read = operation.kind == mvcc::OperationKind::kGet;
+    json::object result;
+    put_bytes(result, "key", operation.key);
+    result["ok"] = true;
+    if (outcome.code == Code::kConflict) {
+        put_failure(result, {outcome.code, "'expected' does not hold; the key was not changed"});
+    } else if (const Status failed = operation_status(outcome); !failed.ok()) {
+        put_failure(result, failed);
+    } else if (is_read) {
+        result["found"] = outcome.previous.has_value();
+    } else {
+        if (outcome.revision != Revision()) {
+            result["revision"] = outcome.revision.value();
+        }
+        if (operation.kind != mvcc::OperationKind::kPut) {
+            result["number"] = outcome.number;
+        }
+    }
+    if (!outcome.previous || !(is_read || operation.wants_previous)) {
+        return result;
+    }
+    json::object& record = is_read ? result : result["previous"].emplace_object();
+    put_record(record, outcome.previous->value, outcome.previous->record, now_ms);
+    if (outcome.lacks_value) {
+        record.erase("value");
+        const Status why(Code::kTooLarge, "the answer has no room for the value; ask for fewer");
+        if (is_read) {
+            put_failure(result, why);
+        } else {
+            result.emplace("detail", why.message());  // `ok` tells whether it was written
+        }
+    }
+    return result;
+}
+
+// The transaction has happened, so it is answered also where there is no memory for its values.
+// Writes one result at a time and frees its record, so that the values are held only once.
+http::Response transaction_response(const http::Request& request,
+                                    const mvcc::Command& command,
+                                    kv::CommandOutcome outcome,
+                                    std::uint64_t now_ms) {
+    const auto& operations = outcome.conditions_held ? command.operations : command.else_operations;
+    http::Response response =
+        json_response(200,
+                      json::object{{"conditions_held", outcome.conditions_held},
+                                   {"repeated", outcome.is_repeat}});
+    response.body.back() = ',';
+    response.body += R"("results":[)";
+    bool has_room = true;
+    for (std::size_t i = 0; i < std::min(operations.size(), outcome.operations.size()); ++i) {
+        kv::OperationOutcome done = std::move(outcome.operations[i]);
+        if (done.previous && !done.previous->value.empty()) {
+            const std::size_t size = response.body.size() + json_size_of(done.previous->value);
+            has_room = has_room && request.make_room(size).ok();
+            if (!has_room) {
+                done.previous->value.clear();
+                done.lacks_value = true;
+            }
+        }
+        response.body += i > 0 ? "," : "";
+        response.body += json::serialize(result_of(operations[i], done, now_ms));
+    }
+    response.body += "]}";
+    return response;
+}
+
+}  // namespace
+
+async::Task<http::Response> RestService::transact(http::Request request, kv::CallContext context) {
+    TransactionPlan plan;
+    if (Status read = read_transaction(request, kv_.limits().batch_items_max, plan); !read.ok()) {
+        co_return problem(read);
+    }
+    const kv::KeyspaceHandle keyspace = keyspace_of(request);
+    if (keyspace == nullptr) {
+        co_return keyspace_not_found(request);
+    }
+    context.previous_bytes_max = kResultValuesBytesMax;
+    auto outcome = co_await kv_.execute(std::move(context), keyspace, &plan.command);
+    if (!outcome.ok()) {
+        co_return problem(outcome.status());
+    }
+    co_return transaction_response(request, plan.command, *std::move(outcome), kv_.now_ms());
+}
+
+async::Task<http::Response> RestService::take_snapshot(http::Request request,
+                                                       kv::CallContext context) {
+    for (const Status& status :
+         {check_only_parameters(request, {"prefix"}), check_empty_body(request)}) {
+        if (!status.ok()) {
+            co_return problem(status);
+        }
+    }
+    const kv::KeyspaceHandle keyspace = keyspace_of(request);
+    if (keyspace == nullptr) {
+        co_return keyspace_not_found(request);
+    }
+    const Bytes prefix(request.parameter("prefix").value_or(""));
+    const auto position =
+        co_await kv::take_snapshot(&kv_, std::move(context), keyspace, prefix, prefix_end(prefix));
+    if (!position.ok()) {
+        co_return problem(position.status());
+    }
+    co_return json_response(200, json::object{{"position", position->text()}});
+}
+
+}  // namespace kvstore::rest
