@@ -1,5 +1,6 @@
 #include "http/client.h"
 
+#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -18,6 +19,8 @@ namespace beast = boost::beast::http;
 
 using Parser = beast::response_parser<beast::string_body>;
 using Answer = async::OneShot<Result<Response>>;
+
+constexpr std::size_t kUnreadBytesMax = 1U << 20U;
 
 std::string_view view(boost::beast::string_view text) {
     return {text.data(), text.size()};
@@ -51,7 +54,8 @@ void append_request(Bytes& to, const ClientRequest& request, const env::Address&
 // may go first.
 class Client::Link {
 public:
-    Link(env::Clock& clock, ClientOptions options) : clock_(clock), options_(options) {}
+    Link(env::Env& env, ClientOptions options)
+        : options_(options), timer_(env.clock), has_news_(env.scheduler) {}
     Link(const Link&) = delete;
     Link& operator=(const Link&) = delete;
     ~Link() { KVSTORE_ASSERT(answer_ == nullptr); }
@@ -62,11 +66,16 @@ public:
         return !has_ended_;
     }
     [[nodiscard]] bool is_open() const { return connection_ != nullptr && !is_closing_; }
+    [[nodiscard]] bool is_streaming() const { return parser_.has_value() && answer_ == nullptr; }
 
     void begin(const ClientRequest& request,
                const env::Address& server,
                Answer* answer,
-               async::Deadline deadline);
+               async::Deadline deadline,
+               Body body);
+    async::Task<Result<Bytes>> read(async::Deadline deadline);
+    // Fails the answer or the stream that is under way, and closes.
+    void fail(Status why);
     void on_input();
     void on_input_end();
     void on_closed(const Status& reason);
@@ -74,15 +83,22 @@ public:
 
 private:
     void finish(Result<Response> result);
-    Response take_response();
+    void fail_at(async::Deadline deadline);
+    [[nodiscard]] Response head() const;
+    void finish_body();
+    void pass_on_body();
     bool parse();
 
-    env::Clock& clock_;
     ClientOptions options_;
     env::Connection* connection_ = nullptr;  // null before connecting and once closed
-    std::optional<Parser> parser_;
-    Answer* answer_ = nullptr;  // null while nothing is awaited
-    env::Timer timer_{clock_};
+    std::optional<Parser> parser_;           // while an answer or the rest of a stream is to come
+    Answer* answer_ = nullptr;               // null while nothing is awaited
+    env::Timer timer_;
+    Body body_ = Body::kWhole;
+    Bytes unread_;  // of the stream
+    Status stream_end_;
+    async::Event has_news_;  // for read()
+    bool is_paused_ = false;
     bool is_closing_ = false;
     bool has_ended_ = false;
 };
@@ -103,26 +119,58 @@ private:
 void Client::Link::begin(const ClientRequest& request,
                          const env::Address& server,
                          Answer* answer,
-                         async::Deadline deadline) {
+                         async::Deadline deadline,
+                         Body body) {
     KVSTORE_ASSERT(answer_ == nullptr);
     answer_ = answer;
+    body_ = body;
+    unread_.clear();
+    stream_end_ = Status();
     parser_.emplace();
     parser_->eager(true);
     parser_->header_limit(static_cast<std::uint32_t>(options_.header_bytes_max));
     parser_->body_limit(options_.body_bytes_max);
     append_request(connection_->output(), request, server);
     connection_->flush_later();
-    if (deadline.at == MonotonicTime::max()) {
-        return;
+    fail_at(deadline);
+}
+
+void Client::Link::fail_at(async::Deadline deadline) {
+    if (deadline.at != MonotonicTime::max()) {
+        timer_.start(deadline.at, [this] {
+            fail(Status(Code::kDeadlineExceeded, Effect::kUnknown, "no answer in time"));
+        });
     }
-    timer_.start(deadline.at, [this] {
-        finish(Status(Code::kDeadlineExceeded, Effect::kUnknown, "no answer in time"));
-        close();
-    });
+}
+
+void Client::Link::fail(Status why) {
+    finish(std::move(why));
+    close();
+}
+
+async::Task<Result<Bytes>> Client::Link::read(async::Deadline deadline) {
+    if (unread_.empty() && is_streaming()) {
+        has_news_.reset();
+        fail_at(deadline);
+        co_await has_news_;
+        timer_.cancel();
+    }
+    if (unread_.empty() && !stream_end_.ok()) {
+        co_return stream_end_;
+    }
+    Bytes piece = std::exchange(unread_, Bytes());
+    if (std::exchange(is_paused_, false) && is_open()) {
+        connection_->resume_input();
+    }
+    co_return piece;
 }
 
 void Client::Link::finish(Result<Response> result) {
     timer_.cancel();
+    if (is_streaming()) {
+        stream_end_ = result.status();
+        has_news_.set();
+    }
     parser_.reset();
     if (answer_ != nullptr) {
         std::exchange(answer_, nullptr)->set(std::move(result));
@@ -136,9 +184,8 @@ void Client::Link::close() {
     }
 }
 
-Response Client::Link::take_response() {
-    const bool keep_alive = parser_->keep_alive();
-    auto message = parser_->release();
+Response Client::Link::head() const {
+    const auto& message = parser_->get();
     Response response;
     response.status = message.result_int();
     for (const auto& field : message) {
@@ -146,11 +193,39 @@ Response Client::Link::take_response() {
                                       std::string(view(field.value())));
     }
     response.content_type = find_header(response.headers, "Content-Type").value_or("");
-    response.body = std::move(message.body());
-    if (!keep_alive) {
+    return response;
+}
+
+void Client::Link::finish_body() {
+    // A stream may have left the input paused, so its connection is not used again.
+    const bool is_kept = parser_->keep_alive() && !is_streaming();
+    Response response = head();
+    response.body = std::move(parser_->get().body());
+    finish(std::move(response));
+    if (!is_kept) {
         close();
     }
-    return response;
+}
+
+// Of a stream: answers with the head once it has come, and hands the body to read().
+void Client::Link::pass_on_body() {
+    if (body_ != Body::kStream || !parser_->is_header_done() ||
+        parser_->get().result_int() != 200) {
+        return;
+    }
+    if (answer_ != nullptr) {
+        timer_.cancel();
+        parser_->body_limit(boost::none);
+        std::exchange(answer_, nullptr)->set(head());
+    }
+    unread_ += parser_->get().body();
+    parser_->get().body().clear();
+    if (!unread_.empty()) {
+        has_news_.set();
+    }
+    if (unread_.size() >= kUnreadBytesMax && !std::exchange(is_paused_, true)) {
+        connection_->pause_input();
+    }
 }
 
 // Takes what is there. Returns: whether to go on.
@@ -164,10 +239,10 @@ bool Client::Link::parse() {
         parser_->put(boost::asio::const_buffer(input.data(), input.size()), error);
     connection_->consume(used);
     if (error && error != beast::error::need_more) {
-        finish(lost("the answer is no HTTP: " + error.message()));
-        close();
+        fail(lost("the answer is no HTTP: " + error.message()));
         return false;
     }
+    pass_on_body();
     if (parser_->is_done()) {
         // "100 Continue" and its kind come before the answer.
         if (parser_->get().result_int() / 100 == 1) {
@@ -175,16 +250,16 @@ bool Client::Link::parse() {
             parser_->eager(true);
             return true;
         }
-        finish(take_response());
+        finish_body();
         return false;
     }
     return error != beast::error::need_more && used > 0;
 }
 
 void Client::Link::on_input() {
-    while (connection_ != nullptr && answer_ != nullptr && parse()) {
+    while (connection_ != nullptr && parser_ && parse()) {
     }
-    if (connection_ != nullptr && answer_ == nullptr && !connection_->input().empty()) {
+    if (connection_ != nullptr && !parser_ && !connection_->input().empty()) {
         // Bytes that nobody asked for: whose answer the next would be is unknown.
         close();
     }
@@ -192,7 +267,7 @@ void Client::Link::on_input() {
 
 void Client::Link::on_input_end() {
     on_input();
-    if (answer_ != nullptr) {
+    if (parser_) {
         // Beast asserts that there was a beginning of what ends.
         boost::system::error_code error;
         const bool has_begun = parser_->got_some();
@@ -200,9 +275,10 @@ void Client::Link::on_input_end() {
             parser_->put_eof(error);
         }
         if (has_begun && !error && parser_->is_done()) {
-            finish(take_response());
+            finish_body();
         } else {
-            finish(lost("the server closed the connection before it answered"));
+            finish(lost(is_streaming() ? "the server closed the connection"
+                                       : "the server closed the connection before it answered"));
         }
     }
     close();
@@ -211,7 +287,7 @@ void Client::Link::on_input_end() {
 void Client::Link::on_closed(const Status& reason) {
     connection_ = nullptr;
     has_ended_ = true;
-    if (answer_ != nullptr) {
+    if (parser_) {
         finish(lost(reason.ok() ? "the connection closed before the answer"
                                 : std::string(reason.message())));
     }
@@ -221,9 +297,7 @@ Client::Client(env::Env& env, env::Address server, ClientOptions options)
     : env_(env), server_(std::move(server)), options_(options) {}
 
 Client::~Client() {
-    if (link_ != nullptr) {
-        link_->close();
-    }
+    cancel();
 }
 
 bool Client::is_connected() const {
@@ -231,7 +305,10 @@ bool Client::is_connected() const {
 }
 
 async::Task<Status> Client::connect(async::Deadline deadline) {
-    link_ = std::make_shared<Link>(env_.clock, options_);
+    if (options_.connect_timeout) {
+        deadline.at = std::min(deadline.at, env_.clock.now() + *options_.connect_timeout);
+    }
+    link_ = std::make_shared<Link>(env_, options_);
     auto connected =
         co_await env_.network.connect(server_, std::make_unique<Handler>(link_), deadline);
     if (!connected.ok()) {
@@ -246,13 +323,41 @@ async::Task<Status> Client::connect(async::Deadline deadline) {
     co_return Status();
 }
 
-async::Task<Result<Response>> Client::request(ClientRequest request, async::Deadline deadline) {
-    if (!is_connected()) {
+async::Task<Result<Response>> Client::send(ClientRequest request,
+                                           async::Deadline deadline,
+                                           Body body) {
+    if (link_ != nullptr && link_->is_streaming()) {
+        link_->fail(lost("the stream was dropped"));
+    }
+    if (!is_connected() && !is_cancelled_) {
         KVSTORE_CO_TRY_OK(co_await connect(deadline));
     }
+    if (is_cancelled_) {
+        co_return Status(Code::kUnavailable, "cancelled");
+    }
     Answer answer(env_.scheduler);
-    link_->begin(request, server_, &answer, deadline);
+    link_->begin(request, server_, &answer, deadline, body);
     co_return co_await answer;
+}
+
+async::Task<Result<Response>> Client::request(ClientRequest request, async::Deadline deadline) {
+    return send(std::move(request), deadline, Body::kWhole);
+}
+
+async::Task<Result<Response>> Client::open_stream(ClientRequest request, async::Deadline deadline) {
+    return send(std::move(request), deadline, Body::kStream);
+}
+
+async::Task<Result<Bytes>> Client::read(async::Deadline deadline) {
+    KVSTORE_ASSERT(link_ != nullptr);
+    return link_->read(deadline);
+}
+
+void Client::cancel() {
+    is_cancelled_ = true;
+    if (link_ != nullptr) {
+        link_->fail(lost("cancelled"));
+    }
 }
 
 }  // namespace kvstore::http
