@@ -35,6 +35,17 @@ Status set_text(std::string& to, std::string_view text) {
     return {};
 }
 
+Status set_event_classes(resp::EventClasses& to, std::string_view text) {
+    const auto classes = resp::EventClasses::parse(text);
+    if (!classes) {
+        return invalid(quoted(clean_text(text)) +
+                       " has a letter that names no events; use some of " +
+                       quoted(resp::EventClasses::kLetters) + ", such as KEA");
+    }
+    to = *classes;
+    return {};
+}
+
 Status set_address(env::Address& to, std::string_view text) {
     std::string address;
     KVSTORE_TRY_OK(set_text(address, text));
@@ -319,6 +330,12 @@ const std::array kSettings{
             [](C& c, T t) { return set_address(c.resp_addr, t); },
             [](const C& c) {
                 return c.resp_addr.to_string();
+            }},
+    Setting{"resp.notify_keyspace_events",
+            "which events Redis subscribers get, in the letters of Redis, such as KEA",
+            [](C& c, T t) { return set_event_classes(c.resp_keyspace_events, t); },
+            [](const C& c) {
+                return c.resp_keyspace_events.text();
             }},
     Setting{"peer.addr",
             "node to node",

@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "env/network.h"
 #include "env/process_usage.h"
+#include "frontend/resp/event_classes.h"
 #include "kv/kv.h"
 #include "replication/host.h"
 #include "server/balance.h"
@@ -65,6 +66,8 @@ struct Config {
 
     // By which clients may call this node besides, and from which web pages may use it.
     std::string http_allowed_hosts;
+
+    resp::EventClasses resp_keyspace_events;
 
     kv::Limits limits;
     std::uint64_t connections_max = 10'000;

@@ -301,6 +301,7 @@ resp::Options Node::resp_options(env::Env& env) {
     options.waiting_bytes_max =
         std::min<std::size_t>(options.waiting_bytes_max, config_.proposal_bytes_max / 4);
     options.durability = durability_name(config_.durability);
+    options.keyspace_events = config_.resp_keyspace_events;
     options.port = resp_listener_->local().port;
     if (on_shutdown_) {
         options.on_shutdown = [this, &env] {

@@ -38,10 +38,13 @@ class Sessions:
     # ---- arguments ----
 
     def key(self, letter: int | None = None) -> bytes:
+        """Mostly of the shard that the command is about."""
+        if letter is None and self.is_divided and self.chance.random() < 0.3:
+            letter = self.chance.choice(self.letters)
         return bytes([letter or self.letter]) + self.chance.choice((b"1", b"2", b"3", b"4"))
 
     def any_key(self) -> bytes:
-        """Also of another shard: for commands that read, or that have one key."""
+        """Of any shard."""
         return self.key(self.chance.choice(self.letters))
 
     def keys(self, most: int = 4) -> Words:
@@ -114,7 +117,7 @@ class Sessions:
         )  # fmt: skip
 
     def several(self) -> Words:
-        """What changes keys of one shard together."""
+        """What changes several keys together."""
         key, value = self.key, self.value
         return self.one_of(
             lambda: [b"MSET", *itertools.chain(*((k, value()) for k in self.keys()))],
@@ -187,9 +190,11 @@ class Sessions:
         return self.chance.choices(list(makers), list(makers.values()))[0]()
 
     def transaction(self) -> list[Words]:
-        """MULTI to EXEC, all of one shard, with what may stand there."""
+        """MULTI to EXEC, of one shard or of any, with what may stand there."""
         self.letter = self.chance.choice(self.letters)
-        everywhere, self.letters = self.letters, bytes([self.letter])
+        everywhere = self.letters
+        if self.is_divided and self.chance.random() < 0.5:
+            self.letters = bytes([self.letter])
         makers = (self.strings, self.strings, self.reads, self.several, self.expiry)
         queued = [self.chance.choice(makers)() for _ in range(self.chance.randint(0, 6))]
         queued = [words for words in queued if words[0] != b"MSETNX"]  # NOT_ASKED has the reasons

@@ -134,9 +134,11 @@ NOT_ASKED = {
     "swapdb": "refused: databases are keyspaces with settings of their own",
     "quit": "test_redis_oracle.py has it, with other ends of connections",
     "msetnx between MULTI and EXEC": "refused: conditions are those of the whole transaction",
-    "select between MULTI and EXEC": "refused where it is another database: a transaction is of one shard",
+    "select between MULTI and EXEC": "refused where it is another database: a transaction is of one database",
     "keys, scan, dbsize between MULTI and EXEC": "they show what is there behind the transaction",
-    "commands that change keys of several shards": "refused: docs/reference/keyspaces.md",
+    **dict.fromkeys(
+        ("subscribe", "psubscribe", "unsubscribe", "punsubscribe", "pubsub"), "test_redis_notifications.py has it"
+    ),
 }
 
 

@@ -38,7 +38,7 @@ class RedisProtocol(ClusterTestCase):
 
     def test_a_setting_has_its_effect_or_is_refused(self) -> None:
         with self.in_memory().redis() as redis:
-            for name, value in (("maxmemory-policy", "lru-please"), ("notify-keyspace-events", "KEA")):
+            for name, value in (("maxmemory-policy", "lru-please"), ("notify-keyspace-events", "KEQ")):
                 self.assertIsInstance(redis.pipeline([("CONFIG", "SET", name, value)])[0], RedisError, name)
             redis("CONFIG", "SET", "maxmemory", "1mb")
             self.eventually(lambda: "OOM" in str(redis.pipeline([("APPEND", "k", bytes(200_000))])))

@@ -20,7 +20,7 @@ import tempfile
 import time
 import unittest
 
-from cluster_support import OneCluster, free_ports
+from cluster_support import ClusterTestCase, OneCluster, free_ports
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BIN = os.environ.get("KVSTORE_BIN", "")
@@ -187,9 +187,11 @@ class RedisSuite(unittest.TestCase):
                 server.kill()
                 server.wait()
 
-    def run_suite(self, port):
-        words = ["./runtest", "--host", "127.0.0.1", "--port", str(port), "--singledb"]
-        words += ["--ignore-encoding", "--ignore-digest", "--durable", "--tags", TAGS]
+    def run_suite(self, port, in_database_0=True):
+        """Otherwise the suite works in database 9. The same tests run."""
+        words = ["./runtest", "--host", "127.0.0.1", "--port", str(port)]
+        words += ["--singledb"] if in_database_0 else []
+        words += ["--ignore-encoding", "--ignore-digest", "--durable", "--tags", TAGS + " -singledb:skip"]
         for file in FILES:
             words += ["--single", file]
         done = subprocess.run(
@@ -222,6 +224,14 @@ class RedisSuite(unittest.TestCase):
 
     def test_passes_what_needs_no_collections_with_durability_always(self):
         self.check("always")
+
+    def test_passes_in_a_database_of_several_shards(self):
+        cluster = ClusterTestCase()
+        cluster.setUp()
+        self.addCleanup(cluster.doCleanups)
+        node = cluster.started("--default-engine", "memory", "--durability", "memory")
+        cluster.cli(node, "keyspace", "create", "redis/9", "--split-at", "b,foo,key2,mykey1,mykey2,y,z")
+        self.judge(self.run_suite(node.resp_port, in_database_0=False))
 
     def test_passes_on_a_cluster_through_a_follower(self):
         self.check_on_cluster(lambda node, leader: node is not leader)

@@ -114,6 +114,21 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     return found;
 }
 
+bool Call::must_load_together() const {
+    const kv::Keyspace& of = *keyspace();
+    if (of.shards().size() <= 1 || !loaded_.empty() || session_.allows_stale_reads()) {
+        return false;
+    }
+    const KeyPositions positions(spec_, size());
+    const kv::KeyspaceShard& first = *of.shard_of(arguments_[positions.at(0)]);
+    for (std::size_t i = 1; i < positions.count(); ++i) {
+        if (!first.contains(arguments_[positions.at(i)])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 Outcome Call::write(const mvcc::Operation& operation,
                     const Finisher& finisher,
                     std::int64_t number) {
@@ -153,6 +168,11 @@ Outcome Call::await(AwaitedHandler handler, Bytes note) {
         step_->note = std::move(note);
         step_->awaited = handler;
         return Outcome::kSubmitted;
+    }
+    if (spec_.kind == CommandKind::kWrite && session_.has_request()) {
+        return fail("ERR this '" + std::string(name()) +
+                    "' takes several steps, so CLIENT REQUEST cannot make it happen once; nothing "
+                    "was done: send it without a request id");
     }
     return session_.await(spec_, arguments_, handler);
 }

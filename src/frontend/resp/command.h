@@ -50,6 +50,7 @@ inline constexpr CommandFlags kFlagNoAuth = 1U << 8U;
 inline constexpr CommandFlags kFlagSkipMonitor = 1U << 9U;
 inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
+inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
 // Not shown: its subcommands are told to be wrong when they are queued, not with EXEC.
 inline constexpr CommandFlags kFlagContainer = 1U << 28U;
 // Not shown: looks at keys without using them, so they stay as idle as they are.
@@ -66,7 +67,8 @@ enum class CommandGroup : std::uint8_t {
     kConnection,
     kTransactions,
     kServer,
-    kCluster
+    kCluster,
+    kPubsub
 };
 
 struct CommandSpec {
@@ -175,15 +177,18 @@ public:
     // The record of the command's key number `at`, counted from 0 in the order of the arguments.
     // Views last until the next call.
     storage::Lookup find(std::size_t at, ByteView key, mvcc::Record* record);
+    // Whether finds of the command's keys would see several shards at different moments. A read of
+    // several keys asks first, and then returns kMustWait.
+    [[nodiscard]] bool must_load_together() const;
 
     // ---- write ----
 
     // Proposes, or adds to the transaction under way. The answer comes from `finisher`. At most
-    // once a call.
+    // once a call. The operation names one key, or the keyspace has one shard.
     Outcome write(const mvcc::Operation& operation,
                   const Finisher& finisher,
                   std::int64_t number = 0);
-    // As above for several operations; `command` may be used again afterwards.
+    // As above for keys of any shards; `command` may be used again afterwards.
     Outcome write(const mvcc::Command& command, const Finisher& finisher, std::int64_t number = 0);
     // Keeps bytes that are not among the arguments as long as the planned operations need them.
     [[nodiscard]] ByteView keep(Bytes bytes);

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "frontend/resp/testing/resp_fixture.h"
@@ -11,9 +12,10 @@ namespace kvstore::resp {
 namespace {
 
 // Database 1, split at "m".
-class RespDivided : public DurableRespFixture {
+class RespDivided : public RespFixture {
 protected:
-    RespDivided() {
+    explicit RespDivided(Level level = kNewestLevel)
+        : RespFixture(storage::Durability::kAlways, level) {
         kv::KeyspaceOptions options;
         options.engine = replication::EngineKind::kMemory;
         std::vector<Bytes> split_at{"m"};
@@ -54,22 +56,75 @@ TEST_F(RespDivided, WalksInATransactionOverWhatStoodThen) {
               "a\r\n$1\r\nz\r\n+OK\r\n:3\r\n");
 }
 
-TEST_F(RespDivided, RefusesWhatWouldChangeSeveralShards) {
-    for (const char* line : {"MSET a 1 z 1", "DEL a z", "RENAME a z", "COPY a z"}) {
-        EXPECT_EQ(call(line).rfind("-ERR ", 0), 0U) << line;
-    }
-    EXPECT_EQ(call("DBSIZE"), ":0\r\n");
-    EXPECT_EQ(call("MSET a 1 b 1"), "+OK\r\n");
-}
-
 TEST_F(RespDivided, RunsTransactionsWithinAShard) {
     EXPECT_EQ(client_->ask("MULTI\r\nDBSIZE\r\nSET z 1\r\nGET z\r\nEXEC\r\n"),
               "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:0\r\n+OK\r\n$1\r\n1\r\n");
     EXPECT_EQ(client_->ask("WATCH z\r\nMULTI\r\nINCR z\r\nEXEC\r\n"),
               "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:2\r\n");
+}
+
+TEST_F(RespDivided, ChangesKeysOfSeveralShardsInOneCommand) {
+    EXPECT_EQ(call("MSET a 1 z 2"), "+OK\r\n");
+    EXPECT_EQ(call("MSETNX b 3 z 3"), ":0\r\n");
+    EXPECT_EQ(call("MSETNX b 3 y 4"), ":1\r\n");
+    EXPECT_EQ(call("DEL b y none"), ":2\r\n");
+    EXPECT_EQ(call("RENAMENX a z"), ":0\r\n");
+    EXPECT_EQ(call("RENAME b z"), "-ERR no such key\r\n");
+    call("EXPIRE a 100");
+    EXPECT_EQ(call("RENAME a z"), "+OK\r\n");
+    EXPECT_EQ(call("COPY z c"), ":1\r\n");
+
+    EXPECT_EQ(call("MGET a z c"), "*3\r\n$-1\r\n$1\r\n1\r\n$1\r\n1\r\n");
+    EXPECT_EQ(call("TTL c"), ":100\r\n");
+    EXPECT_EQ(call("DBSIZE"), ":2\r\n");
+}
+
+TEST_F(RespDivided, KeepsTheOrderAroundACommandOverShards) {
+    EXPECT_EQ(client_->ask("SET z 0\r\nMSET a 1 z 1\r\nGET z\r\nINCR z\r\nINCR a\r\nDEL a z\r\n"),
+              "+OK\r\n+OK\r\n$1\r\n1\r\n:2\r\n:2\r\n:2\r\n");
+}
+
+TEST_F(RespDivided, RunsATransactionOverShards) {
+    EXPECT_THAT(
+        client_->ask(
+            "SET z 1\r\nMULTI\r\nINCR a\r\nINCR z\r\nPING\r\nMGET z a\r\nEXEC\r\nINCR z\r\n"),
+        testing::EndsWith("*4\r\n:1\r\n:2\r\n+PONG\r\n*2\r\n$1\r\n2\r\n$1\r\n1\r\n:3\r\n"));
+}
+
+TEST_F(RespDivided, WatchesAKeyOfAnotherShard) {
+    const auto other = connect();
+    const std::string transaction = "MULTI\r\nINCR a\r\nEXEC\r\n";
+    call("WATCH z");
+    EXPECT_THAT(client_->ask(transaction), testing::EndsWith("*1\r\n:1\r\n"));
+
+    call("WATCH z");
+    other->ask("SELECT 1\r\nSET z 1\r\n");
+
+    EXPECT_THAT(client_->ask(transaction), testing::EndsWith("*-1\r\n"));
+    EXPECT_EQ(call("GET a"), "$1\r\n1\r\n");
+}
+
+TEST_F(RespDivided, RefusesATransactionThatEmptiesIt) {
+    call("MSET a 1 z 1");
+
+    EXPECT_THAT(client_->ask("MULTI\r\nFLUSHDB\r\nEXEC\r\n"), testing::HasSubstr("-ERR "));
+    EXPECT_EQ(call("DBSIZE"), ":2\r\n");
+}
+
+class RespDividedAtFirstLevel : public RespDivided {
+protected:
+    RespDividedAtFirstLevel() : RespDivided(kFirstLevel) {}
+};
+
+TEST_F(RespDividedAtFirstLevel, RefusesWhatWouldChangeSeveralShards) {
+    for (const char* line : {"MSET a 1 z 1", "DEL a z", "RENAME a z", "COPY a z"}) {
+        EXPECT_THAT(call(line), testing::StartsWith("-ERR ")) << line;
+    }
     client_->ask("MULTI\r\nSET a 1\r\nSET z 5\r\n");
-    EXPECT_EQ(call("EXEC").rfind("-ERR ", 0), 0U);
-    EXPECT_EQ(call("GET z"), "$1\r\n2\r\n");
+    EXPECT_THAT(call("EXEC"), testing::StartsWith("-ERR "));
+    EXPECT_EQ(call("DBSIZE"), ":0\r\n");
+    EXPECT_EQ(call("MSET a 1 b 1"), "+OK\r\n");
+    EXPECT_EQ(call("EXISTS a z"), ":1\r\n");
 }
 
 TEST_F(RespDivided, IsEmptiedAsAWhole) {

@@ -23,7 +23,7 @@ constexpr std::uint64_t kSeeds = 60;
 constexpr std::size_t kCommands = 40;
 
 // Database 0 has one shard, 1 has four and 2 has two.
-class Store : public DurableRespFixture {
+class Store : public NewestRespFixture {
 public:
     Store() {
         make("redis/1", {"g", "n", "t"});
@@ -71,7 +71,7 @@ private:
     std::string number() { return std::to_string(random_.below(1000)); }
 
     void add_next() {
-        switch (random_.below(24)) {
+        switch (random_.below(28)) {
             case 0: add({"MGET", "a", "b", "h", "i", "o", "p", "v", "w"}); break;
             case 1: add({"EXISTS", "a", "h", "o", "v"}); break;
             case 2: add({"DBSIZE"}); break;
@@ -91,12 +91,15 @@ private:
                 }
                 break;
             case 14: add({"WATCH", key()}); break;
+            case 15: add({"MSET", key(), number(), key(), number()}); break;
+            case 16: add({"RENAME", key(), key()}); break;
+            case 17: add({"CLIENT", "REQUEST", std::to_string(commands.size())}); break;
             default:
                 add(random_.chance(1, 2) ? Words{"SET", key(), number()} : Words{"GET", key()});
         }
     }
 
-    // Within one shard, whatever the database.
+    // Mostly within one shard.
     void add_transaction() {
         const std::string one = key();
         add({"MULTI"});
@@ -107,6 +110,7 @@ private:
                 case 2: add({"INCR", one}); break;
                 case 3: add({"GET", one}); break;
                 case 4: add({"COPY", one, key(), "DB", "0"}); break;
+                case 5: add({"INCR", key()}); break;
                 default: add({"SET", one, number()});
             }
         }

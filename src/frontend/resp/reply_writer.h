@@ -44,6 +44,8 @@ public:
     void map(std::size_t count);
     // An array in version 2.
     void set(std::size_t count);
+    // A message that answers no request; an array in version 2.
+    void push(std::size_t count) { header(protocol_ == Protocol::kResp2 ? '*' : '>', count); }
     // A number in version 2.
     void boolean(bool value);
     // A bulk string in version 2.

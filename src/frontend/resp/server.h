@@ -13,6 +13,7 @@
 #include "env/connection_moves.h"
 #include "env/network.h"
 #include "env/process_usage.h"
+#include "frontend/resp/event_classes.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
 
@@ -34,6 +35,8 @@ struct Options {
     static constexpr std::size_t kRequestBytesPerSecond = 16U << 10U;
     // How long stop() waits until clients have been answered and have taken it.
     Duration stop_timeout = std::chrono::seconds(5);
+    // The first value of notify-keyspace-events.
+    EventClasses keyspace_events;
     // As shown by INFO: always, interval or memory.
     std::string durability = "always";
     std::uint16_t port = 0;  // as shown by INFO

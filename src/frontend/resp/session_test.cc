@@ -320,12 +320,13 @@ TEST_F(RespSession, SetsWhatItThenDoesAndRefusesTheRest) {
     const std::string failed = "-ERR CONFIG SET failed (possibly related to argument '";
     EXPECT_THAT(set({"maxmemory-policy", "allkeys-lru"}),
                 testing::StartsWith(failed + "maxmemory-policy') - it stays 'noeviction': "));
-    EXPECT_THAT(set({"notify-keyspace-events", "KEA"}), testing::StartsWith(failed));
+    EXPECT_THAT(set({"notify-keyspace-events", "KEQ"}), testing::StartsWith(failed));
     EXPECT_THAT(set({"appendfsync", "everysec"}), testing::StartsWith(failed));
     EXPECT_THAT(set({"min-replicas-to-write", "1"}), testing::StartsWith(failed));
     EXPECT_THAT(set({"loglevel", "loud"}), testing::StartsWith(failed));
     EXPECT_THAT(set({"client-output-buffer-limit", "normal 1mb 1mb 60"}),
                 testing::StartsWith(failed));
+    EXPECT_THAT(set({"client-output-buffer-limit", "pubsub 1mb"}), testing::StartsWith(failed));
     EXPECT_THAT(set({"hz", "50", "dir", "/tmp"}), testing::StartsWith(failed + "dir'"));
     EXPECT_EQ(call("CONFIG GET hz"), "*2\r\n$2\r\nhz\r\n$2\r\n10\r\n") << "all or nothing";
 

@@ -116,6 +116,21 @@ Outcome client_session(Call& call) {
     return call.ok();
 }
 
+// CLIENT REQUEST id
+Outcome client_request(Call& call) {
+    call.session().use_request({});
+    if (!call.hub().has_transactions()) {
+        return call.fail(
+            "ERR CLIENT REQUEST needs cluster level 2; upgrade every node, then end the upgrade");
+    }
+    const auto request = txn::RequestId::parse(call[2]);
+    if (!request.ok()) {
+        return call.fail(error_text(request.status()));
+    }
+    call.session().use_request(*request);
+    return call.ok();
+}
+
 bool* flag_of(Session::Facts& facts, std::string_view name) {
     return name == "no-evict" ? &facts.is_no_evict : &facts.is_no_touch;
 }
@@ -149,6 +164,7 @@ constexpr auto kSubcommands = std::to_array<Subcommand>({
     {"no-touch", 3, client_flag},
     {"pause", -3, client_pause},
     {"reply", 3, client_reply},
+    {"request", 3, client_request},
     {"session", -2, client_session},
     {"setinfo", 4, client_setinfo},
     {"setname", 3, client_setname},
@@ -159,6 +175,10 @@ constexpr auto kSubcommands = std::to_array<Subcommand>({
 }  // namespace
 
 Outcome client_command(Call& call) {
+    // Refused when it is queued, so that the transaction does not run without its id.
+    if (call.is_trial() && equals_ignoring_case(call[1], "request")) {
+        return call.fail("ERR CLIENT REQUEST is not allowed inside MULTI; send it before MULTI");
+    }
     return run_subcommand(call, kSubcommands);
 }
 

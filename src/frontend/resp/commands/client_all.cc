@@ -15,10 +15,16 @@
 namespace kvstore::resp {
 namespace {
 
+// `type` is in lower case; empty: any.
+bool is_of_type(const Session& session, std::string_view type) {
+    return type.empty() || type == (session.is_subscribed() ? "pubsub" : "normal");
+}
+
 // ---- LIST ----
 
 std::string flags_of(Session& session) {
     std::string flags;
+    flags += session.is_subscribed() ? "P" : "";
     flags += session.transaction().is_open() ? "x" : "";
     flags += session.allows_stale_reads() ? "r" : "";
     return flags.empty() ? "N" : flags;
@@ -36,7 +42,9 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
     text += " idle=" + std::to_string((turn_ms - std::min(turn_ms, facts.last_used_ms)) / kSecond);
     text += " flags=" + flags_of(session);
     text += " db=" + std::to_string(session.database());
-    text += " sub=0 psub=0 ssub=0 multi=";
+    text += " sub=" + std::to_string(session.subscriptions().channels.size());
+    text += " psub=" + std::to_string(session.subscriptions().patterns.size());
+    text += " ssub=0 multi=";
     text += queue.is_open() ? std::to_string(queue.size()) : "-1";
     text += " qbuf=" + std::to_string(session.input_size());
     text += " qbuf-free=0 argv-mem=0 multi-mem=" + std::to_string(queue.byte_count());
@@ -52,7 +60,7 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
 
 struct ListFilter {
     std::vector<std::uint64_t> ids;  // empty: any
-    bool wants_none = false;
+    std::string type;
 };
 
 // Returns: the error; empty when `filter` is right.
@@ -66,7 +74,7 @@ std::string take_list_filter(Arguments arguments, ListFilter& filter) {
             type != "pubsub") {
             return "ERR Unknown client type '" + std::string(arguments[3]) + "'";
         }
-        filter.wants_none = type != "normal";
+        filter.type = type;
         return {};
     }
     if (!equals_ignoring_case(arguments[2], "id") || arguments.size() == 3) {
@@ -87,7 +95,7 @@ using ListLines = std::vector<std::pair<std::uint64_t, std::string>>;  // with t
 ListLines list_here(Hub& hub, const ListFilter& filter) {
     ListLines lines;
     hub.for_each_session([&](Session& session) {
-        if (!filter.wants_none &&
+        if (is_of_type(session, filter.type) &&
             (filter.ids.empty() || std::ranges::count(filter.ids, session.id()) > 0)) {
             lines.emplace_back(session.id(), describe(session, hub.turn_ms()));
         }
@@ -128,10 +136,10 @@ struct KillFilter {
     std::optional<std::string> address;
     std::optional<std::string> local_address;
     bool skips_me = true;
-    bool wants_none = false;
+    std::string type;
 
     [[nodiscard]] bool matches(const Session& session) const {
-        return !wants_none && (!id || *id == session.id()) &&
+        return is_of_type(session, type) && (!id || *id == session.id()) &&
                (!address || *address == session.connection().peer().to_string()) &&
                (!local_address || *local_address == session.connection().local().to_string()) &&
                (!skips_me || session.id() != own_id);
@@ -162,7 +170,7 @@ std::string take_kill_filter(Arguments arguments, KillFilter& filter) {
         } else if (word == "laddr") {
             filter.local_address = value;
         } else if (word == "type") {
-            filter.wants_none = !equals_ignoring_case(value, "normal");
+            filter.type = value.empty() ? "none" : lower_case(value);
         } else if (word == "user") {
             if (value != "default") {
                 return "ERR No such user '" + std::string(value) + "'";

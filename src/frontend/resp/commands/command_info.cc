@@ -21,6 +21,7 @@ constexpr auto kFlagNames = std::to_array<FlagName>({
     {kFlagReadonly, "readonly"},
     {kFlagDenyOom, "denyoom"},
     {kFlagAdmin, "admin"},
+    {kFlagPubsub, "pubsub"},
     {kFlagNoscript, "noscript"},
     {kFlagLoading, "loading"},
     {kFlagStale, "stale"},
@@ -38,6 +39,7 @@ std::string_view group_name(CommandGroup group) {
         case CommandGroup::kTransactions: return "transactions";
         case CommandGroup::kServer: return "server";
         case CommandGroup::kCluster: return "cluster";
+        case CommandGroup::kPubsub: return "pubsub";
     }
     return "generic";
 }
@@ -56,6 +58,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         case CommandGroup::kConnection:
         case CommandGroup::kCluster: names.emplace_back("@connection"); break;
         case CommandGroup::kTransactions: names.emplace_back("@transaction"); break;
+        case CommandGroup::kPubsub: names.emplace_back("@pubsub"); break;
         case CommandGroup::kServer: break;
     }
     if ((spec.flags & kFlagAdmin) != 0) {

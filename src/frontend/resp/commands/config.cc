@@ -2,6 +2,7 @@
 #include <array>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "frontend/resp/glob.h"
@@ -52,6 +53,23 @@ async::Task<void> set_everywhere(AwaitedCall* call) {
     call->reply.ok();
 }
 
+// Subscribers are to hear of every write that follows the answer.
+async::Task<void> set_and_wait_for_feeds(AwaitedCall* call) {
+    co_await set_everywhere(call);
+    for (std::uint32_t core = 0; core < call->hub.assembly().hubs.size(); ++core) {
+        async::Task<Status> wait =
+            call->hub.assembly().hubs[core]->notifications().wait_for_feeds();
+        const Status begun =
+            co_await env::on_core(&call->hub.env(), env::CoreId(core), std::move(wait));
+        if (!begun.ok()) {
+            call->reply.bytes().clear();
+            call->reply.error("ERR the values are set, but keyspace events are not sent yet: " +
+                              std::string(begun.message()));
+            co_return;
+        }
+    }
+}
+
 // All or nothing.
 Outcome config_set(Call& call) {
     if (call.size() % 2 != 0) {
@@ -72,9 +90,13 @@ Outcome config_set(Call& call) {
             return fail_to_set(call, name, why);
         }
     }
+    const bool sets_events = names.contains(std::string(kKeyspaceEventsParameter));
     // Later commands of a transaction run before it waits, and must see the new values.
-    if (call.hub().is_only() || call.is_in_transaction()) {
+    if ((call.hub().is_only() && !sets_events) || call.is_in_transaction()) {
         set_all(call.hub(), call.arguments());
+    }
+    if (sets_events) {
+        return call.await(set_and_wait_for_feeds);
     }
     return call.hub().is_only() ? call.ok() : call.await(set_everywhere);
 }

@@ -91,7 +91,11 @@ Outcome ping_command(Call& call) {
     if (call.size() > 2) {
         return call.fail("ERR wrong number of arguments for 'ping' command");
     }
-    if (call.size() == 2) {
+    if (call.session().takes_only_messages()) {
+        call.reply().array(2);
+        call.reply().bulk("pong");
+        call.reply().bulk(call.size() == 2 ? call[1] : ByteView());
+    } else if (call.size() == 2) {
         call.reply().bulk(call[1]);
     } else {
         call.reply().simple("PONG");

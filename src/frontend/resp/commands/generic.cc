@@ -71,6 +71,13 @@ Operation operation_on(OperationKind kind, ByteView key, ByteView argument = {})
     return operation;
 }
 
+// The source and the target may be in two shards.
+Outcome write_two_keys(Call& call, const Operation& operation, const Finisher& finisher) {
+    mvcc::Command& command = call.scratch_command();
+    command.operations.push_back(operation);
+    return call.write(command, finisher);
+}
+
 // ---- DEL of very many keys ----
 
 bool are_in_one_shard(const kv::Keyspace& keyspace, Arguments keys) {
@@ -290,7 +297,8 @@ Outcome del_command(Call& call) {
         return call.write(operation_on(OperationKind::kDelete, call[1]), kReplyNumber);
     }
     if (call.size() - 1 > mvcc::kShortCommandOperationsMax && !call.is_in_transaction() &&
-        are_in_one_shard(*call.keyspace(), call.arguments().subspan(1))) {
+        (call.hub().has_transactions() ||
+         are_in_one_shard(*call.keyspace(), call.arguments().subspan(1)))) {
         return call.await(delete_in_parts);
     }
     mvcc::Command& command = call.scratch_command();
@@ -301,6 +309,9 @@ Outcome del_command(Call& call) {
 }
 
 Outcome exists_command(Call& call) {
+    if (call.must_load_together()) {
+        return Outcome::kMustWait;
+    }
     std::int64_t count = 0;
     for (std::size_t i = 1; i < call.size(); ++i) {
         mvcc::Record record;
@@ -324,13 +335,13 @@ Outcome type_command(Call& call) {
 }
 
 Outcome rename_command(Call& call) {
-    return call.write(operation_on(OperationKind::kMove, call[1], call[2]), kReplyMoved);
+    return write_two_keys(call, operation_on(OperationKind::kMove, call[1], call[2]), kReplyMoved);
 }
 
 Outcome renamenx_command(Call& call) {
     Operation operation = operation_on(OperationKind::kMove, call[1], call[2]);
     operation.condition.kind = mvcc::ConditionKind::kAbsent;
-    return call.write(operation, kReplyMovedNew);
+    return write_two_keys(call, operation, kReplyMovedNew);
 }
 
 Outcome copy_command(Call& call) {
@@ -351,7 +362,7 @@ Outcome copy_command(Call& call) {
     if (!options.replaces) {
         operation.condition.kind = mvcc::ConditionKind::kAbsent;
     }
-    return call.write(operation, kReplyDone);
+    return write_two_keys(call, operation, kReplyDone);
 }
 
 Outcome dump_command(Call& call) {

@@ -130,8 +130,8 @@ void add_stats(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("evicted_keys", "0");
     lines.add("keyspace_hits", statistics.hits);
     lines.add("keyspace_misses", statistics.misses);
-    lines.add("pubsub_channels", "0");
-    lines.add("pubsub_patterns", "0");
+    lines.add("pubsub_channels", totals.channels.size());
+    lines.add("pubsub_patterns", totals.patterns.size());
     lines.add("total_error_replies", statistics.errors);
 }
 

@@ -153,6 +153,9 @@ void reply_places(ReplyWriter& reply, const Common& common, const LcsOptions& op
 }  // namespace
 
 Outcome lcs_command(Call& call) {
+    if (call.must_load_together()) {
+        return Outcome::kMustWait;
+    }
     mvcc::Record first;
     mvcc::Record second;
     const storage::Lookup found = call.find(0, call[1], &first);

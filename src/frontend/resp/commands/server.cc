@@ -236,6 +236,10 @@ Outcome dbsize_command(Call& call) {
     if (call.session().has_slots() && !call.is_in_transaction()) {
         return Outcome::kNotNow;
     }
+    // A shard's own count lacks what a transaction over shards has not settled there yet.
+    if (call.keyspace()->shards().size() > 1 && !call.is_in_transaction()) {
+        return call.await(count_keys);
+    }
     const auto counter =
         call.is_in_transaction() ? kv::Kv::Counter::kTransaction : kv::Kv::Counter::kCommand;
     const std::optional<std::uint64_t> count = kv::Kv::find_key_count(*call.keyspace(), counter);
@@ -247,7 +251,8 @@ Outcome flushdb_command(Call& call) {
         return call.syntax_error();
     }
     const bool must_wait = call.keyspace()->shards().size() > 1 ||
-                           holds_full_memory(call.hub().kv(), call.keyspace()->info());
+                           (holds_full_memory(call.hub().kv(), call.keyspace()->info()) &&
+                            !call.session().has_request());
     return must_wait && !call.is_in_transaction() ? call.await(flush_database)
                                                   : call.write(delete_everything(), kReplyOk);
 }

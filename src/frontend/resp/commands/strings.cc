@@ -247,6 +247,9 @@ Outcome get_command(Call& call) {
 }
 
 Outcome mget_command(Call& call) {
+    if (call.must_load_together()) {
+        return Outcome::kMustWait;
+    }
     Bytes& reply = call.reply().bytes();
     const std::size_t mark = reply.size();
     std::optional<std::size_t> size;

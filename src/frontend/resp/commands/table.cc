@@ -23,12 +23,14 @@ constexpr CommandGroup kConnection = CommandGroup::kConnection;
 constexpr CommandGroup kTransactions = CommandGroup::kTransactions;
 constexpr CommandGroup kServer = CommandGroup::kServer;
 constexpr CommandGroup kCluster = CommandGroup::kCluster;
+constexpr CommandGroup kPubsub = CommandGroup::kPubsub;
 
 constexpr CommandFlags kAlways = kFlagLoading | kFlagStale;
 constexpr CommandFlags kOfConnection =
     kAlways | kFlagNoscript | kFlagFast | kFlagNoAuth | kFlagAllowBusy;
 constexpr CommandFlags kOfTransaction =
     kAlways | kFlagNoscript | kFlagFast | kFlagAllowBusy | kFlagAtOnce;
+constexpr CommandFlags kOfSubscriber = kAlways | kFlagPubsub | kFlagNoscript | kFlagNoMulti;
 constexpr CommandFlags kOfAdministrator = kFlagAdmin | kFlagNoscript;
 
 // Every row: name, arity, kind, flags, first key, last key, step, group, handler, since, summary.
@@ -94,6 +96,12 @@ constexpr auto kRows = std::to_array<CommandSpec>({
     {"readwrite", 1, kInstant, kAlways | kFlagFast, 0, 0, 0, kCluster, readwrite_command, "3.0.0", "Enables read-write queries for a connection to a Redis Cluster replica node."},
     {"reset", 1, kInstant, kOfConnection | kFlagAtOnce, 0, 0, 0, kConnection, reset_command, "6.2.0", "Reset the connection"},
     {"select", 2, kInstant, kAlways | kFlagFast, 0, 0, 0, kConnection, select_command, "1.0.0", "Change the selected database for the current connection"},
+
+    {"psubscribe", -2, kInstant, kOfSubscriber, 0, 0, 0, kPubsub, psubscribe_command, "2.0.0", "Listen for keyspace events on channels that match patterns"},
+    {"pubsub", -2, kInstant, kAlways | kFlagPubsub | kFlagContainer, 0, 0, 0, kPubsub, pubsub_command, "2.8.0", "A container for commands that show the subscriptions of this node"},
+    {"punsubscribe", -1, kInstant, kOfSubscriber, 0, 0, 0, kPubsub, punsubscribe_command, "2.0.0", "Stop listening to patterns"},
+    {"subscribe", -2, kInstant, kOfSubscriber, 0, 0, 0, kPubsub, subscribe_command, "2.0.0", "Listen for keyspace events on channels"},
+    {"unsubscribe", -1, kInstant, kOfSubscriber, 0, 0, 0, kPubsub, unsubscribe_command, "2.0.0", "Stop listening to channels"},
 
     {"discard", 1, kInstant, kOfTransaction, 0, 0, 0, kTransactions, discard_command, "2.0.0", "Discard all commands issued after MULTI"},
     {"exec", 1, kWrite, kAlways | kFlagNoscript | kFlagAtOnce, 0, 0, 0, kTransactions, exec_command, "1.2.0", "Execute all commands issued after MULTI"},

@@ -76,8 +76,16 @@ Outcome exec_command(Call& call) {
         queue.close();
         return call.fail("EXECABORT Transaction discarded because of previous errors.");
     }
-    // What the shard does not order waits for everything before it.
-    if ((!queue.has_keys() || queue.is_unordered()) && session.has_slots()) {
+    if (session.has_request() && queue.reaches_beyond(*session.keyspace())) {
+        queue.close();
+        return call.fail(
+            "EXECABORT Transaction discarded: CLIENT REQUEST covers one database, so it cannot go "
+            "with FLUSHALL or with WATCH in another database");
+    }
+    // What one shard does not order waits for everything before it.
+    if (session.has_slots() &&
+        (!queue.has_keys() || queue.is_unordered() || session.has_request() ||
+         queue.may_span_shards(*session.keyspace()))) {
         return Outcome::kNotNow;
     }
     auto transaction = std::make_unique<Transaction>(call.hub(), session, queue);

@@ -108,6 +108,13 @@ Outcome client_kill(Call& call);
 Outcome client_pause(Call& call);
 Outcome client_unpause(Call& call);
 
+// pubsub.cc
+Outcome psubscribe_command(Call& call);
+Outcome pubsub_command(Call& call);
+Outcome punsubscribe_command(Call& call);
+Outcome subscribe_command(Call& call);
+Outcome unsubscribe_command(Call& call);
+
 // transaction.cc
 Outcome discard_command(Call& call);
 Outcome exec_command(Call& call);

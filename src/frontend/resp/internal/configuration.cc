@@ -20,6 +20,7 @@ enum class Kind : std::uint8_t {
     kFlag,         // yes or no
     kMemory,       // with a unit
     kOutputLimit,  // client-output-buffer-limit
+    kEvents,       // notify-keyspace-events
     kFixed,        // cannot be set in Redis either
 };
 
@@ -40,8 +41,6 @@ constexpr std::string_view kLatencies =
     "single commands are not timed here; latencies stand in the metrics of the server";
 constexpr std::string_view kEviction =
     "keys are never evicted; with maxmemory, writes that add data are refused";
-constexpr std::string_view kEvents =
-    "keyspace events are not sent here, since there is no SUBSCRIBE";
 constexpr std::string_view kReplicas =
     "each write waits for a majority of replicas, and READONLY chooses how fresh reads are";
 
@@ -63,9 +62,7 @@ constexpr auto kParameters = std::to_array<Parameter>({
     {"auto-aof-rewrite-percentage", "100", Kind::kNumber},
     {"bind", "", Kind::kText, kListening},
     {"busy-reply-threshold", "5000", Kind::kNumber},
-    {"client-output-buffer-limit",
-     "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
-     Kind::kOutputLimit},
+    {"client-output-buffer-limit", "", Kind::kOutputLimit},
     {"client-query-buffer-limit", "1073741824", Kind::kMemory, kFixedHere},
     {"cluster-enabled", "no", Kind::kFixed},
     {"databases", "16", Kind::kFixed},
@@ -99,7 +96,7 @@ constexpr auto kParameters = std::to_array<Parameter>({
     {"min-replicas-max-lag", "10", Kind::kNumber, kReplicas},
     {"min-replicas-to-write", "0", Kind::kNumber, kReplicas},
     {"min-slaves-to-write", "0", Kind::kNumber, kReplicas},
-    {"notify-keyspace-events", "", Kind::kText, kEvents},
+    {kKeyspaceEventsParameter, "", Kind::kEvents},
     {"port", "0", Kind::kFixed},
     {"proto-max-bulk-len", "536870912", Kind::kMemory, kValueLimit},
     {"rdb-key-save-delay", "0", Kind::kNumber, kDumps},
@@ -175,11 +172,39 @@ constexpr auto kLogNames = std::to_array<LogName>({
     {"warning", LogLevel::kWarning},
 });
 
-// "normal 0 0 0 replica 1mb 1mb 60": whether it asks for no limit of ordinary clients. There are no
-// clients of the other classes.
+// "normal 0 0 0 replica 1mb 1mb 60": whether it asks for no limit of ordinary clients.
 bool leaves_clients_alone(std::string_view text) {
     const std::string words = lower_case(text);
     return words.find("normal") == std::string::npos || glob_matches("*normal 0 0 0*", words);
+}
+
+// Takes the three words behind "pubsub", if that is there. Nullopt: they are not limits.
+std::optional<SubscriberLimits> with_subscriber_limits(SubscriberLimits limits,
+                                                       std::string_view text) {
+    const auto take_word = [&text] {
+        text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
+        const std::string_view word = text.substr(0, text.find(' '));
+        text.remove_prefix(word.size());
+        return word;
+    };
+    while (!text.empty()) {
+        if (!equals_ignoring_case(take_word(), "pubsub")) {
+            continue;
+        }
+        const auto hard = parse_memory(take_word());
+        const auto soft = parse_memory(take_word());
+        const auto seconds = parse_uint64(take_word());
+        if (!hard || !soft || !seconds) {
+            return std::nullopt;
+        }
+        limits = {.hard_bytes = *hard, .soft_bytes = *soft, .soft_seconds = *seconds};
+    }
+    return limits;
+}
+
+std::string output_limits_text(const SubscriberLimits& limits) {
+    return "normal 0 0 0 slave 268435456 67108864 60 pubsub " + std::to_string(limits.hard_bytes) +
+           " " + std::to_string(limits.soft_bytes) + " " + std::to_string(limits.soft_seconds);
 }
 
 // The value as it is shown.
@@ -187,6 +212,7 @@ std::string plain(const Parameter& parameter, std::string_view value) {
     switch (parameter.kind) {
         case Kind::kMemory: return std::to_string(parse_memory(value).value_or(0));
         case Kind::kFlag: return lower_case(value);
+        case Kind::kEvents: return EventClasses::parse(value).value_or(EventClasses()).text();
         default: return std::string(value);
     }
 }
@@ -200,7 +226,14 @@ std::string wrong_form(Kind kind, std::string_view value) {
                        ? ""
                        : "argument must be 'yes' or 'no'";
         case Kind::kMemory: return parse_memory(value) ? "" : "argument must be a memory value";
+        case Kind::kEvents:
+            return EventClasses::parse(value) ? ""
+                                              : "Invalid event class character. Use '" +
+                                                    std::string(EventClasses::kLetters) + "'.";
         case Kind::kOutputLimit:
+            if (!with_subscriber_limits({}, value)) {
+                return "Error in hard, soft or soft_seconds setting in buffer limit configuration.";
+            }
             return leaves_clients_alone(value) ? "" : "replies to clients have no such limit here";
         case Kind::kFixed: return "can't set immutable config";
         case Kind::kText: break;
@@ -236,6 +269,8 @@ Configuration::Configuration(const Options& options, const kv::Limits& limits) {
     values_["appendfsync"] = options.durability == "interval" ? "everysec"
                              : is_logged                      ? "always"
                                                               : "no";
+    values_["client-output-buffer-limit"] = output_limits_text(subscriber_limits_);
+    values_[std::string(kKeyspaceEventsParameter)] = options.keyspace_events.text();
     values_["client-query-buffer-limit"] = std::to_string(options.request_bytes_max);
     values_["databases"] = std::to_string(options.databases);
     values_["maxclients"] = std::to_string(options.connections_max);
@@ -278,7 +313,10 @@ void Configuration::set(std::string_view name, std::string_view value) {
     const Parameter* const parameter = find(name);
     KVSTORE_ASSERT(place != values_.end() && parameter != nullptr);
     if (parameter->kind == Kind::kOutputLimit) {
-        return;  // what it may be set to changes nothing
+        subscriber_limits_ =
+            with_subscriber_limits(subscriber_limits_, value).value_or(subscriber_limits_);
+        place->second = output_limits_text(subscriber_limits_);
+        return;
     }
     place->second = plain(*parameter, value);
     if (name == "loglevel") {

@@ -10,10 +10,13 @@
 #include <string>
 #include <string_view>
 
+#include "frontend/resp/internal/subscriptions.h"
 #include "frontend/resp/server.h"
 #include "kv/kv.h"
 
 namespace kvstore::resp {
+
+inline constexpr std::string_view kKeyspaceEventsParameter = "notify-keyspace-events";
 
 class Configuration {
 public:
@@ -28,6 +31,9 @@ public:
     // As above, of one that is a number or a size.
     [[nodiscard]] std::uint64_t number(std::string_view name) const;
 
+    // The class `pubsub` of client-output-buffer-limit.
+    [[nodiscard]] const SubscriberLimits& subscriber_limits() const { return subscriber_limits_; }
+
     // Whether `value` may be given to the parameter: empty, or why not.
     [[nodiscard]] std::string refusal(std::string_view name, std::string_view value) const;
     [[nodiscard]] static bool is_known(std::string_view name);
@@ -36,6 +42,7 @@ public:
 
 private:
     std::map<std::string, std::string, std::less<>> values_;
+    SubscriberLimits subscriber_limits_;
 };
 
 }  // namespace kvstore::resp

@@ -40,6 +40,14 @@ void empty(std::vector<T>& list) {
     }
 }
 
+std::set<std::size_t> hashes_of(const Notifications::Index& index) {
+    std::set<std::size_t> hashes;
+    for (const auto& [name, sessions] : index) {
+        hashes.insert(std::hash<Bytes>()(name));
+    }
+    return hashes;
+}
+
 std::string hexadecimal(std::uint64_t number) {
     static constexpr std::string_view kDigits = "0123456789abcdef";
     std::string text;
@@ -61,6 +69,7 @@ Hub::Hub(kv::Kv& kv,
       options_(std::move(options)),
       applies_at_once_(options_.durability == "memory"),
       configuration_(options_, kv.limits()),
+      notifications_(kv, options_.databases, options_.keyspace_events),
       assembly_(home != nullptr ? home->assembly_
                                 : std::make_shared<Assembly>(kv.env(), turn_ms(), kv.now_ms())),
       idle_(kv.env().scheduler),
@@ -143,6 +152,7 @@ void Hub::remove(Session& session) {
 
 async::Task<void> Hub::stop() {
     is_stopping_ = true;
+    notifications_.end_feeds();
     for_each_session([](Session& session) { session.close_when_idle(); });
     constexpr Duration kNap = std::chrono::milliseconds(1);
     const MonotonicTime patience = env().clock.now() + options_.stop_timeout;
@@ -161,6 +171,7 @@ async::Task<void> Hub::stop() {
     if (session_count_ > 0 || taken_slot_count_ > 0) {
         co_await idle_;
     }
+    co_await notifications_.stop();
 }
 
 void Hub::note_idle() {
@@ -500,6 +511,8 @@ void Hub::configure(std::string_view name, std::string_view value) {
         options_.connections_max = configuration_.number(name);
     } else if (name == "maxmemory" && kv_.is_home()) {
         kv_.limit_memory(configuration_.number(name));
+    } else if (name == kKeyspaceEventsParameter) {
+        notifications_.use_classes(EventClasses::parse(value).value_or(EventClasses()));
     } else if (name == "timeout") {
         env().clock.cancel_timer(std::exchange(idle_timer_, env::TimerId()));
         end_idle_sessions();
@@ -514,7 +527,8 @@ void Hub::end_idle_sessions() {
         return;
     }
     for_each_session([&](Session& session) {
-        const bool is_idle = !session.has_slots() && session.input_size() == 0;
+        const bool is_idle =
+            !session.has_slots() && session.input_size() == 0 && !session.is_subscribed();
         if (is_idle && session.facts().last_used_ms + patience < turn_ms()) {
             session.close_now();
         }
@@ -541,7 +555,9 @@ Totals Hub::totals() {
     return {.statistics = statistics_,
             .commands_per_second = rate_.per_second(turn_ms()),
             .commands = command_statistics_,
-            .errors = errors_};
+            .errors = errors_,
+            .channels = hashes_of(notifications_.index(Topic::kChannel)),
+            .patterns = hashes_of(notifications_.index(Topic::kPattern))};
 }
 
 void Hub::reset_statistics() {

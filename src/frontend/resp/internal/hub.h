@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -21,6 +22,7 @@
 #include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
+#include "frontend/resp/internal/notifications.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/reply_writer.h"
@@ -80,6 +82,9 @@ struct Totals {
     std::uint64_t commands_per_second = 0;
     std::vector<CommandStatistics> commands;  // by CommandTable::number_of()
     std::map<std::string, std::uint64_t, std::less<>> errors;
+    // Hashes of the names that have subscribers, since several cores may have one name.
+    std::set<std::size_t> channels;
+    std::set<std::size_t> patterns;
 
     void add(const Totals& other);
 };
@@ -105,6 +110,9 @@ public:
     [[nodiscard]] env::Env& env() { return kv_.env(); }
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
+    [[nodiscard]] Notifications& notifications() { return notifications_; }
+    // Whether the cluster takes commands over several shards, and request ids.
+    [[nodiscard]] bool has_transactions() { return kv_.level() > kFirstLevel; }
     // Whether a write takes effect inside its proposal.
     [[nodiscard]] bool applies_at_once() const { return applies_at_once_; }
     // The date, which may jump.
@@ -231,6 +239,7 @@ private:
     Options options_;
     const bool applies_at_once_;
     Configuration configuration_;
+    Notifications notifications_;
     const std::shared_ptr<Assembly> assembly_;
     bool is_stopping_ = false;
     bool are_timers_over_ = false;  // another core may still ask for a pause or a timeout

@@ -23,6 +23,8 @@ void Totals::add(const Totals& other) {
     for (const auto& [code, count] : other.errors) {
         errors[code] += count;
     }
+    channels.insert(other.channels.begin(), other.channels.end());
+    patterns.insert(other.patterns.begin(), other.patterns.end());
 }
 
 // ---- commands for all cores ----

@@ -75,6 +75,7 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
       flow_(
           hub.env().clock, connection, hub.budget().bytes_max(), [this] { on_input(connection_); }),
       read_bytes_(hub.options().waiting_bytes_max / kFirstReads),
+      lane_(static_cast<std::uint16_t>((id % UINT16_MAX) + 1)),
       pause_(hub.pause()) {
     reads_.session = std::make_shared<kv::SessionToken>();
     facts_.connected_ms = hub.turn_ms();
@@ -100,6 +101,7 @@ void Session::on_input(env::Connection& /*connection*/) {
 
 void Session::on_output_drained(env::Connection& /*connection*/) {
     flow_.on_output_drained();
+    subscriptions_.above_soft_limit_since.reset();
     wake_when_possible();
 }
 
@@ -135,6 +137,7 @@ void Session::on_closed(env::Connection& /*connection*/, const Status& reason) {
     }
     last_ = nullptr;
     slot_count_ = 0;
+    hub_.notifications().unsubscribe_all(*this);
     hub_.remove(*this);
 }
 
@@ -180,6 +183,8 @@ void Session::use_consistency(kv::Consistency level, Duration max_staleness) {
 
 void Session::reset() {
     transaction_.close();
+    hub_.notifications().unsubscribe_all(*this);
+    use_request({});
     select(0, hub_.kv().default_keyspace());
     protocol_ = Protocol::kResp2;
     reply_mode_ = ReplyMode::kOn;
@@ -313,7 +318,8 @@ std::size_t Session::run_gathered(std::size_t& taken) {
         const Arguments arguments =
             Arguments(gathered_arguments_).subspan(request.first, request.count);
         request_bytes_ = request.end - taken;
-        if (!arguments.empty() && !dispatch(request.spec, arguments)) {
+        if (!arguments.empty() && !(has_mode_ ? dispatch_in_mode(request.spec, arguments)
+                                              : dispatch(request.spec, arguments))) {
             needs_no_slots_ = !is_write_next_;
             return i;
         }
@@ -697,15 +703,9 @@ void Session::load(Slot& slot) {
 
 Slot& Session::push_write(const CommandSpec& spec) {
     Slot& slot = push_slot(spec, Slot::State::kPending);
+    slot.lane = lane_;
     ++pending_writes_;
     expect(slot, request_bytes_);
-    return slot;
-}
-
-Slot& Session::push_transaction(const CommandSpec& spec, std::unique_ptr<Transaction> transaction) {
-    Slot& slot = push_write(spec);
-    slot.transaction = std::move(transaction);
-    slot.transaction->attach(slot);
     return slot;
 }
 
@@ -721,49 +721,13 @@ Outcome Session::propose(const CommandSpec& spec,
                          const mvcc::Operation& operation,
                          const Finisher& finisher,
                          std::int64_t number) {
+    if (has_request()) [[unlikely]] {
+        return propose_once(spec, operation, finisher, number);
+    }
     Slot& slot = push_write(spec);
     slot.finisher = &finisher;
     slot.answer.number = number;
     return submitted(slot, hub_.kv().submit(*keyspace_, operation, &slot, &slot.shard));
-}
-
-Outcome Session::propose(const CommandSpec& spec,
-                         const mvcc::Command& command,
-                         const Finisher& finisher,
-                         std::int64_t number) {
-    Slot& slot = push_write(spec);
-    slot.finisher = &finisher;
-    slot.answer.number = number;
-    expect_across(slot, command);
-    return submitted(slot, hub_.kv().submit(*keyspace_, command, &slot, &slot.shard));
-}
-
-Outcome Session::propose(const CommandSpec& spec, std::unique_ptr<Transaction> transaction) {
-    Slot& slot = push_transaction(spec, std::move(transaction));
-    if (slot.transaction->is_unordered()) {
-        hold_writes_behind(slot);
-    }
-    return propose_transaction(slot);
-}
-
-Outcome Session::propose_transaction(Slot& slot) {
-    slot.transaction->plan(*this);
-    if (!slot.transaction->has_command()) {
-        slot.on_command({});
-        return Outcome::kSubmitted;
-    }
-    const kv::Keyspace& keyspace = *slot.transaction->keyspace();
-    expect_across(slot, slot.transaction->command());
-    return submitted(slot,
-                     hub_.kv().submit(keyspace, slot.transaction->command(), &slot, &slot.shard));
-}
-
-Outcome Session::compare_and_propose(const CommandSpec& spec,
-                                     std::unique_ptr<Transaction> transaction) {
-    Slot& slot = push_transaction(spec, std::move(transaction));
-    hold_writes_behind(slot);
-    hub_.compare_watched(slot);
-    return Outcome::kSubmitted;
 }
 
 // ---- coroutines ----

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,6 +23,7 @@
 #include "env/network.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/slot.h"
+#include "frontend/resp/internal/subscriptions.h"
 #include "frontend/resp/internal/transaction.h"
 #include "frontend/resp/request_parser.h"
 #include "kv/kv.h"
@@ -100,6 +102,24 @@ public:
     [[nodiscard]] std::size_t output_size() const { return connection_.output_size(); }
     [[nodiscard]] std::size_t slot_count() const { return slot_count_; }
 
+    // ---- request ids and subscriptions (session_modes.cc) ----
+
+    // CLIENT REQUEST: the id of the next write command or EXEC.
+    void use_request(txn::RequestId request);
+    [[nodiscard]] txn::RequestId request() const { return request_; }
+    [[nodiscard]] bool has_request() const { return has_mode_ && request_.is_set(); }
+    [[nodiscard]] Subscriptions& subscriptions() { return subscriptions_; }
+    [[nodiscard]] bool is_subscribed() const { return subscriptions_.count() > 0; }
+    // In version 2 a reply cannot be told from a message, so a subscriber may use few commands.
+    [[nodiscard]] bool takes_only_messages() const {
+        return is_subscribed() && protocol_ == Protocol::kResp2;
+    }
+    // To be called when the subscriptions have changed.
+    void note_mode() { has_mode_ = request_.is_set() || is_subscribed(); }
+    // Sends a message to a subscriber. May disconnect it, or evict any connection.
+    // Requires: no handler of this core is running.
+    void push(std::initializer_list<ByteView> words);
+
     // ---- for Call, Slot and Hub ----
 
     Outcome propose(const CommandSpec& spec,
@@ -135,7 +155,8 @@ public:
     [[nodiscard]] bool may_read_across(const CommandSpec& spec, std::size_t size) const;
     // Counts a command as long as it is on its way to another core, which is more than its request.
     void expect_across(Slot& slot, const mvcc::Command& command);
-    // Ends the session here, if it is between two requests and has no transaction.
+    // Ends the session here, if it is between two requests and has no transaction, request id or
+    // subscription.
     std::optional<MovingSession> try_release();
     // Goes on where the released session stood. Requires: this one is new.
     void take_over(MovingSession& moved);
@@ -190,6 +211,7 @@ private:
     void wake_when_possible();
 
     bool dispatch(const CommandSpec* spec, Arguments arguments);
+    bool dispatch_in_mode(const CommandSpec* spec, Arguments arguments);
     bool enqueue(const CommandSpec& spec, Arguments arguments);
     void reject(const CommandSpec* spec, std::string_view error);
     void reply_in_turn(std::string_view error);
@@ -201,6 +223,18 @@ private:
     Slot& push_write(const CommandSpec& spec);
     Slot& push_transaction(const CommandSpec& spec, std::unique_ptr<Transaction> transaction);
     static Outcome submitted(Slot& slot, const Status& status);
+    Outcome propose_once(const CommandSpec& spec,
+                         const mvcc::Operation& operation,
+                         const Finisher& finisher,
+                         std::int64_t number);
+    // False below level 2, where Kv::submit() is left to refuse the command.
+    [[nodiscard]] bool spans_shards(const kv::Keyspace& keyspace,
+                                    const mvcc::Command& command) const;
+    // Requires: the slot is the first.
+    Outcome submit_slowly(Slot& slot,
+                          kv::KeyspaceHandle keyspace,
+                          const mvcc::Command& command,
+                          txn::RequestId request);
     void pop_first();
     void drain();
     void look_up_keyspace();
@@ -221,6 +255,7 @@ private:
         slot.expected_bytes = bytes;
     }
     void close_as_too_large();
+    bool is_beyond_subscriber_limits();
 
     Hub& hub_;
     env::Connection& connection_;
@@ -266,7 +301,12 @@ private:
     bool has_input_ended_ = false;
     bool is_draining_ = false;
     bool has_moved_ = false;
-    const Pause& pause_;  // of the core
+    bool has_mode_ = false;     // a request id or a subscription: one test for plain commands
+    const std::uint16_t lane_;  // of its proposals
+    const Pause& pause_;        // of the core
+
+    txn::RequestId request_;
+    Subscriptions subscriptions_;
 };
 
 // A session on its way to another core. It holds nothing of the core that it has left.

@@ -8,9 +8,9 @@
 namespace kvstore::resp {
 
 std::size_t Session::command_bytes() const {
-    return parser_.byte_count() + transaction_.byte_count() + held_bytes_ +
-           (slot_count_ * sizeof(Slot)) + facts_.name.capacity() + facts_.library_name.capacity() +
-           facts_.library_version.capacity();
+    return parser_.byte_count() + transaction_.byte_count() + subscriptions_.byte_count +
+           held_bytes_ + (slot_count_ * sizeof(Slot)) + facts_.name.capacity() +
+           facts_.library_name.capacity() + facts_.library_version.capacity();
 }
 
 env::Holding Session::measure() {

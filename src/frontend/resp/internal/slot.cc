@@ -23,7 +23,7 @@ void Slot::on_operation(std::size_t at, const mvcc::OperationResult& result) {
 }
 
 void Slot::on_command(const mvcc::CommandResult& result) {
-    if (session != nullptr) {
+    if (session != nullptr && shard != ShardId()) {
         session->reads().session->note(shard, result.revision);
     }
     if (transaction != nullptr) {

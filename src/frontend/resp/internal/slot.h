@@ -59,7 +59,7 @@ public:
     const Finisher* finisher = nullptr;
     OwnedArguments arguments;
     kv::KeyspaceHandle keyspace;  // of a deferred read
-    ShardId shard;                // of a write
+    ShardId shard;                // of a write; 0: kv tells the session what it has seen
     Bytes reply;
     Answer answer;
     std::unique_ptr<Transaction> transaction;

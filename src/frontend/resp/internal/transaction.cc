@@ -1,8 +1,10 @@
 #include "frontend/resp/internal/transaction.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
+#include "frontend/resp/internal/commands.h"
 #include "frontend/resp/internal/hub.h"
 
 namespace kvstore::resp {
@@ -38,6 +40,42 @@ bool TransactionQueue::watches(const kv::Keyspace& keyspace, ByteView key) const
     return false;
 }
 
+bool TransactionQueue::may_span_shards(const kv::Keyspace& keyspace) const {
+    if (keyspace.shards().size() <= 1) {
+        return false;
+    }
+    const kv::KeyspaceShard* shard = nullptr;
+    const auto is_elsewhere = [&](ByteView key) {
+        shard = shard != nullptr ? shard : keyspace.shard_of(key).get();
+        return !shard->contains(key);
+    };
+    for (const TransactionStep& step : steps_) {
+        if (step.spec->kind == CommandKind::kWrite && step.spec->first_key == 0) {
+            return true;  // it writes all keys
+        }
+        const Arguments arguments = step.arguments.views();
+        const KeyPositions positions(*step.spec, arguments.size());
+        for (std::size_t i = 0; i < positions.count(); ++i) {
+            if (is_elsewhere(arguments[positions.at(i)])) {
+                return true;
+            }
+        }
+    }
+    return std::ranges::any_of(watched_, [&](const WatchedKey& watched) {
+        return watched.keyspace.get() == &keyspace && is_elsewhere(watched.key);
+    });
+}
+
+bool TransactionQueue::reaches_beyond(const kv::Keyspace& keyspace) const {
+    const auto is_beyond = [&keyspace](const WatchedKey& watched) {
+        return watched.keyspace.get() != &keyspace;
+    };
+    const auto flushes_all = [](const TransactionStep& step) {
+        return step.spec->handler == flushall_command;
+    };
+    return std::ranges::any_of(watched_, is_beyond) || std::ranges::any_of(steps_, flushes_all);
+}
+
 void TransactionQueue::unwatch() {
     watched_.clear();
     watched_bytes_ = 0;
@@ -68,6 +106,7 @@ void TransactionStep::plan(const mvcc::Operation& operation,
 Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue)
     : hub_(hub),
       keyspace_(session.keyspace()),
+      request_(session.request()),
       protocol_(session.protocol()),
       steps_(queue.take_steps()),
       watched_(queue.take_watched()),

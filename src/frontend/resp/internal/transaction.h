@@ -1,4 +1,4 @@
-// MULTI to EXEC: what was queued and watched, and the queue as one command of the shard.
+// MULTI to EXEC: what was queued and watched, and the queue as one command.
 #pragma once
 
 #include <cstddef>
@@ -65,6 +65,10 @@ public:
     [[nodiscard]] bool has_writes() const { return has_writes_; }
     // Whether it does things that the shard does not order (kFlagUnordered).
     [[nodiscard]] bool is_unordered() const { return is_unordered_; }
+    // Whether its keys, and the watched ones, may be in several shards of `keyspace`.
+    [[nodiscard]] bool may_span_shards(const kv::Keyspace& keyspace) const;
+    // Whether it watches or empties another keyspace, which is a step of its own.
+    [[nodiscard]] bool reaches_beyond(const kv::Keyspace& keyspace) const;
     [[nodiscard]] std::size_t size() const { return steps_.size(); }
     [[nodiscard]] std::size_t byte_count() const { return byte_count_ + watched_bytes_; }
     // Ends the transaction and forgets what was watched.
@@ -128,6 +132,7 @@ public:
 
     std::deque<TransactionStep>& steps() { return steps_; }
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const { return keyspace_; }
+    [[nodiscard]] txn::RequestId request() const { return request_; }
 
 private:
     void plan_step(Session& session, TransactionStep& step);
@@ -141,6 +146,7 @@ private:
 
     Hub& hub_;
     kv::KeyspaceHandle keyspace_;
+    txn::RequestId request_;
     Protocol protocol_;
     std::deque<TransactionStep> steps_;
     std::vector<WatchedKey> watched_;

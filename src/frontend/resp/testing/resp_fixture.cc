@@ -64,7 +64,8 @@ std::string TestClient::encode(const std::vector<std::string>& words) {
     return bytes;
 }
 
-RespFixture::RespFixture(storage::Durability durability) : durability_(durability) {
+RespFixture::RespFixture(storage::Durability durability, Level level)
+    : durability_(durability), level_(level) {
     start();
 }
 
@@ -82,6 +83,7 @@ void RespFixture::start() {
     host_ = std::move(*host);
     kv::Kv::Options kv_options;
     kv_options.defaults.engine = replication::EngineKind::kMemory;
+    kv_options.level = level_;
     auto kv = world_.block_on(machine_, kv::Kv::open(&machine_.env(), host_.get(), kv_options));
     KVSTORE_ASSERT(kv.ok());
     kv_ = std::move(*kv);

@@ -60,7 +60,8 @@ private:
 
 class RespFixture : public testing::Test {
 protected:
-    explicit RespFixture(storage::Durability durability = storage::Durability::kMemory);
+    explicit RespFixture(storage::Durability durability = storage::Durability::kMemory,
+                         Level level = kFirstLevel);
     ~RespFixture() override;
 
     std::unique_ptr<TestClient> connect();
@@ -84,11 +85,18 @@ protected:
 
 private:
     storage::Durability durability_;
+    Level level_;
 };
 
 class DurableRespFixture : public RespFixture {
 protected:
     DurableRespFixture() : RespFixture(storage::Durability::kAlways) {}
+};
+
+// At the newest level, as a new node is.
+class NewestRespFixture : public RespFixture {
+protected:
+    NewestRespFixture() : RespFixture(storage::Durability::kAlways, kNewestLevel) {}
 };
 
 }  // namespace kvstore::resp

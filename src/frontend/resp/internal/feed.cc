@@ -1,0 +1,161 @@
+#include "frontend/resp/internal/feed.h"
+
+#include <chrono>
+#include <utility>
+
+#include "base/log.h"
+#include "frontend/resp/internal/commands.h"
+
+namespace kvstore::resp {
+namespace {
+
+// Of one attempt to open a watch. A server that stops waits for it.
+constexpr Duration kAttemptTimeout = std::chrono::seconds(3);
+// Between attempts, and between looks for a keyspace that does not exist.
+constexpr Duration kAttemptPause = std::chrono::milliseconds(100);
+// About a millisecond. Then sockets are served, so that a long transaction does not pile up there.
+constexpr std::size_t kWorkPerTurn = 8192;
+
+kv::Position start_of(const kv::Keyspace& keyspace) {
+    kv::Position start{.keyspace = keyspace.info().shard, .places = {}};
+    for (const kv::ShardHandle& shard : keyspace.shards()) {
+        start.places.push_back({.shard = shard->id(), .revision = Revision()});
+    }
+    return start;
+}
+
+}  // namespace
+
+Feed::Feed(kv::Kv& kv, unsigned database, Listener& listener)
+    : kv_(kv),
+      database_(database),
+      name_(database_name(database)),
+      listener_(listener),
+      wake_(kv.env().scheduler),
+      attempted_(kv.env().scheduler),
+      timer_(kv.env().clock) {}
+
+async::Task<void> Feed::run(std::shared_ptr<Feed> feed) {
+    while (!feed->has_ended_) {
+        feed->failure_ = co_await feed->open();
+        feed->has_begun_ = feed->has_begun_ || feed->failure_.ok();
+        feed->tell_waiters();
+        if (feed->watch_ != nullptr) {
+            feed->failure_ = co_await feed->take_changes();
+            feed->position_ = feed->watch_->position();
+            feed->watch_.reset();
+        }
+        if (!feed->has_ended_) {
+            feed->wake_.reset();
+            feed->timer_.start(feed->kv_.env().clock.now() + kAttemptPause,
+                               [wake = &feed->wake_] { wake->set(); });
+            feed->note_failure();
+            co_await feed->wake_;
+        }
+    }
+    feed->timer_.cancel();
+}
+
+void Feed::end() {
+    has_ended_ = true;
+    wake_.set();
+    tell_waiters();
+}
+
+async::Task<Status> Feed::wait_until_begun(std::shared_ptr<Feed> feed, MonotonicTime patience) {
+    while (!feed->has_begun_ && !feed->has_ended_) {
+        co_await feed->attempted_;
+        const bool is_final = feed->failure_.code() == Code::kUnimplemented ||
+                              feed->kv_.env().clock.now() >= patience;
+        if (!feed->has_begun_ && is_final) {
+            co_return feed->failure_;
+        }
+    }
+    co_return Status();
+}
+
+void Feed::tell_waiters() {
+    attempted_.set();
+    attempted_.reset();
+}
+
+async::Task<Status> Feed::open() {
+    kv::CallContext context;
+    context.deadline.at = kv_.env().clock.now() + kAttemptTimeout;
+    keyspace_ = kv_.find_keyspace(name_);
+    if (keyspace_ == nullptr && !has_begun_) {
+        // A keyspace that appears later counts as new, so an old one must be known now.
+        auto newest = co_await kv_.find_newest_keyspace(context, name_);
+        if (!newest.ok()) {
+            co_return newest.status().code() == Code::kNotFound ? Status() : newest.status();
+        }
+        keyspace_ = *std::move(newest);
+    }
+    if (keyspace_ == nullptr) {
+        co_return Status();
+    }
+    const ShardId id = keyspace_->info().shard;
+    if (keyspace_->info().options.history == Duration::zero()) {
+        if (std::exchange(without_history_, id) != id) {
+            log_warning("a keyspace keeps no history, so Redis subscribers get no events of it",
+                        {{"keyspace", name_}});
+        }
+        position_.reset();
+        co_return Status();
+    }
+    const bool is_followed = position_ && position_->keyspace == id;
+    if (!is_followed) {
+        const bool is_new = has_begun_ && id != without_history_;
+        position_ = is_new ? std::optional(start_of(*keyspace_)) : std::nullopt;
+    }
+    kv::WatchRequest request;
+    request.position = position_;
+    Callback<void()> on_ready = [this] {
+        wake_.set();
+    };
+    auto opened =
+        co_await kv::Watch::open(&kv_, context, keyspace_, std::move(request), std::move(on_ready));
+    KVSTORE_CO_TRY_OK(opened.status());
+    watch_ = *std::move(opened);
+    co_return Status();
+}
+
+async::Task<Status> Feed::take_changes() {
+    kv::WatchBatch batch;
+    std::span<const kv::WatchEvent> rest;
+    std::size_t work = 0;
+    while (!has_ended_) {
+        if (work >= kWorkPerTurn) {
+            work = 0;
+            co_await async::next_turn(kv_.env().scheduler);
+        } else if (!rest.empty()) {
+            const Listener::Progress progress = listener_.on_events(database_, rest);
+            rest = rest.subspan(progress.events);
+            work += progress.work;
+        } else {
+            wake_.reset();
+            KVSTORE_CO_TRY(const bool has_batch, watch_->take(batch));
+            if (has_batch) {
+                rest = batch.events;
+                ++work;
+            } else {
+                batch.clear();
+                co_await wake_;
+                work = kWorkPerTurn;  // the watch is to be asked in a later turn
+            }
+        }
+    }
+    co_return Status();
+}
+
+void Feed::note_failure() {
+    const bool is_lost =
+        failure_.code() == Code::kCompacted || failure_.code() == Code::kFutureRevision;
+    if (is_lost && position_ && !keyspace_->is_dropped()) {
+        position_.reset();
+        has_begun_ = false;
+        listener_.on_gap(database_);
+    }
+}
+
+}  // namespace kvstore::resp

@@ -1,0 +1,76 @@
+// The changes of one database, for as long as a core has subscribers to it.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "base/status.h"
+#include "env/timer.h"
+#include "kv/kv.h"
+#include "kv/watch.h"
+
+namespace kvstore::resp {
+
+// Keeps a watch open on the database's keyspace. After an error it goes on from its position. A
+// keyspace that is made later is followed from its first change.
+//
+// Lifetime  Shared by its owner, by run(), and by the callers of wait_until_begun().
+// Runs on   One core.
+class Feed {
+public:
+    class Listener {
+    public:
+        struct Progress {
+            std::size_t events = 0;  // at least one
+            std::size_t work = 0;    // names compared and messages written
+        };
+        // Takes the first of `events`, which are the rest of one transaction. May end the feed.
+        virtual Progress on_events(unsigned database, std::span<const kv::WatchEvent> events) = 0;
+        // History has dropped changes that the feed had not read.
+        virtual void on_gap(unsigned database) = 0;
+
+    protected:
+        ~Listener() = default;
+    };
+
+    Feed(kv::Kv& kv, unsigned database, Listener& listener);
+
+    // Suspends: until end() is called and an attempt to open the watch is over.
+    static async::Task<void> run(std::shared_ptr<Feed> feed);
+    // The listener is not called again.
+    void end();
+
+    // Suspends: until the listener will get every change that is acknowledged from now on. Does not
+    //           wait for a keyspace without history, or for a feed that has ended.
+    // Errors:   those of kv::Watch::open(), if an attempt fails after `patience` or for good.
+    static async::Task<Status> wait_until_begun(std::shared_ptr<Feed> feed, MonotonicTime patience);
+
+private:
+    // Leaves watch_ null where there is nothing to watch yet.
+    async::Task<Status> open();
+    async::Task<Status> take_changes();
+    void note_failure();
+    void tell_waiters();
+
+    kv::Kv& kv_;
+    const unsigned database_;
+    const std::string name_;
+    Listener& listener_;
+    kv::KeyspaceHandle keyspace_;
+    ShardId without_history_;  // KeyspaceInfo::shard of the last keyspace that had none
+    std::optional<kv::Position> position_;
+    Status failure_;
+    bool has_begun_ = false;
+    bool has_ended_ = false;
+    async::Event wake_;
+    async::Event attempted_;
+    env::Timer timer_;
+    std::unique_ptr<kv::Watch> watch_;
+};
+
+}  // namespace kvstore::resp

@@ -1,0 +1,282 @@
+#include "frontend/resp/internal/notifications.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "frontend/resp/glob.h"
+#include "frontend/resp/internal/session.h"
+
+namespace kvstore::resp {
+namespace {
+
+using Cause = mvcc::Change::Cause;
+
+// Longer than an election.
+constexpr Duration kFeedPatience = std::chrono::seconds(10);
+
+// A shard logs the new name of a renamed key first. Redis announces the old name first.
+bool begins_with_rename(std::span<const kv::WatchEvent> events) {
+    return events.size() > 1 && events[0].cause == Cause::kMovedTo &&
+           events[1].cause == Cause::kMovedFrom && events[0].key != events[1].key;
+}
+
+// Redis makes the target of RENAME and COPY anew, also where it existed.
+bool makes_key(const kv::WatchEvent& event) {
+    return event.cause == Cause::kMovedTo || event.cause == Cause::kCopiedTo ||
+           event.record.version_count == 1;
+}
+
+}  // namespace
+
+Notifications::Notifications(kv::Kv& kv, unsigned databases, EventClasses classes)
+    : kv_(kv), classes_(classes), databases_(databases), gate_(kv.env().scheduler) {
+    for (unsigned number = 0; number < databases; ++number) {
+        databases_[number].keyspace_prefix = "__keyspace@" + std::to_string(number) + "__:";
+        databases_[number].keyevent_prefix = "__keyevent@" + std::to_string(number) + "__:";
+    }
+}
+
+// ---- feeds ----
+
+bool Notifications::Database::may_match(Topic topic, ByteView name) const {
+    if (topic == Topic::kChannel) {
+        return name.starts_with(keyspace_prefix) || name.starts_with(keyevent_prefix);
+    }
+    const Bytes fixed = glob_prefix(name);
+    return may_match(Topic::kChannel, fixed) || keyspace_prefix.starts_with(fixed) ||
+           keyevent_prefix.starts_with(fixed);
+}
+
+void Notifications::add_name(Topic topic, ByteView name) {
+    for (Database& database : databases_) {
+        database.name_count += database.may_match(topic, name) ? 1U : 0U;
+    }
+    adjust_feeds();
+}
+
+void Notifications::remove_name(Topic topic, ByteView name) {
+    for (Database& database : databases_) {
+        database.name_count -= database.may_match(topic, name) ? 1U : 0U;
+    }
+    adjust_feeds();
+}
+
+void Notifications::adjust_feeds() {
+    const bool is_on = classes_.sends_any() && !has_ended_;
+    for (unsigned number = 0; number < databases_.size(); ++number) {
+        Database& database = databases_[number];
+        const bool is_needed = is_on && database.name_count > 0;
+        if (is_needed && database.feed == nullptr) {
+            database.feed = std::make_shared<Feed>(kv_, number, static_cast<Listener&>(*this));
+            gate_.spawn(Feed::run(database.feed));
+        } else if (!is_needed && database.feed != nullptr) {
+            std::exchange(database.feed, nullptr)->end();
+        }
+    }
+}
+
+void Notifications::use_classes(EventClasses classes) {
+    classes_ = classes;
+    adjust_feeds();
+}
+
+async::Task<Status> Notifications::wait_for(std::vector<std::shared_ptr<Feed>> feeds) {
+    const MonotonicTime patience = kv_.env().clock.now() + kFeedPatience;
+    for (std::size_t i = 0; i < feeds.size(); ++i) {
+        KVSTORE_CO_TRY_OK(co_await Feed::wait_until_begun(feeds[i], patience));
+    }
+    co_return Status();
+}
+
+async::Task<Status> Notifications::wait_for_feeds() {
+    std::vector<std::shared_ptr<Feed>> feeds;
+    for (const Database& database : databases_) {
+        if (database.feed != nullptr) {
+            feeds.push_back(database.feed);
+        }
+    }
+    co_return co_await wait_for(std::move(feeds));
+}
+
+async::Task<Status> Notifications::reserve(Topic topic, Arguments names) {
+    for (const ByteView name : names) {
+        add_name(topic, name);
+    }
+    std::vector<std::shared_ptr<Feed>> feeds;
+    for (const Database& database : databases_) {
+        const auto needs = [&](ByteView name) {
+            return database.may_match(topic, name);
+        };
+        if (database.feed != nullptr && std::ranges::any_of(names, needs)) {
+            feeds.push_back(database.feed);
+        }
+    }
+    co_return co_await wait_for(std::move(feeds));
+}
+
+void Notifications::release(Topic topic, Arguments names) {
+    for (const ByteView name : names) {
+        remove_name(topic, name);
+    }
+}
+
+void Notifications::end_feeds() {
+    has_ended_ = true;
+    adjust_feeds();
+}
+
+async::Task<void> Notifications::stop() {
+    end_feeds();
+    co_await gate_.close();
+}
+
+// ---- subscriptions ----
+
+void Notifications::subscribe(Session& session, Topic topic, ByteView name) {
+    Subscriptions& own = session.subscriptions();
+    if (!own.of(topic).emplace(name).second) {
+        return;
+    }
+    own.byte_count += Subscriptions::bytes_of(name);
+    session.note_mode();
+    Index& index = topic == Topic::kChannel ? channels_ : patterns_;
+    const auto [entry, is_first] = index.try_emplace(Bytes(name));
+    entry->second.emplace(session.id(), &session);
+    if (is_first) {
+        add_name(topic, name);
+    }
+}
+
+void Notifications::unsubscribe(Session& session, Topic topic, ByteView name) {
+    Subscriptions& own = session.subscriptions();
+    const auto subscribed = own.of(topic).find(name);
+    if (subscribed == own.of(topic).end()) {
+        return;
+    }
+    Index& index = topic == Topic::kChannel ? channels_ : patterns_;
+    const auto entry = index.find(name);
+    entry->second.erase(session.id());
+    if (entry->second.empty()) {
+        index.erase(entry);
+        remove_name(topic, name);
+    }
+    own.byte_count -= Subscriptions::bytes_of(name);
+    own.of(topic).erase(subscribed);  // last, since `name` may view it
+    session.note_mode();
+}
+
+void Notifications::unsubscribe_all(Session& session) {
+    for (const Topic topic : {Topic::kChannel, Topic::kPattern}) {
+        const Subscriptions::Names& names = session.subscriptions().of(topic);
+        while (!names.empty()) {
+            unsubscribe(session, topic, *names.begin());
+        }
+    }
+}
+
+// ---- events ----
+
+Feed::Listener::Progress Notifications::on_events(unsigned database,
+                                                  std::span<const kv::WatchEvent> events) {
+    const Database& of = databases_[database];
+    const kv::WatchEvent& event = events.front();
+    const bool is_rename = begins_with_rename(events);
+    work_ = 1;
+    if (event.kind == mvcc::Change::Kind::kPut) {
+        if (makes_key(event)) {
+            announce(of, EventClasses::kNew, "new", event.key);
+        }
+        if (is_rename) {
+            announce(of, EventClasses::kGeneric, "rename_from", events[1].key);
+        }
+        announce_put(of, event);
+    } else if (event.kind == mvcc::Change::Kind::kDelete) {
+        const bool is_moved = event.cause == Cause::kMovedFrom;
+        announce(of, EventClasses::kGeneric, is_moved ? "rename_from" : "del", event.key);
+    } else if (event.kind == mvcc::Change::Kind::kExpire) {
+        announce(of, EventClasses::kExpired, "expired", event.key);
+    }  // Redis has no event for FLUSHDB
+    return {.events = is_rename ? 2U : 1U, .work = work_};
+}
+
+void Notifications::announce_put(const Database& database, const kv::WatchEvent& event) {
+    const auto say = [&](char event_class, std::string_view name) {
+        announce(database, event_class, name, event.key);
+    };
+    const bool expires = event.record.expires_at_ms != 0;
+    switch (event.cause) {
+        case Cause::kIncrement: say(EventClasses::kString, "incrby"); break;
+        case Cause::kIncrementFloat: say(EventClasses::kString, "incrbyfloat"); break;
+        case Cause::kAppend: say(EventClasses::kString, "append"); break;
+        case Cause::kSetRange: say(EventClasses::kString, "setrange"); break;
+        case Cause::kSetExpiry: say(EventClasses::kGeneric, expires ? "expire" : "persist"); break;
+        case Cause::kMovedTo: say(EventClasses::kGeneric, "rename_to"); break;
+        case Cause::kCopiedTo: say(EventClasses::kGeneric, "copy_to"); break;
+        case Cause::kMovedFrom:
+        case Cause::kNone:
+            say(EventClasses::kString, "set");
+            if (expires) {
+                say(EventClasses::kGeneric, "expire");
+            }
+            break;
+    }
+}
+
+void Notifications::announce(const Database& database,
+                             char event_class,
+                             std::string_view event,
+                             ByteView key) {
+    if (!classes_.has(event_class)) {
+        return;
+    }
+    if (classes_.has(EventClasses::kOnKeyspace)) {
+        publish(database.keyspace_prefix, key, event);
+    }
+    if (classes_.has(EventClasses::kOnKeyevent)) {
+        publish(database.keyevent_prefix, event, key);
+    }
+}
+
+// A session that a message disconnects leaves the index later, in on_closed().
+void Notifications::publish(ByteView prefix, ByteView suffix, ByteView message) {
+    constexpr std::size_t kBytesPerWork = 128;
+    channel_.assign(prefix).append(suffix);
+    const std::size_t cost = 1 + ((channel_.size() + message.size()) / kBytesPerWork);
+    work_ += cost * (1 + patterns_.size());
+    if (const auto entry = channels_.find(channel_); entry != channels_.end()) {
+        work_ += cost * entry->second.size();
+        for (const auto& [id, session] : entry->second) {
+            session->push({"message", channel_, message});
+        }
+    }
+    for (const auto& [pattern, sessions] : patterns_) {
+        if (!glob_matches(pattern, channel_)) {
+            continue;
+        }
+        work_ += cost * sessions.size();
+        for (const auto& [id, session] : sessions) {
+            session->push({"pmessage", pattern, channel_, message});
+        }
+    }
+}
+
+// The end of its connection is the only way in which a Redis subscriber learns of a loss.
+void Notifications::on_gap(unsigned database) {
+    log_warning("keyspace events were lost; their Redis subscribers are disconnected",
+                {{"database", database}});
+    for (const Topic topic : {Topic::kChannel, Topic::kPattern}) {
+        for (const auto& [name, sessions] : index(topic)) {
+            if (!databases_[database].may_match(topic, name)) {
+                continue;
+            }
+            for (const auto& [id, session] : sessions) {
+                session->close_now();
+            }
+        }
+    }
+}
+
+}  // namespace kvstore::resp

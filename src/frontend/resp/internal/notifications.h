@@ -1,0 +1,97 @@
+// Keyspace notifications: who on this core has subscribed to what, and the messages that changes
+// become.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "base/bytes.h"
+#include "frontend/resp/event_classes.h"
+#include "frontend/resp/internal/feed.h"
+#include "frontend/resp/internal/subscriptions.h"
+#include "frontend/resp/request_parser.h"
+#include "kv/kv.h"
+
+namespace kvstore::resp {
+
+class Session;
+
+// Lifetime  Owned by the hub. stop() before destruction.
+// Runs on   One core.
+//
+// Invariants
+//   a session is in the index under a name exactly if its Subscriptions have that name
+//   a database has a feed exactly while events are on and a name may match its channels
+class Notifications final : private Feed::Listener {
+public:
+    // Sessions by id, so that a simulated run can be replayed.
+    using Index = std::map<Bytes, std::map<std::uint64_t, Session*>, std::less<>>;
+
+    Notifications(kv::Kv& kv, unsigned databases, EventClasses classes);
+    virtual ~Notifications() = default;
+
+    void use_classes(EventClasses classes);
+    // Suspends: until the feeds that run now have begun, for a bounded time.
+    // Errors:   as Feed::wait_until_begun().
+    async::Task<Status> wait_for_feeds();
+
+    // Starts the feeds that these names need. Subscribe before the next suspension, then call
+    // release(), also after an error. Suspends and fails as wait_for_feeds(), for those feeds.
+    async::Task<Status> reserve(Topic topic, Arguments names);
+    void release(Topic topic, Arguments names);
+
+    // Both do nothing where it is so already.
+    void subscribe(Session& session, Topic topic, ByteView name);
+    void unsubscribe(Session& session, Topic topic, ByteView name);
+    void unsubscribe_all(Session& session);
+
+    [[nodiscard]] const Index& index(Topic topic) const {
+        return topic == Topic::kChannel ? channels_ : patterns_;
+    }
+
+    // Ends all feeds, and starts none again.
+    void end_feeds();
+    async::Task<void> stop();
+
+private:
+    struct Database {
+        // What its channels begin with.
+        Bytes keyspace_prefix;
+        Bytes keyevent_prefix;
+        std::size_t name_count = 0;  // in the index or reserved, that may match
+        std::shared_ptr<Feed> feed;
+
+        // May say yes of a pattern that matches none.
+        [[nodiscard]] bool may_match(Topic topic, ByteView name) const;
+    };
+
+    void add_name(Topic topic, ByteView name);
+    void remove_name(Topic topic, ByteView name);
+    void adjust_feeds();
+    async::Task<Status> wait_for(std::vector<std::shared_ptr<Feed>> feeds);
+
+    Progress on_events(unsigned database, std::span<const kv::WatchEvent> events) override;
+    void on_gap(unsigned database) override;
+    void announce_put(const Database& database, const kv::WatchEvent& event);
+    void announce(const Database& database, char event_class, std::string_view event, ByteView key);
+    void publish(ByteView prefix, ByteView suffix, ByteView message);
+
+    kv::Kv& kv_;
+    EventClasses classes_;
+    std::vector<Database> databases_;
+    Index channels_;
+    Index patterns_;
+    Bytes channel_;         // of the message that is being published
+    std::size_t work_ = 0;  // of the events that are being announced
+    bool has_ended_ = false;
+    async::Gate gate_;
+};
+
+}  // namespace kvstore::resp
