@@ -80,6 +80,24 @@ std::int64_t number_of(const json::object& from, std::string_view name) {
     return error ? 0 : number;
 }
 
+std::vector<const json::object*> items_of(const json::object& from, std::string_view name) {
+    std::vector<const json::object*> objects;
+    const json::value* list = from.if_contains(name);
+    if (list != nullptr && list->is_array()) {
+        for (const json::value& item : list->as_array()) {
+            if (item.is_object()) {
+                objects.push_back(&item.as_object());
+            }
+        }
+    }
+    return objects;
+}
+
+bool truth_of(const json::object& from, std::string_view name) {
+    const json::value* value = from.if_contains(name);
+    return value != nullptr && value->is_bool() && value->as_bool();
+}
+
 void set_bytes(json::object& to, std::string_view name, ByteView bytes) {
     if (is_utf8(bytes)) {
         to[name] = json::string_view(bytes.data(), bytes.size());
@@ -99,8 +117,12 @@ Status status_of_answer(const http::Response& answer) {
                     std::string(http::reason_phrase(answer.status))};
     }
     // Codes that share their status with another.
-    for (const Code named :
-         {Code::kCorruption, Code::kWrongType, Code::kOutOfRange, Code::kMemoryFull}) {
+    for (const Code named : {Code::kCorruption,
+                             Code::kWrongType,
+                             Code::kOutOfRange,
+                             Code::kMemoryFull,
+                             Code::kNoLease,
+                             Code::kFutureRevision}) {
         if (text_of(*problem, "title") == code_name(named)) {
             code = named;
         }
@@ -260,8 +282,13 @@ async::Task<Result<std::optional<json::object>>> ApiClient::get_record(Bytes key
     co_return answer.status();
 }
 
-async::Task<Result<json::object>> ApiClient::put(Bytes key, Bytes value, PutOptions options) {
+http::ClientRequest ApiClient::put_request(ByteView key,
+                                           Bytes value,
+                                           const PutOptions& options) const {
     Target target = key_target(key);
+    if (!options.lease.empty()) {
+        target.add("lease", options.lease);
+    }
     if (options.ttl_seconds) {
         target.add("ttl_seconds", std::to_string(*options.ttl_seconds));
     }
@@ -279,7 +306,11 @@ async::Task<Result<json::object>> ApiClient::put(Bytes key, Bytes value, PutOpti
         request.headers.emplace_back("If-None-Match", options.if_none_match);
     }
     request.body = std::move(value);
-    co_return co_await call_json(std::move(request));
+    return request;
+}
+
+async::Task<Result<json::object>> ApiClient::put(Bytes key, Bytes value, PutOptions options) {
+    return call_json(put_request(key, std::move(value), options));
 }
 
 async::Task<Result<std::uint64_t>> ApiClient::remove(std::vector<Bytes> keys) {

@@ -45,6 +45,7 @@ struct PutOptions {
     std::string if_match;       // an ETag; empty: none
     std::string if_none_match;  // "*": only when absent
     bool wants_previous = false;
+    std::string lease{};  // empty: none
 };
 
 struct ScanOptions {
@@ -86,6 +87,9 @@ public:
     async::Task<Result<std::int64_t>> increment(Bytes key, std::int64_t by);
     async::Task<Result<boost::json::object>> scan_page(ScanOptions options);
 
+    [[nodiscard]] http::ClientRequest put_request(ByteView key,
+                                                  Bytes value,
+                                                  const PutOptions& options) const;
     [[nodiscard]] Target key_target(ByteView key) const;
     [[nodiscard]] Target target(std::string path) const;
     [[nodiscard]] const ApiOptions& options() const { return options_; }
@@ -107,6 +111,12 @@ private:
 [[nodiscard]] std::int64_t number_of(const boost::json::object& from, std::string_view name);
 // Adds `bytes` as `name`, or as `name`_base64 where they are not UTF-8.
 void set_bytes(boost::json::object& to, std::string_view name, ByteView bytes);
+
+// The objects in the array `name`; they are views of `from`.
+[[nodiscard]] std::vector<const boost::json::object*> items_of(const boost::json::object& from,
+                                                               std::string_view name);
+// False when it is not true.
+[[nodiscard]] bool truth_of(const boost::json::object& from, std::string_view name);
 
 // What an answer other than success means.
 [[nodiscard]] Status status_of_answer(const http::Response& answer);

@@ -59,15 +59,14 @@ std::optional<std::string> Arguments::value(std::string_view flag) const {
 Result<Arguments> parse_arguments(std::span<const FlagSpec> flags,
                                   const std::vector<std::string>& arguments) {
     Arguments parsed;
-    bool flags_ended = false;
     for (std::size_t at = 0; at < arguments.size(); ++at) {
         const std::string& argument = arguments[at];
-        if (flags_ended || !is_flag(flags, argument)) {
+        if (parsed.dashes_at_ || !is_flag(flags, argument)) {
             parsed.words_.push_back(argument);
             continue;
         }
         if (argument == "--") {
-            flags_ended = true;
+            parsed.dashes_at_ = parsed.words_.size();
             continue;
         }
         const std::size_t equals = argument.find('=');

@@ -1,6 +1,7 @@
 // Command lines: flags and what stands between them.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <span>
 #include <string>
@@ -24,6 +25,8 @@ public:
     // The last one given; empty for a flag without a value.
     [[nodiscard]] std::optional<std::string> value(std::string_view flag) const;
     [[nodiscard]] const std::vector<std::string>& words() const { return words_; }
+    // How many words stand before "--"; nullopt without it.
+    [[nodiscard]] std::optional<std::size_t> words_before_dashes() const { return dashes_at_; }
 
 private:
     friend Result<Arguments> parse_arguments(std::span<const FlagSpec> flags,
@@ -31,6 +34,7 @@ private:
 
     std::vector<std::pair<std::string, std::string>> flags_;
     std::vector<std::string> words_;
+    std::optional<std::size_t> dashes_at_;
 };
 
 // Flags may stand anywhere before "--", with one dash or two, "--name value" or "--name=value".

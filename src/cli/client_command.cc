@@ -140,6 +140,11 @@ ExitCode report_failure(const ClientSession& session, const Status& why) {
     return client_exit_code(why);
 }
 
+ExitCode report_usage(const ClientSession& session, std::string_view why) {
+    write_error("kvstore " + std::string(session.command) + ": " + std::string(why) + "\n");
+    return ExitCode::kUsage;
+}
+
 ExitCode run_client_command(const ClientCommand& command,
                             const std::vector<std::string>& arguments) {
     std::vector<FlagSpec> flags(command.flags.begin(), command.flags.end());
@@ -162,7 +167,8 @@ ExitCode run_client_command(const ClientCommand& command,
     }
     set_log_level(LogLevel::kError);
     posix::Runtime runtime(posix::RuntimeOptions{});
-    ClientSession session{.env = runtime.env(),
+    ClientSession session{.runtime = runtime,
+                          .env = runtime.env(),
                           .api = ApiClient(runtime.env(), *std::move(options)),
                           .arguments = *std::move(parsed),
                           .format = *format,

@@ -12,12 +12,17 @@
 #include "cli/arguments.h"
 #include "cli/exit_code.h"
 
+namespace kvstore::posix {
+class Runtime;
+}  // namespace kvstore::posix
+
 namespace kvstore::cli {
 
 enum class OutputFormat : std::uint8_t { kPlain, kTable, kJson };
 
 // Lifetime  On the stack of the command.
 struct ClientSession {
+    posix::Runtime& runtime;
     env::Env& env;
     ApiClient api;
     Arguments arguments;
@@ -57,6 +62,8 @@ Result<OutputFormat> read_output_format(const Arguments& arguments);
 
 // Prints what went wrong, where and how to repair it. Returns: what to exit with.
 ExitCode report_failure(const ClientSession& session, const Status& why);
+// Prints what is wrong with the command line. Returns: kUsage.
+ExitCode report_usage(const ClientSession& session, std::string_view why);
 
 // "1h", "90s", or a bare number of seconds; at least 1, rounded up to whole seconds.
 // Errors: kInvalidArgument.
@@ -69,6 +76,11 @@ Result<std::uint64_t> parse_ttl(std::string_view text);
 [[nodiscard]] const ClientCommand& scan_command();
 [[nodiscard]] const ClientCommand& incr_command();
 [[nodiscard]] const ClientCommand& ttl_command();
+[[nodiscard]] const ClientCommand& watch_command();
+[[nodiscard]] const ClientCommand& lease_command();
+[[nodiscard]] const ClientCommand& txn_command();
+[[nodiscard]] const ClientCommand& lock_command();
+[[nodiscard]] const ClientCommand& elect_command();
 [[nodiscard]] const ClientCommand& import_command();
 [[nodiscard]] const ClientCommand& export_command();
 [[nodiscard]] const ClientCommand& status_command();

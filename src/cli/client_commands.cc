@@ -7,7 +7,9 @@
 
 #include "base/parse.h"
 #include "cli/client_command.h"
+#include "cli/failover_client.h"
 #include "cli/input.h"
+#include "cli/lease_calls.h"
 #include "cli/output.h"
 
 namespace kvstore::cli {
@@ -21,8 +23,9 @@ void print_json(const json::object& object) {
 
 // ---- put ----
 
-constexpr std::array<FlagSpec, 3> kPutFlags{{
+constexpr std::array<FlagSpec, 4> kPutFlags{{
     {.name = "ttl", .value = "TIME", .help = "lifetime: 90s, 1h, or a number of seconds"},
+    {.name = "lease", .value = "ID", .help = "the key ends with this lease"},
     {.name = "if-absent", .value = "", .help = "only if the key does not exist (else exit code 6)"},
     {.name = "prev", .value = "", .help = "print the value that was there before"},
 }};
@@ -32,9 +35,27 @@ Result<PutOptions> read_put_options(const Arguments& arguments) {
     if (const auto text = arguments.value("ttl")) {
         KVSTORE_TRY(options.ttl_seconds, parse_ttl(*text));
     }
+    if (const auto text = arguments.value("lease")) {
+        if (options.ttl_seconds) {
+            return Status(Code::kInvalidArgument, "give --ttl or --lease, not both");
+        }
+        KVSTORE_TRY(options.lease, parse_lease_id(*text));
+    }
     options.if_none_match = arguments.has("if-absent") ? "*" : "";
     options.wants_previous = arguments.has("prev");
     return options;
+}
+
+async::Task<Result<json::object>> send_put(ClientSession* session,
+                                           Bytes value,
+                                           PutOptions options) {
+    if (options.lease.empty()) {
+        co_return co_await session->api.put(session->word(0), std::move(value), options);
+    }
+    FailoverClient client(session->env, session->api.options());
+    http::ClientRequest request =
+        session->api.put_request(session->word(0), std::move(value), options);
+    co_return co_await client.write(std::move(request));
 }
 
 async::Task<ExitCode> run_put(ClientSession* session) {
@@ -48,7 +69,7 @@ async::Task<ExitCode> run_put(ClientSession* session) {
     if (!value.ok()) {
         co_return report_failure(*session, value.status());
     }
-    const auto written = co_await session->api.put(session->word(0), *value, *options);
+    const auto written = co_await send_put(session, *value, *options);
     if (!written.ok()) {
         co_return report_failure(*session, written.status());
     }

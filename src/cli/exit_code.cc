@@ -11,6 +11,7 @@ ExitCode client_exit_code(const Status& status) {
         case Code::kOverloaded: return ExitCode::kUnavailable;
         case Code::kUnauthenticated:
         case Code::kPermissionDenied: return ExitCode::kDenied;
+        case Code::kNoLease: return ExitCode::kNotFound;
         case Code::kConflict: return ExitCode::kConflict;
         case Code::kCorruption: return ExitCode::kCorruption;
         default: return ExitCode::kError;

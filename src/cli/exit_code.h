@@ -9,7 +9,7 @@ enum class ExitCode : int {
     kOk = 0,
     kError = 1,
     kUsage = 2,
-    kNotFound = 3,       // client: `get -e`, `--exists`
+    kNotFound = 3,       // client: `get -e`, `--exists`, a lease that has ended
     kConfigInvalid = 3,  // server
     kUnavailable = 4,    // client: unreachable or timed out
     kDenied = 5,

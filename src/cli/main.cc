@@ -44,7 +44,7 @@ ExitCode run_client(const Words& arguments) {
     return run_client_command(command(), arguments);
 }
 
-constexpr std::array<Command, 27> kCommands{{
+constexpr std::array<Command, 32> kCommands{{
     {.name = "server", .aliases = "", .help = "start a node", .run = run_server},
     {.name = "demo",
      .aliases = "",
@@ -66,6 +66,26 @@ constexpr std::array<Command, 27> kCommands{{
      .aliases = "",
      .help = "seconds that a key has left",
      .run = run_client<ttl_command>},
+    {.name = "watch",
+     .aliases = "",
+     .help = "print changes as they happen",
+     .run = run_client<watch_command>},
+    {.name = "txn",
+     .aliases = "",
+     .help = "several operations at once, under conditions",
+     .run = run_client<txn_command>},
+    {.name = "lease",
+     .aliases = "",
+     .help = "grant, keep alive or revoke leases",
+     .run = run_client<lease_command>},
+    {.name = "lock",
+     .aliases = "",
+     .help = "run a command under a lock",
+     .run = run_client<lock_command>},
+    {.name = "elect",
+     .aliases = "",
+     .help = "become the leader, or follow who is",
+     .run = run_client<elect_command>},
     {.name = "import",
      .aliases = "",
      .help = "write many keys from NDJSON",

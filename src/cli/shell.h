@@ -17,10 +17,12 @@ namespace kvstore::cli {
 
 // Words between blanks, as typed. Quotes around a whole word, single or double, and a backslash
 // before a blank hold blanks together; a JSON object or array is one word with all that it holds.
-// Between double quotes a backslash takes the next sign as it is (\n, \t, \r as in C).
+// Between double quotes a backslash takes the next sign as it is (\n, \t, \r, \xNN as in C).
 // Errors: kInvalidArgument: a quote that does not end, or not where its word does; a backslash
 //         before another letter or a digit.
 Result<std::vector<std::string>> split_words(std::string_view line);
+// Takes the first of those words off `line`. Nullopt: there is none. Errors: as above.
+Result<std::optional<std::string>> take_word(std::string_view& line);
 
 // What a prompt understands besides the shell's own commands.
 struct PromptCommand {

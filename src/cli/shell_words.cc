@@ -1,4 +1,5 @@
 #include <cctype>
+#include <charconv>
 
 #include <boost/json/stream_parser.hpp>
 
@@ -48,7 +49,23 @@ public:
         return word ? std::move(word) : take_plain();
     }
 
+    [[nodiscard]] std::string_view rest() const { return rest_; }
+
 private:
+    // Reads what follows the backslash at `at`, and leaves `at` on the last of it.
+    std::optional<char> read_escape(std::size_t& at) const {
+        ++at;
+        if (rest_[at] == 'x' && at + 2 < rest_.size()) {
+            const char* const digits = rest_.data() + at + 1;
+            unsigned char byte = 0;
+            if (std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2) {
+                at += 2;
+                return static_cast<char>(byte);
+            }
+        }
+        return escaped(rest_[at]);
+    }
+
     [[nodiscard]] bool is_word_end(std::size_t at) const {
         return at == rest_.size() || is_blank(rest_[at]);
     }
@@ -61,7 +78,7 @@ private:
         std::size_t at = 1;
         for (; at < rest_.size() && rest_[at] != quote; ++at) {
             const bool is_escape = quote == '"' && rest_[at] == '\\' && at + 1 < rest_.size();
-            const std::optional<char> next = is_escape ? escaped(rest_[++at]) : rest_[at];
+            const std::optional<char> next = is_escape ? read_escape(at) : rest_[at];
             if (!next) {
                 return Status(Code::kInvalidArgument,
                               std::string("\\") + rest_[at] +
@@ -124,6 +141,13 @@ private:
 };
 
 }  // namespace
+
+Result<std::optional<std::string>> take_word(std::string_view& line) {
+    WordReader reader(line);
+    auto word = reader.next();
+    line = reader.rest();
+    return word;
+}
 
 Result<std::vector<std::string>> split_words(std::string_view line) {
     std::vector<std::string> words;
