@@ -96,11 +96,18 @@ async::Task<Result<std::vector<mvcc::Change>>> read_changes(env::Env* env,
     co_return read;
 }
 
-void add_if_alive(const mvcc::Leases& leases, LeaseId id, std::uint64_t now_ms, Finding& finding) {
-    if (const mvcc::Lease* const lease = leases.find_alive(id, now_ms)) {
+// A lease has ended only when the log says that its time is up. By the clock alone, a keep that was
+// proposed in time could still bring it back.
+struct LeaseTime {
+    std::uint64_t logged_ms = 0;
+    std::uint64_t now_ms = 0;
+};
+
+void add_if_alive(const mvcc::Leases& leases, LeaseId id, LeaseTime time, Finding& finding) {
+    if (const mvcc::Lease* const lease = leases.find_alive(id, time.logged_ms)) {
+        const std::uint64_t left_ms = lease->due_ms > time.now_ms ? lease->due_ms - time.now_ms : 1;
         finding.holds = true;
-        finding.leases.push_back(
-            {.lease = id, .ttl_ms = lease->ttl_ms, .left_ms = lease->due_ms - now_ms});
+        finding.leases.push_back({.lease = id, .ttl_ms = lease->ttl_ms, .left_ms = left_ms});
     }
 }
 
@@ -114,7 +121,7 @@ void add_leased_keys(const mvcc::Lease& lease, ByteView from, Finding& finding) 
 
 void look_in_ledger(const mvcc::Ledger& ledger,
                     const Inquiry& inquiry,
-                    std::uint64_t now_ms,
+                    LeaseTime time,
                     Finding& finding) {
     const mvcc::Leases& leases = ledger.leases;
     if (inquiry.kind == Inquiry::Kind::kDecision) {
@@ -122,14 +129,14 @@ void look_in_ledger(const mvcc::Ledger& ledger,
         finding.holds = verdict != nullptr && verdict->is_committed();
         finding.mark = finding.holds ? verdict->mark : Bytes();
     } else if (inquiry.kind == Inquiry::Kind::kLease) {
-        add_if_alive(leases, inquiry.lease, now_ms, finding);
+        add_if_alive(leases, inquiry.lease, time, finding);
     } else if (inquiry.kind == Inquiry::Kind::kLeases) {
         for (auto at = leases.all().upper_bound(inquiry.lease);
              at != leases.all().end() && finding.leases.size() < kLeasePageMax; ++at) {
-            add_if_alive(leases, at->first, now_ms, finding);
+            add_if_alive(leases, at->first, time, finding);
         }
     } else if (const mvcc::Lease* const lease = leases.find(inquiry.lease)) {
-        finding.holds = !lease->has_ended(now_ms);
+        finding.holds = !lease->has_ended(time.logged_ms);
         add_leased_keys(*lease, inquiry.from, finding);
     }
 }
@@ -147,7 +154,9 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env, ShardHandle shard, co
     } else if (inquiry->kind == Inquiry::Kind::kChanges) {
         KVSTORE_CO_TRY(finding.changes, co_await read_changes(env, shard, inquiry->revision.next()));
     } else {
-        look_in_ledger(*group.ledger(), *inquiry, group.now_ms(), finding);
+        const LeaseTime time{.logged_ms = group.facts().last_stamp.milliseconds(),
+                             .now_ms = group.now_ms()};
+        look_in_ledger(*group.ledger(), *inquiry, time, finding);
     }
     co_return finding;
 }
