@@ -9,6 +9,7 @@
 #include "kv/internal/divided_read.h"
 #include "kv/internal/hold.h"
 #include "kv/internal/request.h"
+#include "kv/internal/upkeep.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/outcome_codec.h"
 #include "txn/mark.h"
@@ -190,6 +191,10 @@ private:
         while (why.code() != Code::kCompacted && why.code() != Code::kNotFound) {
             const Status goes_on = co_await tries->pause(why);
             if (!goes_on.ok()) {
+                // The leaders would find these parts too, but only after a second or more.
+                for (const ShardId shard : prepared) {
+                    start_recovery(inner_, shard, ticket_.id(), deciding());
+                }
                 co_return unknown_decision(goes_on);
             }
             const Pending pending =

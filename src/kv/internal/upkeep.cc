@@ -80,6 +80,10 @@ void start_job(Inner& inner, ShardId shard, txn::Id name, async::Task<void> job)
     inner.gate().spawn(run_job(&inner, {shard, name}, std::move(job)));
 }
 
+void start_recovery(Inner& inner, ShardId shard, txn::Id id, ShardId deciding) {
+    start_job(inner, shard, id, recover_part(&inner, shard, id, deciding));
+}
+
 void tend_transactions(Inner& inner, const ShardHandle& shard) {
     const mvcc::Ledger& ledger = *shard->group().ledger();
     const std::uint64_t now_ms = shard->group().now_ms();

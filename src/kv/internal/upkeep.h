@@ -19,6 +19,9 @@ inline void start_job(Inner& inner, ShardId shard, Job name, async::Task<void> j
     start_job(inner, shard, {.number = static_cast<std::uint64_t>(name)}, std::move(job));
 }
 
+// Ends a prepared part as its deciding shard says, in the background.
+void start_recovery(Inner& inner, ShardId shard, txn::Id id, ShardId deciding);
+
 // Requires, for both: the shard's replica is on this core.
 
 // Ends parts and decisions whose coordinator is silent, and forgets what is old.
