@@ -16,10 +16,19 @@ namespace {
 
 // Of more keys, a shard is first asked whether anything has changed at all.
 constexpr std::size_t kConfirmedAtOnceMax = 64;
+// The commit walks them all without a pause.
+constexpr std::size_t kScannedRowsMax = 100'000;
 
 Status read_has_changed() {
     return {Code::kConflict,
             "something that the transaction read has changed; nothing was done, begin anew"};
+}
+
+// Another attempt may name other keys, so only the id can choose where they meet.
+ShardHandle shard_of_request(const Keyspace& keyspace, const CallContext& context) {
+    Bytes named;
+    put_big_endian64(named, mix64(context.request.low));
+    return keyspace.shard_of(named);
 }
 
 async::Task<Result<Finding>> confirm_in(Inner* inner,
@@ -44,7 +53,8 @@ Status Interaction::count(std::size_t bytes) {
     bytes_ += kOverhead + bytes;
     if (++count_ > kv_.limits().batch_items_max || bytes_ > kBytesMax) {
         return {Code::kTooLarge,
-                "a transaction reads and writes at most " + std::to_string(kv_.limits().batch_items_max) +
+                "a transaction reads and writes at most " +
+                    std::to_string(kv_.limits().batch_items_max) +
                     " keys and ranges (limits.batch_items_max), and writes at most 28 MiB"};
     }
     return {};
@@ -74,7 +84,8 @@ async::Task<Status> Interaction::confirm(const CallContext* context) {
             return inquiry;
         };
         const std::size_t count = seen.keys.size() + seen.ranges.size();
-        asked.push_back(confirm_in(&inner, seen.shard, seen.revision, count, std::move(make), context->deadline));
+        asked.push_back(confirm_in(
+            &inner, seen.shard, seen.revision, count, std::move(make), context->deadline));
     }
     const auto findings = co_await all_of(&inner.env().scheduler, std::move(asked));
     auto finding = findings.begin();
@@ -108,7 +119,8 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Interaction::read(
     for (const ShardLook& look : looks) {
         Seen& seen = seen_in(look.shard, look.revision);
         for (std::size_t i = 0; i < look.keys.size(); ++i) {
-            const Revision revision = look.records[i] ? look.records[i]->record.mod_revision : Revision();
+            const Revision revision =
+                look.records[i] ? look.records[i]->record.mod_revision : Revision();
             const auto [known, is_new] = seen.keys.try_emplace(look.keys[i], revision);
             KVSTORE_CO_TRY_OK(is_new ? count(look.keys[i].size()) : Status());
             KVSTORE_CO_TRY_OK(known->second == revision ? Status() : read_has_changed());
@@ -120,7 +132,8 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Interaction::read(
     std::size_t own_bytes = 0;
     for (const Bytes& key : keys) {
         const auto written = writes_.find(key);
-        auto& record = records.emplace_back(written == writes_.end() ? std::move(*next++) : std::nullopt);
+        auto& record =
+            records.emplace_back(written == writes_.end() ? std::move(*next++) : std::nullopt);
         if (written != writes_.end() && written->second.value) {
             own_bytes += written->second.value->size();
             KVSTORE_CO_TRY_OK(own_bytes > kBytesMax ? too_many_values(kBytesMax) : Status());
@@ -148,10 +161,11 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
     context.consistency = Consistency::kLinearizable;
     const ShardHandle shard = keyspace_->shard_of(from);
     Range range{.from = std::move(from), .to = Bytes(shard->end_of(to))};
-    const mvcc::ScanRequest request{.from = range.from,
-                                    .to = range.to,
-                                    .limit = std::min(limit != 0 ? limit : SIZE_MAX, txn::RangeSum::kRowsMax),
-                                    .bytes_max = kPageBytes};
+    const mvcc::ScanRequest request{
+        .from = range.from,
+        .to = range.to,
+        .limit = std::min(limit != 0 ? limit : SIZE_MAX, txn::RangeSum::kRowsMax),
+        .bytes_max = kPageBytes};
     KVSTORE_CO_TRY(mvcc::ScanPage page, co_await inner.scan(&context, shard, request));
     KVSTORE_CO_TRY_OK(co_await confirm(&context));
     range.to = page.has_more ? page.next : range.to;
@@ -160,6 +174,12 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
     txn::RangeSum sum;
     for (const mvcc::ScanRow& row : page.rows) {
         sum.add(row.key, row.record.mod_revision);
+        scanned_bytes_ += std::max(row.key.size(), kBytesMax / kScannedRowsMax);
+    }
+    if (scanned_bytes_ > kBytesMax) {
+        co_return Status(
+            Code::kTooLarge,
+            "a transaction scans at most 100000 keys, or 28 MiB of them; read a snapshot");
     }
     range.sum = sum.value();
     KVSTORE_CO_TRY_OK(count(range.from.size() + range.to.size()));
@@ -169,9 +189,11 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
 }
 
 void Interaction::show_own_writes(const Range& range, mvcc::ScanPage& page) const {
-    std::erase_if(page.rows, [this](const mvcc::ScanRow& row) { return writes_.contains(row.key); });
+    std::erase_if(page.rows,
+                  [this](const mvcc::ScanRow& row) { return writes_.contains(row.key); });
     for (auto at = writes_.lower_bound(range.from);
-         at != writes_.end() && (range.to.empty() || at->first < range.to); ++at) {
+         at != writes_.end() && (range.to.empty() || at->first < range.to);
+         ++at) {
         if (at->second.value) {
             page.rows.push_back({.key = at->first, .value = *at->second.value, .record = {}});
         }
@@ -182,7 +204,8 @@ void Interaction::show_own_writes(const Range& range, mvcc::ScanPage& page) cons
 
 Status Interaction::write(Bytes key, Write write) {
     const ByteView value = write.value ? ByteView(*write.value) : ByteView();
-    KVSTORE_TRY_OK(kv_.check_limits(mvcc::Operation{.kind = mvcc::OperationKind::kPut, .key = key, .argument = value}));
+    KVSTORE_TRY_OK(kv_.check_limits(
+        mvcc::Operation{.kind = mvcc::OperationKind::kPut, .key = key, .argument = value}));
     KVSTORE_TRY_OK(count(key.size() + value.size()));
     writes_.insert_or_assign(std::move(key), std::move(write));
     return {};
@@ -194,12 +217,14 @@ mvcc::Command Interaction::command() const {
     for (const auto& [id, seen] : seen_) {
         for (const auto& [key, revision] : seen.keys) {
             const auto kind = planted_bug(PlantedBug::kTxnCommitsStaleRead) ? kNone : kModRevision;
-            command.conditions.push_back({.key = key, .condition = {.kind = kind, .revision = revision}});
+            command.conditions.push_back(
+                {.key = key, .condition = {.kind = kind, .revision = revision}});
         }
         for (const Range& range : seen.ranges) {
             command.conditions.push_back(
                 {.key = range.from,
-                 .condition = {.kind = kRange, .revision = Revision(range.sum), .value = range.to}});
+                 .condition = {
+                     .kind = kRange, .revision = Revision(range.sum), .value = range.to}});
         }
     }
     for (const auto& [key, write] : writes_) {
@@ -220,7 +245,9 @@ async::Task<Result<CommandOutcome>> Interaction::commit(CallContext context) {
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(inner.check_level());
     // Its reads were of one moment. A sum alone does not show a key that came and went.
-    const auto has_ranges = [](const auto& entry) { return !entry.second.ranges.empty(); };
+    const auto has_ranges = [](const auto& entry) {
+        return !entry.second.ranges.empty();
+    };
     if (writes_.empty() && !context.request.is_set() && std::ranges::none_of(seen_, has_ranges)) {
         co_return CommandOutcome();
     }
@@ -228,11 +255,9 @@ async::Task<Result<CommandOutcome>> Interaction::commit(CallContext context) {
     KVSTORE_CO_TRY_OK(co_await check_leases(&inner, keyspace_, &all.operations, context.deadline));
     Result<CommandOutcome> outcome = CommandOutcome();
     if (context.request.is_set() || !keyspace_->route(all).ok()) {
-        // Another attempt may name other keys, so only the id can choose where they meet.
-        Bytes named;
-        put_big_endian64(named, mix64(context.request.low));
-        const Sameness sameness{.deciding = context.request.is_set() ? keyspace_->shard_of(named)
-                                                                     : first_shard_of(*keyspace_, all)};
+        const Sameness sameness{.deciding = context.request.is_set()
+                                                ? shard_of_request(*keyspace_, context)
+                                                : first_shard_of(*keyspace_, all)};
         outcome = co_await execute_across(&inner, &context, keyspace_, &all, sameness);
     } else {
         // Not Kv::execute(): revisions mean nothing in a keyspace that was made anew.
@@ -248,6 +273,26 @@ async::Task<Result<CommandOutcome>> Interaction::commit(CallContext context) {
         co_return read_has_changed();
     }
     co_return outcome;
+}
+
+async::Task<Status> Interaction::give_up(CallContext context) {
+    if (!context.request.is_set()) {
+        co_return read_has_changed();
+    }
+    Inner& inner = Inner::of(kv_);
+    const Inside inside = inner.enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    const Sameness sameness{.deciding = shard_of_request(*keyspace_, context)};
+    const ByteView key = sameness.deciding->first_of(ByteView());
+    // No revision is less than 0.
+    const mvcc::Command never{
+        .conditions = {{.key = key, .condition = {.kind = mvcc::ConditionKind::kModRevisionLess}}}};
+    KVSTORE_CO_TRY(const CommandOutcome outcome,
+                   co_await execute_across(&inner, &context, keyspace_, &never, sameness));
+    co_return outcome.conditions_held ? Status(Code::kAlreadyExists,
+                                               Effect::kUnknown,
+                                               "an earlier attempt of the request has committed")
+                                      : read_has_changed();
 }
 
 }  // namespace kvstore::kv

@@ -41,6 +41,10 @@ public:
     Status write(Bytes key, Write write);
     // Errors: also those of Kv::execute().
     async::Task<Result<CommandOutcome>> commit(CallContext context);
+    // To be called after a read has failed as kConflict. The change that it met may be the work of
+    // an earlier attempt of the request, and one that is still under way must not commit later.
+    // Returns: kConflict if the request is not done and never will be; kAlreadyExists if it is done.
+    async::Task<Status> give_up(CallContext context);
 
     [[nodiscard]] std::size_t memory_bytes() const { return bytes_; }
 
@@ -71,6 +75,7 @@ private:
     std::map<Bytes, Write> writes_;
     std::size_t count_ = 0;
     std::size_t bytes_ = 0;
+    std::size_t scanned_bytes_ = 0;
 };
 
 }  // namespace kvstore::kv

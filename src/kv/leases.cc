@@ -46,7 +46,8 @@ async::Task<Status> delete_leased(Inner* inner,
                                   LeaseId lease) {
     const Inquiry asked{.kind = Inquiry::Kind::kLeasedKeys, .lease = lease};
     for (Tries tries(*inner, context->deadline);;) {
-        KVSTORE_CO_TRY(const Finding found, co_await inner->inquire(shard, asked, context->deadline));
+        KVSTORE_CO_TRY(const Finding found,
+                       co_await inner->inquire(shard, asked, context->deadline));
         if (found.keys.empty()) {
             if (context->session != nullptr) {
                 context->session->note(shard->id(), found.revision);
@@ -82,7 +83,8 @@ Result<LeaseId> parse_lease(std::string_view text) {
     const char* const end = text.data() + text.size();
     if (const auto read = std::from_chars(text.data(), end, lease, 16);
         read.ptr != end || read.ec != std::errc()) {
-        return Status(Code::kInvalidArgument, "a lease is 16 hexadecimal digits, as its grant gave them");
+        return Status(Code::kInvalidArgument,
+                      "a lease is 16 hexadecimal digits, as its grant gave them");
     }
     return mvcc::is_lease(lease) ? Result<LeaseId>(lease) : mvcc::no_lease_status();
 }
@@ -95,7 +97,8 @@ async::Task<Status> check_leases(Inner* inner,
     std::map<LeaseId, std::vector<mvcc::Operation*>> foreign;
     for (mvcc::Operation& put : *operations) {
         if (names_lease(put) && put.expiry_mode >= mvcc::ExpiryMode::kAt) {
-            co_return Status(Code::kInvalidArgument, "give a key a lease or a time to live, not both");
+            co_return Status(Code::kInvalidArgument,
+                             "give a key a lease or a time to live, not both");
         }
         if (names_lease(put) && home_of(*keyspace, put.lease) != keyspace->shard_of(put.key)) {
             foreign[put.lease].push_back(&put);
@@ -159,7 +162,8 @@ async::Task<Result<std::vector<std::uint64_t>>> keep_leases(Kv* kv,
     std::map<ShardId, Kept> homes;
     for (std::size_t i = 0; i < leases.size(); ++i) {
         Kept& kept = homes[home_of(*keyspace, leases[i])->id()];
-        kept.command.operations.push_back({.kind = mvcc::OperationKind::kKeepLease, .lease = leases[i]});
+        kept.command.operations.push_back(
+            {.kind = mvcc::OperationKind::kKeepLease, .lease = leases[i]});
         kept.places.push_back(i);
     }
     for (auto& [home, kept] : homes) {
@@ -178,7 +182,10 @@ async::Task<Result<std::vector<std::uint64_t>>> keep_leases(Kv* kv,
     co_return ttls;
 }
 
-async::Task<Status> revoke_lease(Kv* kv, CallContext context, KeyspaceHandle keyspace, LeaseId lease) {
+async::Task<Status> revoke_lease(Kv* kv,
+                                 CallContext context,
+                                 KeyspaceHandle keyspace,
+                                 LeaseId lease) {
     Inner& inner = Inner::of(*kv);
     const Inside inside = inner.enter();
     KVSTORE_CO_TRY(keyspace, co_await inner.begin(&context, keyspace));
@@ -191,7 +198,8 @@ async::Task<Status> revoke_lease(Kv* kv, CallContext context, KeyspaceHandle key
     for (const ShardHandle& shard : keyspace->shards()) {
         deleting.push_back(delete_leased(&inner, &context, shard, lease));
     }
-    const std::vector<Status> deleted = co_await all_of(&inner.env().scheduler, std::move(deleting));
+    const std::vector<Status> deleted =
+        co_await all_of(&inner.env().scheduler, std::move(deleting));
     for (const Status& status : deleted) {
         KVSTORE_CO_TRY_OK(status.with_context("the lease is revoked, and its keys will go")
                               .with_unknown_effect());
@@ -242,7 +250,8 @@ async::Task<Result<std::vector<LeaseFacts>>> list_leases(Kv* kv,
     KVSTORE_CO_TRY(keyspace, co_await inner.begin(&context, keyspace));
     const Inquiry asked{.kind = Inquiry::Kind::kLeases, .lease = after};
     std::vector<LeaseFacts> leases;
-    for (const ShardHandle& shard : keyspace->overlapping(home_of(*keyspace, after)->range_start(), ByteView())) {
+    for (const ShardHandle& shard :
+         keyspace->overlapping(home_of(*keyspace, after)->range_start(), ByteView())) {
         KVSTORE_CO_TRY(const Finding found, co_await inner.inquire(shard, asked, context.deadline));
         leases.insert(leases.end(), found.leases.begin(), found.leases.end());
         if (leases.size() >= kLeasePageMax) {

@@ -21,7 +21,8 @@ Status no_position() {
 Result<Position> Position::parse(std::string_view text) {
     const Bytes bytes = base64_decode(text).value_or(Bytes());
     const ByteView body = ByteView(bytes).substr(0, bytes.size() - sizeof(std::uint32_t));
-    if (bytes.size() < sizeof(std::uint32_t) || load_fixed<std::uint32_t>(&bytes[body.size()]) != crc32c(body)) {
+    if (bytes.size() < sizeof(std::uint32_t) ||
+        load_fixed<std::uint32_t>(&bytes[body.size()]) != crc32c(body)) {
         return no_position();
     }
     return decode(body);
@@ -39,7 +40,8 @@ Result<Position> Position::decode(ByteView body) {
             place.early.push_back(place.revision.plus(from.varint()));
         }
     }
-    return from.ok() && format == kPositionFormat ? Result<Position>(std::move(position)) : no_position();
+    return from.ok() && format == kPositionFormat ? Result<Position>(std::move(position))
+                                                  : no_position();
 }
 
 std::string Position::text() const {

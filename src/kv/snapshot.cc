@@ -72,11 +72,13 @@ async::Task<Result<Revisions>> find_moment(Inner* inner,
     env::Clock& clock = inner->env().clock;
     for (Tries tries(*inner, deadline);;) {
         KVSTORE_CO_TRY(Revisions first, co_await look_at_shards(inner, shards, deadline));
-        if (!first.empty() && (shards->size() == 1 || planted_bug(PlantedBug::kTxnSnapshotIgnoresLocks))) {
+        if (!first.empty() &&
+            (shards->size() == 1 || planted_bug(PlantedBug::kTxnSnapshotIgnoresLocks))) {
             co_return first;
         }
         if (!first.empty()) {
-            KVSTORE_CO_TRY(const Revisions second, co_await look_at_shards(inner, shards, deadline));
+            KVSTORE_CO_TRY(const Revisions second,
+                           co_await look_at_shards(inner, shards, deadline));
             if (first == second) {
                 co_return first;
             }

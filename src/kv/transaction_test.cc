@@ -48,15 +48,19 @@ protected:
         return *run(await_own(kv_.get(), shard(key), &command));
     }
     void prepare(std::uint64_t number, ByteView key) {
-        const Revision before = play(key, {.step = Step::kPrepare, .id = id_of(number)}, true).revision;
+        const Revision before =
+            play(key, {.step = Step::kPrepare, .id = id_of(number)}, true).revision;
         txn::Mark& mark = marks_[number];
         mark.id = id_of(number);
-        mark.parts.push_back({.shard = shard(key), .before = before, .changes = true, .is_prepared = true});
+        mark.parts.push_back(
+            {.shard = shard(key), .before = before, .changes = true, .is_prepared = true});
     }
     void commit(std::uint64_t number, ByteView key) {
         const Bytes mark = txn::encode_mark(marks_[number]);
         marks_[number] = *txn::decode_mark(
-            play(key, {.step = Step::kCommit, .id = id_of(number), .mark = mark}, true).operations.back().text);
+            play(key, {.step = Step::kCommit, .id = id_of(number), .mark = mark}, true)
+                .operations.back()
+                .text);
     }
     void settle(std::uint64_t number, ByteView key) {
         const Bytes mark = txn::encode_mark(marks_[number]);
@@ -78,17 +82,23 @@ protected:
         std::ranges::sort(batch.events, {}, &WatchEvent::key);
         std::string text;
         for (const WatchEvent& event : batch.events) {
-            text.append(text.empty() ? "" : " ").append(event.key).append("=").append(event.record.value);
+            text.append(text.empty() ? "" : " ")
+                .append(event.key)
+                .append("=")
+                .append(event.record.value);
         }
         return text;
     }
 
-private:
-    static async::Task<Result<CommandOutcome>> await_own(Kv* kv, ShardId shard, const mvcc::Command* command) {
-        const Pending pending = Inner::of(*kv).propose_own(shard, *command, async::Deadline::never());
+    static async::Task<Result<CommandOutcome>> await_own(Kv* kv,
+                                                         ShardId shard,
+                                                         const mvcc::Command* command) {
+        const Pending pending =
+            Inner::of(*kv).propose_own(shard, *command, async::Deadline::never());
         co_return co_await pending->done();
     }
 
+private:
     std::map<std::uint64_t, txn::Mark> marks_;
 };
 
@@ -103,6 +113,47 @@ TEST_F(KvAcross, AReadPassesAnUndecidedTransactionAndFinishesACommittedOne) {
 
     EXPECT_EQ(value("z"), "1");
     EXPECT_LT(since(began), milliseconds(100));
+}
+
+TEST_F(KvAcross, NobodySeesAKeyExpireWhileATransactionThatSawItCanStillCommit) {
+    mvcc::Operation brief = put_of("z", "old");
+    brief.expiry_mode = mvcc::ExpiryMode::kAfter;
+    brief.expires_at_ms = 100;
+    ASSERT_TRUE(execute(brief).ok());
+    prepare(1, "z");
+    world_.run_for(milliseconds(200));
+
+    EXPECT_EQ(keys({}), "");
+
+    EXPECT_TRUE(ledger("z").parts.all().empty());
+}
+
+TEST_F(KvAcross, KeysExpireBehindManyThatAreLocked) {
+    std::vector<Bytes> names(1'100);
+    mvcc::Command puts;
+    mvcc::Command reads{
+        .control = mvcc::Control{
+            .step = Step::kPrepare, .id = id_of(1), .deciding = shard("a"), .patience_ms = 60'000}};
+    for (std::size_t i = 0; i < names.size(); ++i) {
+        names[i] = "z" + std::to_string(i);
+        puts.operations.push_back({.kind = OperationKind::kPut,
+                                   .expiry_mode = mvcc::ExpiryMode::kAfter,
+                                   .key = names[i],
+                                   .expires_at_ms = 500});
+        reads.operations.push_back({.kind = OperationKind::kGet, .key = names[i]});
+    }
+    puts.operations.push_back({.kind = OperationKind::kPut,
+                               .expiry_mode = mvcc::ExpiryMode::kAfter,
+                               .key = "y",
+                               .expires_at_ms = 600});
+    ASSERT_TRUE(execute(puts).ok());
+    ASSERT_TRUE(run(await_own(kv_.get(), shard("z"), &reads)).ok());
+    const auto expiry = watch(
+        {.from = "y", .to = "z", .after = keyspace_->shard_of("y")->group().facts().revision});
+
+    world_.run_for(milliseconds(2'000));
+
+    EXPECT_EQ(next(*expiry), "y=");
 }
 
 TEST_F(KvAcross, AWriteWaitsUntilTheDeadCoordinatorsPartIsEndedEitherWay) {
@@ -135,7 +186,9 @@ TEST_F(KvAcross, ACommittedTransactionIsWholeAfterAPowerLoss) {
 // Notes the order in which writes are told.
 class Told final : public replication::Proposal {
 public:
-    Told(std::string& order, char name, std::uint16_t its_lane) : order_(order), name_(name) { lane = its_lane; }
+    Told(std::string& order, char name, std::uint16_t its_lane) : order_(order), name_(name) {
+        lane = its_lane;
+    }
     virtual ~Told() = default;
     void on_operation(std::size_t /*at*/, const mvcc::OperationResult& /*result*/) override {}
     void on_command(const mvcc::CommandResult& /*result*/) override { order_ += name_; }
@@ -152,7 +205,8 @@ TEST_F(KvAcross, AWriteThatWaitsHoldsUpItsLaneAndItsKeysAndNothingElse) {
     std::array<Told, 4> told{{{order, '1', 7}, {order, '2', 7}, {order, '3', 8}, {order, '4', 9}}};
     on_core([&] {
         for (std::size_t i = 0; i < told.size(); ++i) {
-            EXPECT_TRUE(kv_->submit(*keyspace_, put_of(ByteView("zyyx").substr(i, 1), ""), &told[i]).ok());
+            EXPECT_TRUE(
+                kv_->submit(*keyspace_, put_of(ByteView("zyyx").substr(i, 1), ""), &told[i]).ok());
         }
     });
 
@@ -163,9 +217,11 @@ TEST_F(KvAcross, AWriteThatWaitsHoldsUpItsLaneAndItsKeysAndNothingElse) {
 
 TEST_F(KvAcross, MovesAndCopiesBetweenShardsSeeWhatTheTransactionWroteBefore) {
     put("k", "taken");
-    const auto move = [](OperationKind kind, ByteView from, ByteView to, mvcc::ConditionKind test = {}) {
-        return mvcc::Operation{.kind = kind, .key = from, .argument = to, .condition = {.kind = test}};
-    };
+    const auto move =
+        [](OperationKind kind, ByteView from, ByteView to, mvcc::ConditionKind test = {}) {
+            return mvcc::Operation{
+                .kind = kind, .key = from, .argument = to, .condition = {.kind = test}};
+        };
     mvcc::Operation expiring = put_of("a", "v");
     expiring.expiry_mode = mvcc::ExpiryMode::kAfter;
     expiring.expires_at_ms = 60'000;
@@ -200,7 +256,9 @@ TEST_F(KvAcross, ASnapshotHasAllOfACommittedTransaction) {
 
 TEST_F(KvAcross, ASecondLookSeesAKeyThatCameAndWent) {
     const auto is_unchanged = [this](Revision since) {
-        return run(Inner::of(*kv_).inquire(keyspace_->shard_of("a"), {.revision = since, .keys = {"a"}}, {}))->holds;
+        return run(Inner::of(*kv_).inquire(
+                       keyspace_->shard_of("a"), {.revision = since, .keys = {"a"}}, {}))
+            ->holds;
     };
     put("b", "");
     EXPECT_TRUE(is_unchanged(Revision()));
@@ -233,7 +291,9 @@ TEST_F(KvAcross, AWatchSendsCrossedTransactionsWholeAndResumesBetweenThem) {
 }
 
 TEST_F(KvAcross, AQuietWatchMovesAlongSoThatItOutlastsTheHistory) {
-    ASSERT_TRUE(run(kv_->change_keyspace({}, "parts", {.history = milliseconds(1'000), .replication_factor = {}})).ok());
+    ASSERT_TRUE(run(kv_->change_keyspace(
+                        {}, "parts", {.history = milliseconds(1'000), .replication_factor = {}}))
+                    .ok());
     const auto quiet = watch({.from = "b", .to = "c"});
     const Position old = quiet->position();
     EXPECT_EQ(next(*quiet), "");
@@ -242,8 +302,11 @@ TEST_F(KvAcross, AQuietWatchMovesAlongSoThatItOutlastsTheHistory) {
     world_.run_for(std::chrono::seconds(20));
     put("b", "2");
 
-    EXPECT_EQ(run(Watch::open(kv_.get(), {}, keyspace_, {.from = "b", .to = "c", .position = old}, [] {})).status().code(),
-              Code::kCompacted);
+    EXPECT_EQ(
+        run(Watch::open(kv_.get(), {}, keyspace_, {.from = "b", .to = "c", .position = old}, [] {}))
+            .status()
+            .code(),
+        Code::kCompacted);
     EXPECT_EQ(next(*watch({.from = "b", .to = "c", .position = quiet->position()})), "b=2");
 }
 

@@ -23,8 +23,9 @@ constexpr std::size_t kWatchWorkMax = 4096;
 
 // The changes of the first revision.
 Changes first_revision(Changes changes) {
-    const auto end = std::ranges::find_if(
-        changes, [&](const mvcc::Change& change) { return change.revision != changes[0].revision; });
+    const auto end = std::ranges::find_if(changes, [&](const mvcc::Change& change) {
+        return change.revision != changes[0].revision;
+    });
     return {changes.begin(), end};
 }
 
@@ -67,7 +68,8 @@ struct Cursor {
 // keys. Whatever a cursor waits for was decided before its own transaction, so waits form no circle.
 class MergedWatch final : public Watch {
 public:
-    MergedWatch(ShardId keyspace, Interest interest) : keyspace_(keyspace), interest_(std::move(interest)) {}
+    MergedWatch(ShardId keyspace, Interest interest)
+        : keyspace_(keyspace), interest_(std::move(interest)) {}
 
     void add_cursor(std::shared_ptr<Tail> tail, const Position::Place& place) {
         cursors_.push_back(std::make_unique<Cursor>(std::move(tail), interest_, place));
@@ -106,7 +108,8 @@ public:
             const Revision passed = cursor->reader.passed();
             position.places.push_back({.shard = cursor->shard().id(), .revision = passed});
             if (!planted_bug(PlantedBug::kWatchDropsEarlyNote)) {
-                position.places.back().early.assign(cursor->early.upper_bound(passed), cursor->early.end());
+                position.places.back().early.assign(cursor->early.upper_bound(passed),
+                                                    cursor->early.end());
             }
         }
         return position;
@@ -154,13 +157,15 @@ private:
     }
     [[nodiscard]] bool is_to_send(const Cursor& cursor, Changes revision) const {
         return !cursor.early.contains(revision.front().revision) &&
-               std::ranges::any_of(revision, [this](const auto& change) { return is_wanted(change); });
+               std::ranges::any_of(revision,
+                                   [this](const auto& change) { return is_wanted(change); });
     }
 
     // Passes what is not wanted, up to the end of a page, and fills `batch` with what is.
     Status advance(Cursor& cursor, WatchBatch& batch) {
         using enum TailReader::Wakes;
-        KVSTORE_TRY(const PagePtr page, cursor.reader.next_page(goals_.empty() ? kForItsKeys : kForAnything));
+        KVSTORE_TRY(const PagePtr page,
+                    cursor.reader.next_page(goals_.empty() ? kForItsKeys : kForAnything));
         if (page == nullptr) {
             return {};
         }
@@ -188,7 +193,8 @@ private:
         }
         KVSTORE_TRY_OK(add_events(cursor, page, revision, batch));
         for (const OtherPart& other : others) {
-            KVSTORE_TRY_OK(add_events(*other.cursor, other.page, other.page->of(other.revision), batch));
+            KVSTORE_TRY_OK(
+                add_events(*other.cursor, other.page, other.page->of(other.revision), batch));
         }
         cursor.pass(revision.front().revision);
         for (const OtherPart& other : others) {
@@ -248,7 +254,8 @@ private:
             }
             for (const mvcc::Change& change : page->from(seeker.passed().next())) {
                 ++work_;
-                if (change.kind == ChangeKind::kMark && change.stored_record.starts_with(gathering.mark)) {
+                if (change.kind == ChangeKind::kMark &&
+                    change.stored_record.starts_with(gathering.mark)) {
                     other.page = page;
                     other.revision = change.revision;
                     gathering.seeker.reset();
@@ -260,7 +267,10 @@ private:
         return false;
     }
 
-    Status add_events(const Cursor& cursor, const PagePtr& page, Changes revision, WatchBatch& batch) {
+    Status add_events(const Cursor& cursor,
+                      const PagePtr& page,
+                      Changes revision,
+                      WatchBatch& batch) {
         const KeyspaceShard& shard = cursor.shard();
         batch.kept.push_back(page);
         for (const mvcc::Change& change : revision) {
@@ -268,17 +278,18 @@ private:
                 continue;
             }
             if (change.kind == ChangeKind::kTooMany) {
-                return {Code::kCompacted, "one command changed more than a watch can send; read anew"};
+                return {Code::kCompacted,
+                        "one command changed more than a watch can send; read anew"};
             }
             const std::optional<mvcc::Record> record = mvcc::decode_record(change.stored_record);
             if (!record) {
                 return {Code::kCorruption, "the history has an unreadable record"};
             }
             WatchEvent& event = batch.events.emplace_back(WatchEvent{.kind = change.kind,
-                                                                    .cause = change.cause,
-                                                                    .shard = shard.id(),
-                                                                    .key = change.key,
-                                                                    .record = *record});
+                                                                     .cause = change.cause,
+                                                                     .shard = shard.id(),
+                                                                     .key = change.key,
+                                                                     .record = *record});
             if (change.kind == ChangeKind::kClear) {
                 const auto bounds = std::make_shared<const std::pair<Bytes, Bytes>>(
                     shard.first_of(interest_.from), shard.end_of(interest_.to));
@@ -312,8 +323,9 @@ Status check_watch(const Keyspace& keyspace, const WatchRequest& request, std::s
         return {Code::kInvalidArgument, "give a position or a revision, not both"};
     }
     if (request.after && shard_count > 1) {
-        return {Code::kInvalidArgument,
-                "the range is in several shards, each with revisions of its own; begin at a position"};
+        return {
+            Code::kInvalidArgument,
+            "the range is in several shards, each with revisions of its own; begin at a position"};
     }
     return {};
 }
@@ -344,7 +356,8 @@ async::Task<Result<std::unique_ptr<Watch>>> Watch::open(Kv* kv,
     KVSTORE_CO_TRY(keyspace, co_await inner.begin(&context, keyspace));
     const std::vector<ShardHandle> shards = keyspace->overlapping(request.from, request.to);
     KVSTORE_CO_TRY_OK(check_watch(*keyspace, request, shards.size()));
-    Position start = request.position.value_or(Position{.keyspace = keyspace->info().shard, .places = {}});
+    Position start =
+        request.position.value_or(Position{.keyspace = keyspace->info().shard, .places = {}});
     if (request.after) {
         start.places.push_back({.shard = shards.front()->id(), .revision = *request.after});
     }
@@ -352,19 +365,23 @@ async::Task<Result<std::unique_ptr<Watch>>> Watch::open(Kv* kv,
     if (request.position || request.after) {
         KVSTORE_CO_TRY(now, co_await inner.inquire_all(shards, Inquiry(), context.deadline));
     } else {
-        KVSTORE_CO_TRY(start, co_await take_snapshot(kv, context, keyspace, request.from, request.to));
+        KVSTORE_CO_TRY(start,
+                       co_await take_snapshot(kv, context, keyspace, request.from, request.to));
     }
-    auto watch = std::make_unique<MergedWatch>(
-        start.keyspace,
-        Interest{.from = std::move(request.from), .to = std::move(request.to), .on_ready = std::move(on_ready)});
+    auto watch = std::make_unique<MergedWatch>(start.keyspace,
+                                               Interest{.from = std::move(request.from),
+                                                        .to = std::move(request.to),
+                                                        .on_ready = std::move(on_ready)});
     for (std::size_t i = 0; i < shards.size(); ++i) {
-        KVSTORE_CO_TRY(const Position::Place* const found, start.place_of(*keyspace, shards[i]->id()));
+        KVSTORE_CO_TRY(const Position::Place* const found,
+                       start.place_of(*keyspace, shards[i]->id()));
         Position::Place place = *found;
         KVSTORE_CO_TRY_OK(now.empty() ? Status() : check_place(place, now[i]));
         if (request.position && planted_bug(PlantedBug::kWatchSkipsFirstAfterResume)) {
             place.revision = std::min(place.revision.next(), now[i].revision);
         }
-        watch->add_cursor(Tail::of(inner, shards[i], now.empty() ? place.revision : now[i].revision), place);
+        watch->add_cursor(
+            Tail::of(inner, shards[i], now.empty() ? place.revision : now[i].revision), place);
     }
     co_return std::unique_ptr<Watch>(std::move(watch));
 }

@@ -6,6 +6,7 @@
 #include "base/planted_bug.h"
 #include "mvcc/claims.h"
 #include "mvcc/internal/applier.h"
+#include "mvcc/internal/walk.h"
 #include "txn/mark.h"
 
 namespace kvstore::mvcc::internal {
@@ -213,13 +214,57 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
     if (planted_bug(PlantedBug::kTxnLeavesReadsUnlocked) && control.deciding != ShardId()) {
         std::erase_if(claims, [](const txn::Claim& claim) { return !claim.is_write; });
     }
-    const PartHead head{.deciding = control.deciding,
-                        .tries = control.tries,
-                        .due_ms = writer_.now_ms() + control.patience_ms};
+    PartHead head{.deciding = control.deciding,
+                  .tries = control.tries,
+                  .due_ms = writer_.now_ms() + control.patience_ms};
+    std::deque<Bytes> expiring;
+    if (control.deciding != ShardId() && state_.expiring_key_count > 0) {
+        KVSTORE_TRY(head.lapses_ms, claim_expiring(*hold, claims, expiring));
+    }
+    merge_claims(claims);
     ledger_.parts.add(control.id, head, claims, kept.writes());
     writer_.publish_locks();
     end_command(*hold, sink);
     return {};
+}
+
+Result<std::uint64_t> Applier::claim_expiring(bool has_held,
+                                              std::vector<txn::Claim>& claims,
+                                              std::deque<Bytes>& keys) {
+    std::uint64_t first_ms = 0;
+    const auto note = [&](ByteView key, std::uint64_t end_ms) {
+        if (end_ms != 0) {
+            keys.emplace_back(key);
+            first_ms = first_ms == 0 ? end_ms : std::min(first_ms, end_ms);
+        }
+    };
+    for (const txn::Claim& claim : claims) {
+        if (!claim.is_range) {
+            KVSTORE_TRY_OK(writer_.look_up(claim.key, found_));
+            note(claim.key, found_.present ? found_.record.expires_at_ms : 0);
+        }
+    }
+    for (const auto& [from, range] : command_.conditions) {
+        // Only a sum that was right bounds the rows.
+        if (!has_held || range.kind != ConditionKind::kRange || range.revision == Revision()) {
+            continue;
+        }
+        const ScanRequest request{
+            .from = Bytes(from), .to = Bytes(range.value), .now_ms = writer_.now_ms()};
+        const auto view = engine_.view();
+        for (const auto walk = walk_current(*view, request, writer_.clearings().cleared_below());
+             ;) {
+            KVSTORE_TRY(const bool any, walk->advance());
+            if (!any) {
+                break;
+            }
+            note(walk->key(), walk->record().expires_at_ms);
+        }
+    }
+    for (const Bytes& key : keys) {
+        claims.push_back({.key = key, .is_write = true});
+    }
+    return first_ms;
 }
 
 Status Applier::take_in(const PreparedPart& part) {

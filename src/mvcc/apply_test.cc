@@ -467,7 +467,8 @@ TEST(SetRange, WritesOverAndPadsWithNul) {
 TEST(BoundaryConditions, AValueGrowsToItsLimitAndNoFurther) {
     testing::MapEngine engine;
     ShardState state;
-    internal::Applier applier(engine, state);
+    Ledger ledger(engine, state.ledger_digest);
+    internal::Applier applier(engine, state, ledger);
     const auto run = [&applier](OperationKind kind, std::int64_t delta, ByteView argument) {
         Operation operation = with_argument(kind, "k", argument);
         operation.delta = delta;

@@ -1,5 +1,8 @@
 #include "mvcc/claims.h"
 
+#include <algorithm>
+#include <tuple>
+
 namespace kvstore::mvcc {
 
 void add_claims(const Operation& operation, std::vector<txn::Claim>& claims) {
@@ -44,6 +47,16 @@ std::vector<txn::Claim> claims_of(const Command& command) {
         }
     }
     return claims;
+}
+
+void merge_claims(std::vector<txn::Claim>& claims) {
+    const auto place = [](const txn::Claim& claim) {
+        return std::tuple(claim.is_range, claim.key, claim.is_range ? claim.end : ByteView());
+    };
+    std::ranges::sort(claims, {}, [&place](const txn::Claim& claim) {
+        return std::pair(place(claim), !claim.is_write);
+    });
+    claims.erase(std::ranges::unique(claims, {}, place).begin(), claims.end());
 }
 
 }  // namespace kvstore::mvcc

@@ -17,4 +17,7 @@ void add_claims(const Operation& operation, std::vector<txn::Claim>& claims);
     return {Code::kLocked, "a transaction has locked the key; nothing was done, try again"};
 }
 
+// Leaves one claim for each key and range, which is for writing if any of its claims was.
+void merge_claims(std::vector<txn::Claim>& claims);
+
 }  // namespace kvstore::mvcc

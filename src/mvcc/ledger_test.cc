@@ -29,20 +29,27 @@ protected:
 class LedgerTransactions : public Ledgered {
 protected:
     static Control control(Step step, std::uint64_t number, std::uint64_t open_from = 0) {
-        return {.step = step, .id = {.coordinator = 1, .number = number}, .open_from = open_from, .deciding = ShardId(9)};
+        return {.step = step,
+                .id = {.coordinator = 1, .number = number},
+                .open_from = open_from,
+                .deciding = ShardId(9)};
     }
     Outcome step(Step step, std::uint64_t number, std::uint64_t open_from = 0) {
         return run(Command{.control = control(step, number, open_from)});
     }
-    Outcome prepare(std::uint64_t number, std::vector<Operation> operations, std::vector<KeyCondition> conditions = {}) {
+    Outcome prepare(std::uint64_t number,
+                    std::vector<Operation> operations,
+                    std::vector<KeyCondition> conditions = {}) {
         return run(Command{.conditions = std::move(conditions),
                            .operations = std::move(operations),
                            .control = control(Step::kPrepare, number)});
     }
     Outcome commit(std::uint64_t number) {
-        const Bytes mark = txn::encode_mark(
-            {.id = control(Step::kCommit, number).id, .parts = {{.shard = ShardId(3), .before = {}, .is_prepared = true}}});
-        Command command{.operations = {{.kind = kIncrement, .key = "n", .delta = 1}}, .control = control(Step::kCommit, number)};
+        const Bytes mark =
+            txn::encode_mark({.id = control(Step::kCommit, number).id,
+                              .parts = {{.shard = ShardId(3), .before = {}, .is_prepared = true}}});
+        Command command{.operations = {{.kind = kIncrement, .key = "n", .delta = 1}},
+                        .control = control(Step::kCommit, number)};
         command.control->mark = mark;
         return run(command);
     }
@@ -53,10 +60,11 @@ TEST_F(LedgerTransactions, APrepareShowsNothingUntilItSettlesAtOneRevision) {
     put("a", "1");
     put("gone", "x");
 
-    const Outcome prepared = prepare(1, {{.kind = kIncrement, .key = "a", .delta = 2},
-                                         {.kind = kAppend, .key = "a", .argument = "0"},
-                                         {.kind = kMove, .key = "gone", .argument = "b"},
-                                         {.kind = kGet, .key = "gone"}});
+    const Outcome prepared = prepare(1,
+                                     {{.kind = kIncrement, .key = "a", .delta = 2},
+                                      {.kind = kAppend, .key = "a", .argument = "0"},
+                                      {.kind = kMove, .key = "gone", .argument = "b"},
+                                      {.kind = kGet, .key = "gone"}});
     restart();
 
     EXPECT_EQ(prepared.operations[0].result.number, 3);
@@ -87,16 +95,21 @@ TEST_F(LedgerTransactions, ASecondSettleDoesNothingAndTellsTheRevisionOfTheFirst
 
 TEST_F(LedgerTransactions, LocksKeepOutWhatConflictsAndNothingElse) {
     put_until("w", "", now_ms() + 1);
-    prepare(1, {{.kind = kDelete, .key = "w"}},
-            {{.key = "r"}, {.key = "s", .condition = {.kind = ConditionKind::kRange, .value = "t"}}});
+    prepare(
+        1,
+        {{.kind = kDelete, .key = "w"}},
+        {{.key = "r"}, {.key = "s", .condition = {.kind = ConditionKind::kRange, .value = "t"}}});
     set_now_ms(now_ms() + 10);
 
     for (const char* key : {"w", "r", "s1"}) {
         EXPECT_EQ(try_put(key), Code::kLocked) << key;
     }
     EXPECT_EQ(run(Operation{.kind = kDeleteRange}).refusal.code(), Code::kLocked);
-    EXPECT_EQ(run_plain_in_batch(Version(now_ms(), 0), {.kind = kGet, .key = "w"}).refusal.code(), Code::kLocked);
-    EXPECT_EQ(run_one({.kind = kExpire, .key = "w", .condition = {.revision = Revision(1)}}).result.code, Code::kConflict);
+    EXPECT_EQ(run_plain_in_batch(Version(now_ms(), 0), {.kind = kGet, .key = "w"}).refusal.code(),
+              Code::kLocked);
+    EXPECT_EQ(
+        run_one({.kind = kExpire, .key = "w", .condition = {.revision = Revision(1)}}).result.code,
+        Code::kConflict);
     EXPECT_EQ(try_put("t"), Code::kOk);
     EXPECT_TRUE(prepare(2, {{.kind = kGet, .key = "r"}}).refusal.ok());
     step(Step::kAbort, 1);
@@ -150,13 +163,48 @@ TEST_F(LedgerTransactions, ARangeConditionFailsWhenAKeyAppears) {
     put("a", "");
     txn::RangeSum sum;
     sum.add("a", revision());
-    const Command guarded{.conditions = {{.key = "", .condition = {.kind = ConditionKind::kRange, .revision = Revision(sum.value()), .value = "c"}}}};
+    const Command guarded{.conditions = {{.key = "",
+                                          .condition = {.kind = ConditionKind::kRange,
+                                                        .revision = Revision(sum.value()),
+                                                        .value = "c"}}}};
     put("c", "");
     EXPECT_TRUE(run(guarded).command.conditions_held);
 
     put("b", "");
 
     EXPECT_FALSE(run(guarded).command.conditions_held);
+}
+
+TEST_F(LedgerTransactions, AKeyThatIsNamedOftenIsLockedOnce) {
+    std::vector<Operation> operations(100, {.kind = kGet, .key = "a"});
+    operations[50].kind = kPut;
+    prepare(1, operations);
+
+    EXPECT_EQ(ledger().parts.all().begin()->second.claims.size(), 1U);
+    EXPECT_TRUE(ledger().parts.is_written("a"));
+}
+
+TEST_F(LedgerTransactions, APartKnowsWhenTheFirstKeyThatItReadExpires) {
+    for (const ByteView key : {"a", "q"}) {
+        run_one({.kind = kPut,
+                 .expiry_mode = ExpiryMode::kAt,
+                 .key = key,
+                 .expires_at_ms = now_ms() + (key == "a" ? 900 : 500)});
+    }
+    txn::RangeSum sum;
+    sum.add("q", revision());
+    prepare(
+        1,
+        {{.kind = kGet, .key = "a"}, {.kind = kGet, .key = "b"}},
+        {{.key = "p",
+          .condition = {
+              .kind = ConditionKind::kRange, .revision = Revision(sum.value()), .value = "r"}}});
+    restart();
+
+    EXPECT_EQ(ledger().parts.all().begin()->second.head.lapses_ms, now_ms() + 500);
+    EXPECT_TRUE(ledger().parts.is_written("a"));
+    EXPECT_TRUE(ledger().parts.is_written("q"));
+    EXPECT_FALSE(ledger().parts.is_written("b"));
 }
 
 TEST_F(LedgerTransactions, APartLargerThanARowComesBackAndOneTooLargeIsRefused) {
@@ -210,8 +258,9 @@ TEST_F(LedgerRequests, AClientWhoseClockIsAheadShutsNobodyOut) {
 
 TEST_F(LedgerRequests, AnOutcomeTooLargeToKeepIsNotDoneAgain) {
     put("a", Bytes(Requests::kOutcomeBytesMax, 'x'));
-    const Command command{.operations = {{.kind = kAppend, .wants_previous = true, .key = "a", .argument = "y"}},
-                          .control = Control{.request = made_at(now_ms())}};
+    const Command command{
+        .operations = {{.kind = kAppend, .wants_previous = true, .key = "a", .argument = "y"}},
+        .control = Control{.request = made_at(now_ms())}};
     run(command);
 
     EXPECT_EQ(run(command).refusal.code(), Code::kAlreadyExists);
@@ -219,14 +268,44 @@ TEST_F(LedgerRequests, AnOutcomeTooLargeToKeepIsNotDoneAgain) {
 }
 
 TEST_F(LedgerRequests, TheOldestGoWhenThereIsNoRoom) {
-    put("a", Bytes(Requests::kOutcomeBytesMax / 2, 'x'));
+    constexpr std::size_t kValueBytes = 950;
+    put("a", Bytes(kValueBytes, 'x'));
     const std::uint64_t began = now_ms();
-    for (std::size_t i = 0; i < 3 * Requests::kBytesMax / Requests::kOutcomeBytesMax; ++i) {
-        set_now_ms(now_ms() + 10);
+    for (std::size_t i = 0; i < Requests::kBytesMax / kValueBytes; ++i) {
+        set_now_ms(now_ms() + 1);
         ASSERT_TRUE(run(Command{.operations = {{.kind = kGet, .key = "a"}},
-                                .control = Control{.request = made_at(now_ms())}}).refusal.ok());
+                                .control = Control{.request = made_at(now_ms())}})
+                        .refusal.ok());
     }
     EXPECT_EQ(increment(made_at(began + 10)).refusal.code(), Code::kOutOfRange);
+}
+
+TEST_F(LedgerRequests, LargeOutcomesAndIdsFromTheFutureLeaveRoomForOthers) {
+    put("a", Bytes(Requests::kOutcomeBytesMax / 2, 'x'));
+    const txn::RequestId first = made_at(now_ms());
+    increment(first);
+    for (const std::uint64_t ahead_ms : {3'600'000U, 0U}) {
+        for (std::size_t i = 0; i < 3 * Requests::kBytesMax / Requests::kOutcomeBytesMax; ++i) {
+            set_now_ms(now_ms() + 10);
+            run(Command{.operations = {{.kind = kGet, .key = "a"}},
+                        .control = Control{.request = made_at(now_ms() + ahead_ms)}});
+        }
+    }
+    EXPECT_EQ(increment(made_at(now_ms() + 3'600'000)).refusal.code(), Code::kOutOfRange);
+    EXPECT_TRUE(increment(made_at(now_ms() + 1)).refusal.ok());
+    EXPECT_TRUE(increment(first).command.is_repeat);
+}
+
+TEST(LedgerDeletions, RecentOnesAreToldApartAndOlderOnesAreNotMissed) {
+    Deletions deletions;
+    EXPECT_FALSE(deletions.may_have_gone_after("k", Revision()));
+    for (std::uint64_t i = 1; i <= 10'000; ++i) {
+        deletions.note(hash64(std::to_string(i)), Revision(i));
+    }
+    for (std::uint64_t i = 1; i <= 10'000; ++i) {
+        ASSERT_TRUE(deletions.may_have_gone_after(std::to_string(i), Revision(i - 1)));
+        ASSERT_FALSE(deletions.may_have_gone_after("other" + std::to_string(i), Revision(7'000)));
+    }
 }
 
 class LedgerLeases : public Ledgered {
@@ -235,7 +314,8 @@ protected:
 
     LedgerLeases() { ask(kGrantLease, {}, 1'000); }
     Code ask(OperationKind kind, ByteView key = {}, std::int64_t delta = 0) {
-        const Outcome outcome = run(Operation{.kind = kind, .key = key, .delta = delta, .lease = kLease});
+        const Outcome outcome =
+            run(Operation{.kind = kind, .key = key, .delta = delta, .lease = kLease});
         return outcome.refusal.ok() ? outcome.only().result.code : outcome.refusal.code();
     }
     std::vector<Bytes> tied() {
@@ -271,7 +351,11 @@ TEST_F(LedgerLeases, ItsKeysFollowWhatBecomesOfTheirRecords) {
     run_one({.kind = kMove, .key = "moved", .argument = "there"});
     put("replaced", "");
     run_one({.kind = kAppend, .expiry_mode = ExpiryMode::kKeep, .key = "counted", .argument = "1"});
-    run_one({.kind = kSetExpiry, .expiry_mode = ExpiryMode::kAt, .key = "expiring", .expires_at_ms = now_ms() + 5, .lease = 1});
+    run_one({.kind = kSetExpiry,
+             .expiry_mode = ExpiryMode::kAt,
+             .key = "expiring",
+             .expires_at_ms = now_ms() + 5,
+             .lease = 1});
     restart();
     EXPECT_EQ(tied(), (std::vector<Bytes>{"counted", "there"}));
 

@@ -80,6 +80,7 @@ void merge_rows(std::vector<ScanRow> replaced, const ScanRequest& request, ScanP
 std::pair<Change::Kind, Change::Cause> meaning_of(std::uint8_t filed_kind) {
     static_assert(static_cast<std::uint8_t>(Change::Kind::kTooMany) ==
                   storage::history::kChangeKindMax);
+    static_assert(static_cast<std::uint8_t>(Change::Kind::kMark) == storage::history::kHeadingKind);
     const auto cause = static_cast<Change::Cause>(filed_kind);
     if (cause < Change::Cause::kIncrement || cause > Change::Cause::kMovedFrom) {
         return {static_cast<Change::Kind>(filed_kind), Change::Cause::kNone};

@@ -16,7 +16,9 @@ namespace {
 constexpr ByteView kLetters = "abcdefgh";
 
 Claim random_claim(Random& random) {
-    const auto letter = [&random] { return kLetters.substr(random.below(kLetters.size()), 1); };
+    const auto letter = [&random] {
+        return kLetters.substr(random.below(kLetters.size()), 1);
+    };
     return {.key = random.chance(1, 10) ? ByteView() : letter(),
             .end = random.chance(1, 4) ? ByteView() : letter(),
             .is_range = random.chance(1, 4),
@@ -26,7 +28,8 @@ Claim random_claim(Random& random) {
 // By the definition: key by key.
 bool conflict(const Claim& one, const Claim& other) {
     const auto has = [](const Claim& claim, ByteView key) {
-        return claim.is_range ? key >= claim.key && (claim.end.empty() || key < claim.end) : key == claim.key;
+        return claim.is_range ? key >= claim.key && (claim.end.empty() || key < claim.end)
+                              : key == claim.key;
     };
     bool share = has(one, {}) && has(other, {});
     for (std::size_t i = 0; i < kLetters.size(); ++i) {
@@ -60,7 +63,8 @@ TEST(LockTable, NamesTheHoldersThatTheDefinitionDoes) {
 }
 
 TEST(Rank, RisesWithTriesWhateverTheId) {
-    EXPECT_GT((Rank{.tries = 1, .id = {.coordinator = 1}}), (Rank{.tries = 0, .id = {.coordinator = 9}}));
+    EXPECT_GT((Rank{.tries = 1, .id = {.coordinator = 1}}),
+              (Rank{.tries = 0, .id = {.coordinator = 9}}));
 }
 
 TEST(Mark, IsReadAsItWasWrittenAndNotWhenCutShort) {
@@ -93,7 +97,8 @@ TEST(RequestId, HasTheTimeOfAUuidOfVersion7InAnyCaseAndInQuotes) {
 }
 
 TEST(RequestId, HasNoTimeWhereItIsOtherText) {
-    for (const char* text : {"order-17", "017f22e2-79b0-4cc3-98c4-dc0c0c07398f", "017f22e279b07cc398c4dc0c0c07398f"}) {
+    for (const char* text :
+         {"order-17", "017f22e2-79b0-4cc3-98c4-dc0c0c07398f", "017f22e279b07cc398c4dc0c0c07398f"}) {
         EXPECT_TRUE(RequestId::parse(text)->is_set());
         EXPECT_EQ(RequestId::parse(text)->time_ms(), 0U) << text;
     }

@@ -143,8 +143,37 @@ class Requests(Native):
             self.assertEqual(stream.ask(commit={}).repeated_request, is_repeat)
         self.assertEqual(self.values(b"a", b"z"), [b"v", None])
 
+    def test_an_interaction_is_told_of_a_conflict_only_if_its_request_is_not_done(self) -> None:
+        done, other = request_id(), request_id()
+        first, again, loser, late = (self.interaction(request_id=name) for name in (done, done, other, other))
+        for stream in (again, loser):
+            stream.ask(read={"keys": [b"a"]})
+        first.send(write={"operations": [put(b"a")]})
+        first.ask(commit={})
+        with self.fails(Code.ALREADY_EXISTS, "ALREADY_EXISTS", "has committed"):
+            again.ask(read={"keys": [b"z"]})
+        with self.fails(Code.ABORTED, "CONFLICT", "begin anew"):
+            loser.ask(read={"keys": [b"z"]})
+        late.send(write={"operations": [put(b"b")]})
+        with self.fails(Code.ABORTED, "CONFLICT", "begin anew"):
+            late.ask(commit={})
+        self.assertEqual(self.values(b"b"), [None])
+
+    def test_a_repeat_names_no_revision_that_it_does_not_know(self) -> None:
+        call = {**PARTS, "request_id": request_id()}
+        first, again = (self.execute(put(b"a"), put(b"z"), read(b"z"), call=call) for _ in range(2))
+        self.assertEqual([reply.outcomes[2].record.revision > 0 for reply in (first, again)], [True, False])
+
 
 class Watches(Native):
+    def test_it_passes_a_transaction_whose_other_part_is_too_large_to_send(self) -> None:
+        large = [b"b%d" % number for number in range(52)]
+        for key in large:
+            self.client.Put(call=PARTS, key=key, value=bytes(1_000_000))
+        watcher = self.watcher(range={"start": b"c", "end": b"p"})
+        self.execute(*({"key": key, "append": b"y"} for key in large), put(b"k"))
+        self.assertEqual(told(watcher.so_far()), [["put k"]])
+
     def test_every_protocol_is_heard_and_transactions_come_whole(self) -> None:
         everything, one, some = self.watcher(), self.watcher(key=b"z"), self.watcher(range={"start": b"b", "end": b"l"})
         self.execute(put(b"a"), put(b"k"), put(b"z"))

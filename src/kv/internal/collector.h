@@ -39,7 +39,9 @@ public:
     // A failed condition shows the record that stands there. Many of them can name one large value.
     enum class Conflicts : std::uint8_t { kWithValue, kWithoutValue };
 
-    Collector(env::Env& env, const CallContext& context, Conflicts conflicts = Conflicts::kWithValue)
+    Collector(env::Env& env,
+              const CallContext& context,
+              Conflicts conflicts = Conflicts::kWithValue)
         : conflicts_(conflicts),
           bytes_max_(context.previous_bytes_max),
           loan_(context.loan),

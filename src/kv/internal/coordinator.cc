@@ -28,7 +28,9 @@ Status again(std::string why) {
 
 Status unknown_decision(const Status& why) {
     const Code code = why.code() == Code::kDeadlineExceeded ? why.code() : Code::kUnavailable;
-    return {code, Effect::kUnknown, "the transaction's decision is not known: " + std::string(why.message())};
+    return {code,
+            Effect::kUnknown,
+            "the transaction's decision is not known: " + std::string(why.message())};
 }
 
 // A kept record had the revision behind its prepare, for want of a better one. 0: not known.
@@ -64,7 +66,8 @@ public:
 
     ~Attempt() {
         for (const ShardId shard : to_abort_) {
-            inner_.propose_step(shard, ticket_.control(mvcc::Step::kAbort), async::Deadline::never());
+            inner_.propose_step(
+                shard, ticket_.control(mvcc::Step::kAbort), async::Deadline::never());
         }
     }
 
@@ -73,7 +76,8 @@ public:
         if (!is_prepared) {
             co_return std::optional<CommandOutcome>();
         }
-        KVSTORE_CO_TRY(CommandOutcome decided, co_await commit(tries, fingerprint, conditions_held));
+        KVSTORE_CO_TRY(CommandOutcome decided,
+                       co_await commit(tries, fingerprint, conditions_held));
         if (decided.is_repeat) {
             KVSTORE_CO_TRY(CommandOutcome first, outcome_from_note(std::move(decided)));
             co_return std::optional(std::move(first));
@@ -108,13 +112,15 @@ private:
         for (std::size_t i = first_prepared_; i < parts.size(); ++i) {
             parts[i].command.control = control_of(mvcc::Step::kPrepare, *tries);
             parts[i].command.control->expects_held = parts[i].expects_held;
-            pending.push_back(inner_.propose(context_, keyspace_, *parts[i].shard, parts[i].command));
+            pending.push_back(
+                inner_.propose(context_, keyspace_, *parts[i].shard, parts[i].command));
         }
         Status failure;
         for (std::size_t i = first_prepared_; i < parts.size(); ++i) {
             Result<CommandOutcome> prepared = co_await pending[i - first_prepared_]->done();
             const Status taken = take_prepared(parts[i], std::move(prepared));
-            failure = failure.ok() || (!taken.ok() && taken.code() != Code::kLocked) ? taken : failure;
+            failure =
+                failure.ok() || (!taken.ok() && taken.code() != Code::kLocked) ? taken : failure;
         }
         if (surprise_ != nullptr) {
             co_return false;
@@ -155,8 +161,15 @@ private:
             deciding_places.push_back(piece.place);
         }
         deciding_places.resize(first_prepared_ == 0 ? 0 : deciding_places.size());
-        return encode_note({.conditions_held = conditions_held, .operations = cut_.copy_outcomes()},
-                           deciding_places);
+        Cut unsettled = cut_;
+        for (Cut::Part& part : unsettled.parts()) {
+            if (part.outcome) {
+                give_revision(*part.outcome, Revision());
+            }
+        }
+        return encode_note(
+            {.conditions_held = conditions_held, .operations = unsettled.take_outcomes()},
+            deciding_places);
     }
 
     // Returns: the answer of mvcc::Step::kCommit.
@@ -197,8 +210,8 @@ private:
                 }
                 co_return unknown_decision(goes_on);
             }
-            const Pending pending =
-                inner_.propose_step(deciding(), ticket_.control(mvcc::Step::kRefuse), context_.deadline);
+            const Pending pending = inner_.propose_step(
+                deciding(), ticket_.control(mvcc::Step::kRefuse), context_.deadline);
             Result<CommandOutcome> told = co_await pending->done();
             if (told.ok()) {
                 co_return told;
@@ -221,7 +234,8 @@ private:
         std::vector<std::pair<Cut::Part*, Pending>> pending;
         for (Cut::Part& part : cut_.parts()) {
             if (part.outcome) {
-                pending.emplace_back(&part, inner_.propose_step(part.shard->id(), control, deadline));
+                pending.emplace_back(&part,
+                                     inner_.propose_step(part.shard->id(), control, deadline));
             }
         }
         bool are_settled = !pending.empty();
@@ -247,7 +261,8 @@ private:
             .conditions_held = conditions_held,
             .revision = decided.revision,
             .stamp = decided.stamp,
-            .changed = decided.changed || std::ranges::any_of(mark_.parts, &txn::Mark::Part::changes)};
+            .changed =
+                decided.changed || std::ranges::any_of(mark_.parts, &txn::Mark::Part::changes)};
         if (context_.session != nullptr && first_prepared_ != 0) {
             context_.session->note(deciding(), decided.revision);
         }
@@ -314,7 +329,8 @@ public:
         mvcc::Control control = ticket.control(mvcc::Step::kRefuse);
         control.request = context_.request;
         control.fingerprint = sameness_.fingerprint;
-        const Pending pending = inner_.propose_step(sameness_.deciding->id(), control, context_.deadline);
+        const Pending pending =
+            inner_.propose_step(sameness_.deciding->id(), control, context_.deadline);
         Result<CommandOutcome> told = co_await pending->done();
         if (told.ok()) {
             co_return outcome_from_note(*std::move(told));
@@ -326,7 +342,8 @@ private:
     async::Task<Attempt::End> attempt() {
         Cut cut(keyspace_, command_, sameness_.deciding, failing_, guesses_);
         Attempt attempt(inner_, context_, keyspace_, cut);
-        Attempt::End end = co_await attempt.run(&tries_, sameness_.fingerprint, failing_ == nullptr);
+        Attempt::End end =
+            co_await attempt.run(&tries_, sameness_.fingerprint, failing_ == nullptr);
         if (end.ok() && !end->has_value()) {
             failing_ = failing_ == nullptr ? attempt.surprise() : nullptr;
             guesses_.clear();
@@ -346,8 +363,9 @@ private:
 
 Status check_can_cross(const mvcc::Command& command) {
     for (const auto* operations : {&command.operations, &command.else_operations}) {
-        if (std::ranges::find(*operations, mvcc::OperationKind::kDeleteRange, &mvcc::Operation::kind) !=
-            operations->end()) {
+        if (std::ranges::find(*operations,
+                              mvcc::OperationKind::kDeleteRange,
+                              &mvcc::Operation::kind) != operations->end()) {
             return {Code::kInvalidArgument,
                     "a transaction over several shards cannot delete a range; delete it by itself"};
         }
@@ -361,7 +379,8 @@ ShardHandle first_shard_of(const Keyspace& keyspace, const mvcc::Command& comman
     if (!command.conditions.empty()) {
         return keyspace.shard_of(command.conditions.front().key);
     }
-    const auto& operations = command.operations.empty() ? command.else_operations : command.operations;
+    const auto& operations =
+        command.operations.empty() ? command.else_operations : command.operations;
     return keyspace.shard_of(operations.empty() ? ByteView() : operations.front().key);
 }
 
@@ -375,7 +394,8 @@ async::Task<Result<CommandOutcome>> execute_across(Inner* inner,
     Coordinator coordinator(*inner, *context, *keyspace, *command, std::move(sameness));
     Result<CommandOutcome> outcome = co_await coordinator.run();
     const Code code = outcome.status().code();
-    if (context->request.is_set() && (code == Code::kNoLease || code == Code::kTooLarge || code == Code::kMemoryFull) &&
+    if (context->request.is_set() &&
+        (code == Code::kNoLease || code == Code::kTooLarge || code == Code::kMemoryFull) &&
         outcome.status().effect() == Effect::kNone) {
         outcome = co_await coordinator.look_for_earlier(outcome.status());
     }

@@ -34,24 +34,6 @@ bool correct_source(const Cut::Part& part, std::optional<OwnedRecord> found, Mov
     return is_right;
 }
 
-// Takes from parts that it may change, and copies from others.
-template <typename Parts>
-std::vector<OperationOutcome> join_outcomes(Parts& parts, std::size_t count) {
-    std::vector<OperationOutcome> joined(count);
-    for (auto& part : parts) {
-        for (std::size_t i = 0; part.outcome && i < part.pieces.size(); ++i) {
-            const Cut::Piece piece = part.pieces[i];
-            auto& outcome = part.outcome->operations[i];
-            if (piece.role == Cut::Role::kWhole) {
-                joined[piece.place] = std::move(outcome);
-            } else if (piece.role == Cut::Role::kSource && !outcome.had_previous) {
-                joined[piece.place].code = Code::kNotFound;
-            }
-        }
-    }
-    return joined;
-}
-
 }  // namespace
 
 bool crosses_shards(const Keyspace& keyspace, const mvcc::Operation& operation) {
@@ -96,13 +78,15 @@ Cut::Part& Cut::part_of(const ShardHandle& shard) {
 
 void Cut::add(const mvcc::Operation& operation, Piece piece) {
     Part& part = part_of(keyspace_.shard_of(operation.key));
-    (part.expects_held ? part.command.operations : part.command.else_operations).push_back(operation);
+    (part.expects_held ? part.command.operations : part.command.else_operations)
+        .push_back(operation);
     part.pieces.push_back(piece);
 }
 
 void Cut::add_move(const mvcc::Operation& move, std::size_t place) {
     has_guesses_ = true;
-    add({.kind = mvcc::OperationKind::kGet, .key = move.key}, {.place = place, .role = Role::kSource});
+    add({.kind = mvcc::OperationKind::kGet, .key = move.key},
+        {.place = place, .role = Role::kSource});
     const MoveGuess& guess = guesses_[place];
     if (!guess.source) {
         return;
@@ -110,7 +94,8 @@ void Cut::add_move(const mvcc::Operation& move, std::size_t place) {
     const mvcc::Record& record = guess.source->record;
     const bool has_lease = mvcc::is_lease(record.lease);
     add({.kind = mvcc::OperationKind::kPut,
-         .expiry_mode = record.expires_at_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear,
+         .expiry_mode =
+             record.expires_at_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear,
          .wants_previous = move.wants_previous,
          .key = move.argument,
          .argument = guess.source->value,
@@ -148,11 +133,19 @@ Result<bool> Cut::correct_guesses() {
 }
 
 std::vector<OperationOutcome> Cut::take_outcomes() {
-    return join_outcomes(parts_, operation_count_);
-}
-
-std::vector<OperationOutcome> Cut::copy_outcomes() const {
-    return join_outcomes(parts_, operation_count_);
+    std::vector<OperationOutcome> joined(operation_count_);
+    for (Part& part : parts_) {
+        for (std::size_t i = 0; part.outcome && i < part.pieces.size(); ++i) {
+            const Piece piece = part.pieces[i];
+            OperationOutcome& outcome = part.outcome->operations[i];
+            if (piece.role == Role::kWhole) {
+                joined[piece.place] = std::move(outcome);
+            } else if (piece.role == Role::kSource && !outcome.had_previous) {
+                joined[piece.place].code = Code::kNotFound;
+            }
+        }
+    }
+    return joined;
 }
 
 }  // namespace kvstore::kv

@@ -59,7 +59,6 @@ public:
 
     // Moves the outcomes of the operations to their places. Those of parts without one stay empty.
     [[nodiscard]] std::vector<OperationOutcome> take_outcomes();
-    [[nodiscard]] std::vector<OperationOutcome> copy_outcomes() const;
 
 private:
     Part& part_of(const ShardHandle& shard);

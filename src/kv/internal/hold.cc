@@ -50,8 +50,9 @@ void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
         // No stored key is longer, so the claim covers the same.
         command.conditions.push_back(
             {.key = claim.key.substr(0, mvcc::kKeyBytesMax),
-             .condition = {.kind = claim.is_range ? mvcc::ConditionKind::kRange : mvcc::ConditionKind::kNone,
-                           .value = claim.end.substr(0, mvcc::kKeyBytesMax + 1)}});
+             .condition = {
+                 .kind = claim.is_range ? mvcc::ConditionKind::kRange : mvcc::ConditionKind::kNone,
+                 .value = claim.end.substr(0, mvcc::kKeyBytesMax + 1)}});
     }
     shards_.push_back(shard);
     prepares_.push_back(inner_.propose_own(shard, command, deadline_));
@@ -72,7 +73,8 @@ async::Task<Result<std::vector<Revision>>> Hold::wait() {
 std::vector<Pending> Hold::let_go() {
     std::vector<Pending> aborts;
     for (const ShardId shard : std::exchange(shards_, {})) {
-        aborts.push_back(inner_.propose_step(shard, ticket_.control(mvcc::Step::kAbort), deadline_));
+        aborts.push_back(
+            inner_.propose_step(shard, ticket_.control(mvcc::Step::kAbort), deadline_));
     }
     return aborts;
 }

@@ -85,7 +85,8 @@ public:
     // The jobs of upkeep.h that are under way. One that is not of a transaction has coordinator 0.
     std::set<std::pair<ShardId, txn::Id>> jobs;
     std::map<ShardId, std::weak_ptr<Tail>> tails;
-    std::map<std::pair<ShardId, ShardId>, std::shared_ptr<MomentLine>> moments;  // by first and last
+    std::map<std::pair<ShardId, ShardId>, std::shared_ptr<MomentLine>>
+        moments;  // by first and last
 
 private:
     Kv& kv_;

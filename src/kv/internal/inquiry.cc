@@ -43,14 +43,16 @@ async::Task<Result<bool>> is_unchanged(ShardHandle shard, const Inquiry* inquiry
         co_return true;
     }
     for (const Bytes& key : inquiry->keys) {
-        KVSTORE_CO_TRY(const bool is_same, co_await is_key_unchanged(shard, &key, inquiry->revision));
+        KVSTORE_CO_TRY(const bool is_same,
+                       co_await is_key_unchanged(shard, &key, inquiry->revision));
         if (!is_same) {
             co_return false;
         }
     }
     bool holds = true;
     for (std::size_t i = 0; i < inquiry->ranges.size() && holds; ++i) {
-        replication::ViewWork check = [&holds, &range = inquiry->ranges[i], now = shard->group().now_ms()](
+        replication::ViewWork check =
+            [&holds, &range = inquiry->ranges[i], now = shard->group().now_ms()](
                 storage::View* view, const replication::ReplicaFacts& facts) -> Status {
             const mvcc::ScanRequest request{.from = range.from, .to = range.to, .now_ms = now};
             KVSTORE_TRY(const std::uint64_t sum,
@@ -113,8 +115,10 @@ void add_if_alive(const mvcc::Leases& leases, LeaseId id, LeaseTime time, Findin
 
 void add_leased_keys(const mvcc::Lease& lease, ByteView from, Finding& finding) {
     std::size_t bytes = 0;
-    for (auto key = lease.keys.lower_bound(from); key != lease.keys.end() &&
-         finding.keys.size() < kLeasePageMax && bytes < kLeasedKeysPageBytes; ++key) {
+    for (auto key = lease.keys.lower_bound(from);
+         key != lease.keys.end() && finding.keys.size() < kLeasePageMax &&
+         bytes < kLeasedKeysPageBytes;
+         ++key) {
         bytes += finding.keys.emplace_back(*key).size();
     }
 }
@@ -132,7 +136,8 @@ void look_in_ledger(const mvcc::Ledger& ledger,
         add_if_alive(leases, inquiry.lease, time, finding);
     } else if (inquiry.kind == Inquiry::Kind::kLeases) {
         for (auto at = leases.all().upper_bound(inquiry.lease);
-             at != leases.all().end() && finding.leases.size() < kLeasePageMax; ++at) {
+             at != leases.all().end() && finding.leases.size() < kLeasePageMax;
+             ++at) {
             add_if_alive(leases, at->first, time, finding);
         }
     } else if (const mvcc::Lease* const lease = leases.find(inquiry.lease)) {
@@ -143,7 +148,9 @@ void look_in_ledger(const mvcc::Ledger& ledger,
 
 }  // namespace
 
-async::Task<Result<Finding>> answer_inquiry(env::Env* env, ShardHandle shard, const Inquiry* inquiry) {
+async::Task<Result<Finding>> answer_inquiry(env::Env* env,
+                                            ShardHandle shard,
+                                            const Inquiry* inquiry) {
     replication::Group& group = shard->group();
     Finding finding;
     finding.revision = group.revision();
@@ -152,7 +159,8 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env, ShardHandle shard, co
     if (inquiry->kind == Inquiry::Kind::kUnchanged) {
         KVSTORE_CO_TRY(finding.holds, co_await is_unchanged(shard, inquiry));
     } else if (inquiry->kind == Inquiry::Kind::kChanges) {
-        KVSTORE_CO_TRY(finding.changes, co_await read_changes(env, shard, inquiry->revision.next()));
+        KVSTORE_CO_TRY(finding.changes,
+                       co_await read_changes(env, shard, inquiry->revision.next()));
     } else {
         const LeaseTime time{.logged_ms = group.facts().last_stamp.milliseconds(),
                              .now_ms = group.now_ms()};

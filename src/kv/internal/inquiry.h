@@ -21,8 +21,8 @@ struct Inquiry {
         // Whether `keys` are as at `revision`, `ranges` have their sums, and none is locked for
         // writing. Without any it only tells how the shard stands.
         kUnchanged = 1,
-        kDecision = 2,  // whether `transaction` is committed here, and its mark
-        kLease = 3,     // whether this is the home of `lease` and it is alive, and its facts
+        kDecision = 2,    // whether `transaction` is committed here, and its mark
+        kLease = 3,       // whether this is the home of `lease` and it is alive, and its facts
         kLeasedKeys = 4,  // a page from `from` on, and whether the lease has not ended here
         kLeases = 5,      // a page of those behind `lease`
         kChanges = 6,     // a page of those behind `revision`; waits a moment for the first
@@ -57,7 +57,9 @@ struct Finding {
 
 // Requires: the replica is on this core, and as fresh as the asker wants.
 // Errors:   kCompacted; those of a read.
-async::Task<Result<Finding>> answer_inquiry(env::Env* env, ShardHandle shard, const Inquiry* inquiry);
+async::Task<Result<Finding>> answer_inquiry(env::Env* env,
+                                            ShardHandle shard,
+                                            const Inquiry* inquiry);
 
 [[nodiscard]] Bytes encode_inquiry(const Inquiry& inquiry);
 [[nodiscard]] Bytes encode_finding(const Finding& finding);

@@ -23,7 +23,8 @@ struct Writer {
     ShardId deciding;
 };
 
-std::vector<Writer> find_writers(const KeyspaceShard& shard, const std::vector<txn::Claim>& claims) {
+std::vector<Writer> find_writers(const KeyspaceShard& shard,
+                                 const std::vector<txn::Claim>& claims) {
     const mvcc::Parts& parts = shard.group().ledger()->parts;
     std::vector<Writer> writers;
     for (const txn::Id id : parts.locks().find_in_the_way(claims)) {
@@ -45,7 +46,8 @@ async::Task<Result<bool>> settle_if_committed(Inner* inner,
     const Inquiry asked{.kind = Inquiry::Kind::kDecision, .transaction = writer.id};
     KVSTORE_CO_TRY(const Finding decision, co_await inner->inquire(deciding, asked, deadline));
     if (decision.holds) {
-        const mvcc::Control settle{.step = mvcc::Step::kSettle, .id = writer.id, .mark = decision.mark};
+        const mvcc::Control settle{
+            .step = mvcc::Step::kSettle, .id = writer.id, .mark = decision.mark};
         const Pending pending = inner->propose_step(shard, settle, deadline);
         static_cast<void>(co_await pending->done());  // a failure leaves the lock, which shows
     }
@@ -70,8 +72,11 @@ async::Task<Result<bool>> were_undecided(Inner* inner,
     KVSTORE_CO_TRY_OK(co_await shard->group().read_barrier(context->deadline));
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
     const mvcc::Parts& parts = shard->group().ledger()->parts;
-    co_return std::ranges::all_of(
-        writers, [&parts](const Writer& writer) { return parts.find(writer.id) != nullptr; });
+    const std::uint64_t now_ms = shard->group().now_ms();
+    co_return std::ranges::all_of(writers, [&parts, now_ms](const Writer& writer) {
+        const mvcc::PreparedPart* const part = parts.find(writer.id);
+        return part != nullptr && (part->head.lapses_ms == 0 || part->head.lapses_ms > now_ms);
+    });
 }
 
 }  // namespace

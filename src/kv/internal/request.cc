@@ -52,7 +52,8 @@ Bytes encode_note(const CommandOutcome& others, const std::vector<std::size_t>& 
     mvcc::OutcomeWriter writer(mvcc::Requests::kOutcomeBytesMax);
     tell_outcome(others, writer);
     Bytes note;
-    if (writer.is_whole() && std::ranges::none_of(others.operations, &OperationOutcome::lacks_value)) {
+    if (writer.is_whole() &&
+        std::ranges::none_of(others.operations, &OperationOutcome::lacks_value)) {
         put_varint(note, deciding_places.size());
         for (const std::size_t place : deciding_places) {
             put_varint(note, place);

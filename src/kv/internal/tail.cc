@@ -39,7 +39,8 @@ Page::Page(std::vector<mvcc::Change> all) : changes(std::move(all)) {
 }
 
 std::span<const mvcc::Change> Page::from(Revision revision) const {
-    return {std::ranges::lower_bound(changes, revision, {}, &mvcc::Change::revision), changes.end()};
+    return {std::ranges::lower_bound(changes, revision, {}, &mvcc::Change::revision),
+            changes.end()};
 }
 
 std::span<const mvcc::Change> Page::of(Revision revision) const {
@@ -105,13 +106,14 @@ PagePtr Tail::find_page(Revision revision) {
     if (newest != newest_.end() && (*newest)->has(revision)) {
         return *newest;
     }
-    const auto fetched =
-        std::ranges::find_if(fetched_, [revision](const PagePtr& page) { return page->has(revision); });
+    const auto fetched = std::ranges::find_if(
+        fetched_, [revision](const PagePtr& page) { return page->has(revision); });
     return fetched != fetched_.end() ? *fetched : nullptr;
 }
 
 bool Tail::is_sleeper(const TailReader& reader) const {
-    return reader.line_ == &of_keys_ || reader.line_ == &of_prefixes_ || reader.line_ == &of_ranges_;
+    return reader.line_ == &of_keys_ || reader.line_ == &of_prefixes_ ||
+           reader.line_ == &of_ranges_;
 }
 
 void Tail::enqueue(TailReader& reader, TailReader::Wakes wakes) {
@@ -173,7 +175,8 @@ void Tail::deal(const Page& page) {
     wake_all(of_anything_, end_);
     for (const mvcc::Change& change : page.changes) {
         const Revision passed(change.revision.value() - 1);
-        if (change.kind == mvcc::Change::Kind::kClear || change.kind == mvcc::Change::Kind::kTooMany) {
+        if (change.kind == mvcc::Change::Kind::kClear ||
+            change.kind == mvcc::Change::Kind::kTooMany) {
             wake_followers(passed);
             return;
         }
@@ -197,7 +200,8 @@ void Tail::deal_to_ranges(const Page& page) {
     std::ranges::sort(keys);
     for (auto at = of_ranges_.begin(); at != of_ranges_.end() && at->first <= keys.back();) {
         TailReader& reader = *(at++)->second;
-        if (reader.interest_.has(*std::ranges::lower_bound(keys, ByteView(reader.interest_.from)))) {
+        if (reader.interest_.has(
+                *std::ranges::lower_bound(keys, ByteView(reader.interest_.from)))) {
             wake(reader, end_);
         }
     }
@@ -226,14 +230,16 @@ async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consist
         if (found.ok() && found->changes.front().revision == after.next()) {
             co_return PagePtr(std::make_shared<const Page>(std::move(found->changes)));
         }
-        const Status why = found.ok() ? Status(Code::kCompacted, "the history has a gap") : found.status();
+        const Status why =
+            found.ok() ? Status(Code::kCompacted, "the history has a gap") : found.status();
         if (why.code() == Code::kCompacted || why.code() == Code::kNotFound) {
             co_return why;
         }
         if (deadline.has_passed(clock.now())) {
             co_return Status(Code::kUnavailable,
                              "this node cannot follow the shard; go on from the last position on "
-                             "another: " + std::string(why.message()));
+                             "another: " +
+                                 std::string(why.message()));
         }
         co_await clock.sleep(kTailPause);
     }

@@ -26,7 +26,9 @@ struct Page {
 
     [[nodiscard]] Revision first() const { return changes.front().revision; }
     [[nodiscard]] Revision last() const { return changes.back().revision; }
-    [[nodiscard]] bool has(Revision revision) const { return first() <= revision && revision <= last(); }
+    [[nodiscard]] bool has(Revision revision) const {
+        return first() <= revision && revision <= last();
+    }
     // The changes from this revision to the end of the page.
     [[nodiscard]] std::span<const mvcc::Change> from(Revision revision) const;
     [[nodiscard]] std::span<const mvcc::Change> of(Revision revision) const;
@@ -90,7 +92,8 @@ public:
     // The shard's tail on this core. A new one begins behind `revision`, which the shard has.
     // Requires: it gets a reader before the caller suspends.
     static std::shared_ptr<Tail> of(Inner& inner, const ShardHandle& shard, Revision revision);
-    Tail(Inner& inner, ShardHandle shard, Revision end) : inner_(inner), shard_(std::move(shard)), end_(end) {}
+    Tail(Inner& inner, ShardHandle shard, Revision end)
+        : inner_(inner), shard_(std::move(shard)), end_(end) {}
 
     [[nodiscard]] const KeyspaceShard& shard() const { return *shard_; }
 

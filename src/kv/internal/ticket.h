@@ -24,7 +24,9 @@ public:
     Ticket& operator=(const Ticket&) = delete;
     ~Ticket() { inner_.open_numbers.erase(number_); }
 
-    [[nodiscard]] txn::Id id() const { return {.coordinator = inner_.coordinator, .number = number_}; }
+    [[nodiscard]] txn::Id id() const {
+        return {.coordinator = inner_.coordinator, .number = number_};
+    }
     [[nodiscard]] mvcc::Control control(mvcc::Step step) const {
         return {.step = step, .id = id(), .open_from = *inner_.open_numbers.begin()};
     }
@@ -56,7 +58,8 @@ public:
         env::Env& env = inner_.env();
         const auto longest = static_cast<std::uint64_t>(kFirstPause.count())
                              << std::min(count_++, kDoublingsMax);
-        co_await env.clock.sleep(Duration(static_cast<Duration::rep>(env.entropy.next() % longest)));
+        co_await env.clock.sleep(
+            Duration(static_cast<Duration::rep>(env.entropy.next() % longest)));
         if (deadline_.has_passed(env.clock.now())) {
             co_return Status(Code::kDeadlineExceeded,
                              why.effect(),

@@ -70,7 +70,8 @@ async::Task<void> forget_old(Inner* inner, ShardHandle shard) {
     for (bool has_old = true; has_old && !inner->gate().is_closing();) {
         const Result<CommandOutcome> done = co_await take_step(inner, shard->id(), forget);
         const mvcc::Ledger* const ledger = shard->is_gone() ? nullptr : shard->group().ledger();
-        has_old = done.ok() && ledger != nullptr && ledger->has_old(done->stamp.milliseconds() - 1'000);
+        has_old =
+            done.ok() && ledger != nullptr && ledger->has_old(done->stamp.milliseconds() - 1'000);
     }
 }
 

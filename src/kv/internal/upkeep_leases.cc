@@ -1,7 +1,7 @@
 // The ends of leases.
 #include <algorithm>
 #include <deque>
-#include <map>
+#include <set>
 #include <vector>
 
 #include "base/planted_bug.h"
@@ -17,7 +17,6 @@ using mvcc::OperationKind;
 constexpr std::size_t kLeasesAtOnce = 512;
 constexpr std::size_t kLeasedKeysAtOnce = 1'000;
 constexpr std::size_t kLeasedKeyBytesAtOnce = 4U << 20U;
-// A home that does not answer keeps the guests of others waiting for so long.
 constexpr Duration kHomePatience = std::chrono::milliseconds(500);
 constexpr std::int64_t kAskHomeAgainMs = 200;
 
@@ -48,7 +47,8 @@ async::Task<bool> carry_out(Tended tended, const mvcc::Command* command) {
         tended.inner->propose_own(tended.shard->id(), *command, async::Deadline::never());
     const Result<CommandOutcome> done = co_await pending->done();
     co_return done.ok() &&
-        std::ranges::find(done->operations, Code::kOk, &OperationOutcome::code) != done->operations.end();
+        std::ranges::find(done->operations, Code::kOk, &OperationOutcome::code) !=
+            done->operations.end();
 }
 
 // The keys of one lease go in one command, unless they are too many or some are locked.
@@ -64,12 +64,15 @@ mvcc::Command plan_ends(const Tended& tended, const mvcc::Ledger& ledger, std::d
             break;
         }
         const std::size_t before = keys.size();
-        for (auto key = lease.keys.begin(); key != lease.keys.end() &&
-             keys.size() < kLeasedKeysAtOnce && bytes < kLeasedKeyBytesAtOnce; ++key) {
+        for (auto key = lease.keys.begin();
+             key != lease.keys.end() && keys.size() < kLeasedKeysAtOnce &&
+             bytes < kLeasedKeyBytesAtOnce;
+             ++key) {
             if (!ledger.parts.locks().is_in_the_way(txn::Claim{.key = *key, .is_write = true})) {
                 bytes += key->size();
-                command.operations.push_back(
-                    {.kind = OperationKind::kDeleteLeased, .key = keys.emplace_back(*key), .lease = id});
+                command.operations.push_back({.kind = OperationKind::kDeleteLeased,
+                                              .key = keys.emplace_back(*key),
+                                              .lease = id});
             }
         }
         if (keys.size() - before == lease.keys.size() && !lease.is_guest() &&
@@ -89,38 +92,53 @@ async::Task<void> end_leases(Tended tended) {
 }
 
 // Through the home's log, so that no renewal is still on its way when it says "ended".
-async::Task<bool> ask_homes_once(Tended tended) {
-    std::map<ShardId, mvcc::Command> asked;
-    std::size_t count = 0;
+async::Task<bool> ask_home_once(Tended tended, ShardId home) {
+    mvcc::Command command;
+    const std::uint64_t now_ms = tended.shard->group().now_ms();
     for (const auto& [due_ms, id] : tended.ledger()->leases.questions()) {
-        if (due_ms > tended.shard->group().now_ms() || ++count > kLeasesAtOnce) {
+        if (due_ms > now_ms || command.operations.size() == kLeasesAtOnce) {
             break;
         }
-        asked[home_of(*tended.keyspace, id)->id()].operations.push_back(
-            {.kind = OperationKind::kLookAtLease, .expires_at_ms = due_ms, .lease = id});
-    }
-    const auto deadline = async::Deadline::after(tended.inner->env().clock.now(), kHomePatience);
-    std::vector<std::pair<const mvcc::Command*, Pending>> pending;
-    pending.reserve(asked.size());
-    for (const auto& [home, command] : asked) {
-        pending.emplace_back(&command, tended.inner->propose_own(home, command, deadline));
-    }
-    mvcc::Command noted;
-    for (const auto& [command, answer] : pending) {
-        const Result<CommandOutcome> told = co_await answer->done();
-        for (std::size_t i = 0; i < command->operations.size(); ++i) {
-            mvcc::Operation& note = noted.operations.emplace_back(command->operations[i]);
-            const bool has_ended = told.ok() && told->operations[i].code == Code::kNoLease;
-            note.kind = has_ended ? OperationKind::kRevokeLease : OperationKind::kPostponeLease;
-            note.delta = told.ok() ? told->operations[i].number : kAskHomeAgainMs;
+        if (home_of(*tended.keyspace, id)->id() == home) {
+            command.operations.push_back(
+                {.kind = OperationKind::kLookAtLease, .expires_at_ms = due_ms, .lease = id});
         }
     }
-    co_return co_await carry_out(tended, &noted);
+    if (command.operations.empty()) {
+        co_return false;
+    }
+    const auto deadline = async::Deadline::after(tended.inner->env().clock.now(), kHomePatience);
+    const Pending pending = tended.inner->propose_own(home, command, deadline);
+    const Result<CommandOutcome> told = co_await pending->done();
+    for (std::size_t i = 0; i < command.operations.size(); ++i) {
+        mvcc::Operation& note = command.operations[i];
+        const bool has_ended = told.ok() && told->operations[i].code == Code::kNoLease;
+        note.kind = has_ended ? OperationKind::kRevokeLease : OperationKind::kPostponeLease;
+        note.delta = told.ok() ? told->operations[i].number : kAskHomeAgainMs;
+    }
+    co_return co_await carry_out(tended, &command);
 }
 
-async::Task<void> ask_homes(Tended tended) {
+async::Task<void> ask_home(Tended tended, ShardId home) {
     for (bool goes_on = true; goes_on && tended.ledger() != nullptr;) {
-        goes_on = co_await ask_homes_once(tended);
+        goes_on = co_await ask_home_once(tended, home);
+    }
+}
+
+// One job for each, so that a silent home delays only its own leases.
+void ask_homes(const Tended& tended) {
+    std::set<ShardId> homes;
+    const std::uint64_t now_ms = tended.shard->group().now_ms();
+    for (const auto& [due_ms, id] : tended.ledger()->leases.questions()) {
+        if (due_ms > now_ms || homes.size() + 1 == tended.keyspace->shards().size()) {
+            break;
+        }
+        homes.insert(home_of(*tended.keyspace, id)->id());
+    }
+    for (const ShardId home : homes) {
+        const txn::Id name{.number =
+                               (home.value() << 8U) | static_cast<std::uint64_t>(Job::kAskHomes)};
+        start_job(*tended.inner, tended.shard->id(), name, ask_home(tended, home));
     }
 }
 
@@ -138,7 +156,8 @@ async::Task<bool> spread_some(Tended tended) {
     std::vector<Pending> pending;
     for (const ShardHandle& other : tended.keyspace->shards()) {
         if (other != tended.shard && !command.operations.empty()) {
-            pending.push_back(tended.inner->propose_own(other->id(), command, async::Deadline::never()));
+            pending.push_back(
+                tended.inner->propose_own(other->id(), command, async::Deadline::never()));
         }
     }
     for (const Pending& answer : pending) {
@@ -162,8 +181,9 @@ async::Task<void> spread_revocations(Tended tended) {
 }  // namespace
 
 void tend_leases(Inner& inner, const ShardHandle& shard) {
-    const Tended tended{
-        .inner = &inner, .keyspace = inner.kv().find_keyspace(shard->keyspace_name()), .shard = shard};
+    const Tended tended{.inner = &inner,
+                        .keyspace = inner.kv().find_keyspace(shard->keyspace_name()),
+                        .shard = shard};
     if (tended.keyspace == nullptr || tended.ledger() == nullptr ||
         tended.ledger()->leases.all().empty() ||
         std::ranges::find(tended.keyspace->shards(), shard) == tended.keyspace->shards().end()) {
@@ -171,7 +191,7 @@ void tend_leases(Inner& inner, const ShardHandle& shard) {
     }
     start_job(inner, shard->id(), Job::kEndLeases, end_leases(tended));
     if (!planted_bug(PlantedBug::kLeaseSparesOtherShards)) {
-        start_job(inner, shard->id(), Job::kAskHomes, ask_homes(tended));
+        ask_homes(tended);
         start_job(inner, shard->id(), Job::kSpreadRevocations, spread_revocations(tended));
     }
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -131,6 +132,11 @@ private:
     void write_decision(const CommandResult& result, ApplySink* sink);
     Status prepare(const Control& control, ApplySink* sink);
     Status settle(const Control& control, ApplySink* sink);
+    // Claims for writing what the command has seen and what may expire, so that readers mind it.
+    // Returns: PartHead::lapses_ms. The new claims view `keys`.
+    Result<std::uint64_t> claim_expiring(bool has_held,
+                                         std::vector<txn::Claim>& claims,
+                                         std::deque<Bytes>& keys);
     Status take_in(const PreparedPart& part);
     Status refuse_transaction(const Control& control, ApplySink* sink);
     [[nodiscard]] CommandTime time() const;

@@ -5,6 +5,9 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -19,25 +22,47 @@ public:
     void note(std::uint64_t key_hash, Revision revision) {
         last_ = revision;
         if (!by_hash_.empty()) {
-            by_hash_[key_hash % kPlaces] = revision;
+            note_recent(key_hash, revision);
         }
     }
     void note_all(Revision revision) {
         last_ = revision;
         by_hash_.clear();
+        recent_.clear();
+        in_order_.clear();
     }
 
     [[nodiscard]] bool may_have_gone_after(ByteView key, Revision revision) const {
         if (by_hash_.empty()) {
             by_hash_.assign(kPlaces, last_);
         }
-        return by_hash_[hash64(key) % kPlaces] > revision;
+        const std::uint64_t hash = hash64(key);
+        const auto found = recent_.find(hash);
+        return by_hash_[hash % kPlaces] > revision ||
+               (found != recent_.end() && found->second > revision);
     }
 
 private:
     static constexpr std::size_t kPlaces = 4096;
 
+    void note_recent(std::uint64_t key_hash, Revision revision) {
+        recent_[key_hash] = revision;
+        in_order_.emplace_back(key_hash, revision);
+        if (in_order_.size() > kPlaces) {
+            const auto [hash, gone] = in_order_.front();
+            in_order_.pop_front();
+            by_hash_[hash % kPlaces] = gone;
+            if (const auto found = recent_.find(hash);
+                found != recent_.end() && found->second == gone) {
+                recent_.erase(found);
+            }
+        }
+    }
+
     Revision last_;
+    // The newest are known one by one. Older ones share their places with other keys.
+    std::unordered_map<std::uint64_t, Revision> recent_;
+    std::deque<std::pair<std::uint64_t, Revision>> in_order_;
     mutable std::vector<Revision> by_hash_;  // made for the first question
 };
 

@@ -27,6 +27,7 @@ Bytes encode_part(PartHead head,
     put_varint(bytes, head.deciding.value());
     put_varint(bytes, head.tries);
     put_varint(bytes, head.due_ms);
+    put_varint(bytes, head.lapses_ms);
     put_varint(bytes, claims.size());
     for (const txn::Claim& claim : claims) {
         put_varint(bytes,
@@ -48,6 +49,7 @@ bool decode_part(PreparedPart& part) {
     part.head.deciding = ShardId(from.varint());
     part.head.tries = static_cast<std::uint32_t>(from.varint());
     part.head.due_ms = from.varint();
+    part.head.lapses_ms = from.varint();
     for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
         const std::uint64_t flags = from.varint();
         txn::Claim& claim = part.claims.emplace_back();

@@ -13,6 +13,10 @@ namespace {
 constexpr std::size_t kRequestOverhead = 128;
 // Lack of room forgets nothing younger, or the horizon would shut out the ids of the present.
 constexpr std::uint64_t kRequestKeptMsMin = 2'000;
+// An id that is further ahead cannot be forgotten soon, and a larger outcome pushes out many ids. So
+// both get only the first half of the room.
+constexpr std::uint64_t kUsualAheadMsMax = 5'000;
+constexpr std::size_t kUsualOutcomeBytesMax = 1024;
 
 Bytes request_name(txn::RequestId id) {
     Bytes name;
@@ -53,6 +57,11 @@ Status Requests::check_new(txn::RequestId id, CommandTime time) const {
     if (id.time_ms() > time.wall_ms + kAheadMsMax) {
         return {Code::kOutOfRange, "the request id is more than a day ahead" + told_time()};
     }
+    if (id.time_ms() > time.wall_ms + kUsualAheadMsMax && bytes_ > kBytesMax / 2) {
+        return {
+            Code::kOutOfRange,
+            "the request id is ahead of time, and the shard has no room for such" + told_time()};
+    }
     if (bytes_ > kBytesMax) {
         return {Code::kOverloaded, "the shard has no room for more request ids; try again"};
     }
@@ -64,8 +73,11 @@ void Requests::add(txn::RequestId id, CommandTime time, const Remembered& rememb
     Bytes value;
     put_varint(value, time.now_ms + ahead_ms);
     put_fixed(value, remembered.fingerprint);
-    put_length_prefixed(value, remembered.note);
-    value.append(remembered.outcome);
+    const bool has_room =
+        bytes_ <= kBytesMax / 2 ||
+        remembered.note.size() + remembered.outcome.size() <= kUsualOutcomeBytesMax;
+    put_length_prefixed(value, has_room ? remembered.note : ByteView());
+    value.append(has_room ? remembered.outcome : ByteView());
     rows_.put(RowKind::kRequest, request_name(id), value);
     by_age_.emplace(time.now_ms + ahead_ms, id);
     bytes_ += kRequestOverhead + value.size();

@@ -131,11 +131,11 @@ bool Maintenance::look_at_ledger() {
 async::Task<bool> Maintenance::expire_some() {
     // No later than the stamp of the command that will be proposed, which decides.
     const std::uint64_t now = group_.now_ms();
-    auto find = [now](storage::View* view) {
-        return mvcc::Shard::expired(view, now, kExpireBatch);
-    };
     // Large records come a few at a time, so only an empty answer says that there are no more.
-    while (!is_stopping_) {
+    for (std::size_t count = kExpireBatch; !is_stopping_;) {
+        auto find = [now, count](storage::View* view) {
+            return mvcc::Shard::expired(view, now, count);
+        };
         auto found = co_await read_view<std::vector<mvcc::ExpiredKey>>(&env_, &group_, find);
         if (!found.ok()) {
             if (!is_stopping_) {
@@ -146,14 +146,23 @@ async::Task<bool> Maintenance::expire_some() {
             co_await pause(&expiry_nap_, kAfterFailure);
             co_return false;
         }
+        const bool is_full = found->size() == count;
+        std::erase_if(*found, [this](const mvcc::ExpiredKey& expired) {
+            return group_.shard().ledger().parts.is_written(expired.key);
+        });
+        if (found->empty() && is_full && count < kExpirePastLocksMax) {
+            count *= 2;
+            continue;
+        }
         if (found->empty()) {
             co_return false;
         }
-        const bool is_full = found->size() == kExpireBatch;
+        found->resize(std::min(found->size(), kExpireBatch));
         const Revision before = group_.shard().state().revision;
         const Status done = co_await propose_expiry(*std::move(found));
-        if (!done.ok() || is_full || group_.shard().state().revision == before) {
-            co_return done.ok() && is_full;
+        const bool has_moved = done.ok() && group_.shard().state().revision != before;
+        if (!has_moved || is_full) {
+            co_return has_moved;
         }
     }
     co_return false;

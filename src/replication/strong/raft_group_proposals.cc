@@ -100,7 +100,8 @@ Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
 }
 
 void RaftGroup::expect_earlier_locks() {
-    for (Index index = log_.last_index(); index > apply_.applied(); index = Index(index.value() - 1)) {
+    for (Index index = log_.last_index(); index > apply_.applied();
+         index = Index(index.value() - 1)) {
         const raft::Entry* const entry = log_.find(index);
         if (entry != nullptr && entry->kind == raft::EntryKind::kCommand &&
             mvcc::is_prepare(peek_command(entry->data.view()))) {

@@ -53,7 +53,8 @@ private:
         LoggedChange all = changes.back();
         all.kind = history::kChangeKindMax;
         all.record = all.key;
-        for (; changes.size() > first_; changes.pop_back()) {
+        const std::size_t kept = first_ + (changes[first_].kind == history::kHeadingKind ? 1 : 0);
+        for (; changes.size() > kept; changes.pop_back()) {
             widen(all, changes.back().key);
         }
         changes.push_back(std::move(all));

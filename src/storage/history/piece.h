@@ -24,6 +24,8 @@ namespace kvstore::storage::history {
 
 inline constexpr std::size_t kPieceHeaderSize = 24;
 inline constexpr std::uint8_t kChangeKindMax = 15;
+// Of an entry that tells about its revision, and is the first of it.
+inline constexpr std::uint8_t kHeadingKind = 5;
 
 // A change, the end of a record, or both.
 struct Entry {

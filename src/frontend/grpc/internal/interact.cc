@@ -19,7 +19,10 @@ using Step = v1::InteractRequest;
 class InteractStream {
 public:
     InteractStream(Shared& shared, http::Exchange& exchange, Target target)
-        : shared_(shared), exchange_(exchange), target_(std::move(target)), interaction_(shared.kv, target_.keyspace) {}
+        : shared_(shared),
+          exchange_(exchange),
+          target_(std::move(target)),
+          interaction_(shared.kv, target_.keyspace) {}
 
     // Takes `step` and those that follow it.
     async::Task<Status> serve(Step* step) {
@@ -28,12 +31,17 @@ public:
                 co_return co_await commit();
             }
             if (!is_first || !step->has_begin()) {
-                KVSTORE_CO_TRY_OK(co_await take(step));
+                const Status taken = co_await take(step);
+                if (taken.code() == Code::kConflict) {
+                    co_return co_await interaction_.give_up(target_.context);
+                }
+                KVSTORE_CO_TRY_OK(taken);
             }
             const std::size_t held_bytes = interaction_.memory_bytes();
             exchange_.hold(held_bytes);
             KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
-            KVSTORE_CO_TRY(const std::size_t bytes, co_await read_request(&exchange_, step, &held_bytes));
+            KVSTORE_CO_TRY(const std::size_t bytes,
+                           co_await read_request(&exchange_, step, &held_bytes));
             if (bytes == 0) {
                 co_return Status();
             }
@@ -51,8 +59,9 @@ private:
             case Step::kWrite: co_return write(step->write());
             default: break;
         }
-        co_return Status(Code::kInvalidArgument,
-                         "a step is one of read, scan, write and commit; only the first may be begin");
+        co_return Status(
+            Code::kInvalidArgument,
+            "a step is one of read, scan, write and commit; only the first may be begin");
     }
 
     async::Task<Status> read(kv::CallContext context, const Step::Read* asked) {
@@ -70,8 +79,9 @@ private:
 
     async::Task<Status> scan(kv::CallContext context, const Step::Scan* asked) {
         const mvcc::ScanRequest bounds = bounds_of(asked->range());
-        KVSTORE_CO_TRY(mvcc::ScanPage page,
-                       co_await interaction_.scan(std::move(context), bounds.from, bounds.to, asked->limit()));
+        KVSTORE_CO_TRY(
+            mvcc::ScanPage page,
+            co_await interaction_.scan(std::move(context), bounds.from, bounds.to, asked->limit()));
         v1::InteractResponse reply;
         for (mvcc::ScanRow& row : page.rows) {
             put_record(row.key, std::move(row.value), row.record, *reply.add_records());
@@ -87,8 +97,9 @@ private:
         for (const v1::Operation& each : asked.operations()) {
             KVSTORE_TRY(const mvcc::Operation operation, operation_of(each));
             if ((!each.has_put() && !each.has_remove()) || each.has_only_if() || each.previous()) {
-                return {Code::kInvalidArgument,
-                        "a write step takes plain puts and removes; read the key for anything else"};
+                return {
+                    Code::kInvalidArgument,
+                    "a write step takes plain puts and removes; read the key for anything else"};
             }
             KVSTORE_TRY_OK(interaction_.write(
                 each.key(),
@@ -100,7 +111,8 @@ private:
     }
 
     async::Task<Status> commit() {
-        KVSTORE_CO_TRY(const kv::CommandOutcome outcome, co_await interaction_.commit(target_.context));
+        KVSTORE_CO_TRY(const kv::CommandOutcome outcome,
+                       co_await interaction_.commit(target_.context));
         shared_.writes.add(outcome.changed ? 1 : 0);
         v1::InteractResponse reply;
         reply.set_committed(true);
@@ -123,7 +135,8 @@ async::Task<Status> answer_interact(Shared* shared, http::Exchange* exchange) {
     if (bytes == 0) {
         co_return Status();
     }
-    KVSTORE_CO_TRY(Target target, co_await target_of(&shared->kv, &step.begin(), exchange, nullptr));
+    KVSTORE_CO_TRY(Target target,
+                   co_await target_of(&shared->kv, &step.begin(), exchange, nullptr));
     InteractStream stream(*shared, *exchange, std::move(target));
     co_return co_await stream.serve(&step);
 }
@@ -131,10 +144,12 @@ async::Task<Status> answer_interact(Shared* shared, http::Exchange* exchange) {
 async::Task<Status> answer_snapshot(Shared* shared, http::Exchange* exchange) {
     v1::SnapshotRequest request;
     KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
-    KVSTORE_CO_TRY(const Target target, co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
+    KVSTORE_CO_TRY(const Target target,
+                   co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
     const mvcc::ScanRequest bounds = bounds_of(request.range());
     KVSTORE_CO_TRY(const kv::Position position,
-                   co_await kv::take_snapshot(&shared->kv, target.context, target.keyspace, bounds.from, bounds.to));
+                   co_await kv::take_snapshot(
+                       &shared->kv, target.context, target.keyspace, bounds.from, bounds.to));
     v1::SnapshotResponse reply;
     reply.set_position(position.text());
     exchange->write(reply.SerializeAsString());

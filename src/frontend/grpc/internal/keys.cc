@@ -16,11 +16,13 @@ async::Task<Status> answer_get(Shared* shared, http::Exchange* exchange) {
     v1::GetRequest request;
     KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
     env::ReadLoan loan(exchange->head().account);
-    KVSTORE_CO_TRY(Target target, co_await target_of(&shared->kv, &request.call(), exchange, &loan));
+    KVSTORE_CO_TRY(Target target,
+                   co_await target_of(&shared->kv, &request.call(), exchange, &loan));
     kv::Position position;
     KVSTORE_CO_TRY_OK(read_at(request.position(), request.revision(), &position, target));
     std::optional<kv::OwnedRecord> found;
-    if (const Revision as_of(request.revision()); as_of != Revision() || target.context.at != nullptr) {
+    if (const Revision as_of(request.revision());
+        as_of != Revision() || target.context.at != nullptr) {
         KVSTORE_CO_TRY(
             found, co_await shared->kv.get(target.context, target.keyspace, request.key(), as_of));
     } else {
@@ -149,7 +151,8 @@ async::Task<Status> answer_execute(Shared* shared, http::Exchange* exchange) {
 
 bool try_get(Shared& shared, const http::Request& head, ByteView message, Bytes& reply) {
     v1::GetRequest request;
-    if (!parse_request(message, request).ok() || request.revision() != 0 || !request.position().empty()) {
+    if (!parse_request(message, request).ok() || request.revision() != 0 ||
+        !request.position().empty()) {
         return false;
     }
     Result<kv::CallContext> context = context_of(request.call());

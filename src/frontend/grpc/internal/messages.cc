@@ -57,8 +57,11 @@ Status check_fields(ByteView bytes, const Descriptor& type, std::size_t& count) 
         if (!from.ok() || (tag & 7U) != static_cast<unsigned>(wire)) {
             return malformed(type);
         }
-        const auto ends_number = [](char byte) { return static_cast<unsigned char>(byte) < 0x80; };
-        count += 1 + static_cast<std::size_t>(field->is_packed() ? std::ranges::count_if(content, ends_number) : 0);
+        const auto ends_number = [](char byte) {
+            return static_cast<unsigned char>(byte) < 0x80;
+        };
+        count += 1 + static_cast<std::size_t>(
+                         field->is_packed() ? std::ranges::count_if(content, ends_number) : 0);
         if (count > kFieldsMax) {
             return {Code::kTooLarge,
                     "a request has at most " + std::to_string(kFieldsMax) +
@@ -169,7 +172,8 @@ void put_error(const Status& why, v1::Error& error) {
         error.set_effect(v1::EFFECT_DONE);  // see kv::CallContext::request
     }
     const bool may_pass = error.reason() == v1::REASON_LOCKED ||
-        error.reason() == v1::REASON_UNAVAILABLE || error.reason() == v1::REASON_OVERLOADED;
+                          error.reason() == v1::REASON_UNAVAILABLE ||
+                          error.reason() == v1::REASON_OVERLOADED;
     error.set_retry_after_ms(may_pass && why.effect() == Effect::kNone ? kRetryPauseMs : 0);
 }
 

@@ -36,7 +36,9 @@ std::vector<std::string> service_names() {
                                    ServerReflectionRequest::descriptor(),
                                    HealthCheckRequest::descriptor(),
                                    v1::GetRequest::descriptor(),
-                                   v1::ExecuteRequest::descriptor(), v1::WatchRequest::descriptor(), v1::Lease::descriptor()}) {
+                                   v1::ExecuteRequest::descriptor(),
+                                   v1::WatchRequest::descriptor(),
+                                   v1::Lease::descriptor()}) {
         names.push_back(type->file()->service(0)->full_name());
     }
     return names;

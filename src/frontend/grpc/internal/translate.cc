@@ -124,7 +124,10 @@ Result<mvcc::Condition> condition_of(const v1::Test& test) {
     return invalid("a test needs one of present, revision, value and version_count");
 }
 
-Status read_at(const std::string& text, std::uint64_t revision, kv::Position* kept, Target& target) {
+Status read_at(const std::string& text,
+               std::uint64_t revision,
+               kv::Position* kept,
+               Target& target) {
     if (text.empty()) {
         return {};
     }

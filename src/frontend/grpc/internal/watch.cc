@@ -69,7 +69,10 @@ Result<kv::WatchRequest> request_of(const v1::WatchRequest::Start& start) {
 class WatchStream {
 public:
     WatchStream(Shared& shared, http::Exchange& exchange)
-        : kv_(shared.kv), exchange_(exchange), has_ended_errand_(kv_.env().scheduler), running_(kv_.env().scheduler) {}
+        : kv_(shared.kv),
+          exchange_(exchange),
+          has_ended_errand_(kv_.env().scheduler),
+          running_(kv_.env().scheduler) {}
 
     async::Task<Status> serve() {
         running_.spawn(read_requests());
@@ -111,7 +114,8 @@ private:
             }
             KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
             v1::WatchRequest request;
-            KVSTORE_CO_TRY(const std::size_t bytes, co_await read_request(&exchange_, &request, &held_bytes_));
+            KVSTORE_CO_TRY(const std::size_t bytes,
+                           co_await read_request(&exchange_, &request, &held_bytes_));
             if (bytes == 0) {
                 co_return Status();
             }
@@ -130,9 +134,10 @@ private:
             return {};
         }
         if (request.has_start() || (!request.has_cancel() && request.mark() == 0)) {
-            return {Code::kInvalidArgument,
-                    "a request starts a watch under a number that is free, cancels one, or asks for "
-                    "a mark other than 0"};
+            return {
+                Code::kInvalidArgument,
+                "a request starts a watch under a number that is free, cancels one, or asks for "
+                "a mark other than 0"};
         }
         // It may have ended while the request was on its way.
         const EntryPtr entry = known != watches_.end() ? known->second : nullptr;
@@ -171,13 +176,18 @@ private:
             co_return Status(Code::kTooLarge, "a stream has at most 10,000 watches; open another");
         }
         KVSTORE_CO_TRY(kv::WatchRequest request, request_of(start));
-        KVSTORE_CO_TRY(const Target target, co_await target_of(&kv_, &start.call(), &exchange_, nullptr));
+        KVSTORE_CO_TRY(const Target target,
+                       co_await target_of(&kv_, &start.call(), &exchange_, nullptr));
         entry->keyspace = target.keyspace;
         entry->from = request.from;
         entry->to = request.to;
-        Callback<void()> on_ready = [this, raw = entry.get()] { enqueue(*raw); };
-        KVSTORE_CO_TRY(entry->watch,
-                       co_await kv::Watch::open(&kv_, target.context, target.keyspace, std::move(request), std::move(on_ready)));
+        Callback<void()> on_ready = [this, raw = entry.get()] {
+            enqueue(*raw);
+        };
+        KVSTORE_CO_TRY(
+            entry->watch,
+            co_await kv::Watch::open(
+                &kv_, target.context, target.keyspace, std::move(request), std::move(on_ready)));
         if (entry->has_ended) {
             co_return Status();
         }
@@ -197,7 +207,8 @@ private:
 
     async::Task<Status> find_goal(EntryPtr entry, std::uint64_t mark) {
         KVSTORE_CO_TRY(kv::Position goal,
-                       co_await kv::take_snapshot(&kv_, kv::CallContext(), entry->keyspace, entry->from, entry->to));
+                       co_await kv::take_snapshot(
+                           &kv_, kv::CallContext(), entry->keyspace, entry->from, entry->to));
         entry->watch->add_mark(std::move(goal), mark);
         enqueue(*entry);
         co_return Status();
@@ -284,7 +295,8 @@ private:
                 reply_.Clear();
                 bytes = 0;
             }
-            for (std::size_t next = add_events(0, bytes); next < batch_.events.size(); next = add_events(next, bytes)) {
+            for (std::size_t next = add_events(0, bytes); next < batch_.events.size();
+                 next = add_events(next, bytes)) {
                 reply_.set_watch(entry->number);
                 exchange_.write(reply_.SerializeAsString());
                 v1::WatchResponse().Swap(&reply_);
@@ -322,8 +334,8 @@ private:
     }
 
     void end_turn(Entry& entry, const Result<bool>& taken) {
-        const bool has_moved =
-            std::exchange(entry.wants_progress, false) && entry.watch->position().text() != entry.told;
+        const bool has_moved = std::exchange(entry.wants_progress, false) &&
+                               entry.watch->position().text() != entry.told;
         if (reply_.events_size() > 0 || reply_.mark() != 0 || has_moved) {
             send_with_position(entry, entry.watch->position(), reply_);
         }
