@@ -177,9 +177,8 @@ public:
                   replication::Proposal* proposal,
                   ShardId* shard = nullptr);
 
-    // As execute(), for what submit() cannot do: keys of several shards, and request ids. Copies the
-    // command. Commands that are submitted before `proposal` is told may overtake it. It is told the
-    // revision of the deciding shard, and context.session those of all.
+    // As execute(), for keys of several shards and for request ids. Copies the command, which later
+    // ones may overtake. `proposal` is told the deciding shard's revision, context.session all.
     void submit_slowly(CallContext context,
                        KeyspaceHandle keyspace,
                        const mvcc::Command& command,
@@ -332,7 +331,6 @@ private:
     async::Task<Result<Holders>> count_holders_in(const CallContext* context,
                                                   ShardHandle shard,
                                                   HoldersQuestion question);
-
     async::Task<Result<Finding>> inquire_in(const CallContext* context,
                                             ShardHandle shard,
                                             const Inquiry* inquiry);

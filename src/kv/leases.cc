@@ -106,7 +106,7 @@ async::Task<Status> check_leases(Inner* inner,
     }
     std::vector<async::Task<Result<Finding>>> asked;
     asked.reserve(foreign.size());
-    for (const auto& [lease, puts] : foreign) {
+    for (const auto& [lease, writes] : foreign) {
         asked.push_back(inner->inquire(
             home_of(*keyspace, lease), {.kind = Inquiry::Kind::kLease, .lease = lease}, deadline));
     }

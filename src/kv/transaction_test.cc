@@ -130,23 +130,23 @@ TEST_F(KvAcross, NobodySeesAKeyExpireWhileATransactionThatSawItCanStillCommit) {
 
 TEST_F(KvAcross, KeysExpireBehindManyThatAreLocked) {
     std::vector<Bytes> names(1'100);
-    mvcc::Command puts;
+    mvcc::Command writes;
     mvcc::Command reads{
         .control = mvcc::Control{
             .step = Step::kPrepare, .id = id_of(1), .deciding = shard("a"), .patience_ms = 60'000}};
     for (std::size_t i = 0; i < names.size(); ++i) {
         names[i] = "z" + std::to_string(i);
-        puts.operations.push_back({.kind = OperationKind::kPut,
-                                   .expiry_mode = mvcc::ExpiryMode::kAfter,
-                                   .key = names[i],
-                                   .expires_at_ms = 500});
+        writes.operations.push_back({.kind = OperationKind::kPut,
+                                     .expiry_mode = mvcc::ExpiryMode::kAfter,
+                                     .key = names[i],
+                                     .expires_at_ms = 500});
         reads.operations.push_back({.kind = OperationKind::kGet, .key = names[i]});
     }
-    puts.operations.push_back({.kind = OperationKind::kPut,
-                               .expiry_mode = mvcc::ExpiryMode::kAfter,
-                               .key = "y",
-                               .expires_at_ms = 600});
-    ASSERT_TRUE(execute(puts).ok());
+    writes.operations.push_back({.kind = OperationKind::kPut,
+                                 .expiry_mode = mvcc::ExpiryMode::kAfter,
+                                 .key = "y",
+                                 .expires_at_ms = 600});
+    ASSERT_TRUE(execute(writes).ok());
     ASSERT_TRUE(run(await_own(kv_.get(), shard("z"), &reads)).ok());
     const auto expiry = watch(
         {.from = "y", .to = "z", .after = keyspace_->shard_of("y")->group().facts().revision});

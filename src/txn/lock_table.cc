@@ -26,8 +26,8 @@ void LockTable::add(Id holder, std::span<const Claim> claims) {
     for (const Claim& claim : claims) {
         const KeyLock lock{.holder = holder, .is_write = claim.is_write};
         if (claim.is_range) {
-            ranges_.push_front({.from = Bytes(claim.key), .to = Bytes(claim.end), .lock = lock});
-            held.ranges.push_back(ranges_.begin());
+            held.ranges.push_back(
+                ranges_.emplace(claim.key, RangeLock{.to = Bytes(claim.end), .lock = lock}));
         } else {
             held.keys.push_back(keys_.emplace(claim.key, lock));
         }
@@ -45,7 +45,7 @@ void LockTable::remove(Id holder) {
         keys_.erase(key);
     }
     for (const auto& range : node.mapped().ranges) {
-        write_count_ -= range->lock.is_write ? 1U : 0U;
+        write_count_ -= range->second.lock.is_write ? 1U : 0U;
         ranges_.erase(range);
     }
 }
@@ -64,8 +64,9 @@ bool LockTable::visit(const Claim& claim, Stops stops) const {
             return true;
         }
     }
-    return std::ranges::any_of(ranges_, [&](const RangeLock& range) {
-        const ByteView first = std::max<ByteView>(range.from, claim.key);
+    return std::ranges::any_of(ranges_, [&](const auto& entry) {
+        const RangeLock& range = entry.second;
+        const ByteView first = std::max<ByteView>(entry.first, claim.key);
         return covers(claim, first) && is_before_end(first, range.to) && meets(range.lock);
     });
 }

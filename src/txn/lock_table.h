@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <functional>
-#include <list>
 #include <map>
 #include <span>
 #include <vector>
@@ -43,12 +42,11 @@ private:
         bool is_write = false;
     };
     struct RangeLock {
-        Bytes from;
         Bytes to;
         KeyLock lock;
     };
     using Keys = std::multimap<Bytes, KeyLock, std::less<>>;
-    using Ranges = std::list<RangeLock>;
+    using Ranges = std::multimap<Bytes, RangeLock, std::less<>>;  // by their first keys
     struct Held {
         std::vector<Keys::iterator> keys;
         std::vector<Ranges::iterator> ranges;

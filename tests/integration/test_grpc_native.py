@@ -295,7 +295,8 @@ class Leases(Native):
             self.assertEqual(name_of(error_of(caught.exception), "reason"), "REASON_NO_LEASE")
         self.assertEqual(self.values(b"b"), [None])
         outcomes = outcomes_of(self.client, operations, **PARTS)
-        self.assertEqual([name_of(each.error, "reason") for each in outcomes], ["REASON_UNSPECIFIED", "REASON_NO_LEASE"])
+        reasons = [name_of(each.error, "reason") for each in outcomes]
+        self.assertEqual(reasons, ["REASON_UNSPECIFIED", "REASON_NO_LEASE"])
 
 
 if __name__ == "__main__":

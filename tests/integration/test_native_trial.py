@@ -99,7 +99,8 @@ class NativeTrial(ClusterTestCase):
         def requests() -> Iterator[list[dict[str, Any]]]:
             while True:
                 amount = random.randrange(1, 100)
-                yield [{"key": key, "increment": amount * (-1) ** i} for i, key in enumerate(random.sample(ACCOUNTS, 10))]
+                keys = random.sample(ACCOUNTS, 10)
+                yield [{"key": key, "increment": amount * (-1) ** i} for i, key in enumerate(keys)]
 
         return sum(len(reply.outcomes) for _, reply in self.transact(requests()))
 
@@ -126,7 +127,8 @@ class NativeTrial(ClusterTestCase):
             for client in itertools.takewhile(lambda _: time.monotonic() < self.until, clients):
                 with contextlib.suppress(grpc.RpcError):
                     for _ in range(20):
-                        replies = client.Batch([{"call": PARTS, "operations": [{"key": k, "read": {}} for k in ACCOUNTS]}])
+                        reads = [{"key": key, "read": {}} for key in ACCOUNTS]
+                        replies = client.Batch([{"call": PARTS, "operations": reads}])
                         outcomes = [outcome for reply in replies for outcome in reply.outcomes]
                         if not any(outcome.HasField("error") for outcome in outcomes):
                             self.assertEqual(sum(int(each.record.value or b"0") for each in outcomes), 0)

@@ -13,6 +13,9 @@
 namespace kvstore::replication {
 namespace {
 
+// How many keys a search passes that transactions have locked.
+constexpr std::size_t kExpirePastLocksMax = 16'384;
+
 // Views `key`.
 mvcc::Operation moved_end(const mvcc::DatedKey& key, std::int64_t ahead_ms) {
     const std::int64_t end = static_cast<std::int64_t>(key.wall_ms) + ahead_ms;
