@@ -39,6 +39,20 @@ async::Task<Result<Code>> ask_home(Inner* inner,
     co_return outcome.operations.front().code;
 }
 
+// Waits for the transactions that tie keys to the lease.
+async::Task<Result<Finding>> find_leased_keys(Inner* inner,
+                                              ShardHandle shard,
+                                              Inquiry asked,
+                                              async::Deadline deadline) {
+    for (Tries tries(*inner, deadline);;) {
+        Result<Finding> found = co_await inner->inquire(shard, asked, deadline);
+        if (found.status().code() != Code::kLocked) {
+            co_return found;
+        }
+        KVSTORE_CO_TRY_OK(co_await tries.pause(found.status()));
+    }
+}
+
 // Requires: the lease's home has revoked it.
 async::Task<Status> delete_leased(Inner* inner,
                                   const CallContext* context,
@@ -47,7 +61,7 @@ async::Task<Status> delete_leased(Inner* inner,
     const Inquiry asked{.kind = Inquiry::Kind::kLeasedKeys, .lease = lease};
     for (Tries tries(*inner, context->deadline);;) {
         KVSTORE_CO_TRY(const Finding found,
-                       co_await inner->inquire(shard, asked, context->deadline));
+                       co_await find_leased_keys(inner, shard, asked, context->deadline));
         if (found.keys.empty()) {
             if (context->session != nullptr) {
                 context->session->note(shard->id(), found.revision);
@@ -231,7 +245,8 @@ async::Task<Result<std::vector<Bytes>>> list_leased_keys(
     const Inquiry asked{.kind = Inquiry::Kind::kLeasedKeys, .lease = lease, .from = from};
     std::vector<Bytes> keys;
     for (const ShardHandle& shard : keyspace->overlapping(from, ByteView())) {
-        KVSTORE_CO_TRY(Finding found, co_await inner.inquire(shard, asked, context.deadline));
+        KVSTORE_CO_TRY(Finding found,
+                       co_await find_leased_keys(&inner, shard, asked, context.deadline));
         // A shard may have more than it gave, so the page ends with the first that has any.
         if (!found.keys.empty()) {
             keys = std::move(found.keys);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kv/internal/read_place.h"
+#include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "replication/shown_end.h"
 
@@ -123,6 +124,19 @@ void add_leased_keys(const mvcc::Lease& lease, ByteView from, Finding& finding) 
     }
 }
 
+// Such a part may be committed and acknowledged already, while the lease does not list its key yet.
+bool is_tied_by_part(const mvcc::Parts& parts, LeaseId lease) {
+    for (const auto& [id, part] : parts.all()) {
+        for (const mvcc::KeptWrite& write : part.writes) {
+            const std::optional<mvcc::Record> record = mvcc::decode_record(write.stored);
+            if (record && record->lease == lease) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 void look_in_ledger(const mvcc::Ledger& ledger,
                     const Inquiry& inquiry,
                     LeaseTime time,
@@ -161,6 +175,9 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env,
     } else if (inquiry->kind == Inquiry::Kind::kChanges) {
         KVSTORE_CO_TRY(finding.changes,
                        co_await read_changes(env, shard, inquiry->revision.next()));
+    } else if (inquiry->kind == Inquiry::Kind::kLeasedKeys &&
+               is_tied_by_part(group.ledger()->parts, inquiry->lease)) {
+        co_return mvcc::locked_status();
     } else {
         const LeaseTime time{.logged_ms = group.facts().last_stamp.milliseconds(),
                              .now_ms = group.now_ms()};
