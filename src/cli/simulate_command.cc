@@ -36,8 +36,9 @@ constexpr std::array<FlagSpec, 9> kFlags{{
 constexpr std::string_view kUsage =
     "Usage: kvstore simulate [flags]\n\n"
     "Runs whole clusters on virtual time: nodes, clients, and the faults that the seed draws.\n"
-    "Judges what the clients were told: linearizability, durability, counters, sessions, equal\n"
-    "replicas, recovery. The same seed gives the same run everywhere.\n"
+    "Judges what the clients were told: linearizability, durability, counters, sessions,\n"
+    "transactions, watches, leases, equal replicas, recovery. The same seed gives the same run\n"
+    "everywhere.\n"
     "docs/reference/simulate.md tells what a workload FILE says.\n\n"
     "Exit codes: 0 every promise held, 1 one did not, 2 wrong arguments, 3 a wrong workload,\n"
     "7 not all could be judged.\n\n";
@@ -159,6 +160,9 @@ struct Totals {
         sum.operations_ok += report.operations_ok;
         sum.operations_failed += report.operations_failed;
         sum.operations_unknown += report.operations_unknown;
+        sum.transaction_calls += report.transaction_calls;
+        sum.watch_deliveries += report.watch_deliveries;
+        sum.leases += report.leases;
         sum.elections += report.elections;
         sum.starts += report.starts;
         sum.refused_starts += report.refused_starts;
@@ -191,6 +195,11 @@ std::string totals_text(const Plan& plan, const Totals& totals, Duration wall) {
     text += "operations  " + with_thousands(sum.operations_ok) + " ok, " +
             with_thousands(sum.operations_failed) + " without effect, " +
             with_thousands(sum.operations_unknown) + " of unknown outcome\n";
+    if (sum.transaction_calls > 0) {
+        text += "over shards " + plural(sum.transaction_calls, "call") + " ok, " +
+                with_thousands(sum.watch_deliveries) + " deliveries to watches, " +
+                plural(sum.leases, "lease") + "\n";
+    }
     text += "faults      " + faults_text(sum.faults) + "\n";
     const std::string reached = states_text(sum.reached, /*is_reached=*/true);
     text += "states      " + (reached.empty() ? "no rare one" : reached) + "\n";

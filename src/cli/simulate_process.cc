@@ -19,7 +19,7 @@ namespace {
 // Below what a pipe holds, so that a child never waits for its parent.
 constexpr std::size_t kViolationBytesMax = 32U << 10U;
 
-constexpr std::size_t kPlainNumbers = 12;
+constexpr std::size_t kPlainNumbers = 15;
 using Numbers = std::array<std::uint64_t, kPlainNumbers + simulation::kFaultKinds + kLandmarks>;
 
 // What came last explains most.
@@ -44,7 +44,10 @@ Bytes encode(const simulation::Report& report) {
                     report.refused_starts,
                     report.digests_compared,
                     report.keys_undecided,
-                    static_cast<std::uint64_t>(report.longest_recovery.count())};
+                    static_cast<std::uint64_t>(report.longest_recovery.count()),
+                    report.transaction_calls,
+                    report.watch_deliveries,
+                    report.leases};
     auto* const after =
         std::copy(report.faults.begin(), report.faults.end(), numbers.begin() + kPlainNumbers);
     std::copy(report.reached.begin(), report.reached.end(), after);
@@ -69,6 +72,9 @@ simulation::Report decode(ByteView bytes) {
     report.digests_compared = numbers[9];
     report.keys_undecided = numbers[10];
     report.longest_recovery = Duration(static_cast<Duration::rep>(numbers[11]));
+    report.transaction_calls = numbers[12];
+    report.watch_deliveries = numbers[13];
+    report.leases = numbers[14];
     const auto* const faults = numbers.begin() + kPlainNumbers;
     std::copy_n(faults, report.faults.size(), report.faults.begin());
     std::copy_n(faults + report.faults.size(), report.reached.size(), report.reached.begin());

@@ -47,6 +47,14 @@ struct Bounds {
     std::optional<Duration> snapshot_interval{};
 };
 
+// Whether there are clients of transactions over shards, request ids, watches and leases.
+enum class Transactions : std::uint8_t {
+    kBySeed,  // in about half of the runs
+    kNo,
+    kYes,
+    kOnly,  // and no others; Options::clients and Options::pause are about them
+};
+
 struct Options {
     // In the end; some may join later. 0: the seed decides, mostly for three.
     std::uint32_t nodes = 0;
@@ -63,6 +71,7 @@ struct Options {
     // With `default`; the others may have several shards. 0: the seed decides.
     std::uint32_t keyspaces = 0;
     Mix mix;
+    Transactions transactions = Transactions::kBySeed;
     // The size of the largest values; 0: the seed decides.
     std::uint64_t value_bytes = 0;
     Bounds bounds;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <optional>
 #include <utility>
 
 #include "base/hash.h"
@@ -23,6 +24,7 @@
 #include "simulation/internal/plan.h"
 #include "simulation/internal/replica_watch.h"
 #include "simulation/internal/service_watch.h"
+#include "simulation/internal/transactions/transaction_clients.h"
 
 namespace kvstore::simulation {
 namespace {
@@ -96,6 +98,10 @@ public:
           service_(world_, fleet_, clients_, disturbances_),
           faults_(world_, fleet_, operators_, errands_, random_, plan_) {
         options_.length = plan_.length;
+        plan_.transactions = internal::draw_transactions(seed, options, plan_.length);
+        if (plan_.transactions) {
+            transactions_.emplace(world_, fleet_, faults_, plan_);
+        }
         for (std::size_t i = 0; i < kLandmarks; ++i) {
             reached_before_[i] = times_reached(static_cast<Landmark>(i));
         }
@@ -105,10 +111,12 @@ public:
         const internal::ErrorWatch errors(plan_.has(FaultKind::kTwin) ? kTwinRefused : "");
         begin_ = world_.now();
         look();
-        bool goes_on = start_all();
+        bool goes_on = start_all() && start_transactions();
         if (goes_on) {
             keyspaces_.start();
-            clients_.start();
+            if (options_.transactions != Transactions::kOnly) {
+                clients_.start();
+            }
             first_leader_due_ = world_.now() + std::chrono::milliseconds(500);
             faults_.start();
             service_.start();
@@ -116,8 +124,8 @@ public:
             goes_on = run_for(options_.length);
         }
         goes_on = goes_on && recover() && run_for(kCalm) && end_clients() && settle() &&
-                  read_everything(Consistency::kLinearizable) && run_for(kRest) &&
-                  read_everything(Consistency::kLinearizable) &&
+                  end_transactions() && read_everything(Consistency::kLinearizable) &&
+                  run_for(kRest) && read_everything(Consistency::kLinearizable) &&
                   read_everything(Consistency::kEventual);
         if (goes_on) {
             judge();
@@ -159,7 +167,8 @@ private:
     void look() {
         fleet_.look();
         // The first election of a new shard takes seconds when its votes are split.
-        const bool are_made = !is_default_still_electing() && keyspaces_.are_made();
+        const bool are_made = !is_default_still_electing() && keyspaces_.are_made() &&
+                              (!transactions_ || transactions_->has_begun());
         disturbances_.look(are_made ? "" : "a keyspace is being made");
         for (const std::string& found : {watch_.look(fleet_), service_.look(), look_at_errors()}) {
             if (!found.empty()) {
@@ -208,6 +217,17 @@ private:
                          [this, &member = *member] { fleet_.start(member); });
         }
         return wait([this] { return fleet_.all_up(); }, kStartPatience, "the cluster did not form");
+    }
+
+    // Before the faults, or a short run might end without their keyspace.
+    bool start_transactions() {
+        if (!transactions_) {
+            return true;
+        }
+        transactions_->start();
+        return wait([this] { return transactions_->has_begun(); },
+                    kStartPatience,
+                    "the keyspace for transactions did not serve");
     }
 
     // In the first half, so that what follows from it is under faults too.
@@ -275,12 +295,39 @@ private:
     bool end_clients() {
         clients_.stop();
         service_.stop();
-        return wait([this] { return clients_.is_idle() && service_.is_idle(); },
-                    kAnswerPatience,
-                    "a client was not answered after everything was healed");
+        if (transactions_) {
+            transactions_->stop();
+        }
+        const auto are_idle = [this] {
+            return clients_.is_idle() && service_.is_idle() &&
+                   (!transactions_ || transactions_->is_idle());
+        };
+        return wait(
+            are_idle, kAnswerPatience, "a client was not answered after everything was healed");
     }
 
     // ---- the end ----
+
+    bool end_transactions() {
+        if (!transactions_) {
+            return true;
+        }
+        transactions_->finish();
+        world_.run_until([this] { return has_failed() || transactions_->is_idle(); },
+                         kQuietPatience);
+        if (has_failed()) {
+            return false;
+        }
+        if (const std::string leftover = transactions_->find_leftover(); !leftover.empty()) {
+            fail("after everything was healed, " + leftover);
+        } else if (!transactions_->is_idle()) {
+            fail("a scan or a watch did not reach its end after everything was healed");
+        } else if (const std::string found = transactions_->judge(disturbances_.all());
+                   !found.empty()) {
+            fail(found);
+        }
+        return !has_failed();
+    }
 
     // Reads of every key, through one node after another.
     bool read_everything(Consistency level) {
@@ -386,6 +433,14 @@ private:
                 hash = hash64(**operation.observed, hash);
             }
         }
+        if (transactions_) {
+            for (const history::Operation& call : transactions_->calls()) {
+                report_.transaction_calls += call.outcome == Outcome::kOk ? 1U : 0U;
+                hash = hash64(call.key, hash);
+            }
+            report_.watch_deliveries = transactions_->delivery_count();
+            report_.leases = transactions_->lease_count();
+        }
         report_.trace_hash = hash;
         report_.nodes = static_cast<std::uint32_t>(fleet_.size());
         report_.virtual_time = world_.now() - begin_;
@@ -414,6 +469,7 @@ private:
     internal::Disturbances disturbances_;
     internal::ServiceWatch service_;
     internal::Faults faults_;
+    std::optional<internal::transactions::TransactionClients> transactions_;
     internal::ReplicaWatch watch_;
     std::array<std::uint64_t, kLandmarks> reached_before_{};
     MonotonicTime begin_;

@@ -4,7 +4,8 @@
 // Checked: linearizability of each key with unknown outcomes, weaker reads, sessions, durability of
 // what was acknowledged, counters (no increment lost or doubled); that every node serves again soon
 // after the last fault; that replicas with the same applied index have the same digest, all the
-// time; that what a node stores passes its own verification; that a graceful stop ends.
+// time; that what a node stores passes its own verification; that a graceful stop ends; that
+// transactions over shards are strictly serializable, and requests, watches and leases keep their word.
 #pragma once
 
 #include <array>
@@ -29,6 +30,10 @@ struct Report {
     std::uint64_t operations_ok = 0;
     std::uint64_t operations_failed = 0;  // certainly without effect
     std::uint64_t operations_unknown = 0;
+    // Of the transactional clients: calls that succeeded, and what their watches and leases had.
+    std::uint64_t transaction_calls = 0;
+    std::uint64_t watch_deliveries = 0;
+    std::uint64_t leases = 0;
     std::array<std::uint64_t, kFaultKinds> faults{};
     std::array<std::uint64_t, kLandmarks> reached{};  // base/landmark.h
     std::uint64_t elections = 0;

@@ -167,6 +167,17 @@ Status set_values(Options& options, const Words& words) {
     return {};
 }
 
+Status set_transactions(Options& options, const Words& words) {
+    const std::string_view word = words.size() == 2 ? words[1] : "";
+    if (word != "yes" && word != "no" && word != "only") {
+        return invalid("transactions takes yes, no or only");
+    }
+    options.transactions = word == "yes"  ? Transactions::kYes
+                           : word == "no" ? Transactions::kNo
+                                          : Transactions::kOnly;
+    return {};
+}
+
 // A bound is a size or number, or a time.
 struct BoundName {
     std::string_view name;
@@ -228,6 +239,7 @@ constexpr std::array kSettings{
     Setting{"values", set_values},
     Setting{"bounds", set_bounds},
     Setting{"mix", set_mix},
+    Setting{"transactions", set_transactions},
     Setting{"faults", set_faults},
 };
 
@@ -245,7 +257,7 @@ Status apply_line(Options& options, const Words& words) {
         quoted(words[0]) + " is no setting" +
         (near.empty()
              ? ": nodes, joiners, cores, cores-min, clients, keys, keyspaces, length, pause, "
-               "recovery, values, bounds, mix, faults"
+               "recovery, values, bounds, mix, transactions, faults"
              : ", did you mean " + quoted(near) + "?"));
 }
 

@@ -55,6 +55,18 @@ TEST(Workload, FaultsMayBeNoneOrAll) {
     EXPECT_THAT(*options.faults, Each(Truly(is_usual_fault)));
 }
 
+TEST(Workload, TransactionsComeBySeedUnlessItSaysOtherwise) {
+    Options options;
+    EXPECT_EQ(options.transactions, Transactions::kBySeed);
+    for (const auto& [line, wanted] : {std::pair("transactions yes", Transactions::kYes),
+                                       std::pair("transactions no", Transactions::kNo),
+                                       std::pair("transactions only", Transactions::kOnly)}) {
+        ASSERT_TRUE(apply_workload(options, line).ok());
+        EXPECT_EQ(options.transactions, wanted);
+    }
+    EXPECT_THAT(complaint("transactions 3"), HasSubstr("takes yes, no or only"));
+}
+
 TEST(Workload, NamesSizesAndBounds) {
     Options options;
     const Status applied = apply_workload(options,

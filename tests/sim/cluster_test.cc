@@ -29,6 +29,7 @@ simulation::Options half_a_minute() {
     simulation::Options options;
     options.nodes = 3;
     options.length = std::chrono::seconds(30);
+    options.transactions = simulation::Transactions::kNo;
     return options;
 }
 
@@ -49,6 +50,7 @@ TEST_F(SimulatedCluster, SameSeedGivesTheSameTraceOnSeveralCores) {
     simulation::Options options;
     options.nodes = 3;
     options.cores = 4;
+    options.transactions = simulation::Transactions::kYes;
     options.length = std::chrono::seconds(10);
     options.value_bytes = 100;
     options.faults = {{simulation::FaultKind::kCoreStall, simulation::FaultKind::kRollingRestart}};
@@ -57,6 +59,9 @@ TEST_F(SimulatedCluster, SameSeedGivesTheSameTraceOnSeveralCores) {
 
     EXPECT_EQ(once.violation, "");
     EXPECT_GT(once.faults[static_cast<std::size_t>(simulation::FaultKind::kCoreStall)], 0U);
+    EXPECT_GT(once.transaction_calls, 0U);
+    EXPECT_GT(once.watch_deliveries, 0U);
+    EXPECT_GT(once.leases, 0U);
     EXPECT_EQ(once.trace_hash, simulation::run(11, options).trace_hash);
 }
 
@@ -148,11 +153,13 @@ std::string planted_name(const testing::TestParamInfo<Planted>& planted) {
     return planted_bug_test_name({planted.param.bug, planted.index});
 }
 
+// Without transactional clients, unless the file asks for them.
 simulation::Options workload(std::string_view name) {
     const std::string path = KVSTORE_MODULE_DIR "/" + std::string(name) + ".workload";
     std::ifstream file(path);
     const std::string text{std::istreambuf_iterator<char>(file), {}};
     simulation::Options options;
+    options.transactions = simulation::Transactions::kNo;
     const Status applied = simulation::apply_workload(options, text);
     EXPECT_TRUE(!text.empty() && applied.ok()) << path << ": " << applied.to_string();
     return options;
@@ -215,7 +222,7 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kRouteIgnoresConditionKeys},
                     Planted{PlantedBug::kKvScanSkipsBorderKey},
                     Planted{PlantedBug::kKvReadManyMixesShards},
-                    Planted{PlantedBug::kKvNotesFirstShard},
+                    Planted{PlantedBug::kKvNotesFirstShard, "sessions"},
                     Planted{PlantedBug::kKvShowsExpired},
                     Planted{PlantedBug::kMvccDigestNotRolled},
                     Planted{PlantedBug::kMemorySnapshotMissesPreimage},
@@ -223,6 +230,31 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kWalSkipSync},
                     Planted{PlantedBug::kGroupTimeFollowsStamps, "far-clocks"},
                     Planted{PlantedBug::kGroupReplaysPastItsSolitude, "grown-cluster"}),
+    planted_name);
+
+INSTANTIATE_TEST_SUITE_P(
+    Transactions,
+    PlantedInACluster,
+    testing::Values(Planted{PlantedBug::kTxnDecidesBeforePrepares, "transactions"},
+                    Planted{PlantedBug::kTxnForgetsDecisionEarly, "unsettled-parts"},
+                    Planted{PlantedBug::kTxnSettlesHalf, "transactions"},
+                    Planted{PlantedBug::kTxnRecoversByTime, "transactions"},
+                    Planted{PlantedBug::kTxnRefusesCommitted, "transactions"},
+                    Planted{PlantedBug::kTxnSkipsRangeCheck, "transactions"},
+                    Planted{PlantedBug::kTxnCommitsStaleRead, "transactions"},
+                    Planted{PlantedBug::kTxnQueueOvertakes, "transactions"},
+                    Planted{PlantedBug::kTxnLeavesReadsUnlocked, "transactions"},
+                    Planted{PlantedBug::kTxnReadsPassLocks, "unsettled-parts"},
+                    Planted{PlantedBug::kTxnSkipsSecondLook, "transactions"},
+                    Planted{PlantedBug::kTxnSnapshotIgnoresLocks, "transactions"},
+                    Planted{PlantedBug::kRequestIsDoneAgain, "transactions"},
+                    Planted{PlantedBug::kWatchSkipsFirstAfterResume, "transactions"},
+                    Planted{PlantedBug::kWatchMarkOvertakesEvent, "transactions"},
+                    Planted{PlantedBug::kWatchSplitsTransaction, "transactions"},
+                    Planted{PlantedBug::kWatchDropsEarlyNote, "transactions"},
+                    Planted{PlantedBug::kLeaseEndsRenewedOne, "transactions"},
+                    Planted{PlantedBug::kLeaseSparesOtherShards, "transactions"},
+                    Planted{PlantedBug::kRequestForgetsAndRepeats, "old-requests"}),
     planted_name);
 
 #endif

@@ -177,7 +177,9 @@ async::Task<void> write_if(kv::Kv* kv,
                      : Answer{.outcome = history::Outcome::kFailed};
     if (outcome->conditions_held && outcome->operations.front().changed &&
         attempt->questions[1].kind != OperationKind::kDelete) {
-        answers[1].revision = outcome->revision;
+        // Over two shards, the command's revision is that of the condition's shard.
+        const Revision revision = outcome->operations.front().revision;
+        answers[1].revision = revision != Revision() ? std::optional(revision) : std::nullopt;
     }
     attempt->finish(std::move(answers));
 }

@@ -69,6 +69,7 @@ void Faults::start() {
 void Faults::plan_next() {
     const auto gap = Duration(
         static_cast<Duration::rep>(random_.below(static_cast<std::uint64_t>(gap_max_.count()))));
+    next_at_ = world_.now() + gap;
     world_.after(gap, [this] {
         if (is_over_) {
             return;

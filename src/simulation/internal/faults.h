@@ -36,6 +36,8 @@ public:
     // Ends every fault at once, starts what is down, and begins no more.
     void heal();
 
+    // When the next fault may begin; in the past where none is planned.
+    [[nodiscard]] MonotonicTime next_at() const { return next_at_; }
     // How often each kind struck; one that was prepared and met nobody is not counted.
     [[nodiscard]] const std::array<std::uint64_t, kFaultKinds>& counts() const { return counts_; }
 
@@ -113,6 +115,7 @@ private:
     std::uint32_t at_once_max_;
     std::uint32_t active_count_ = 0;
     Duration gap_max_;
+    MonotonicTime next_at_;
     std::uint64_t epoch_ = 0;  // what was planned before the healing is void after it
     bool is_over_ = false;
     bool is_restarting_ = false;

@@ -203,6 +203,7 @@ void Fleet::on_down(Member& member) {
     member.state = State::kDown;
     member.node = nullptr;
     member.pause_life = 0;
+    member.watch_count = 0;
     member.elections += std::exchange(member.elections_now, 0);
     member.host->crash_at_change(0);
 }
@@ -233,6 +234,9 @@ void Fleet::stop(Member& member) {
 }
 
 async::Task<void> Fleet::close(Member* member, std::uint64_t life) {
+    while (member->watch_count > 0) {
+        co_await member->host->env().clock.sleep(kLookInterval);
+    }
     const Status stopped = co_await member->node->stop();
     log_info("simulation: stopped", {{"node", member->name}, {"status", stopped.to_string()}});
     world_.after(Duration(), [this, member, life] {

@@ -37,6 +37,8 @@ struct Member {
     MonotonicTime up_since;        // the end of its latest start
     std::uint64_t pause_life = 0;  // the life in which it is paused; 0: it is not
     MonotonicTime stalled_until;   // one of its cores
+    // Of clients without a connection. They end when it begins to stop, and the stop waits for them.
+    std::uint32_t watch_count = 0;
     std::uint32_t visit_count = 0;
     // The core for the next call that a client makes without a connection. Requires: is_up().
     [[nodiscard]] env::CoreId next_core() {

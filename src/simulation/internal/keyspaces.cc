@@ -40,8 +40,10 @@ void Keyspaces::try_to_make(const std::shared_ptr<Making>& making, std::size_t a
 
 async::Task<void> Keyspaces::make(kv::Kv* kv, std::shared_ptr<Making> making) {
     std::vector<Bytes> split_at = making->plan.split_at;
+    kv::KeyspaceOptions options = kv->options().defaults;
+    options.history = making->plan.history.value_or(options.history);
     const auto created = co_await kv->create_keyspace(
-        kv::CallContext(), making->plan.name, kv->options().defaults, std::move(split_at));
+        kv::CallContext(), making->plan.name, options, std::move(split_at));
     making->is_made =
         making->is_made || created.ok() || created.status().code() == Code::kAlreadyExists;
 }

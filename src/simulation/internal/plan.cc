@@ -88,6 +88,28 @@ Plan draw_plan(Random& random, const Options& options) {
     return plan;
 }
 
+std::optional<TransactionPlan> draw_transactions(std::uint64_t seed,
+                                                 const Options& options,
+                                                 Duration length) {
+    constexpr Duration kBeatMin = std::chrono::seconds(1);
+    constexpr Duration::rep kBeatsInRun = 20;
+    Random random(seed ^ 0x7a5ac710ULL);
+    const bool is_drawn = random.chance(1, 2);
+    if (options.transactions == Transactions::kNo ||
+        (options.transactions == Transactions::kBySeed && !is_drawn)) {
+        return std::nullopt;
+    }
+    TransactionPlan plan{.seed = random.next(),
+                         .shards = static_cast<std::uint32_t>(random.between(2, 5)),
+                         .clients = static_cast<std::uint32_t>(random.between(3, 7)),
+                         .beat = std::max(kBeatMin, length / kBeatsInRun)};
+    if (options.transactions == Transactions::kOnly) {
+        plan.clients = options.clients != 0 ? options.clients : plan.clients;
+        plan.beat = options.pause > Duration(0) ? options.pause : plan.beat;
+    }
+    return plan;
+}
+
 Bytes key_name(char family, std::uint64_t generation, std::uint64_t number) {
     return family + std::to_string(generation) + "." + std::to_string(number);
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,6 +18,15 @@ namespace kvstore::simulation::internal {
 struct KeyspacePlan {
     std::string name;
     std::vector<Bytes> split_at;
+    std::optional<Duration> history{};  // nullopt: the nodes' default
+};
+
+// Of the clients in transactions/.
+struct TransactionPlan {
+    std::uint64_t seed = 0;
+    std::uint32_t shards = 0;
+    std::uint32_t clients = 0;
+    Duration beat{};  // between two rushes
 };
 
 // Many short odd runs find more than few long ones.
@@ -41,11 +51,16 @@ struct Plan {
     // off then; otherwise only in the beginning, and jump as far as they like.
     bool has_expiry = false;
     Duration skew_max{};
+    std::optional<TransactionPlan> transactions;
 
     [[nodiscard]] bool has(FaultKind kind) const;
 };
 
 [[nodiscard]] Plan draw_plan(Random& random, const Options& options);
+// Draws from a generator of its own, so a run without these clients does not depend on them.
+[[nodiscard]] std::optional<TransactionPlan> draw_transactions(std::uint64_t seed,
+                                                               const Options& options,
+                                                               Duration length);
 
 // Families of keys, by what is done to them: registers are read, written and compared; counters
 // only added to; lists only appended to; what runs out is only read and written; and many are

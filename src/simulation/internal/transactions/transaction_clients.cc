@@ -1,0 +1,222 @@
+#include "simulation/internal/transactions/transaction_clients.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "mvcc/ledger/ledger.h"
+#include "replication/local_group.h"
+#include "simulation/internal/judgement.h"
+
+namespace kvstore::simulation::internal::transactions {
+
+enum class TransactionClients::Deed : std::uint8_t {
+    kTransact,
+    kInteract,
+    kAppend,
+    kBurst,
+    kRead,
+    kTransfer,
+    kAudit,
+    kRace,
+    kRequest,
+    kLease,
+};
+
+namespace {
+
+// About as long as a transaction over shards takes.
+constexpr Duration kRushWidth = std::chrono::milliseconds(8);
+// Longer than any clock is ahead.
+constexpr Duration kHistoryKept = std::chrono::hours(24 * 365);
+
+KeyspacePlan plan_keyspace(std::uint32_t shards) {
+    KeyspacePlan plan{.name = std::string(kKeyspaceName), .split_at = {}, .history = kHistoryKept};
+    for (std::uint32_t shard = 1; shard < shards; ++shard) {
+        plan.split_at.push_back(border_of(shard));
+    }
+    return plan;
+}
+
+std::string leftover_in(replication::Host& host) {
+    for (const replication::ShardDescription& shard : host.shards()) {
+        // Null where it lives on another core.
+        auto* const group = dynamic_cast<replication::LocalGroup*>(host.find_group(shard.id));
+        if (group == nullptr || !group->health().ok() || group->gate().is_closing()) {
+            continue;
+        }
+        const mvcc::Ledger& ledger = group->shard().ledger();
+        const char* const what = !ledger.parts.all().empty()            ? "a prepared part"
+                                 : !ledger.verdicts.unsettled().empty() ? "an unsettled decision"
+                                 : !ledger.leases.all().empty()         ? "a lease"
+                                                                        : nullptr;
+        if (what != nullptr) {
+            return "shard " + std::to_string(shard.id.value()) + " keeps " + what;
+        }
+    }
+    return {};
+}
+
+// Empty: it holds.
+std::string first_violation(std::string_view check, const history::CheckReport& report) {
+    if (report.violations.empty()) {
+        return {};
+    }
+    const history::Violation& first = report.violations.front();
+    return std::string(check) + (first.key.empty() ? "" : " of '" + first.key + "'") + ": " +
+           first.reason;
+}
+
+}  // namespace
+
+TransactionClients::TransactionClients(sim::World& world,
+                                       Fleet& fleet,
+                                       const Faults& faults,
+                                       const Plan& plan)
+    : world_(world),
+      fleet_(fleet),
+      faults_(faults),
+      plan_(plan),
+      caller_(world, fleet, plan.transactions->seed, plan.transactions->shards),
+      keyspace_(world, fleet, {plan_keyspace(plan.transactions->shards)}) {
+    constexpr std::pair<Deed, std::size_t> kWeights[] = {{Deed::kTransact, 6},
+                                                         {Deed::kInteract, 3},
+                                                         {Deed::kAppend, 1},
+                                                         {Deed::kBurst, 1},
+                                                         {Deed::kRead, 5},
+                                                         {Deed::kTransfer, 3},
+                                                         {Deed::kAudit, 2},
+                                                         {Deed::kRace, 1},
+                                                         {Deed::kRequest, 1},
+                                                         {Deed::kLease, 1}};
+    // Some runs do much more of a deed than others.
+    for (const auto& [deed, weight] : kWeights) {
+        deeds_.insert(deeds_.end(), weight * (caller_.random().chance(1, 4) ? 4 : 1), deed);
+    }
+}
+
+void TransactionClients::start() {
+    keyspace_.start();
+    caller_.spawn(begin());
+}
+
+async::Task<void> TransactionClients::begin() {
+    const Terms terms{.name = "the first snapshot", .may_be_hasty = false};
+    while (!has_begun_) {
+        co_await caller_.sleep(Fleet::kLookInterval);
+        if (keyspace_.are_made()) {
+            const auto origin = co_await caller_.call(terms, snapshot_range, KeyRange());
+            has_begun_ = origin.result.ok();
+            if (has_begun_) {
+                watches_.start(*origin.result);
+            }
+        }
+    }
+    for (std::uint32_t i = 0; i < plan_.transactions->clients; ++i) {
+        caller_.spawn(act());
+    }
+}
+
+Duration TransactionClients::until_next_rush() {
+    const Duration beat = plan_.transactions->beat;
+    const Duration until_beat = beat - world_.now().time_since_epoch() % beat;
+    const Duration shift = caller_.some(Duration(0), kRushWidth);
+    const MonotonicTime fault = faults_.next_at();
+    const bool is_fault_first = fault > world_.now() + shift && fault < world_.now() + until_beat;
+    return is_fault_first ? fault - world_.now() - shift : until_beat + shift;
+}
+
+async::Task<void> TransactionClients::act() {
+    // A beat may be longer than the run waits for its clients to end.
+    constexpr Duration kSleepMax = std::chrono::seconds(2);
+    Random& random = caller_.random();
+    while (!caller_.is_stopping()) {
+        const Duration rest = until_next_rush();
+        co_await caller_.sleep(rest > 2 * kSleepMax ? kSleepMax : rest);
+        for (std::uint64_t left = rest > 2 * kSleepMax ? 0 : random.between(1, 2);
+             left > 0 && !caller_.is_stopping();
+             --left) {
+            co_await do_one(deeds_[random.below(deeds_.size())]);
+        }
+    }
+}
+
+async::Task<void> TransactionClients::do_one(Deed deed) {
+    switch (deed) {
+        case Deed::kTransact: co_await lists_.transact(); break;
+        case Deed::kInteract: co_await lists_.interact(); break;
+        case Deed::kAppend: co_await lists_.append(); break;
+        case Deed::kBurst: co_await lists_.burst(); break;
+        case Deed::kRead: co_await lists_.read(); break;
+        case Deed::kTransfer: co_await bank_.transfer(); break;
+        case Deed::kAudit: co_await bank_.audit(); break;
+        case Deed::kRace: co_await pairs_.race(); break;
+        case Deed::kRequest: co_await requests_.request(); break;
+        case Deed::kLease: leases_.begin_one(); break;
+    }
+}
+
+// ---- the end ----
+
+std::string TransactionClients::find_leftover() {
+    for (const std::unique_ptr<Member>& member : fleet_.members()) {
+        for (std::uint32_t core = 0; member->is_up() && core < member->host->env().cores.count();
+             ++core) {
+            const std::string found = leftover_in(member->node->kv(env::CoreId(core)).own_host());
+            if (!found.empty()) {
+                return "on " + member->name + ", " + found;
+            }
+        }
+    }
+    return {};
+}
+
+void TransactionClients::finish() {
+    caller_.spawn(read_the_end());
+}
+
+async::Task<void> TransactionClients::read_the_end() {
+    co_await requests_.repeat_oldest();
+    const Terms terms{.name = "the last scan", .may_be_hasty = false};
+    while (!end_ || !end_->result.ok()) {
+        // The last attempt may go on behind its deadline.
+        co_await caller_.sleep(kAnswerMax);
+        if (find_leftover().empty()) {
+            end_ = co_await caller_.call(terms, scan_range, KeyRange(), 0);
+        }
+    }
+    co_await watches_.catch_up();
+}
+
+std::string TransactionClients::judge(std::vector<history::Fault> faults) const {
+    for (history::Fault& fault : faults) {
+        fault.from = caller_.since_begin(fault.from);
+        fault.until = caller_.since_begin(fault.until);
+    }
+    history::LeaseOptions lease_options{.doubt = 2 * plan_.skew_max + std::chrono::milliseconds(2),
+                                        .late_max = LeaseClients::kLateMax,
+                                        .faults = faults};
+    // Only runs in which keys run out keep their clocks together.
+    if (!plan_.has_expiry &&
+        (plan_.has(FaultKind::kClockJump) || plan_.has(FaultKind::kClockFarAhead))) {
+        lease_options.doubt.reset();
+    }
+    if (std::string found = first_violation("list-append", lists_.judge(*end_)); !found.empty()) {
+        return found;
+    }
+    const history::AnswerOptions answer_options{.faults = faults, .answer_max = kAnswerMax};
+    for (const std::string& found :
+         {first_violation("bank", bank_.judge(*end_)),
+          first_violation("pairs", pairs_.judge()),
+          first_violation("once", requests_.judge(*end_)),
+          first_violation("leases", leases_.judge(*end_, lease_options)),
+          first_violation("watches", watches_.judge_lists(lists_.commits(*end_))),
+          first_violation("watches", watches_.judge_all(*end_)),
+          first_violation("answers", history::check_answers(calls(), answer_options))}) {
+        if (!found.empty()) {
+            return found;
+        }
+    }
+    return {};
+}
+
+}  // namespace kvstore::simulation::internal::transactions
