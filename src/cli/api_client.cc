@@ -310,7 +310,7 @@ http::ClientRequest ApiClient::put_request(ByteView key,
 }
 
 async::Task<Result<json::object>> ApiClient::put(Bytes key, Bytes value, PutOptions options) {
-    return call_json(put_request(key, std::move(value), options));
+    co_return co_await call_json(put_request(key, std::move(value), options));
 }
 
 async::Task<Result<std::uint64_t>> ApiClient::remove(std::vector<Bytes> keys) {

@@ -73,7 +73,8 @@ async::Task<Result<json::object>> FailoverClient::call(http::ClientRequest reque
 }
 
 async::Task<Result<json::object>> FailoverClient::get(Target target) {
-    return call({.target = target.text()}, timeout_);
+    http::ClientRequest request{.target = target.text()};
+    co_return co_await call(std::move(request), timeout_);
 }
 
 async::Task<Result<json::object>> FailoverClient::write(http::ClientRequest request) {

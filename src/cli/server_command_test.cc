@@ -75,6 +75,9 @@ std::string sample_of(const server::Setting& setting) {
     if (setting.name == "log.level") {
         return "debug";
     }
+    if (setting.name == "resp.notify_keyspace_events") {
+        return "AKE";
+    }
     if (setting.name == "connection_placement") {
         return "spread";
     }

@@ -242,6 +242,7 @@ Status read_put_flag(json::object& to, LineCursor& cursor) {
 
 Status unknown_operation(const std::string& word) {
     std::vector<std::string_view> names;
+    names.reserve(kOperationForms.size());
     for (const OperationForm& form : kOperationForms) {
         names.push_back(form.name);
     }

@@ -172,7 +172,7 @@ Result<json::object> read_json_script(std::string_view text, std::string_view ob
         parser.finish(error);
     }
     if (error) {
-        const auto before = std::count(text.data(), object.data() + used, '\n');
+        const auto before = std::count(text.begin(), object.begin() + used, '\n');
         return script_error(static_cast<std::size_t>(before) + 1,
                             "this is no JSON: " + error.message());
     }
@@ -200,7 +200,7 @@ Result<json::object> read_txn_script(TextSource source) {
         const std::string_view line = trim_script_line(rest.substr(0, size));
         if (!has_begun && line.starts_with('{')) {
             const std::size_t end = rest.find_last_not_of(" \t\r\n\x1a") + 1;
-            return read_json_script(text, std::string_view(line.data(), rest.data() + end));
+            return read_json_script(text, rest.substr(0, end).substr(rest.find('{')));
         }
         has_begun = has_begun || (!line.empty() && !line.starts_with('#'));
         KVSTORE_TRY_OK(reader.add(line));

@@ -21,13 +21,13 @@ protected:
     std::string missed_at(int ms) { return judged({ok_call(ms, ms), false}); }
 
     std::string judged(const Sighting& sighting) {
-        lease.keys = {{"k", put, {sighting}}};
-        return testing::finding(check_leases({lease}, options));
+        lease_.keys = {{"k", put_, {sighting}}};
+        return testing::finding(check_leases({lease_}, options_));
     }
 
-    LeaseLife lease{.name = "l", .ttl = std::chrono::seconds(2), .grant = ok_call(0, 100)};
-    Call put = ok_call(200, 300);
-    LeaseOptions options;
+    LeaseLife lease_{.name = "l", .ttl = std::chrono::seconds(2), .grant = ok_call(0, 100)};
+    Call put_ = ok_call(200, 300);
+    LeaseOptions options_;
 };
 
 TEST_F(LeaseEnds, AKeyStaysUntilItsTimeAndAtMostASecondLonger) {
@@ -40,13 +40,13 @@ TEST_F(LeaseEnds, AKeyStaysUntilItsTimeAndAtMostASecondLonger) {
 }
 
 TEST_F(LeaseEnds, TheLeaseItselfIsJudgedAsItsKeys) {
-    lease.sightings = {{ok_call(500, 600), false}};
+    lease_.sightings = {{ok_call(500, 600), false}};
 
     EXPECT_EQ(seen_at(400), "the lease is gone before 2000000 us");
 }
 
 TEST_F(LeaseEnds, AnAcknowledgedKeepBeginsTheTimeAnew) {
-    lease.keeps = {ok_call(1'000, 1'500), failed_call(1'600)};
+    lease_.keeps = {ok_call(1'000, 1'500), failed_call(1'600)};
 
     EXPECT_EQ(missed_at(2'999), "k is gone before 3000000 us");
     EXPECT_EQ(missed_at(3'000), "holds");
@@ -55,7 +55,7 @@ TEST_F(LeaseEnds, AnAcknowledgedKeepBeginsTheTimeAnew) {
 }
 
 TEST_F(LeaseEnds, AKeepOfUnknownOutcomeMayCountOrNot) {
-    lease.keeps = {unknown_call(1'000)};
+    lease_.keeps = {unknown_call(1'000)};
 
     EXPECT_EQ(missed_at(2'000), "holds");
     EXPECT_EQ(seen_at(5'100), "holds");
@@ -63,36 +63,36 @@ TEST_F(LeaseEnds, AKeepOfUnknownOutcomeMayCountOrNot) {
 }
 
 TEST_F(LeaseEnds, AnAcknowledgedRevocationHasDeletedTheKeys) {
-    lease.revokes = {ok_call(500, 600)};
+    lease_.revokes = {ok_call(500, 600)};
 
     EXPECT_EQ(missed_at(499), "k is gone before 2000000 us");
     EXPECT_EQ(missed_at(500), "holds");
     EXPECT_EQ(seen_at(600), "holds");
     EXPECT_EQ(seen_at(601), "k is there after the revocation");
-    put = ok_call(550, 700);
+    put_ = ok_call(550, 700);
     EXPECT_EQ(seen_at(800), "holds") << "the put overlaps it";
-    put = ok_call(650, 700);
+    put_ = ok_call(650, 700);
     EXPECT_EQ(seen_at(800), "k was tied to a lease that was revoked");
 }
 
 TEST_F(LeaseEnds, OnlyARevocationThatMayHaveHappenedExcusesAnEarlyEnd) {
-    lease.revokes = {unknown_call(500)};
+    lease_.revokes = {unknown_call(500)};
     EXPECT_EQ(missed_at(700), "holds");
     EXPECT_EQ(seen_at(700), "holds");
-    lease.revokes = {failed_call(500)};
+    lease_.revokes = {failed_call(500)};
     EXPECT_NE(missed_at(700), "holds");
 }
 
 TEST_F(LeaseEnds, APutThatWasNotAcknowledgedPromisesNoKey) {
-    put = unknown_call(200);
+    put_ = unknown_call(200);
     EXPECT_EQ(missed_at(1'000), "holds");
     EXPECT_EQ(seen_at(1'000), "holds");
-    put = failed_call(200);
+    put_ = failed_call(200);
     EXPECT_EQ(seen_at(1'000), "k is there though its put failed");
 }
 
 TEST_F(LeaseEnds, AFaultExcusesALateEndForAWhileAndNeverAnEarlyOne) {
-    options.faults = {{at_ms(1'000), at_ms(5'000), "cut"}};
+    options_.faults = {{at_ms(1'000), at_ms(5'000), "cut"}};
 
     EXPECT_EQ(seen_at(17'000), "holds");
     EXPECT_NE(seen_at(17'001), "holds");
@@ -100,10 +100,10 @@ TEST_F(LeaseEnds, AFaultExcusesALateEndForAWhileAndNeverAnEarlyOne) {
 }
 
 TEST_F(LeaseEnds, ClocksThatAreApartExcuseAnEarlyEnd) {
-    options.doubt = std::chrono::milliseconds(500);
+    options_.doubt = std::chrono::milliseconds(500);
     EXPECT_EQ(missed_at(1'500), "holds");
     EXPECT_NE(missed_at(1'499), "holds");
-    options.doubt.reset();
+    options_.doubt.reset();
     EXPECT_EQ(missed_at(400), "holds");
 }
 

@@ -95,7 +95,7 @@ std::string lease_text(LeaseId lease) {
 Result<LeaseId> parse_lease(std::string_view text) {
     LeaseId lease = 0;
     const char* const end = text.data() + text.size();
-    if (const auto read = std::from_chars(text.data(), end, lease, 16);
+    if (const auto read = std::from_chars(text.begin(), end, lease, 16);
         read.ptr != end || read.ec != std::errc()) {
         return Status(Code::kInvalidArgument,
                       "a lease is 16 hexadecimal digits, as its grant gave them");

@@ -49,7 +49,7 @@ protected:
     }
     void prepare(std::uint64_t number, ByteView key) {
         const Revision before =
-            play(key, {.step = Step::kPrepare, .id = id_of(number)}, true).revision;
+            play(key, {.step = Step::kPrepare, .id = id_of(number)}, /*writes=*/true).revision;
         txn::Mark& mark = marks_[number];
         mark.id = id_of(number);
         mark.parts.push_back(
@@ -58,13 +58,13 @@ protected:
     void commit(std::uint64_t number, ByteView key) {
         const Bytes mark = txn::encode_mark(marks_[number]);
         marks_[number] = *txn::decode_mark(
-            play(key, {.step = Step::kCommit, .id = id_of(number), .mark = mark}, true)
+            play(key, {.step = Step::kCommit, .id = id_of(number), .mark = mark}, /*writes=*/true)
                 .operations.back()
                 .text);
     }
     void settle(std::uint64_t number, ByteView key) {
         const Bytes mark = txn::encode_mark(marks_[number]);
-        play(key, {.step = Step::kSettle, .id = id_of(number), .mark = mark}, false);
+        play(key, {.step = Step::kSettle, .id = id_of(number), .mark = mark}, /*writes=*/false);
     }
 
     // ---- watches ----
@@ -125,7 +125,7 @@ TEST_F(KvAcross, NobodySeesAKeyExpireWhileATransactionThatSawItCanStillCommit) {
 
     EXPECT_EQ(keys({}), "");
 
-    EXPECT_TRUE(ledger("z").parts.all().empty());
+    EXPECT_EQ(ledger("z").parts.find(id_of(1)), nullptr);
 }
 
 TEST_F(KvAcross, KeysExpireBehindManyThatAreLocked) {

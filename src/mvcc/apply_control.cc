@@ -88,6 +88,7 @@ CommandTime Applier::time() const {
 
 // ---- requests ----
 
+// NOLINTNEXTLINE(readability-make-member-function-const): the sink may call into the engine
 Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
     const auto found = control.request.is_set() && !planted_bug(PlantedBug::kRequestIsDoneAgain)
                            ? ledger_.requests.find(control.request)
@@ -202,7 +203,7 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
     writer_.keep_in(&kept);
     const Status ran =
         apply_operations(*hold ? command_.operations : command_.else_operations, sink);
-    writer_.keep_in(nullptr);
+    writer_.keep_in(/*kept=*/nullptr);
     KVSTORE_TRY_OK(ran);
     if (kept.is_too_large()) {
         return refuse_command({Code::kTooLarge,

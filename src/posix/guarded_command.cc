@@ -38,14 +38,15 @@ struct GuardOrder {
 };
 
 struct GuardPlan {
-    char* const* words;
-    char* const* environment;
-    int orders;   // a socket of GuardOrder; its end means that the owner has gone
-    int reports;  // a pipe of CommandEnd, without codes
+    char* const* words = nullptr;
+    char* const* environment = nullptr;
+    int orders = -1;   // a socket of GuardOrder; its end means that the owner has gone
+    int reports = -1;  // a pipe of CommandEnd, without codes
     Allowance allowance;
-    sigset_t mask;  // of the owner
+    sigset_t mask{};  // of the owner
 };
 
+// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): for a signal handler
 std::atomic<int> orders_of_signals{-1};
 
 void send_order(int socket, const GuardOrder& order) {
@@ -345,6 +346,7 @@ Result<std::unique_ptr<GuardedCommand>> GuardedCommand::start(std::vector<std::s
                                                               Allowance allowance) {
     KVSTORE_ASSERT(!words.empty());
     std::vector<char*> pointers;
+    pointers.reserve(words.size() + 1);
     for (std::string& word : words) {
         pointers.push_back(word.data());
     }

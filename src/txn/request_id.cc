@@ -14,8 +14,8 @@ constexpr std::size_t kHalfDigits = 16;
 std::optional<std::uint64_t> parse_half(std::string_view digits) {
     std::uint64_t half = 0;
     const char* const end = digits.data() + digits.size();
-    return std::from_chars(digits.data(), end, half, 16).ptr == end ? std::optional(half)
-                                                                    : std::nullopt;
+    return std::from_chars(digits.begin(), end, half, 16).ptr == end ? std::optional(half)
+                                                                     : std::nullopt;
 }
 
 // RFC 9562, 5.7. Dashes are required: one in 64 hashes in hexadecimal would look like one.

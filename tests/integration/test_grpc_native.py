@@ -161,6 +161,7 @@ class Requests(Native):
 
     def test_a_repeat_names_no_revision_that_it_does_not_know(self) -> None:
         call = {**PARTS, "request_id": request_id()}
+        self.execute(put(b"z"))
         first, again = (self.execute(put(b"a"), put(b"z"), read(b"z"), call=call) for _ in range(2))
         self.assertEqual([reply.outcomes[2].record.revision > 0 for reply in (first, again)], [True, False])
 

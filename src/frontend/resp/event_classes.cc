@@ -33,7 +33,7 @@ std::string EventClasses::text() const {
     const bool has_all = has('A');
     std::string text = has_all ? "A" : "";
     for (const char letter : kBitLetters) {
-        if (has(letter) && !(has_all && (bits_of(letter) & kBitsOfA) != 0)) {
+        if (has(letter) && (!has_all || (bits_of(letter) & kBitsOfA) == 0)) {
             text += letter;
         }
     }

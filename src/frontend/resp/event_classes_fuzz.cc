@@ -6,9 +6,8 @@
 #include "base/assert.h"
 #include "frontend/resp/event_classes.h"
 
-using kvstore::resp::EventClasses;
-
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    using kvstore::resp::EventClasses;
     const std::string_view text(reinterpret_cast<const char*>(data), size);
     const auto classes = EventClasses::parse(text);
     const bool is_known = text.find_first_not_of(EventClasses::kLetters) == std::string_view::npos;

@@ -14,7 +14,7 @@ namespace {
 namespace json = boost::json;
 
 // Of text that is written at once, and of a slice of a value. Slices of base64 join without padding.
-constexpr std::size_t kPieceBytes = 3 * (8U << 10U);
+constexpr std::size_t kPieceBytes = 3 * (std::size_t{8} << 10U);
 constexpr Duration kRecountPause = std::chrono::seconds(1);
 
 std::string_view type_of(mvcc::Change::Kind kind) {

@@ -39,7 +39,7 @@ void give_revision(CommandOutcome& prepared, Revision settled) {
         outcome.revision = settled;
         if (outcome.previous && outcome.previous->record.mod_revision > prepared.revision) {
             mvcc::Record& record = outcome.previous->record;
-            if (record.create_revision == record.mod_revision) {
+            if (record.create_revision == record.mod_revision || settled == Revision()) {
                 record.create_revision = settled;
             }
             record.mod_revision = settled;
@@ -130,7 +130,8 @@ private:
         }
         KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
         KVSTORE_CO_TRY(const bool are_right, cut_.has_guesses() ? cut_.correct_guesses() : true);
-        co_return are_right ? Result<bool>(true) : again("a key changed while it was moved");
+        KVSTORE_CO_TRY_OK(are_right ? Status() : again("a key changed while it was moved"));
+        co_return true;
     }
 
     Status take_prepared(Cut::Part& part, Result<CommandOutcome> prepared) {

@@ -40,6 +40,7 @@ Pending Inner::propose(const CallContext& context,
     return pending;
 }
 
+// NOLINTNEXTLINE(readability-make-member-function-const): it changes the store
 Pending Inner::propose_own(ShardId shard, const mvcc::Command& command, async::Deadline deadline) {
     const Pending pending = std::make_shared<Collector>(env(), CallContext());
     const ShardHandle found = find_shard(shard);

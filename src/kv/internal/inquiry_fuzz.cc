@@ -14,6 +14,7 @@ namespace {
 void read_as_everything(const Bytes& bytes) {
     if (const auto inquiry = kv::decode_inquiry(bytes); inquiry.ok()) {
         const Bytes again = kv::encode_inquiry(*inquiry);
+        KVSTORE_ASSERT(kv::encode_inquiry(*kv::decode_inquiry(again)) == again);
     }
     if (const auto finding = kv::decode_finding(bytes); finding.ok()) {
         const Bytes again = kv::encode_finding(*finding);

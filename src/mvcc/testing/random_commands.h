@@ -120,7 +120,8 @@ private:
         operation.expires_at_ms = now_ms_ - 20 + random_.below(100);
         operation.wants_previous = random_.chance(1, 3);
         operation.delta = static_cast<std::int64_t>(random_.below(50));
-        operation.lease = random_.chance(1, 5) ? random_.below(4) : 0;
+        // An even number would name a lease, which must have been granted.
+        operation.lease = random_.chance(1, 5) ? random_.below(4) | 1U : 0;
         if (random_.chance(1, 4)) {
             operation.condition = condition(model);
         }

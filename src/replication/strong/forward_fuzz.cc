@@ -55,12 +55,12 @@ void check_digests(ByteView input) {
 }
 
 void check_outcome(ByteView input) {
-    mvcc::OutcomeWriter first;
-    if (!mvcc::replay_outcome(input, &first).ok()) {
+    kvstore::mvcc::OutcomeWriter first;
+    if (!kvstore::mvcc::replay_outcome(input, &first).ok()) {
         return;
     }
-    mvcc::OutcomeWriter second;
-    KVSTORE_ASSERT(mvcc::replay_outcome(first.bytes(), &second).ok());
+    kvstore::mvcc::OutcomeWriter second;
+    KVSTORE_ASSERT(kvstore::mvcc::replay_outcome(first.bytes(), &second).ok());
     KVSTORE_ASSERT(second.bytes() == first.bytes());
 }
 

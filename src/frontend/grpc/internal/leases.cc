@@ -22,7 +22,7 @@ void put_lease(const kv::LeaseFacts& facts, v1::Lease& to) {
 template <typename Request>
 async::Task<Result<Target>> begin_call(Shared* shared, http::Exchange* exchange, Request* request) {
     KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, request));
-    co_return co_await target_of(&shared->kv, &request->call(), exchange, nullptr);
+    co_return co_await target_of(&shared->kv, &request->call(), exchange, /*loan=*/nullptr);
 }
 
 async::Task<Status> answer_grant(Shared* shared, http::Exchange* exchange) {

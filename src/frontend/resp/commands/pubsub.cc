@@ -43,40 +43,40 @@ Status subscribe_to(AwaitedCall& call, Session& session, Topic topic) {
     return {};
 }
 
-template <Topic kTopic>
+template <Topic Subject>
 async::Task<void> subscribe(AwaitedCall* call) {
     const Arguments names = call->arguments().subspan(1);
-    Status status = co_await call->hub.notifications().reserve(kTopic, names);
+    Status status = co_await call->hub.notifications().reserve(Subject, names);
     if (!status.ok()) {
         status = Status(status.code(),
                         "nothing was subscribed, since this node cannot follow the changes: " +
                             std::string(status.message()));
     } else if (Session* const session = call->slot->listener()) {
-        status = subscribe_to(*call, *session, kTopic);
+        status = subscribe_to(*call, *session, Subject);
     }
     if (!status.ok()) {
         call->reply.status(status);
     }
-    call->hub.notifications().release(kTopic, names);
+    call->hub.notifications().release(Subject, names);
 }
 
 // A coroutine only to have a slot, whose reply cannot be silenced. It never suspends.
-template <Topic kTopic>
+template <Topic Subject>
 async::Task<void> unsubscribe(AwaitedCall* call) {
     Session& session = *call->session();
     Subscriptions& own = session.subscriptions();
     const Arguments names = call->arguments().subspan(1);
     for (const ByteView name : names) {
-        call->hub.notifications().unsubscribe(session, kTopic, name);
+        call->hub.notifications().unsubscribe(session, Subject, name);
         confirm(*call, name, own.count());
     }
-    if (names.empty() && own.of(kTopic).empty()) {
+    if (names.empty() && own.of(Subject).empty()) {
         confirm(*call, std::nullopt, own.count());
     }
-    while (names.empty() && !own.of(kTopic).empty()) {
-        const ByteView name = *own.of(kTopic).begin();
+    while (names.empty() && !own.of(Subject).empty()) {
+        const ByteView name = *own.of(Subject).begin();
         confirm(*call, name, own.count() - 1);
-        call->hub.notifications().unsubscribe(session, kTopic, name);
+        call->hub.notifications().unsubscribe(session, Subject, name);
     }
     co_return;
 }

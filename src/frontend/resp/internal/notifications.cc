@@ -85,8 +85,8 @@ void Notifications::use_classes(EventClasses classes) {
 
 async::Task<Status> Notifications::wait_for(std::vector<std::shared_ptr<Feed>> feeds) {
     const MonotonicTime patience = kv_.env().clock.now() + kFeedPatience;
-    for (std::size_t i = 0; i < feeds.size(); ++i) {
-        KVSTORE_CO_TRY_OK(co_await Feed::wait_until_begun(feeds[i], patience));
+    for (const std::shared_ptr<Feed>& feed : feeds) {
+        KVSTORE_CO_TRY_OK(co_await Feed::wait_until_begun(feed, patience));
     }
     co_return Status();
 }

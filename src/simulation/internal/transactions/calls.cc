@@ -229,7 +229,8 @@ async::Task<Result<Values>> scan_range(Desk desk, KeyRange range, std::size_t pa
 }
 
 async::Task<Result<kv::Position>> snapshot_range(Desk desk, KeyRange range) {
-    return kv::take_snapshot(desk.kv, desk.context, desk.keyspace, range.from, range.to);
+    co_return co_await kv::take_snapshot(
+        desk.kv, desk.context, desk.keyspace, range.from, range.to);
 }
 
 }  // namespace kvstore::simulation::internal::transactions

@@ -9,7 +9,7 @@ namespace {
 constexpr std::uint32_t kHoldersMax = 2;
 
 async::Task<Result<kv::LeaseId>> grant_here(Desk desk, std::uint64_t ttl_ms) {
-    return kv::grant_lease(desk.kv, desk.context, desk.keyspace, ttl_ms);
+    co_return co_await kv::grant_lease(desk.kv, desk.context, desk.keyspace, ttl_ms);
 }
 
 // The next three return whether the lease was alive.
@@ -168,6 +168,7 @@ async::Task<void> LeaseClients::look(Held* held) {
         co_return;
     }
     std::vector<Bytes> keys;
+    keys.reserve(held->life.keys.size());
     for (const history::LeasedKey& key : held->life.keys) {
         keys.push_back(key.key);
     }

@@ -230,7 +230,7 @@ async::Task<void> ListClients::transact() {
 // The session has seen every part of its transaction, on whichever replica it reads.
 async::Task<void> ListClients::read_in_session(std::shared_ptr<kv::SessionToken> session,
                                                Steps written) {
-    const ListStep step = written.back();
+    const ListStep& step = written.back();
     if (!step.appended) {
         co_return;
     }

@@ -37,6 +37,7 @@ async::Task<void> RequestClients::request() {
     owned->request = {.high = to_unix_ms(caller_.wall_now()) << 16U | 0x7000U,
                       .low = random.next()};
     std::vector<Bytes> counters;
+    counters.reserve(caller_.shards());
     for (std::uint64_t shard = 0; shard < caller_.shards(); ++shard) {
         counters.push_back(key_of(shard, Family::kCounter, number / kRequestsInCounter));
     }

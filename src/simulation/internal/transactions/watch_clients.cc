@@ -57,7 +57,7 @@ public:
         KVSTORE_CO_TRY_OK(co_await open());
         const MonotonicTime end = env_.clock.now() + visit_->stay;
         while (goes_on() && visit_->deliveries_max > 0 && env_.clock.now() < end &&
-               !(visit_->ends_at_mark && mark_count_ > 0)) {
+               (!visit_->ends_at_mark || mark_count_ == 0)) {
             if (visit_->mark_count > 0 &&
                 (visit_->ends_at_mark || visit_->caller->random().chance(1, 4))) {
                 --visit_->mark_count;
