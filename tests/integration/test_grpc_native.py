@@ -150,7 +150,7 @@ class Requests(Native):
             stream.ask(read={"keys": [b"a"]})
         first.send(write={"operations": [put(b"a")]})
         first.ask(commit={})
-        with self.fails(Code.ALREADY_EXISTS, "ALREADY_EXISTS", "has committed"):
+        with self.assertRaisesRegex(grpc.RpcError, "an earlier attempt of the request has committed"):
             again.ask(read={"keys": [b"z"]})
         with self.fails(Code.ABORTED, "CONFLICT", "begin anew"):
             loser.ask(read={"keys": [b"z"]})

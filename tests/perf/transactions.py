@@ -74,12 +74,13 @@ def watching(port: int, prefixes: list[str]) -> Iterator[None]:
 
 def watches(ours: Any, rounds: int) -> Iterator[str]:
     yield "| watches | SET k/s | CPU µs a SET |\n" + "|---" * 3 + "|"
-    for name, prefixes, count in (
+    rows: tuple[tuple[str, list[str], int], ...] = (
         ("none", [], WRITES * 5),
         ("1 of every key", ["key"], WRITES * 5),
         ("100 of every key", ["key"] * 100, WRITES // 2),
         ("9,000 of other keys", [f"other{number}/" for number in range(9_000)], WRITES * 5),
-    ):
+    )
+    for name, prefixes, count in rows:
         with watching(ours.http_port, prefixes):
             (own,) = in_turn(rounds, (ours,), ["-t", "set"], count, pipeline=1)
         yield f"| {name} | {own.rate / 1e3:.1f} | {own.cpu:.1f} |"

@@ -154,7 +154,7 @@ TEST(OutcomeCodec, WhatIsCutShortOrWrongNeverTellsOfTheCommand) {
                                Bytes("\x02") + whole.substr(1),       // format
                                Bytes("\x01\x03"),                     // item
                                Bytes("\x01\x01\x00\x08\x00\x00", 6),  // flags of an operation
-                               Bytes("\x01\x02\x04\x00\x00", 5),      // flags of a command
+                               Bytes("\x01\x02\x08\x00\x00", 5),      // flags of a command
                                Bytes("\x01\x01\x00\x04\x00\x00\x00", 7)}) {  // an empty record
         Heard heard;
         EXPECT_EQ(mvcc::replay_outcome(wrong, &heard).code(), Code::kCorruption);

@@ -412,7 +412,7 @@ std::vector<std::string> outcomes_from(HostCluster& cluster, std::uint64_t node,
     mvcc::Operation put = put_of(key, "one");
     put.expiry_mode = mvcc::ExpiryMode::kAt;
     put.expires_at_ms = 9'000'000'000'000;
-    put.lease = 78;
+    put.lease = mvcc::lease_of_wall_time(put.expires_at_ms);
     commands[0].operations = {put, increment_of(number)};
     mvcc::Operation again = put_of(key, "two");
     again.wants_previous = true;
@@ -446,7 +446,7 @@ std::vector<std::string> outcomes_from(HostCluster& cluster, std::uint64_t node,
 
 TEST_F(Routing, AForwardedOutcomeIsTheLocalOne) {
     const std::vector<std::string> local = outcomes_from(cluster_, leader_, "a");
-    EXPECT_THAT(local, ::testing::Contains(HasSubstr("lease 78 until 9000000000000")));
+    EXPECT_THAT(local, ::testing::Contains(HasSubstr("lease 18000000000001 until 9000000000000")));
     EXPECT_THAT(local, ::testing::Contains(HasSubstr("'2.5'")));
     EXPECT_THAT(local, ::testing::Contains(HasSubstr("failed")));
     EXPECT_EQ(outcomes_from(cluster_, follower(), "b"), local);

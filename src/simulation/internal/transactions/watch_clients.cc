@@ -275,6 +275,7 @@ history::CheckReport WatchClients::judge_all(const Reply<Values>& end) const {
     }
     std::erase_if(replayed, [](const auto& row) { return row.second.empty(); });
     std::vector<history::WatchStream> streams;
+    streams.reserve(watchers_.size());
     for (const Watcher& watcher : watchers_) {
         streams.push_back(watcher.stream);
     }
