@@ -253,28 +253,53 @@ std::vector<KeyspaceInfo> Kv::Catalog::list() const {
 
 // ---- changes, one at a time ----
 
+namespace {
+
+bool is_outage(const Status& outcome) {
+    return outcome.code() == Code::kUnavailable || outcome.code() == Code::kDeadlineExceeded;
+}
+
 template <typename T>
-async::Task<T> Kv::Catalog::in_turn(async::Task<T> change) {
+bool is_outage(const Result<T>& outcome) {
+    return is_outage(outcome.status());
+}
+
+}  // namespace
+
+template <typename T>
+async::Task<T> Kv::Catalog::in_turn(async::Task<T> change, async::Deadline deadline) {
     const Inside inside(gate_);
     KVSTORE_CO_TRY_OK(inside.status());
+    const std::uint64_t outages = outage_count_;
     co_await changes_.acquire();
-    auto outcome = co_await std::move(change);
+    T outcome = Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
+    // Or each change in the queue would wait for a majority by itself, and hold up a stop.
+    if (outage_count_ != outages) {
+        outcome = Status(Code::kUnavailable,
+                         "the records of keyspaces cannot be changed now; nothing was done");
+    } else if (!deadline.has_passed(kv_.env_.clock.now())) {
+        outcome = co_await std::move(change);
+        outage_count_ += is_outage(outcome) ? 1U : 0U;
+    }
     changes_.release();
     co_return outcome;
 }
 
 async::Task<Result<KeyspaceHandle>> Kv::Catalog::create(std::string name,
                                                         KeyspaceOptions options,
-                                                        std::vector<Bytes> split_at) {
-    return in_turn(create_alone(std::move(name), options, std::move(split_at)));
+                                                        std::vector<Bytes> split_at,
+                                                        async::Deadline deadline) {
+    return in_turn(create_alone(std::move(name), options, std::move(split_at)), deadline);
 }
 
-async::Task<Result<KeyspaceInfo>> Kv::Catalog::change(std::string name, KeyspaceChange change) {
-    return in_turn(change_alone(std::move(name), change));
+async::Task<Result<KeyspaceInfo>> Kv::Catalog::change(std::string name,
+                                                      KeyspaceChange change,
+                                                      async::Deadline deadline) {
+    return in_turn(change_alone(std::move(name), change), deadline);
 }
 
-async::Task<Status> Kv::Catalog::drop(std::string name, ShardId begun) {
-    return in_turn(drop_alone(std::move(name), begun));
+async::Task<Status> Kv::Catalog::drop(std::string name, ShardId begun, async::Deadline deadline) {
+    return in_turn(drop_alone(std::move(name), begun), deadline);
 }
 
 // Chooses as many nodes as the factor asks for. It prefers usable nodes, then those that are not

@@ -58,11 +58,14 @@ public:
 
     async::Task<Result<KeyspaceHandle>> create(std::string name,
                                                KeyspaceOptions options,
-                                               std::vector<Bytes> split_at);
-    async::Task<Result<KeyspaceInfo>> change(std::string name, KeyspaceChange change);
+                                               std::vector<Bytes> split_at,
+                                               async::Deadline deadline = {});
+    async::Task<Result<KeyspaceInfo>> change(std::string name,
+                                             KeyspaceChange change,
+                                             async::Deadline deadline);
     // `begun`: the keyspace's first shard, where another drop was cut short; one that was made in
     // its place stays. 0: whatever has the name.
-    async::Task<Status> drop(std::string name, ShardId begun = {});
+    async::Task<Status> drop(std::string name, ShardId begun = {}, async::Deadline deadline = {});
 
     // Writes the first records of a cluster of `nodes`, where there are none yet. The system shard
     // is on `voters`.
@@ -99,7 +102,7 @@ private:
     // ---- changes ----
     // Carries `change` out when those before it are done.
     template <typename T>
-    async::Task<T> in_turn(async::Task<T> change);
+    async::Task<T> in_turn(async::Task<T> change, async::Deadline deadline);
     async::Task<Result<KeyspaceHandle>> create_alone(std::string name,
                                                      KeyspaceOptions options,
                                                      std::vector<Bytes> split_at);
@@ -133,7 +136,8 @@ private:
     std::map<ShardId, ShardHandle> shards_;  // of keyspaces_, and the system shard
     async::Semaphore changes_;
     async::Semaphore reconciling_;
-    std::vector<ShardId> making_;  // that have no record yet
+    std::vector<ShardId> making_;     // that have no record yet
+    std::uint64_t outage_count_ = 0;  // of changes that could not reach the records
     bool is_stopping_ = false;
     async::Gate gate_;
 };

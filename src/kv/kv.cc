@@ -218,12 +218,13 @@ std::vector<KeyspaceInfo> Kv::keyspaces() const {
     return is_home() ? catalog_->list() : guest_->list();
 }
 
-async::Task<Result<KeyspaceHandle>> Kv::create_keyspace(CallContext /*context*/,
+async::Task<Result<KeyspaceHandle>> Kv::create_keyspace(CallContext context,
                                                         std::string name,
                                                         KeyspaceOptions options,
                                                         std::vector<Bytes> split_at) {
     KVSTORE_ASSERT(is_home());
-    auto created = co_await catalog_->create(std::move(name), options, std::move(split_at));
+    auto created =
+        co_await catalog_->create(std::move(name), options, std::move(split_at), context.deadline);
     if (guests_ != nullptr) {
         co_await guests_->wait_until_followed();
     }
@@ -250,16 +251,16 @@ async::Task<Result<KeyspaceHandle>> Kv::ensure_keyspace(CallContext /*context*/,
     co_return created;
 }
 
-async::Task<Result<KeyspaceInfo>> Kv::change_keyspace(CallContext /*context*/,
+async::Task<Result<KeyspaceInfo>> Kv::change_keyspace(CallContext context,
                                                       std::string name,
                                                       KeyspaceChange change) {
     KVSTORE_ASSERT(is_home());
-    co_return co_await catalog_->change(std::move(name), change);
+    co_return co_await catalog_->change(std::move(name), change, context.deadline);
 }
 
-async::Task<Status> Kv::drop_keyspace(CallContext /*context*/, std::string name) {
+async::Task<Status> Kv::drop_keyspace(CallContext context, std::string name) {
     KVSTORE_ASSERT(is_home());
-    Status dropped = co_await catalog_->drop(std::move(name));
+    Status dropped = co_await catalog_->drop(std::move(name), ShardId(), context.deadline);
     if (guests_ != nullptr) {
         co_await guests_->wait_until_followed();
     }

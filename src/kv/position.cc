@@ -11,6 +11,7 @@ namespace kvstore::kv {
 namespace {
 
 constexpr std::uint8_t kPositionFormat = 1;
+constexpr std::uint8_t kPositionOfRunFormat = 2;
 
 Status no_position() {
     return {Code::kInvalidArgument, "the position is not one that a watch or a snapshot gave"};
@@ -31,7 +32,8 @@ Result<Position> Position::parse(std::string_view text) {
 Result<Position> Position::decode(ByteView body) {
     Decoder from(body);
     const auto format = from.fixed<std::uint8_t>();
-    Position position{.keyspace = ShardId(from.varint()), .places = {}};
+    const std::uint64_t run = format == kPositionOfRunFormat ? from.varint() : 0;
+    Position position{.keyspace = ShardId(from.varint()), .places = {}, .run = run};
     while (from.ok() && !from.at_end()) {
         Place& place = position.places.emplace_back();
         place.shard = ShardId(from.varint());
@@ -40,13 +42,17 @@ Result<Position> Position::decode(ByteView body) {
             place.early.push_back(place.revision.plus(from.varint()));
         }
     }
-    return from.ok() && format == kPositionFormat ? Result<Position>(std::move(position))
-                                                  : no_position();
+    return from.ok() && (format == kPositionFormat || run != 0)
+               ? Result<Position>(std::move(position))
+               : no_position();
 }
 
 std::string Position::text() const {
     Bytes bytes;
-    put_fixed(bytes, kPositionFormat);
+    put_fixed(bytes, run == 0 ? kPositionFormat : kPositionOfRunFormat);
+    if (run != 0) {
+        put_varint(bytes, run);
+    }
     put_varint(bytes, keyspace.value());
     for (const Place& place : places) {
         put_varint(bytes, place.shard.value());
@@ -60,7 +66,14 @@ std::string Position::text() const {
     return base64url_encode(bytes);
 }
 
-Result<const Position::Place*> Position::place_of(const Keyspace& of, ShardId shard) const {
+Result<const Position::Place*> Position::place_of(const Keyspace& of,
+                                                  ShardId shard,
+                                                  std::uint64_t run_now) const {
+    if (run != run_now) {
+        return Status(Code::kCompacted,
+                      "the position is from before a restart, and with durability `memory` the "
+                      "history may have gone back since; read anew");
+    }
     if (keyspace != of.info().shard) {
         return Status(Code::kCompacted,
                       "the position is of another keyspace, or of an earlier '" + of.info().name +

@@ -3,13 +3,15 @@
 //
 // As text, in base64url without padding:
 //
-//     format     byte    1
+//     format     byte    1; 2 with a run
+//     run        varint  in format 2 only
 //     keyspace   varint  the first shard that it had
 //     places     varint shard, varint revision, varint count, and so many early revisions, each as
 //                its distance from `revision`
 //     checksum   4 bytes, little-endian: CRC-32C of all before it
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,12 +39,15 @@ struct Position {
     // For headers and URLs as it is.
     [[nodiscard]] std::string text() const;
 
-    // Errors: kCompacted: it is of another keyspace, or of one that was dropped.
+    // Errors: kCompacted: it is of another keyspace, or of one that was dropped, or of another run.
     //         kInvalidArgument: it was taken for a range without this shard.
-    [[nodiscard]] Result<const Place*> place_of(const Keyspace& of, ShardId shard) const;
+    [[nodiscard]] Result<const Place*> place_of(const Keyspace& of,
+                                                ShardId shard,
+                                                std::uint64_t run_now) const;
 
     ShardId keyspace;  // KeyspaceInfo::shard
     std::vector<Place> places;
+    std::uint64_t run = 0;  // Options::run
 
     friend bool operator==(const Position&, const Position&) = default;
 };

@@ -200,6 +200,22 @@ class Watches(Native):
         self.assertEqual(told(watcher.so_far()), [["put b", "put y"]])
         self.assertEqual(self.watcher(position=watcher.position).so_far(), [])
 
+    def test_without_a_log_a_position_from_before_a_restart_is_refused(self) -> None:
+        self.one = self.started("--durability", "memory", "--cores", "2", data_dir=self.folder / "forgetful")
+        self.client = self.connect(self.one)
+        first = self.watcher(call={})
+        self.client.Put(key=b"a")
+        self.assertEqual(told(first.so_far()), [["put a"]])
+        self.assertEqual(scanned(self.connect(self.one), position=self.client.Snapshot().position), [b"a"])
+        self.assertTrue(self.watcher(call={}, position=first.position).first.started)
+        self.restart()
+        for key in (b"b", b"c"):
+            self.client.Put(key=key)
+        self.assertEqual(name_of(self.watcher(call={}, position=first.position).first.error, "reason"),
+                         "REASON_COMPACTED")  # fmt: skip
+        with self.fails(Code.OUT_OF_RANGE, "COMPACTED", "before a restart"):
+            self.client.Get(key=b"b", position=first.position)
+
     def test_a_watch_that_cannot_begin_says_why_and_leaves_its_stream_alone(self) -> None:
         self.cli(self.one, "keyspace", "create", "blind", "--history", "0")
         other = self.client.Snapshot().position
