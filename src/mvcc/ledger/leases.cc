@@ -23,8 +23,16 @@ std::size_t memory_of_tied(ByteView key) {
 }  // namespace
 
 const Lease* Leases::find(std::uint64_t id) const {
-    const auto found = leases_.find(id);
-    return found != leases_.end() ? &found->second : nullptr;
+    const auto found = places_.find(id);
+    return found != places_.end() ? &found->second->second : nullptr;
+}
+
+Lease& Leases::find_or_add(std::uint64_t id) {
+    const auto [place, is_new] = places_.try_emplace(id);
+    if (is_new) {
+        place->second = leases_.try_emplace(id).first;
+    }
+    return place->second->second;
 }
 
 const Lease* Leases::find_alive(std::uint64_t id, std::uint64_t now_ms) const {
@@ -33,7 +41,7 @@ const Lease* Leases::find_alive(std::uint64_t id, std::uint64_t now_ms) const {
 }
 
 void Leases::set(std::uint64_t id, LeaseTerms terms) {
-    LeaseTerms& stored = leases_[id];
+    LeaseTerms& stored = find_or_add(id);
     schedule_of(stored).erase({stored.due_ms, id});
     stored = terms;
     schedule_of(terms).emplace(terms.due_ms, id);
@@ -45,8 +53,10 @@ void Leases::set(std::uint64_t id, LeaseTerms terms) {
 }
 
 void Leases::drop(std::uint64_t id) {
-    const auto node = leases_.extract(id);
-    KVSTORE_ASSERT(!node.empty() && node.mapped().keys.empty());
+    const auto place = places_.extract(id);
+    KVSTORE_ASSERT(!place.empty());
+    const auto node = leases_.extract(place.mapped());
+    KVSTORE_ASSERT(node.mapped().keys.empty());
     schedule_of(node.mapped()).erase({node.mapped().due_ms, id});
     rows_.erase(RowKind::kLease, lease_name(id));
 }
@@ -55,19 +65,20 @@ void Leases::tie(std::uint64_t id, ByteView key, std::uint64_t now_ms) {
     if (find(id) == nullptr) {
         set(id, {.due_ms = now_ms});
     }
-    leases_[id].keys.emplace(key);
+    find_or_add(id).keys.emplace(key);
     key_memory_ += memory_of_tied(key);
     rows_.put(RowKind::kLeasedKey, lease_name(id, key), {});
 }
 
 void Leases::untie(std::uint64_t id, ByteView key) {
-    const auto found = leases_.find(id);
-    if (found == leases_.end() || found->second.keys.erase(Bytes(key)) == 0) {
+    const auto place = places_.find(id);
+    Lease* const lease = place != places_.end() ? &place->second->second : nullptr;
+    if (lease == nullptr || lease->keys.erase(Bytes(key)) == 0) {
         return;
     }
     key_memory_ -= memory_of_tied(key);
     rows_.erase(RowKind::kLeasedKey, lease_name(id, key));
-    if (found->second.is_guest() && found->second.keys.empty()) {
+    if (lease->is_guest() && lease->keys.empty()) {
         drop(id);
     }
 }
@@ -87,7 +98,7 @@ bool Leases::load(ByteView name, ByteView value) {
     Decoder named(name);
     const std::uint64_t id = named.big_endian64();
     Decoder from(value);
-    Lease& lease = leases_[id];
+    Lease& lease = find_or_add(id);
     lease.ttl_ms = from.varint();
     lease.due_ms = from.varint();
     lease.is_revoked = from.varint() != 0;

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <set>
+#include <unordered_map>
 #include <utility>
 
 #include "base/bytes.h"
@@ -43,6 +44,8 @@ public:
     using Schedule = std::set<std::pair<std::uint64_t, std::uint64_t>>;
 
     explicit Leases(LedgerRows& rows) : rows_(rows) {}
+    Leases(const Leases&) = delete;
+    Leases& operator=(const Leases&) = delete;
 
     [[nodiscard]] const std::map<std::uint64_t, Lease>& all() const { return leases_; }
     [[nodiscard]] const Lease* find(std::uint64_t id) const;
@@ -73,8 +76,12 @@ private:
         return terms.is_guest() && !terms.is_revoked ? questions_ : ends_;
     }
 
+    Lease& find_or_add(std::uint64_t id);
+
     LedgerRows& rows_;
     std::map<std::uint64_t, Lease> leases_;
+    // Of all of them. Ids are random, so each step of a search in the tree misses the cache.
+    std::unordered_map<std::uint64_t, std::map<std::uint64_t, Lease>::iterator> places_;
     Schedule ends_;
     Schedule questions_;
     std::size_t key_memory_ = 0;
