@@ -117,7 +117,8 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
 }
 
 Status LockQueue::propose(const mvcc::Command& command, Proposal* proposal) {
-    const std::vector<txn::Claim> claims = mvcc::claims_of(command);
+    std::vector<txn::Claim> claims = mvcc::claims_of(command);
+    mvcc::merge_claims(claims);
     switch (judge(command, claims, proposal != nullptr ? proposal->lane : 0, all_waiting_)) {
         case Turn::kGo: return send(command, claims, proposal);
         case Turn::kWait: return hold_back(command, proposal);
@@ -156,6 +157,7 @@ Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
     Decoder copied(waiting.bytes);
     take_command(copied, waiting.command);
     waiting.claims = mvcc::claims_of(waiting.command);
+    mvcc::merge_claims(waiting.claims);
     waiting.proposal = proposal;
     waiting.lane = proposal != nullptr ? proposal->lane : 0;
     waiting.until = clock_.now() + (is_of_transaction(command) ? kTransactionPatience : kPatience);
