@@ -12,17 +12,19 @@ CheckReport check_bank(const std::vector<Audit>& audits, std::int64_t total) {
             continue;
         }
         ++report.operation_count;
-        // Unsigned, so that no answer overflows it.
-        std::uint64_t sum = 0;
+        std::int64_t sum = 0;
+        std::int64_t wraps = 0;  // of the sum, upwards less downwards
         for (const auto& [account, balance] : audit.balances) {
-            sum += static_cast<std::uint64_t>(balance);
+            if (__builtin_add_overflow(sum, balance, &sum)) {
+                wraps += balance > 0 ? 1 : -1;
+            }
         }
-        if (sum == static_cast<std::uint64_t>(total)) {
+        if (sum == total && wraps == 0) {
             continue;
         }
-        std::string reason = "the accounts hold " + std::to_string(static_cast<std::int64_t>(sum)) +
-                             " and not " + std::to_string(total) + "\n  " + call_text(audit.call) +
-                             ":";
+        std::string reason =
+            "the accounts hold " + (wraps == 0 ? std::to_string(sum) : "a sum beyond 64 bits") +
+            " and not " + std::to_string(total) + "\n  " + call_text(audit.call) + ":";
         for (const auto& [account, balance] : audit.balances) {
             reason += " " + account + "=" + std::to_string(balance);
         }

@@ -25,5 +25,12 @@ TEST(Bank, AnAuditThatFailedSaysNothing) {
     EXPECT_EQ(finding(check_bank({{failed_call(0), {}}}, 10)), "holds");
 }
 
+TEST(Bank, IsNotFooledByASumThatWraps) {
+    const Audit audit{.call = {.outcome = Outcome::kOk},
+                      .balances = {{"a", INT64_MAX}, {"b", INT64_MAX}, {"c", 2}}};
+
+    EXPECT_EQ(check_bank({audit}, 0).verdict(), Verdict::kViolated);
+}
+
 }  // namespace
 }  // namespace kvstore::history

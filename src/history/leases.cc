@@ -27,7 +27,9 @@ public:
             spans += keep.outcome == Outcome::kUnknown ? 1 : 0;
         }
         earliest_ = internal::later(sent, lease.ttl);
-        latest_ = internal::later(answered, spans * lease.ttl);
+        for (latest_ = answered; spans > 0; --spans) {
+            latest_ = internal::later(latest_, lease.ttl);
+        }
         for (const Call& revoke : lease.revokes) {
             if (!revoke.is_failed()) {
                 revoked_from_ = std::min(revoked_from_, revoke.called);

@@ -15,6 +15,8 @@ using internal::OrderGraph;
 
 // Lists are told by their ends.
 constexpr std::size_t kElementsShownMax = 4;
+// Of the transactions of one violation.
+constexpr std::size_t kToldMax = 20;
 
 std::string list_text(const List& list) {
     const std::size_t first = list.size() - std::min(list.size(), kElementsShownMax);
@@ -47,12 +49,12 @@ public:
             graph_.add_node();
             take_in(place);
         }
+        order_by_time();
         for (const auto& [name, key] : keys_) {
             if (are_reads_possible(name, key)) {
                 order_by_key(key);
             }
         }
-        order_by_time();
         find_circles();
         report_.key_count = keys_.size();
         return std::move(report_);
@@ -164,12 +166,24 @@ private:
         }
         // An append that no read shows follows all that they show. One that never happened closes
         // no circle, since nothing follows it.
+        // Many of them get a node in front, so that the edges are no product of two counts.
+        std::vector<std::size_t> last;
+        last.reserve(unseen.size());
+        for (const auto& [element, append] : unseen) {
+            last.push_back(append.by);
+        }
+        if (last.size() > kToldMax) {
+            const std::size_t front = graph_.add_node();
+            for (const std::size_t place : std::exchange(last, {front})) {
+                order(front, place);
+            }
+        }
         const auto order_before = [&](std::size_t place, std::size_t at) {
             if (at < writers.size()) {
                 return order(place, writers[at]);
             }
-            for (const auto& [element, append] : unseen) {
-                order(place, append.by);
+            for (const std::size_t after : last) {
+                order(place, after);
             }
         };
         for (std::size_t at = 0; at < writers.size(); ++at) {
@@ -237,14 +251,19 @@ private:
                     circle.push_back(node);
                 }
             }
-            if (shortest.empty() || circle.size() < shortest.size()) {
+            // One that reads before it appends comes back to itself through the node in front.
+            if (circle.size() > 1 && (shortest.empty() || circle.size() < shortest.size())) {
                 shortest = std::move(circle);
             }
         }
-        return shortest;
+        return shortest.empty() ? std::vector<std::size_t>(nodes.begin(), nodes.end()) : shortest;
     }
 
     void complain(ByteView key, std::string reason, std::vector<std::size_t> window) {
+        if (window.size() > kToldMax) {
+            reason += " (the first of " + std::to_string(window.size()) + ")";
+            window.resize(kToldMax);
+        }
         for (const std::size_t place : window) {
             reason += "\n  " + list_transaction_text(transactions_[place]);
         }

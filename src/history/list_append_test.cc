@@ -172,5 +172,21 @@ TEST(ListAppend, NeverBlamesASerialStore) {
     }
 }
 
+TEST(ListAppend, OrdersManyAppendsThatNoReadShowsInLinearTime) {
+    const Call call{.outcome = Outcome::kOk};
+    std::vector<ListTransaction> all;
+    for (std::uint64_t element = 0; element < 30'000; ++element) {
+        all.push_back({.call = call, .steps = {{.key = "a", .appended = element}}});
+        all.push_back({.call = call, .steps = {{.key = "a"}}});
+    }
+    all.push_back({.call = call, .steps = {{.key = "a"}, {.key = "a", .appended = 40'000}}});
+    EXPECT_EQ(check_list_append(all).verdict(), Verdict::kHolds);
+
+    all.push_back({.call = call, .steps = {{.key = "a"}, {.key = "a", .appended = 40'001}}});
+    const CheckReport lost = check_list_append(all);
+    ASSERT_EQ(lost.violations.size(), 1U);
+    EXPECT_EQ(lost.violations.front().window.size(), 2U);
+}
+
 }  // namespace
 }  // namespace kvstore::history

@@ -45,6 +45,10 @@ async::Task<void> RequestClients::request() {
         owned->add(mvcc::OperationKind::kIncrement, std::move(key)).delta = std::int64_t{1}
                                                                             << shift_of(number);
     }
+    // An outcome that is remembered may show a record that has no revision yet.
+    if (number % 2 == 1) {
+        owned->add(mvcc::OperationKind::kGet, Bytes(owned->command.operations.back().key));
+    }
     requests_.push_back({.command = owned});
     for (std::uint64_t left = random.between(2, kAttemptsMax); left > 0; --left) {
         if (random.chance(1, 3)) {
