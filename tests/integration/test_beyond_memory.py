@@ -130,23 +130,24 @@ class BeyondMemory(ServerTestCase):
     def test_a_small_shard_keeps_few_files_and_frees_what_was_deleted(self) -> None:
         server = self.started("--default-history", "0")
 
-        def shrinks_to(count: int, size: int) -> bool:
+        def expect_few_and_small() -> None:
+            sizes: dict[str, int] = {}
             for _ in range(200):
                 with contextlib.suppress(FileNotFoundError):
-                    sizes = [file.stat().st_size for file in server.data_dir.glob("shards/16/engine/*.sst")]
-                    if len(sizes) <= count and sum(sizes) <= size:
-                        return True
+                    sizes = {file.name: file.stat().st_size for file in server.data_dir.glob("shards/16/engine/*.sst")}
+                    if len(sizes) <= 4 and sum(sizes.values()) <= 100_000:
+                        return
                 time.sleep(0.1)
-            return False
+            self.fail(f"{sizes}: {server.http('GET', '/v1/status').json()['shards']}")
 
         with server.redis() as client:
             for number in range(12):
                 client.pipeline([("SET", "a", number), ("SAVE",)])
-            self.assertTrue(shrinks_to(4, 100_000))
-            server.http("POST", "/v1/admin/compact")
+            expect_few_and_small()
+            self.assertEqual(server.http("POST", "/v1/admin/compact").status, 200)
             client.pipeline([*(("SET", key, os.urandom(1000)) for key in range(5000)), ("SAVE",)])
-            client.pipeline([("DEL", *range(5000)), ("SAVE",)])
-            self.assertTrue(shrinks_to(4, 100_000))
+            self.assertEqual(client.pipeline([("DEL", *range(5000)), ("SAVE",)]), [5000, "OK"])
+            expect_few_and_small()
 
     def test_a_command_that_reads_many_cold_keys_and_writes_none_keeps_the_cache(self) -> None:
         server = self.started("--lsm-memory-bytes", "8MiB", "--default-history", "0")
