@@ -4,6 +4,8 @@
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "async/sync.h"
+#include "base/coding.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
 
@@ -35,6 +37,7 @@ Code code_of_status(unsigned status) {
         case 413: return Code::kTooLarge;
         case 429: return Code::kOverloaded;
         case 501: return Code::kUnimplemented;
+        case 502:
         case 503: return Code::kUnavailable;
         case 504: return Code::kDeadlineExceeded;
         case 507: return Code::kDiskFull;
@@ -45,6 +48,37 @@ Code code_of_status(unsigned status) {
 std::string text_of(const json::object& from, std::string_view name) {
     const json::value* value = from.if_contains(name);
     return value != nullptr && value->is_string() ? std::string(value->as_string()) : std::string();
+}
+
+// A cursor is what is left of the range. Only the run that got it uses it.
+Bytes cursor_of(const grpc::ClientRange& rest) {
+    Bytes cursor;
+    put_length_prefixed(cursor, rest.start);
+    put_length_prefixed(cursor, rest.end);
+    return cursor;
+}
+
+// Narrows the bounds by a cursor of cursor_of(), so that HTTP too can go on behind it.
+void take_cursor(ScanOptions& options) {
+    const Bytes cursor = std::exchange(options.cursor, {});
+    Decoder rest(cursor);
+    options.from = rest.length_prefixed();
+    options.to = rest.length_prefixed();
+}
+
+json::object page_object(const grpc::ClientPage& page) {
+    json::array rows;
+    for (const auto& [key, value] : page.rows) {
+        json::object& row = rows.emplace_back(json::object()).as_object();
+        set_bytes(row, "key", key);
+        set_bytes(row, "value", value);
+    }
+    json::object object{{"count", page.count}};
+    object["keys"] = std::move(rows);
+    if (page.rest) {
+        set_bytes(object, "cursor", cursor_of(*page.rest));
+    }
+    return object;
 }
 
 }  // namespace
@@ -205,7 +239,57 @@ async::Task<void> ApiClient::connect_to_live_endpoint() {
     client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_]);
 }
 
+async::Task<std::optional<grpc::ClientCall>> ApiClient::begin_grpc() {
+    // To gRPC an empty name is `default`, and other bytes than UTF-8 are no message.
+    if (!options_.prefers_grpc || options_.keyspace.empty() || !is_utf8(options_.keyspace)) {
+        options_.prefers_grpc = false;
+        co_return std::nullopt;
+    }
+    co_await async::next_turn(env_.scheduler);  // as in call()
+    const auto level =
+        kv::parse_consistency(options_.consistency.empty() ? "linearizable" : options_.consistency);
+    if (level && (grpc_ == nullptr || !grpc_->is_open())) {
+        if (client_ == nullptr) {
+            co_await connect_to_live_endpoint();
+        }
+        const Duration patience = std::min<Duration>(std::chrono::seconds(1), options_.timeout / 4);
+        grpc_ = std::make_unique<grpc::Client>(env_, options_.endpoints[current_]);
+        const Status opened =
+            co_await grpc_->open(async::Deadline::after(env_.clock.now(), patience));
+        options_.prefers_grpc = opened.ok();
+    }
+    if (!options_.prefers_grpc || !level) {
+        co_return std::nullopt;
+    }
+    co_return grpc::ClientCall{
+        .keyspace = options_.keyspace,
+        .consistency = *level,
+        .deadline = async::Deadline::after(env_.clock.now(), options_.timeout)};
+}
+
+template <typename T>
+bool ApiClient::end_grpc(Result<T>& result, Changes changes) {
+    if (result.ok()) {
+        return true;
+    }
+    const Status why = result.status();
+    const Effect effect = changes == Changes::kNothing ? Effect::kNone : why.effect();
+    const Status told(why.code(), effect, std::string(why.message()));
+    const bool is_of_endpoint = why.code() == Code::kDeadlineExceeded || !grpc_->is_open();
+    result = is_of_endpoint ? told.with_context(options_.endpoints[current_].to_string()) : told;
+    const bool has_another = options_.endpoints.size() > 1 || !grpc_->is_open();
+    if (why.code() != Code::kUnavailable || effect != Effect::kNone || !has_another) {
+        return true;
+    }
+    options_.prefers_grpc = false;
+    client_.reset();
+    current_ = (current_ + 1) % options_.endpoints.size();
+    return false;
+}
+
 async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request) {
+    // The clock stands still within a turn, and this one may have waited for a pipe.
+    co_await async::next_turn(env_.scheduler);
     const auto deadline = async::Deadline::after(env_.clock.now(), options_.timeout);
     Status failure;
     bool is_answered = false;
@@ -255,6 +339,13 @@ async::Task<Result<json::object>> ApiClient::call_json(http::ClientRequest reque
 }
 
 async::Task<Result<std::optional<Bytes>>> ApiClient::get(Bytes key) {
+    const auto native = co_await begin_grpc();
+    if (native) {
+        auto value = co_await grpc_->get(*native, key);
+        if (end_grpc(value, Changes::kNothing)) {
+            co_return value;
+        }
+    }
     http::ClientRequest request;
     request.target = key_target(key).text();
     request.headers.emplace_back("Accept", kRawType);
@@ -310,10 +401,39 @@ http::ClientRequest ApiClient::put_request(ByteView key,
 }
 
 async::Task<Result<json::object>> ApiClient::put(Bytes key, Bytes value, PutOptions options) {
+    constexpr std::uint64_t kSecondsMax = 1000ULL * 365 * 24 * 3600;  // of gRPC
+    const std::uint64_t seconds = options.ttl_seconds.value_or(0);
+    const bool is_plain =
+        options.if_match.empty() && options.lease.empty() && seconds <= kSecondsMax;
+    const auto native = co_await begin_grpc();
+    if (native && is_plain) {
+        grpc::ClientPut put{.key = key,
+                            .value = value,
+                            .ttl_ms = 1000 * seconds,
+                            .only_if_absent = !options.if_none_match.empty(),
+                            .wants_previous = options.wants_previous};
+        auto previous = co_await grpc_->put(*native, std::move(put));
+        if (end_grpc(previous, Changes::kKeys)) {
+            KVSTORE_CO_TRY_OK(previous.status());
+            json::object answer;
+            if (previous->has_value()) {
+                set_bytes(answer, "old_value", **previous);
+            }
+            co_return answer;
+        }
+    }
     co_return co_await call_json(put_request(key, std::move(value), options));
 }
 
 async::Task<Result<std::uint64_t>> ApiClient::remove(std::vector<Bytes> keys) {
+    const auto native = co_await begin_grpc();
+    // A batch of gRPC would delete the others where one key is refused.
+    if (native && keys.size() == 1) {
+        auto count = co_await grpc_->remove(*native, keys.front());
+        if (end_grpc(count, Changes::kKeys)) {
+            co_return count;
+        }
+    }
     json::array list;
     for (const Bytes& key : keys) {
         json::object item;
@@ -334,6 +454,13 @@ async::Task<Result<std::uint64_t>> ApiClient::remove(std::vector<Bytes> keys) {
 }
 
 async::Task<Result<std::int64_t>> ApiClient::increment(Bytes key, std::int64_t by) {
+    const auto native = co_await begin_grpc();
+    if (native) {
+        auto sum = co_await grpc_->increment(*native, key, by);
+        if (end_grpc(sum, Changes::kKeys)) {
+            co_return sum;
+        }
+    }
     json::object body;
     body["by"] = by;
     http::ClientRequest request;
@@ -348,6 +475,23 @@ async::Task<Result<std::int64_t>> ApiClient::increment(Bytes key, std::int64_t b
 }
 
 async::Task<Result<json::object>> ApiClient::scan_page(ScanOptions options) {
+    if (options_.prefers_grpc && !options.cursor.empty()) {
+        take_cursor(options);
+    }
+    const auto native = co_await begin_grpc();
+    if (native) {
+        grpc::ClientScan scan{
+            .range = {.prefix = options.prefix, .start = options.from, .end = options.to},
+            .limit = options.count_only ? 0 : options.page_size,
+            .reverse = options.reverse,
+            .keys_only = options.keys_only,
+            .count_only = options.count_only};
+        auto found = co_await grpc_->scan(*native, std::move(scan));
+        if (end_grpc(found, Changes::kNothing)) {
+            KVSTORE_CO_TRY_OK(found.status());
+            co_return page_object(*found);
+        }
+    }
     Target page = target("/v1/keys");
     const std::pair<std::string_view, const std::string*> texts[] = {{"prefix", &options.prefix},
                                                                      {"from", &options.from},

@@ -1,4 +1,4 @@
-// The HTTP API of a node, as the commands use it.
+// The API of a node, as the commands use it: HTTP, and gRPC for plain calls on keys.
 #pragma once
 
 #include <cstddef>
@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "frontend/grpc/client.h"
 #include "http/client.h"
 
 namespace kvstore::cli {
@@ -26,6 +27,9 @@ struct ApiOptions {
     std::string keyspace = "default";
     std::string consistency;  // of reads; empty: what the server does by itself
     Duration timeout = std::chrono::seconds(10);
+    // get(), put(), remove(), increment() and scan_page() use gRPC where the endpoint has it. Their
+    // answers then have keys, values and counts, and nothing else.
+    bool prefers_grpc = false;
 };
 
 // A target with its query, each part percent-encoded as it is added.
@@ -94,15 +98,26 @@ public:
     [[nodiscard]] Target target(std::string path) const;
     [[nodiscard]] const ApiOptions& options() const { return options_; }
     [[nodiscard]] std::string endpoints_text() const;
+    [[nodiscard]] bool is_connected() const {
+        return client_ != nullptr && client_->is_connected();
+    }
 
 private:
     // Chooses the first endpoint from the current one on that answers; if none does, the current one.
     async::Task<void> connect_to_live_endpoint();
 
+    // Nullopt: use HTTP.
+    async::Task<std::optional<grpc::ClientCall>> begin_grpc();
+    enum class Changes : std::uint8_t { kNothing, kKeys };
+    // Returns: whether `result` stands. If not, nothing was done, and HTTP is to be used.
+    template <typename T>
+    bool end_grpc(Result<T>& result, Changes changes);
+
     env::Env& env_;
     ApiOptions options_;
     std::size_t current_ = 0;
     std::unique_ptr<http::Client> client_;
+    std::unique_ptr<grpc::Client> grpc_;
 };
 
 // The bytes of member `name` or `name`_base64; nullopt when there is neither.

@@ -149,6 +149,11 @@ ExitCode run_client_command(const ClientCommand& command,
                             const std::vector<std::string>& arguments) {
     std::vector<FlagSpec> flags(command.flags.begin(), command.flags.end());
     flags.insert(flags.end(), kCommonFlags.begin(), kCommonFlags.end());
+    if (command.prefers_grpc) {
+        flags.push_back({.name = "protocol",
+                         .value = "auto|rest",
+                         .help = "auto: gRPC where the server has it [auto] (KVSTORE_PROTOCOL)"});
+    }
     auto parsed = parse_arguments(flags, arguments);
     if (!parsed.ok()) {
         return usage_error(command, parsed.status());
@@ -165,6 +170,13 @@ ExitCode run_client_command(const ClientCommand& command,
             return usage_error(command, status);
         }
     }
+    const std::string protocol = setting(*parsed, "protocol", "KVSTORE_PROTOCOL", "auto");
+    if (protocol != "auto" && protocol != "rest") {
+        return usage_error(command,
+                           invalid("--protocol must be auto or rest, not '" + protocol + "'"));
+    }
+    options->prefers_grpc =
+        command.prefers_grpc && protocol == "auto" && *format != OutputFormat::kJson;
     set_log_level(LogLevel::kError);
     posix::Runtime runtime(posix::RuntimeOptions{});
     ClientSession session{.runtime = runtime,

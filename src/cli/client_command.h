@@ -40,6 +40,7 @@ struct ClientCommand {
     std::size_t words_min = 0;
     std::size_t words_max = 0;
     async::Task<ExitCode> (*run)(ClientSession* session);
+    bool prefers_grpc = false;  // unless it prints the JSON of the HTTP API
 };
 
 // A flag of commands that only read.

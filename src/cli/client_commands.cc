@@ -53,6 +53,11 @@ async::Task<Result<json::object>> send_put(ClientSession* session,
         co_return co_await session->api.put(session->word(0), std::move(value), options);
     }
     FailoverClient client(session->env, session->api.options());
+    // The first release would ignore the lease, and keep the key for ever.
+    const auto known = co_await client.get(session->api.target("/v1/leases/" + options.lease));
+    if (known.status().code() == Code::kNotFound) {
+        co_return known.status().with_context("the server has no leases in this keyspace");
+    }
     http::ClientRequest request =
         session->api.put_request(session->word(0), std::move(value), options);
     co_return co_await client.write(std::move(request));
@@ -255,7 +260,8 @@ const ClientCommand& put_command() {
         .flags = kPutFlags,
         .words_min = 1,
         .words_max = 2,
-        .run = run_put};
+        .run = run_put,
+        .prefers_grpc = true};
     return kCommand;
 }
 
@@ -267,7 +273,8 @@ const ClientCommand& get_command() {
         .flags = kGetFlags,
         .words_min = 1,
         .words_max = 1,
-        .run = run_get};
+        .run = run_get,
+        .prefers_grpc = true};
     return kCommand;
 }
 
@@ -278,7 +285,8 @@ const ClientCommand& delete_command() {
                                             .flags = {},
                                             .words_min = 1,
                                             .words_max = kManyWords,
-                                            .run = run_delete};
+                                            .run = run_delete,
+                                            .prefers_grpc = true};
     return kCommand;
 }
 
@@ -290,7 +298,8 @@ const ClientCommand& scan_command() {
         .flags = kScanFlags,
         .words_min = 0,
         .words_max = 1,
-        .run = run_scan};
+        .run = run_scan,
+        .prefers_grpc = true};
     return kCommand;
 }
 
@@ -302,7 +311,8 @@ const ClientCommand& incr_command() {
         .flags = {},
         .words_min = 1,
         .words_max = 2,
-        .run = run_incr};
+        .run = run_incr,
+        .prefers_grpc = true};
     return kCommand;
 }
 

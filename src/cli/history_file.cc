@@ -8,11 +8,11 @@
 #include <utility>
 
 #include <boost/json/object.hpp>
-#include <boost/json/parser.hpp>
 #include <boost/json/serialize.hpp>
 
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "cli/history_line.h"
 
 namespace kvstore::cli {
 namespace {
@@ -51,165 +51,19 @@ constexpr std::array<std::string_view, 25> kMembers{"client",
                                                     "note"};
 constexpr std::array<std::string_view, 4> kFaultMembers{"fault", "from", "until", "note"};
 
-Status invalid(std::size_t column, const std::string& what) {
-    return {Code::kInvalidArgument, "column " + std::to_string(column) + ": " + what};
-}
-
-// Where a member stands in its line. Within a string a quote is escaped, so a quoted name before a
-// colon is a name.
-std::size_t column_of(std::string_view line, std::string_view member) {
-    const std::string quoted = '"' + std::string(member) + '"';
-    for (std::size_t at = line.find(quoted); at != std::string_view::npos;
-         at = line.find(quoted, at + 1)) {
-        const std::size_t behind = line.find_first_not_of(" \t", at + quoted.size());
-        if (behind != std::string_view::npos && line[behind] == ':') {
-            return at + 1;
-        }
-    }
-    return 1;
-}
-
-Result<json::object> parse_object(std::string_view line) {
-    json::parser parser;
-    boost::system::error_code error;
-    const std::size_t read = parser.write_some(line.data(), line.size(), error);
-    if (error) {
-        return invalid(read + 1, "no JSON: " + error.message());
-    }
-    if (const auto rest = line.find_first_not_of(" \t\r", read); rest != std::string_view::npos) {
-        return invalid(rest + 1, "more than one JSON value");
-    }
-    json::value value = parser.release();
-    if (!value.is_object()) {
-        return invalid(1, "no JSON object");
-    }
-    return std::move(value.as_object());
-}
-
-// The members of one line, with errors that say where.
-class LineMembers {
-public:
-    LineMembers(std::string_view line, const json::object& members)
-        : line_(line), members_(members) {}
-
-    [[nodiscard]] Status fail(std::string_view name, const std::string& what) const {
-        return invalid(column_of(line_, name), '\'' + std::string(name) + "' " + what);
-    }
-    [[nodiscard]] bool has(std::string_view name) const { return members_.contains(name); }
-
-    [[nodiscard]] Status check_names(std::span<const std::string_view> known,
-                                     const std::string& of) const {
-        for (const auto& member : members_) {
-            const std::string_view name(member.key().data(), member.key().size());
-            if (std::ranges::find(known, name) == known.end()) {
-                const std::string_view near = nearest_spelling(name, known);
-                return fail(name,
-                            near.empty() ? "is no member of " + of
-                                         : "is unknown; is it '" + std::string(near) + "'?");
-            }
-        }
-        return {};
-    }
-
-    // Errors: kInvalidArgument: missing, or of another type.
-    template <typename Integer>
-    Result<Integer> number(std::string_view name) const {
-        const json::value* const value = members_.if_contains(name);
-        if (value == nullptr) {
-            return invalid(1, '\'' + std::string(name) + "' is missing");
-        }
-        boost::system::error_code error;
-        const auto number = value->to_number<Integer>(error);
-        if (error) {
-            return fail(name, "must be a whole number");
-        }
-        return number;
-    }
-    template <typename Integer>
-    Result<std::optional<Integer>> optional_number(std::string_view name) const {
-        if (!has(name)) {
-            return std::optional<Integer>();
-        }
-        KVSTORE_TRY(const Integer value, number<Integer>(name));
-        return std::optional<Integer>(value);
-    }
-
-    Result<std::string_view> text(std::string_view name) const {
-        const json::value* const value = members_.if_contains(name);
-        if (value == nullptr) {
-            return invalid(1, '\'' + std::string(name) + "' is missing");
-        }
-        if (!value->is_string()) {
-            return fail(name, "must be a string");
-        }
-        return std::string_view(value->as_string().data(), value->as_string().size());
-    }
-
-    Result<bool> truth(std::string_view name) const {
-        const json::value* const value = members_.if_contains(name);
-        if (value == nullptr) {
-            return invalid(1, '\'' + std::string(name) + "' is missing");
-        }
-        if (!value->is_bool()) {
-            return fail(name, "must be true or false");
-        }
-        return value->as_bool();
-    }
-
-    // Bytes as `name` or `name`_base64; null is absent. nullopt: neither is there.
-    Result<std::optional<MaybeValue>> bytes(const std::string& name) const {
-        const std::string encoded = name + "_base64";
-        if (has(name) && has(encoded)) {
-            return fail(encoded, "and '" + name + "' exclude one another");
-        }
-        if (has(encoded)) {
-            KVSTORE_TRY(const std::string_view text64, text(encoded));
-            auto decoded = base64_decode(text64);
-            if (!decoded) {
-                return fail(encoded, "is no base64");
-            }
-            return std::optional<MaybeValue>(std::move(*decoded));
-        }
-        if (!has(name)) {
-            return std::optional<MaybeValue>();
-        }
-        if (members_.at(name).is_null()) {
-            return std::optional<MaybeValue>(std::in_place, std::nullopt);
-        }
-        KVSTORE_TRY(const std::string_view plain, text(name));
-        return std::optional<MaybeValue>(std::in_place, Bytes(plain));
-    }
-
-    // One of the names that `find` knows.
-    template <typename Enum>
-    Result<Enum> choice(std::string_view name,
-                        std::optional<Enum> (*find)(std::string_view) noexcept) const {
-        KVSTORE_TRY(const std::string_view word, text(name));
-        const auto found = find(word);
-        if (!found) {
-            return fail(name, "cannot be '" + std::string(word) + "'");
-        }
-        return *found;
-    }
-
-private:
-    std::string_view line_;
-    const json::object& members_;
-};
-
 Status read_question(const LineMembers& members, Operation& operation) {
     KVSTORE_TRY(const auto client, members.number<std::uint64_t>("client"));
     operation.client = history::ClientId(client);
     KVSTORE_TRY(operation.kind, members.choice("operation", history::find_kind));
     KVSTORE_TRY(auto key, members.bytes("key"));
     if (!key || !*key) {
-        return invalid(1, "'key' is missing");
+        return column_error(1, "'key' is missing");
     }
     operation.key = std::move(**key);
     KVSTORE_TRY(auto value, members.bytes("value"));
     KVSTORE_TRY(auto expected, members.bytes("expected"));
     if (operation.kind == OperationKind::kCompareAndSet && (!value || !expected)) {
-        return invalid(1, "a compare-and-set needs 'expected' and 'value'");
+        return column_error(1, "a compare-and-set needs 'expected' and 'value'");
     }
     operation.argument = std::move(value).value_or(std::nullopt);
     operation.expected = std::move(expected).value_or(std::nullopt);
@@ -295,7 +149,7 @@ void put_bytes(json::object& to, const std::string& name, const MaybeValue& valu
 }  // namespace
 
 Result<Operation> parse_history_line(std::string_view line) {
-    KVSTORE_TRY(const json::object object, parse_object(line));
+    KVSTORE_TRY(const json::object object, parse_line_object(line));
     const LineMembers members(line, object);
     KVSTORE_TRY_OK(members.check_names(kMembers, "an operation"));
     Operation operation;
@@ -304,7 +158,7 @@ Result<Operation> parse_history_line(std::string_view line) {
     KVSTORE_TRY_OK(read_circumstances(members, operation));
     KVSTORE_TRY_OK(read_life(members, operation));
     if (const Status checked = history::check_operation(operation); !checked.ok()) {
-        return invalid(column_of(line, "operation"), std::string(checked.message()));
+        return column_error(column_of(line, "operation"), std::string(checked.message()));
     }
     return operation;
 }
@@ -367,12 +221,12 @@ std::string format_history_line(const Operation& operation) {
 }
 
 bool is_fault_line(std::string_view line) {
-    const auto object = parse_object(line);
+    const auto object = parse_line_object(line);
     return object.ok() && object->contains("fault") && !object->contains("operation");
 }
 
 Result<history::Fault> parse_fault_line(std::string_view line) {
-    KVSTORE_TRY(const json::object object, parse_object(line));
+    KVSTORE_TRY(const json::object object, parse_line_object(line));
     const LineMembers members(line, object);
     KVSTORE_TRY_OK(members.check_names(kFaultMembers, "a fault"));
     history::Fault fault;
@@ -393,6 +247,7 @@ Result<HistoryFile> read_history(LineReader& reader, Callback<void(const History
     while (true) {
         KVSTORE_TRY(const auto line, reader.next());
         if (!line) {
+            KVSTORE_TRY_OK(file.judged.check_whole());
             return file;
         }
         if (line->find_first_not_of(" \t\r") == std::string::npos) {
@@ -411,6 +266,14 @@ Result<HistoryFile> read_history(LineReader& reader, Callback<void(const History
                 file.faults.emplace();
             }
             file.faults->push_back(*std::move(fault));
+            continue;
+        }
+        if (const auto judged = line->find("\"judge\"") != std::string::npos
+                                    ? parse_line_object(*line)
+                                    : json::object();
+            judged.ok() && judged->contains("judge")) {
+            const Status taken = file.judged.add(LineMembers(*line, *judged), reader.line_number());
+            KVSTORE_TRY_OK(taken.ok() ? taken : at_line(taken));
             continue;
         }
         auto operation = parse_history_line(*line);

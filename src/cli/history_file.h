@@ -14,6 +14,7 @@
 #include "base/callback.h"
 #include "base/status.h"
 #include "cli/input.h"
+#include "cli/judged_lines.h"
 #include "history/answers.h"
 #include "history/operation.h"
 
@@ -39,6 +40,7 @@ struct HistoryFile {
     std::size_t recorded_count = 0;
     // Nullopt: nothing is told of them.
     std::optional<std::vector<history::Fault>> faults;
+    JudgedLines judged;
 };
 
 // Reads to the end and holds no more text than a line; calls `on_line` after each. Empty lines are

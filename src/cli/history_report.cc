@@ -16,6 +16,7 @@
 #include "base/json_escape.h"
 #include "base/parse.h"
 #include "cli/progress_bar.h"
+#include "cli/shown_text.h"
 
 namespace kvstore::cli {
 namespace {
@@ -157,6 +158,29 @@ std::string findings_text(const HistoryFile& file,
     return text;
 }
 
+// A judge's reason has several lines, and quotes keys as they are.
+std::string reason_text(const Violation& violation) {
+    std::string text;
+    for (std::string_view rest = violation.reason; !rest.empty();) {
+        const std::size_t end = std::min(rest.find("\n  "), rest.size());
+        text += (text.empty() ? "" : "\n") + shown_text(rest.substr(0, end));
+        rest.remove_prefix(std::min(end + 1, rest.size()));
+    }
+    return text;
+}
+
+std::string judgement_text(const Judgement& judgement) {
+    std::string text;
+    for (const Violation& violation : judgement.report.violations) {
+        text += "\n" + std::string(judgement.name);
+        for (const std::size_t line : violation.window) {
+            text += ", line " + std::to_string(line);
+        }
+        text += ": " + reason_text(violation) + "\n";
+    }
+    return text;
+}
+
 json::object key_object(ByteView key) {
     json::object body;
     if (is_utf8(key)) {
@@ -181,7 +205,8 @@ json::object violation_object(const HistoryFile& file, const Violation& violatio
     return body;
 }
 
-json::object report_object(const HistoryFile& file, const NamedReport& named) {
+// Its explanations are still empty.
+json::object report_object(const NamedReport& named) {
     const CheckReport& report = named.report;
     json::object body;
     body["check"] = named.name;
@@ -191,10 +216,7 @@ json::object report_object(const HistoryFile& file, const NamedReport& named) {
     body["skipped"] = report.skipped_count;
     body["configurations"] = report.configuration_count;
     body["violations"] = report.violation_count;
-    json::array& explanations = body["explanations"].emplace_array();
-    for (const Violation& violation : report.violations) {
-        explanations.push_back(violation_object(file, violation));
-    }
+    body["explanations"].emplace_array();
     json::array& undecided = body["undecided"].emplace_array();
     for (const Bytes& key : report.undecided) {
         undecided.push_back(key_object(key));
@@ -204,10 +226,29 @@ json::object report_object(const HistoryFile& file, const NamedReport& named) {
 
 }  // namespace
 
-std::string verification_text(const HistoryFile& file, const Verification& verification) {
-    std::string text = summary_text(file);
-    for (const NamedReport& named : named_reports(verification)) {
-        text += report_line(named);
+Verdict verdict_of(const Verification& verification, std::span<const Judgement> judgements) {
+    const auto is_violated = [](const Judgement& judgement) {
+        return judgement.report.verdict() == Verdict::kViolated;
+    };
+    return std::ranges::any_of(judgements, is_violated) ? Verdict::kViolated
+                                                        : verification.verdict();
+}
+
+std::string verification_text(const HistoryFile& file,
+                              const Verification& verification,
+                              std::span<const Judgement> judgements) {
+    std::string text;
+    if (file.recorded_count > 0) {
+        text = summary_text(file);
+        for (const NamedReport& named : named_reports(verification)) {
+            text += report_line(named);
+        }
+    }
+    for (const Judgement& judgement : judgements) {
+        text += report_line({judgement.name, judgement.report});
+    }
+    for (const Judgement& judgement : judgements) {
+        text += judgement_text(judgement);
     }
     for (const NamedReport& named : named_reports(verification)) {
         text += findings_text(file, verification, named);
@@ -216,7 +257,7 @@ std::string verification_text(const HistoryFile& file, const Verification& verif
         text += "\n" + with_thousands(unread) + (unread == 1 ? " key was" : " keys were") +
                 " not read after the last write: whether that was lost is not known\n";
     }
-    switch (verification.verdict()) {
+    switch (verdict_of(verification, judgements)) {
         case Verdict::kHolds: return text + "\nall checks hold\n";
         case Verdict::kViolated: return text + "\nVIOLATED\n";
         case Verdict::kUndecided: return text + "\nUNDECIDED\n";
@@ -224,13 +265,29 @@ std::string verification_text(const HistoryFile& file, const Verification& verif
     return text;
 }
 
-std::string verification_json(const HistoryFile& file, const Verification& verification) {
+std::string verification_json(const HistoryFile& file,
+                              const Verification& verification,
+                              std::span<const Judgement> judgements) {
     json::object body;
     body["operations"] = file.recorded_count;
-    body["verdict"] = verdict_name(verification.verdict());
+    body["verdict"] = verdict_name(verdict_of(verification, judgements));
     json::array& checks = body["checks"].emplace_array();
     for (const NamedReport& named : named_reports(verification)) {
-        checks.push_back(report_object(file, named));
+        json::object check = report_object(named);
+        for (const Violation& violation : named.report.violations) {
+            check["explanations"].as_array().push_back(violation_object(file, violation));
+        }
+        checks.push_back(std::move(check));
+    }
+    for (const Judgement& judgement : judgements) {
+        json::object check = report_object({judgement.name, judgement.report});
+        for (const Violation& violation : judgement.report.violations) {
+            json::object told = key_object(violation.key);
+            told["reason"] = reason_text(violation);
+            told["lines"] = json::array(violation.window.begin(), violation.window.end());
+            check["explanations"].as_array().push_back(std::move(told));
+        }
+        checks.push_back(std::move(check));
     }
     return json::serialize(body) + "\n";
 }

@@ -1,6 +1,7 @@
 // History files, and `kvstore verify` from its arguments to its exit code.
 #include <filesystem>
 #include <fstream>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -231,6 +232,92 @@ TEST_F(VerifyCommand, RefusesWhatIsNoHistory) {
     EXPECT_EQ(run_words({"/nonexistent"}).code, ExitCode::kUsage);
     EXPECT_THAT(run_words({std::filesystem::temp_directory_path().string()}).errors,
                 HasSubstr("verify-data"));
+}
+
+struct JudgedFile {
+    std::string_view judge;
+    std::vector<std::string_view> lines;  // without braces and judge
+    std::string_view complaint;           // about the last line
+};
+
+std::string text_of(const JudgedFile& file, std::size_t count) {
+    std::string text;
+    for (const std::string_view line : std::span(file.lines).first(count)) {
+        text += R"({"judge":")" + std::string(file.judge) + "\"," + std::string(line) + "}\n";
+    }
+    return text;
+}
+
+TEST_F(VerifyCommand, HasAJudgeForTransactionsRequestsWatchesAndLeases) {
+    const std::vector<JudgedFile> files{
+        {"list-append",
+         {R"("outcome":"ok","call":0,"return":9,"steps":[{"key":"a","append":1},{"key":"b","append":1}])",
+          R"("outcome":"ok","call":1,"return":9,"steps":[{"key":"a","read":[1]},{"key":"b","read":[1]}])",
+          R"("outcome":"ok","call":1,"return":9,"steps":[{"key":"a","read":[1]},{"key":"b","read":[]}])"},
+         "list-append, line 1, line 3: each of these must precede the next"},
+        {"bank",
+         {R"("outcome":"ok","call":0,"return":9,"total":1,"accounts":[{"key":"a","balance":1}])",
+          R"("outcome":"unknown","call":0,"total":1)",
+          R"("outcome":"ok","call":0,"return":9,"total":1,"accounts":[{"key":"\u001b","balance":2}])"},
+         "bank, line 3: the accounts hold 2 and not 1"},
+        {"pairs",
+         {R"("outcome":"ok","call":1,"return":2,"write":"a")",
+          R"("outcome":"ok","call":3,"return":4,"write":"b")",
+          R"("outcome":"ok","call":0,"return":9,"read":[{"key":"a","present":false},{"key":"b","present":true}])"},
+         "pairs, line 3: a read shows a write and lacks an earlier one"},
+        {"once",
+         {R"("request":"r","outcome":"unknown","call":0)",
+          R"("request":"r","outcome":"ok","call":5,"return":9,"result":"1","repeat":true)",
+          R"("request":"r","counts":[2])"},
+         "once, line 1: it was done 2 times"},
+        {"watch",
+         {R"("watch":"w","outcome":"ok","call":0,"return":1,"from":"a")",
+          R"("outcome":"ok","call":2,"return":3,"commit":[{"key":"a","order":1,"value":"x"}])",
+          R"("outcome":"ok","call":4,"return":5,"commit":[{"key":"a","order":2}])",
+          R"("watch":"w","events":[{"key":"a","order":1,"value":"x"}])",
+          R"("watch":"w","mark":6)"},
+         "came before change 2 of a"},
+        {"leases",
+         {R"("lease":"l","step":"grant","time_to_live":10,"outcome":"ok","call":0,"return":1)",
+          R"("lease":"l","step":"put","key":"a","outcome":"ok","call":2,"return":3)",
+          R"("lease":"l","step":"keep","outcome":"ok","call":8,"return":9)",
+          R"("lease":"l","step":"look","key":"a","present":false,"outcome":"ok","call":12,"return":13)"},
+         "leases, line 1: a is gone before"}};
+    for (const JudgedFile& file : files) {
+        const Ended good = run(text_of(file, file.lines.size() - 1));
+        EXPECT_EQ(good.code, ExitCode::kOk) << good.errors << good.output;
+        EXPECT_THAT(good.output, HasSubstr(file.judge));
+        const Ended bad = run(text_of(file, file.lines.size()));
+        EXPECT_EQ(bad.code, ExitCode::kError) << bad.errors;
+        EXPECT_THAT(bad.output, HasSubstr(file.complaint));
+        EXPECT_THAT(bad.output, Not(HasSubstr("\x1b")));
+        const auto body =
+            boost::json::parse(run(text_of(file, file.lines.size()), {"-o", "json"}).output);
+        EXPECT_EQ(body.at("verdict").as_string(), "violated");
+        EXPECT_EQ(body.at("checks").as_array().back().at("check").as_string(), file.judge);
+    }
+}
+
+TEST_F(VerifyCommand, RefusesWhatAJudgeCouldNotJudge) {
+    const std::vector<JudgedFile> files{
+        {"lists", {R"("call":0)"}, "must be list-append, bank"},
+        {"list-append",
+         {R"("outcome":"failed","call":0,"steps":[{"key":"a","append":1},{"key":"a","append":1}])"},
+         "was appended to this key before"},
+        {"list-append", {R"("outcome":"ok","call":0,"return":1,"step":[])"}, "is it 'steps'?"},
+        {"bank", {R"("outcome":"ok","call":2,"return":1)"}, "must not be before 'call'"},
+        {"pairs",
+         {R"("outcome":"ok","call":0,"return":1,"read":[{"key":"a","present":false},{"key":"a","present":true}])"},
+         "names a key twice"},
+        {"watch", {R"("watch":"w","mark":6)"}, "line 1: no line starts this watch"},
+        {"leases",
+         {R"("lease":"l","step":"keep","outcome":"unknown","call":0)"},
+         "no line grants"}};
+    for (const JudgedFile& file : files) {
+        const Ended bad = run(text_of(file, 1));
+        EXPECT_EQ(bad.code, ExitCode::kUsage);
+        EXPECT_THAT(bad.errors, HasSubstr(file.complaint));
+    }
 }
 
 TEST_F(VerifyCommand, RefusesWrongArguments) {

@@ -248,8 +248,8 @@ ExitCode run_kv_store(Words words) {
 void fill_closed_streams() {
     for (std::FILE* const stream : {stdin, stdout, stderr}) {
         if (::lseek(::fileno(stream), 0, SEEK_CUR) < 0 && errno == EBADF) {
-            // Output that nobody gets is an error, so it cannot be written; messages are lost.
-            (void)std::freopen("/dev/null", stream == stderr ? "w" : "r", stream);
+            // Reading the input and writing the output still fail; messages are lost.
+            (void)std::freopen("/dev/null", stream == stdout ? "r" : "w", stream);
         }
     }
 }

@@ -7,10 +7,12 @@
 #include <deque>
 #include <filesystem>
 #include <memory>
+#include <optional>
 
 #include "async/sync.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "cli/api_client.h"
 #include "cli/embedded_node.h"
 #include "cli/output.h"
 #include "cli/progress_bar.h"
@@ -20,7 +22,7 @@
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 17> kFlags{{
+constexpr std::array<FlagSpec, 19> kFlags{{
     {.name = "workload",
      .value = "read-heavy|write-heavy|mixed",
      .help = "90, 10 or 50 % reads [mixed]"},
@@ -35,7 +37,11 @@ constexpr std::array<FlagSpec, 17> kFlags{{
     {.name = "cores", .value = "N", .help = "threads that share the clients [1]"},
     {.name = "seconds", .value = "N", .help = "how long [10]"},
     {.name = "operations", .value = "N", .help = "how many, instead of --seconds"},
-    {.name = "resp-addr", .value = "HOST:PORT", .help = "a running server, over RESP"},
+    {.name = "protocol", .value = "resp|grpc|rest", .help = "a running server, over this protocol"},
+    {.name = "endpoints",
+     .value = "HOST:PORT",
+     .help = "its address [127.0.0.1:6379, :9090 or :8080]"},
+    {.name = "resp-addr", .value = "HOST:PORT", .help = "the same as --protocol resp --endpoints"},
     {.name = "embedded", .value = "", .help = "in this process (default)"},
     {.name = "engine", .value = "memory|lsm", .help = "embedded: [memory]"},
     {.name = "history", .value = "TIME", .help = "embedded: how long old versions are kept [0]"},
@@ -97,6 +103,48 @@ Result<EmbeddedOptions> read_embedded(const Arguments& arguments) {
     return invalid("--durability must be memory, interval or always, not '" + name + "'");
 }
 
+struct ProtocolFacts {
+    std::string_view flag;
+    std::string_view name;
+    std::string_view address;
+};
+// In the order of StressProtocol.
+constexpr std::array<ProtocolFacts, 3> kProtocols{{{"resp", "RESP", "127.0.0.1:6379"},
+                                                   {"grpc", "gRPC", "127.0.0.1:9090"},
+                                                   {"rest", "HTTP", "127.0.0.1:8080"}}};
+
+// Nullopt: in this process.
+Result<std::optional<StressServer>> read_server(const Arguments& arguments,
+                                                const StressPlan& plan) {
+    const auto name = arguments.value("protocol");
+    const auto given = arguments.value(arguments.has("resp-addr") ? "resp-addr" : "endpoints");
+    if (!name && !given) {
+        return std::optional<StressServer>();
+    }
+    const auto* const facts =
+        std::ranges::find(kProtocols, name.value_or("resp"), &ProtocolFacts::flag);
+    if (facts == kProtocols.end() || (!name && !arguments.has("resp-addr"))) {
+        return invalid("give --protocol resp, grpc or rest");
+    }
+    const auto protocol = static_cast<StressProtocol>(facts - kProtocols.begin());
+    if (arguments.has("embedded")) {
+        return invalid("--embedded and --protocol exclude each other");
+    }
+    if (arguments.has("resp-addr") &&
+        (protocol != StressProtocol::kResp || arguments.has("endpoints"))) {
+        return invalid("--resp-addr stands for --protocol resp --endpoints; give one or the other");
+    }
+    if (protocol == StressProtocol::kRest && plan.pipeline != 1) {
+        return invalid(
+            "--protocol rest has one request under way on a connection; raise --clients");
+    }
+    KVSTORE_TRY(const auto addresses, parse_endpoints(given.value_or(std::string(facts->address))));
+    if (addresses.size() != 1) {
+        return invalid("a stress test takes one endpoint; start one for each node");
+    }
+    return std::optional(StressServer{.protocol = protocol, .address = addresses.front()});
+}
+
 // Stops the run when its time is up, and says each second how it goes.
 async::Task<void> watch_run(env::Env* env, StressRun* run) {
     const bool is_shown = is_error_terminal() && env->cores.count() == 1;
@@ -151,10 +199,10 @@ async::Task<Status> measure(env::Env* env, Load load, Runs* runs) {
     co_return failed != outcomes.end() ? *failed : Status();
 }
 
-async::Task<Status> stress_server(env::Env* env, env::Address server, Runs* runs) {
-    KVSTORE_CO_TRY_OK(co_await fill_resp(env, server, &runs->front()));
+async::Task<Status> stress_server(env::Env* env, StressServer server, Runs* runs) {
+    KVSTORE_CO_TRY_OK(co_await fill_server(env, server, &runs->front()));
     const auto load = [&server](env::Env* there, StressRun* run) {
-        return load_resp(there, server, run);
+        return load_server(there, server, run);
     };
     co_return co_await measure(env, load, runs);
 }
@@ -176,9 +224,10 @@ async::Task<Status> stress_embedded(env::Env* env, EmbeddedOptions options, Runs
     co_return status.ok() ? stopped : status;
 }
 
-std::string where_text(const Arguments& arguments) {
-    if (const auto address = arguments.value("resp-addr")) {
-        return "server " + *address + " over RESP";
+std::string where_text(const Arguments& arguments, const StressPlan& plan) {
+    if (const auto server = *read_server(arguments, plan)) {
+        return "server " + server->address.to_string() + " over " +
+               std::string(kProtocols[static_cast<std::size_t>(server->protocol)].name);
     }
     return "embedded, " + arguments.value("engine").value_or("memory") + " engine, durability " +
            arguments.value("durability").value_or("memory") + ", history " +
@@ -190,14 +239,16 @@ ExitCode report(const Arguments& arguments,
                 const StressRun& run,
                 const Status& status) {
     if (!status.ok()) {
-        write_error("kvstore stress: " + status.to_string() +
-                    "\n  start a server with `kvstore server`, or use --embedded\n");
+        const bool has_advice = status.message().find("start a server") != std::string_view::npos;
+        write_error(
+            "kvstore stress: " + status.to_string() +
+            (has_advice ? "\n" : "\n  start a server with `kvstore server`, or use --embedded\n"));
         return client_exit_code(status);
     }
     if (arguments.value("o") == "json") {
         write_output(run.report_json());
     } else {
-        write_output("stress test: " + where_text(arguments) + "\n  " +
+        write_output("stress test: " + where_text(arguments, plan) + "\n  " +
                      arguments.value("workload").value_or("mixed") + ", " +
                      arguments.value("distribution").value_or("uniform") + ", " +
                      with_thousands(plan.key_count) + " keys of " + std::to_string(plan.key_bytes) +
@@ -211,13 +262,13 @@ ExitCode report(const Arguments& arguments,
 ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
     set_log_level(LogLevel::kError);
     const auto embedded = read_embedded(arguments);
-    const auto address = env::Address::parse(arguments.value("resp-addr").value_or("127.0.0.1:1"));
-    if (!embedded.ok() || !address.ok()) {
-        const Status why = embedded.ok() ? address.status() : embedded.status();
+    const auto server = read_server(arguments, plan);
+    if (!embedded.ok() || !server.ok()) {
+        const Status why = embedded.ok() ? server.status() : embedded.status();
         write_error("kvstore stress: " + std::string(why.message()) + "\n");
         return ExitCode::kUsage;
     }
-    const bool is_embedded = !arguments.has("resp-addr");
+    const bool is_embedded = !server->has_value();
     std::string folder;
     if (is_embedded) {
         std::error_code error;
@@ -244,7 +295,7 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
             }
         });
         status = runtime.block_on(is_embedded ? stress_embedded(&runtime.env(), *embedded, &runs)
-                                              : stress_server(&runtime.env(), *address, &runs));
+                                              : stress_server(&runtime.env(), **server, &runs));
     }
     if (is_embedded) {
         std::error_code error;

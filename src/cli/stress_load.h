@@ -14,10 +14,16 @@ async::Task<Status> load_embedded(env::Env* env, kv::Kv* kv, StressRun* run);
 // Writes every key once.
 async::Task<Status> fill_embedded(env::Env* env, kv::Kv* kv, const StressRun* run);
 
-// RESP over the network: each client a connection with `pipeline` commands on their way.
+enum class StressProtocol : std::uint8_t { kResp, kGrpc, kRest };
+struct StressServer {
+    StressProtocol protocol = StressProtocol::kResp;
+    env::Address address;
+};
+
+// Over the network: each client a connection with `pipeline` operations on their way.
 // Errors: kUnavailable: no server there.
-async::Task<Status> load_resp(env::Env* env, env::Address server, StressRun* run);
-async::Task<Status> fill_resp(env::Env* env, env::Address server, const StressRun* run);
+async::Task<Status> load_server(env::Env* env, StressServer server, StressRun* run);
+async::Task<Status> fill_server(env::Env* env, StressServer server, const StressRun* run);
 
 // How many bytes the first RESP reply in `input` takes; 0: it is not complete yet, or is no
 // string, number or error.

@@ -1,16 +1,17 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <optional>
+#include <utility>
 
 #include "async/sync.h"
 #include "base/parse.h"
+#include "cli/stress_feed.h"
 #include "cli/stress_load.h"
+#include "env/timer.h"
 
 namespace kvstore::cli {
 namespace {
-
-constexpr Duration kConnectTimeout = std::chrono::seconds(5);
-constexpr std::uint64_t kFillPipeline = 64;
 
 void append_bulk(Bytes& to, ByteView text) {
     to += '$';
@@ -31,58 +32,29 @@ void append_get(Bytes& to, ByteView key) {
     append_bulk(to, key);
 }
 
-// Where a client's operations come from and go to.
-class Feed {
-public:
-    virtual ~Feed() = default;
-    // False: there is nothing more to do.
-    virtual bool begin(StressRun::Operation* operation) = 0;
-    virtual void end(const StressRun::Operation& operation, std::uint64_t began_ns) = 0;
-    virtual void fail(const StressRun::Operation& operation, const std::string& why) = 0;
-};
-
-class MeasuredFeed final : public Feed {
-public:
-    explicit MeasuredFeed(StressRun& run) : run_(run) {}
-    bool begin(StressRun::Operation* operation) override { return run_.begin(operation); }
-    void end(const StressRun::Operation& operation, std::uint64_t began_ns) override {
-        run_.end(operation, began_ns);
-    }
-    void fail(const StressRun::Operation& operation, const std::string& why) override {
-        run_.fail(operation, why);
-    }
-
-private:
-    StressRun& run_;
-};
-
-// Every key once.
-class FillFeed final : public Feed {
-public:
-    explicit FillFeed(std::uint64_t count) : count_(count) {}
-    bool begin(StressRun::Operation* operation) override {
-        *operation = {.is_read = false, .key = next_};
-        return next_++ < count_;
-    }
-    void end(const StressRun::Operation& /*operation*/, std::uint64_t /*began*/) override {}
-    void fail(const StressRun::Operation& /*operation*/, const std::string& why) override {
-        if (status.ok()) {
-            status = Status(Code::kUnavailable, Effect::kUnknown, why);
-        }
-    }
-
-    Status status;
-
-private:
-    std::uint64_t next_ = 0;
-    std::uint64_t count_;
-};
-
 // One client: keeps `pipeline` commands on their way until the feed ends, then closes.
 class LoadConnection final : public env::ConnectionHandler {
 public:
-    LoadConnection(Feed& feed, const StressRun& run, std::uint64_t pipeline, async::Gate& gate)
+    LoadConnection(StressFeed& feed,
+                   const StressRun& run,
+                   std::uint64_t pipeline,
+                   async::Gate& gate)
         : feed_(feed), run_(run), pipeline_(pipeline), gate_(gate) {}
+
+    // Gives the connection up when no reply has come since the last look.
+    void watch(env::Clock& clock, env::Connection& connection) {
+        if (!timer_) {
+            timer_.emplace(clock);
+        }
+        timer_->start(clock.now() + Travel::kAnswerTimeout, [this, &clock, &connection] {
+            if (std::exchange(has_heard_, false)) {
+                watch(clock, connection);
+            } else {
+                is_late_ = true;
+                connection.close(env::Connection::CloseMode::kNow);
+            }
+        });
+    }
 
     void send(env::Connection& connection) {
         StressRun::Operation operation;
@@ -102,6 +74,7 @@ public:
     }
 
     void on_input(env::Connection& connection) override {
+        has_heard_ = true;
         std::size_t used = 0;
         while (!waiting_.empty()) {
             const ByteView rest = connection.input().substr(used);
@@ -119,9 +92,11 @@ public:
     }
 
     void on_closed(env::Connection& /*connection*/, const Status& reason) override {
+        timer_.reset();
+        const std::string why =
+            reason.ok() ? "the server closed the connection" : reason.to_string();
         for (const Waiting& left : waiting_) {
-            feed_.fail(left.operation,
-                       reason.ok() ? "the server closed the connection" : reason.to_string());
+            feed_.fail(left.operation, is_late_ ? "no answer in time" : why);
         }
         waiting_.clear();
         gate_.leave();
@@ -143,21 +118,22 @@ private:
         }
     }
 
-    Feed& feed_;
+    StressFeed& feed_;
     const StressRun& run_;
     std::uint64_t pipeline_;
     async::Gate& gate_;
     std::deque<Waiting> waiting_;
+    std::optional<env::Timer> timer_;
+    bool has_heard_ = false;
+    bool is_late_ = false;
 };
 
-struct Travel {
-    env::Address server;
-    std::uint64_t connections = 1;
-    std::uint64_t pipeline = 1;
-};
+}  // namespace
 
-// Runs the feed dry.
-async::Task<Status> drive(env::Env* env, Travel travel, const StressRun* run, Feed* feed) {
+async::Task<Status> drive_resp(env::Env* env,
+                               Travel travel,
+                               const StressRun* run,
+                               StressFeed* feed) {
     async::Gate gate(env->scheduler);
     Status failure;
     for (std::uint64_t i = 0; i < travel.connections; ++i) {
@@ -166,20 +142,19 @@ async::Task<Status> drive(env::Env* env, Travel travel, const StressRun* run, Fe
         }
         auto handler = std::make_unique<LoadConnection>(*feed, *run, travel.pipeline, gate);
         LoadConnection* const load = handler.get();
-        const auto deadline = async::Deadline::after(env->clock.now(), kConnectTimeout);
+        const auto deadline = async::Deadline::after(env->clock.now(), Travel::kConnectTimeout);
         auto connected = co_await env->network.connect(travel.server, std::move(handler), deadline);
         if (!connected.ok()) {
             gate.leave();
             failure = connected.status();
             break;
         }
+        load->watch(env->clock, **connected);
         load->send(**connected);
     }
     co_await gate.close();
     co_return failure;
 }
-
-}  // namespace
 
 std::size_t reply_size(ByteView input) {
     const std::size_t end = input.find("\r\n");
@@ -198,21 +173,6 @@ std::size_t reply_size(ByteView input) {
     }
     const std::size_t size = end + 2 + static_cast<std::size_t>(*length) + 2;
     return input.size() >= size ? size : 0;
-}
-
-async::Task<Status> load_resp(env::Env* env, env::Address server, StressRun* run) {
-    MeasuredFeed feed(*run);
-    Travel travel{.server = std::move(server),
-                  .connections = run->plan().client_count,
-                  .pipeline = run->plan().pipeline};
-    co_return co_await drive(env, std::move(travel), run, &feed);
-}
-
-async::Task<Status> fill_resp(env::Env* env, env::Address server, const StressRun* run) {
-    FillFeed feed(run->plan().key_count);
-    Travel travel{.server = std::move(server), .connections = 1, .pipeline = kFillPipeline};
-    const Status travelled = co_await drive(env, std::move(travel), run, &feed);
-    co_return travelled.ok() ? feed.status : travelled;
 }
 
 }  // namespace kvstore::cli

@@ -130,7 +130,7 @@ Result<HistoryFile> read_file(const std::string& path) {
         }
     });
     show_progress("");
-    if (file.ok() && file->history.empty()) {
+    if (file.ok() && file->history.empty() && file->judged.is_empty()) {
         return invalid("there is no operation in it");
     }
     return file;
@@ -202,6 +202,16 @@ history::Verification check(const history::History& history,
     return verifier.verification();
 }
 
+history::LeaseOptions lease_options(const HistoryFile& file, const Plan& plan) {
+    history::LeaseOptions options{.doubt = plan.clock_skew};
+    if (file.faults) {
+        options.faults = *file.faults;
+    } else {
+        options.late_max = std::max(options.late_max, plan.outage_max.value_or(Duration::max()));
+    }
+    return options;
+}
+
 ExitCode exit_code(history::Verdict verdict) {
     switch (verdict) {
         case history::Verdict::kHolds: return ExitCode::kOk;
@@ -240,9 +250,10 @@ ExitCode run_verify_history(const std::vector<std::string>& arguments) {
     apply_faults(*file, *plan);
     apply_expiries(*file, *plan);
     const history::Verification verification = check(file->history, plan->options);
-    write_output(plan->is_json ? verification_json(*file, verification)
-                               : verification_text(*file, verification));
-    return exit_code(verification.verdict());
+    const std::vector<Judgement> judgements = file->judged.judge(lease_options(*file, *plan));
+    write_output(plan->is_json ? verification_json(*file, verification, judgements)
+                               : verification_text(*file, verification, judgements));
+    return exit_code(verdict_of(verification, judgements));
 }
 
 }  // namespace kvstore::cli

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "async/deadline.h"
+#include "async/sync.h"
 #include "async/task.h"
 #include "base/bytes.h"
 #include "base/status.h"
@@ -61,10 +62,19 @@ public:
     // Errors:  those of a wait; kTooLarge, kOverloaded; kInvalidArgument: damaged framing;
     //          kUnimplemented: an unknown compression.
     virtual async::Task<Result<std::optional<Bytes>>> read() = 0;
+    // From now on a read() fails with kDeadlineExceeded when no message comes for so long.
+    virtual void limit_silence(Duration span) = 0;
 
 protected:
     ~Exchange() = default;
 };
+
+struct UnaryEnd {
+    Bytes reply{};  // sent if the end is OK
+    CallEnd end{};
+};
+// Nullopt: nothing was done, and the call is to go through CallService::call().
+using UnaryAnswer = async::OneShot<std::optional<UnaryEnd>>;
 
 // Runs on   The core of the server.
 class CallService {
@@ -72,6 +82,20 @@ public:
     // Answers a call of one message with OK and one reply, where nothing must be waited for.
     // Returns: false, with nothing done, to get it through call().
     virtual bool try_call(const Request& head, ByteView message, Bytes& reply) = 0;
+
+    // Begins a call of one message that needs no coroutine, and sets `answer` by the deadline.
+    // Returns: false, with nothing done, to get it through call().
+    virtual bool try_begin(const Request& /*head*/,
+                           ByteView /*message*/,
+                           async::Deadline /*deadline*/,
+                           UnaryAnswer& /*answer*/) {
+        return false;
+    }
+
+    // The end of a call that never reached the service. Nothing of it was done.
+    virtual CallEnd refuse(const Status& why) {
+        return {.code = call_code_of(why), .message = std::string(why.message())};
+    }
 
     // Runs to its end also when the client has gone.
     virtual async::Task<CallEnd> call(Exchange* exchange) = 0;

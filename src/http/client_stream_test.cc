@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view kChunkedHead = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
 
 // A server that answers with `head`, and then sends what the test tells it to.
-class HttpClientStream : public testing::Test {
+class HttpClientStream : public ::testing::Test {
 protected:
     class Speaker final : public env::ConnectionHandler {
     public:

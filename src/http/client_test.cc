@@ -42,7 +42,7 @@ private:
     env::Env& env_;
 };
 
-class HttpClient : public testing::Test {
+class HttpClient : public ::testing::Test {
 protected:
     HttpClient()
         : world_(1),

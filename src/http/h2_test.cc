@@ -69,6 +69,19 @@ TEST_F(Http2, AnswersACallWithoutACoroutineWhereTheServiceCan) {
     EXPECT_EQ(calls().begun_count, 0);
 }
 
+TEST_F(Http2, EndsACallWhoseClientIsSilentForLongerThanItsServiceAllows) {
+    const std::uint32_t id = client().begin(call_headers("/hasty"));
+    for (int sent = 0; sent < 3; ++sent) {
+        client().write(id, message("on"));
+        client().talk();
+        pass(milliseconds(500));
+    }
+    EXPECT_FALSE(client().heard(id).has_ended);
+
+    pass(milliseconds(500));
+    EXPECT_EQ(client().heard(id).code(), CallCode::kDeadlineExceeded);
+}
+
 TEST_F(Http2, KnowsItsPrefaceByteByByte) {
     const auto raw = connect();
     for (const char letter : testing::kPreface) {
@@ -439,6 +452,8 @@ TEST_F(Http2, RefusesPlainRequestsThatAreTooLargeOrTooSlow) {
     const std::uint32_t slow = client().begin(plain("PUT", "/now"));
     const Heard& large = client().call(plain("PUT", "/now"), Bytes(3 * kMebibyte, 'b'));
     EXPECT_EQ(large.header(":status"), "413");
+    const std::string long_target = "/" + std::string(options_.header_bytes_max, 'a');
+    EXPECT_EQ(client().call(plain("GET", long_target), "").header(":status"), "431");
     EXPECT_THAT(client().call(plain("GET", "/now?a=%"), "").data, HasSubstr("malformed"));
 
     pass(seconds(31));

@@ -16,6 +16,29 @@ Status alone(std::string_view what) {
 
 }  // namespace
 
+std::string_view liveness_name(const MemberInfo& member) {
+    if (!cluster::is_member(member.record.state)) {
+        return "unknown";
+    }
+    switch (member.liveness) {
+        case cluster::Liveness::kAlive: return "alive";
+        case cluster::Liveness::kSuspected: return "suspected";
+        case cluster::Liveness::kDead: break;
+    }
+    return "dead";
+}
+
+std::vector<std::string> steps_left(const Upgrade& upgrade) {
+    std::vector<std::string> left = upgrade.hindrances;
+    if (left.empty() && upgrade.level < upgrade.next) {
+        left.emplace_back("all nodes run the new version; end the upgrade");
+    }
+    if (upgrade.shards_below > 0) {
+        left.push_back(std::to_string(upgrade.shards_below) + " shards are still to rise");
+    }
+    return left;
+}
+
 AloneAdministration::AloneAdministration(Kv& kv, cluster::NodeRecord self, Rise rise)
     : kv_(kv), self_(std::move(self)), rise_(std::move(rise)) {
     self_.protocol_version = kNewestLevel.value();

@@ -2,8 +2,10 @@
 // of kv alone; and what a node answers that is alone.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cluster/administration.h"
@@ -20,6 +22,14 @@ using cluster::NewMember;
 using cluster::Progress;
 using cluster::ShardInfo;
 using cluster::Upgrade;
+
+// A caller who waits longer for a change asks again, so that a node that stops waits for no client.
+inline constexpr Duration kChangeWaitMax = std::chrono::seconds(30);
+
+// "alive", "suspected" or "dead"; "unknown" for a node that is still to join.
+[[nodiscard]] std::string_view liveness_name(const MemberInfo& member);
+// For people; empty: it has ended.
+[[nodiscard]] std::vector<std::string> steps_left(const Upgrade& upgrade);
 
 // Of a node that is alone: one member, itself, which holds and leads everything, and which nothing
 // can be taken from. What asks for that is done; the rest is refused with kConflict.

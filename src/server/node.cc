@@ -193,6 +193,9 @@ async::Task<Status> Node::open_storage() {
     store_options.cluster_id = cluster_id_of(directory_.cluster_id);
     store_options.is_new = !directory_.has_begun;
     store_options.level = directory_.level;
+    if (config_.durability == storage::Durability::kMemory) {
+        store_options.run = env_.entropy.next() | 1U;
+    }
     if (cluster_ != nullptr) {
         KVSTORE_CO_TRY_OK(co_await cluster_->begin(host_.get()));
         store_options.cluster.directory = &cluster_->directory();
@@ -286,8 +289,8 @@ void Node::make_front_ends() {
         [this] { return ready_checks(); },
         administration(),
         page_guard());
-    grpc_ =
-        std::make_unique<grpc::GrpcService>(*kv_, registry_, [this] { return door_.is_ready(); });
+    grpc_ = std::make_unique<grpc::GrpcService>(
+        *kv_, administration(), registry_, [this] { return door_.is_ready(); });
     door_.open(*rest_, grpc_.get());
     resp_ = std::make_unique<resp::RespServer>(
         *kv_, budget_.of(env::kHomeCore), resp_options(env_), registry_);

@@ -14,7 +14,8 @@ constexpr std::string_view kPrefix = "KVSTORE_";
 // Shorter names have too many neighbours that mean something else.
 constexpr std::size_t kGuessedLettersMin = 4;
 // Of the commands that talk to a server.
-constexpr std::array<std::string_view, 2> kClientVariables{"KVSTORE_ENDPOINTS", "KVSTORE_KEYSPACE"};
+constexpr std::array<std::string_view, 3> kClientVariables{
+    "KVSTORE_ENDPOINTS", "KVSTORE_KEYSPACE", "KVSTORE_PROTOCOL"};
 
 std::string letters_of(std::string_view variable) {
     std::string letters(variable.substr(kPrefix.size()));

@@ -14,12 +14,13 @@ import time
 
 from chaos_clients import History, HttpClient, RespClient, running
 from chaos_faults import NODES, Faults
+from chaos_grpc import GrpcClient
 from chaos_network import Network, NoNetwork
 from chaos_nodes import ChaosNode, Equipment
 from cluster_support import ClusterTestCase, free_ports, status
 from support import BINARY, clean_environment
 
-WANDERERS_PER_PROTOCOL = 3
+WANDERERS_PER_PROTOCOL = 2
 # After the last fault every node must serve within this time.
 HEAL_SECONDS = 30
 VERIFY_SECONDS = 300
@@ -63,8 +64,8 @@ class ChaosTestCase(ClusterTestCase):
         faults = Faults(nodes, network, history, seed, self.say, self.missing)
         clients = [RespClient(history, nodes, at, seed, stays=True) for at in range(NODES)]
         clients += [
-            protocol(history, nodes, number % NODES, seed)
-            for protocol in (RespClient, HttpClient)
+            protocol(history, nodes, (first + number) % NODES, seed)
+            for first, protocol in enumerate((RespClient, HttpClient, GrpcClient))
             for number in range(WANDERERS_PER_PROTOCOL)
         ]
         end = self.begin + seconds

@@ -32,17 +32,17 @@ def load() -> tuple[Any, Any]:
 class Grpc:
     """`client.Get(key=b"a")` calls a method of any service. Streams of requests are iterables of dicts."""
 
-    def __init__(self, port: int, **options: Any) -> None:
+    def __init__(self, port: int, host: str = "127.0.0.1", **options: Any) -> None:
         limits = [("grpc.max_receive_message_length", 32 << 20), ("grpc.enable_http_proxy", 0)]
-        self.channel = grpc.insecure_channel(f"127.0.0.1:{port}", [*limits, ("grpc.use_local_subchannel_pool", 1)],
+        self.channel = grpc.insecure_channel(f"{host}:{port}", [*limits, ("grpc.use_local_subchannel_pool", 1)],
                                              **options)  # fmt: skip
 
     def method(self, name: str) -> Any:
         """Returns: the method as grpcio calls it, and the class of its requests."""
         messages, pool = load()
         services = ("kvstore.v1.KvService", "kvstore.v1.TransactionService", "kvstore.v1.WatchService",
-                    "kvstore.v1.LeaseService", "grpc.health.v1.Health",
-                    "grpc.reflection.v1.ServerReflection")  # fmt: skip
+                    "kvstore.v1.LeaseService", "kvstore.v1.KeyspaceService", "kvstore.v1.ClusterService",
+                    "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection")  # fmt: skip
         # Health has a Watch too: there `name` is "Health.Watch".
         found = next(m for s in services for m in pool.FindServiceByName(s).methods if m.full_name.endswith(f".{name}"))
         proto = descriptor_pb2.MethodDescriptorProto()

@@ -3,6 +3,8 @@
 #include <cstdint>
 
 #include <grpc/reflection/v1/reflection.pb.h>
+#include <kvstore/v1/cluster.pb.h>
+#include <kvstore/v1/keyspace.pb.h>
 #include <kvstore/v1/kv.pb.h>
 #include <kvstore/v1/lease.pb.h>
 #include <kvstore/v1/transaction.pb.h>
@@ -34,6 +36,10 @@ void play(ByteView bytes) {
     parsed<v1::InteractRequest>(bytes);
     parsed<v1::WatchRequest>(bytes);
     parsed<v1::KeepLeaseRequest>(bytes);
+    parsed<v1::CreateKeyspaceRequest>(bytes);
+    parsed<v1::ChangeNodeRequest>(bytes);
+    KVSTORE_ASSERT(
+        !status_of(http::CallEnd{.code = http::CallCode::kUnknown, .details = Bytes(bytes)}).ok());
     const auto scan = parsed<v1::ScanRequest>(bytes);
     KVSTORE_ASSERT(bounds_of(scan.range()).from >= scan.range().prefix());
     const auto batch = parsed<v1::BatchRequest>(bytes);

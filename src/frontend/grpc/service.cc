@@ -24,10 +24,11 @@ struct Method {
 };
 
 constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
+constexpr std::string_view kPutPath = "/kvstore.v1.KvService/Put";
 
-constexpr std::array<Method, 19> kMethods{{
+constexpr std::array<Method, 32> kMethods{{
     {kGetPath, get},
-    {"/kvstore.v1.KvService/Put", put},
+    {kPutPath, put},
     {"/kvstore.v1.KvService/Delete", erase},
     {"/kvstore.v1.KvService/DeleteRange", erase_range},
     {"/kvstore.v1.KvService/Scan", scan, Method::Timed::kNo},
@@ -41,6 +42,19 @@ constexpr std::array<Method, 19> kMethods{{
     {"/kvstore.v1.LeaseService/RevokeLease", revoke_lease},
     {"/kvstore.v1.LeaseService/GetLease", get_lease},
     {"/kvstore.v1.LeaseService/ListLeases", list_leases, Method::Timed::kNo},
+    {"/kvstore.v1.KeyspaceService/CreateKeyspace", create_keyspace},
+    {"/kvstore.v1.KeyspaceService/GetKeyspace", get_keyspace},
+    {"/kvstore.v1.KeyspaceService/ListKeyspaces", list_keyspaces},
+    {"/kvstore.v1.KeyspaceService/ChangeKeyspace", change_keyspace},
+    {"/kvstore.v1.KeyspaceService/DropKeyspace", drop_keyspace},
+    {"/kvstore.v1.ClusterService/ListNodes", list_nodes, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/AddNode", add_node, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/ChangeNode", change_node, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/ListShards", list_shards, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/MoveShard", move_shard, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/MoveLeader", move_leader, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/GetUpgrade", get_upgrade, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/EndUpgrade", end_upgrade, Method::Timed::kNo},
     {"/grpc.health.v1.Health/Check", check_health},
     {"/grpc.health.v1.Health/Watch", watch_health, Method::Timed::kNo},
     {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", reflect, Method::Timed::kNo},
@@ -49,22 +63,24 @@ constexpr std::array<Method, 19> kMethods{{
 
 }  // namespace
 
-GrpcService::GrpcService(kv::Kv& kv, metrics::Registry& registry, IsReady is_ready)
+GrpcService::GrpcService(kv::Kv& kv,
+                         kv::Administration& administration,
+                         metrics::Registry& registry,
+                         IsReady is_ready)
     : shared_(std::make_unique<Shared>(Shared{
-          .kv = kv, .writes = kv::add_writes_counter(registry), .is_ready = std::move(is_ready)})),
-      requests_(registry.add_counter(
-          "kvstore_requests_total", "Requests answered, by protocol.", {{"protocol", "grpc"}})),
-      duration_(registry.add_histogram("kvstore_request_duration_seconds",
-                                       "Time from a whole request to its answer.",
-                                       {{"protocol", "grpc"}},
-                                       metrics::Unit::kNanoseconds,
-                                       metrics::HistogramForm::kSummary)) {}
+          .kv = kv,
+          .administration = administration,
+          .requests = registry.add_counter(
+              "kvstore_requests_total", "Requests answered, by protocol.", {{"protocol", "grpc"}}),
+          .writes = kv::add_writes_counter(registry),
+          .duration = registry.add_histogram("kvstore_request_duration_seconds",
+                                             "Time from a whole request to its answer.",
+                                             {{"protocol", "grpc"}},
+                                             metrics::Unit::kNanoseconds,
+                                             metrics::HistogramForm::kSummary),
+          .is_ready = std::move(is_ready)})) {}
 
 GrpcService::~GrpcService() = default;
-
-void GrpcService::record_since(MonotonicTime begin) {
-    duration_.record(static_cast<std::uint64_t>((shared_->kv.env().clock.now() - begin).count()));
-}
 
 bool GrpcService::try_call(const http::Request& head, ByteView message, Bytes& reply) {
     if (head.path != kGetPath) {
@@ -74,15 +90,26 @@ bool GrpcService::try_call(const http::Request& head, ByteView message, Bytes& r
     if (!try_get(*shared_, head, message, reply)) {
         return false;
     }
-    requests_.add();
-    record_since(begin);
+    shared_->requests.add();
+    shared_->record_since(begin);
     return true;
+}
+
+bool GrpcService::try_begin(const http::Request& head,
+                            ByteView message,
+                            async::Deadline deadline,
+                            http::UnaryAnswer& answer) {
+    return head.path == kPutPath && try_put(*shared_, message, deadline, answer);
+}
+
+http::CallEnd GrpcService::refuse(const Status& why) {
+    return end_of(why);
 }
 
 async::Task<http::CallEnd> GrpcService::call(http::Exchange* exchange) {
     const std::string& path = exchange->head().path;
     const auto* const method = std::ranges::find(kMethods, path, &Method::path);
-    requests_.add();
+    shared_->requests.add();
     if (method == kMethods.end()) {
         co_return end_of(
             {Code::kUnimplemented,
@@ -91,7 +118,7 @@ async::Task<http::CallEnd> GrpcService::call(http::Exchange* exchange) {
     const MonotonicTime begin = shared_->kv.env().clock.now();
     http::CallEnd end = co_await method->answer(shared_.get(), exchange);
     if (method->timed == Method::Timed::kYes) {
-        record_since(begin);
+        shared_->record_since(begin);
     }
     co_return end;
 }

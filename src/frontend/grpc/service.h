@@ -6,6 +6,7 @@
 #include "async/task.h"
 #include "base/callback.h"
 #include "http/call.h"
+#include "kv/administration.h"
 #include "kv/kv.h"
 #include "metrics/registry.h"
 
@@ -20,20 +21,24 @@ public:
     // Tells what /readyz would.
     using IsReady = Callback<async::Task<bool>()>;
 
-    GrpcService(kv::Kv& kv, metrics::Registry& registry, IsReady is_ready);
+    GrpcService(kv::Kv& kv,
+                kv::Administration& administration,
+                metrics::Registry& registry,
+                IsReady is_ready);
     GrpcService(const GrpcService&) = delete;
     GrpcService& operator=(const GrpcService&) = delete;
     virtual ~GrpcService();
 
     bool try_call(const http::Request& head, ByteView message, Bytes& reply) override;
+    bool try_begin(const http::Request& head,
+                   ByteView message,
+                   async::Deadline deadline,
+                   http::UnaryAnswer& answer) override;
+    http::CallEnd refuse(const Status& why) override;
     async::Task<http::CallEnd> call(http::Exchange* exchange) override;
 
 private:
-    void record_since(MonotonicTime begin);
-
     std::unique_ptr<Shared> shared_;
-    metrics::Counter& requests_;
-    metrics::Histogram& duration_;
 };
 
 }  // namespace kvstore::grpc

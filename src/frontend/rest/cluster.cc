@@ -17,8 +17,6 @@ constexpr std::string_view kMembersPrefix = "/v1/cluster/members/";
 constexpr std::string_view kShardsPrefix = "/v1/cluster/shards/";
 constexpr std::string_view kMoveSuffix = "/move";
 constexpr std::string_view kLeaderSuffix = "/leader";
-// A caller who waits longer asks again, which is safe; so a node that stops waits for nobody.
-constexpr Duration kWaitMax = std::chrono::seconds(30);
 
 Status invalid(std::string message) {
     return {Code::kInvalidArgument, std::move(message)};
@@ -44,24 +42,11 @@ std::string_view role_name(const kv::MemberInfo& member) {
     return member.record.is_learner ? "learner" : "full";
 }
 
-// Who is expected is nowhere yet.
-std::string_view liveness_name(const kv::MemberInfo& member) {
-    if (!cluster::is_member(member.record.state)) {
-        return "unknown";
-    }
-    switch (member.liveness) {
-        case cluster::Liveness::kAlive: return "alive";
-        case cluster::Liveness::kSuspected: return "suspected";
-        case cluster::Liveness::kDead: break;
-    }
-    return "dead";
-}
-
 json::object member_body(const kv::MemberInfo& member) {
     json::object body{{"id", member.record.id.value()},
                       {"name", member.record.name},
                       {"state", cluster::node_state_name(member.record.state)},
-                      {"liveness", liveness_name(member)},
+                      {"liveness", kv::liveness_name(member)},
                       {"role", role_name(member)},
                       {"zone", member.record.zone},
                       {"addresses",
@@ -118,18 +103,11 @@ json::object upgrade_body(const kv::Upgrade& upgrade) {
                                        {"level", member.program.newest.value()},
                                        {"error", member.trouble.message()}});
     }
-    std::vector<std::string> left = upgrade.hindrances;
-    if (left.empty() && upgrade.level < upgrade.next) {
-        left.emplace_back("all nodes run the new version; end the upgrade");
-    }
-    if (upgrade.shards_below > 0) {
-        left.push_back(std::to_string(upgrade.shards_below) + " shards are still to rise");
-    }
     return {{"level", upgrade.level.value()},
             {"next_level", upgrade.next.value()},
             {"can_end", upgrade.level < upgrade.next && upgrade.hindrances.empty()},
             {"done", upgrade.is_ended()},
-            {"left", texts_of(left)},
+            {"left", texts_of(kv::steps_left(upgrade))},
             {"members", std::move(members)}};
 }
 
@@ -149,7 +127,7 @@ http::Response progress_response(const Result<kv::Progress>& progress, json::obj
 Result<Duration> wait_of(const http::Request& request) {
     const auto text = request.parameter("wait");
     const auto wait = text ? parse_duration(*text) : std::optional(Duration(0));
-    if (!wait || *wait < Duration(0) || *wait > kWaitMax) {
+    if (!wait || *wait < Duration(0) || *wait > kv::kChangeWaitMax) {
         return invalid("?wait= must be a duration up to 30s, such as 500ms or 10s");
     }
     return *wait;

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "http/internal/h2_fields.h"
 
 // Both came as security patches, so an installed library may lack them whatever its version.
 // NOLINTBEGIN(readability-redundant-declaration): these make them weak
@@ -27,29 +28,6 @@ constexpr std::uint64_t kResetsPerSecond = 2'000;
 
 constexpr std::size_t kFrameBytes = 16'384;
 constexpr std::size_t kSpareContinuations = 8;
-
-ByteView view_of(const std::uint8_t* data, std::size_t size) {
-    return {reinterpret_cast<const char*>(data), size};
-}
-
-const std::uint8_t* octets_of(ByteView bytes) {
-    return reinterpret_cast<const std::uint8_t*>(bytes.data());
-}
-
-std::vector<nghttp2_nv> pairs_of(std::span<const Field> fields) {
-    std::vector<nghttp2_nv> pairs;
-    pairs.reserve(fields.size());
-    for (const auto& [name, value] : fields) {
-        // NOLINTBEGIN(cppcoreguidelines-pro-type-const-cast): the library only copies them
-        pairs.push_back({.name = const_cast<std::uint8_t*>(octets_of(name)),
-                         .value = const_cast<std::uint8_t*>(octets_of(value)),
-                         .namelen = name.size(),
-                         .valuelen = value.size(),
-                         .flags = NGHTTP2_NV_FLAG_NONE});
-        // NOLINTEND(cppcoreguidelines-pro-type-const-cast)
-    }
-    return pairs;
-}
 
 bool begins_request(const nghttp2_frame& frame) {
     return frame.hd.type == NGHTTP2_HEADERS && frame.headers.cat == NGHTTP2_HCAT_REQUEST;

@@ -55,6 +55,7 @@ void H2Stream::take_header(Field field) {
     const std::size_t bytes_max = connection_.options().header_bytes_max;
     const std::size_t bytes = head_bytes_ + name.size() + value.size() + kFieldOverhead;
     if (bytes > bytes_max) {
+        has_large_head_ = true;
         refuse({Code::kTooLarge, "the headers have more than " + format_size(bytes_max)});
     }
     if (!refusal_.ok()) {
@@ -72,11 +73,11 @@ void H2Stream::take_header(Field field) {
     } else if (!name.starts_with(':')) {
         head_.headers.emplace_back(name, value);
     }
-    recount();
 }
 
 void H2Stream::end_headers(MonotonicTime now) {
     has_headers_ = true;
+    recount();
     if (head_.path.empty()) {
         refuse({Code::kInvalidArgument, "malformed request target"});
     }
@@ -198,7 +199,10 @@ H2Events::Piece H2Stream::give(std::span<char> room) {
 }
 
 async::Task<void> H2Stream::serve() {
-    return is_call_ ? serve_call() : serve_plain();
+    if (!is_call_) {
+        return serve_plain();
+    }
+    return has_input_ended_ ? serve_unary() : serve_call();
 }
 
 // ---- plain requests ----
@@ -232,7 +236,8 @@ async::Task<void> H2Stream::serve_plain() {
     if (Status arrived = co_await wait_for_body(); !arrived.ok()) {
         if (!is_closed_) {
             refuse(std::move(arrived));
-            send_plain(service.refuse(refusal_status(refusal_), refusal_.message()));
+            const unsigned status = has_large_head_ ? 431 : refusal_status(refusal_);
+            send_plain(service.refuse(status, refusal_.message()));
         }
         co_return;
     }

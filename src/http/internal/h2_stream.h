@@ -64,6 +64,7 @@ private:
     [[nodiscard]] const Request& head() const override { return head_; }
     [[nodiscard]] async::Deadline deadline() const override { return deadline_; }
     async::Task<Result<std::optional<Bytes>>> read() override;
+    void limit_silence(Duration span) override { silence_max_ = span; }
     void write(ByteView message) override;
     async::Task<Status> wait_for_room() override;
     async::Task<Status> pause(Duration span) override;
@@ -73,8 +74,11 @@ private:
     void note_call_headers(MonotonicTime now);
     void look_at_message();
     [[nodiscard]] std::optional<MessagePrefix> find_message() const;
+    // Of a call that has arrived whole, with one plain message, and may go on.
+    [[nodiscard]] std::optional<ByteView> find_only_message() const;
     [[nodiscard]] Status too_large(const std::string& size) const;
     async::Task<Result<Bytes>> uncompress(Bytes compressed);
+    async::Task<void> serve_unary();
     async::Task<void> serve_call();
     void queue(ByteView message);
     void finish(CallEnd end);
@@ -92,6 +96,7 @@ private:
     enum class Large : std::uint8_t { kNone, kQueued, kAdmitted };
     Large large_ = Large::kNone;  // of the message that is arriving
     MonotonicTime arrived_at_;    // its last bytes, once it is admitted
+    std::optional<Duration> silence_max_;
 
     ByteQueue output_;
     enum class Answer : std::uint8_t {
@@ -112,6 +117,7 @@ private:
     bool is_call_ = false;
     bool is_gzip_ = false;
     bool has_headers_ = false;
+    bool has_large_head_ = false;
     bool has_input_ended_ = false;
     bool has_responded_ = false;
     bool is_closed_ = false;

@@ -107,7 +107,7 @@ void H2Stream::admit() {
 }
 
 async::Task<Result<std::optional<Bytes>>> H2Stream::read() {
-    for (;;) {
+    for (const MonotonicTime begin = connection_.env().clock.now();;) {
         KVSTORE_CO_TRY_OK(refusal_);
         KVSTORE_CO_TRY_OK(check_waiting());
         if (const auto prefix = find_message()) {
@@ -132,13 +132,17 @@ async::Task<Result<std::optional<Bytes>>> H2Stream::read() {
             co_return std::optional<Bytes>();
         }
         // A large message that stands still keeps others waiting.
-        const MonotonicTime until = large_ == Large::kAdmitted
-                                        ? arrived_at_ + connection_.options().body_timeout
-                                        : MonotonicTime::max();
-        if (connection_.env().clock.now() >= until) {
-            refuse({Code::kDeadlineExceeded, "the rest of a message did not arrive in time"});
-        } else {
+        MonotonicTime until = large_ == Large::kAdmitted
+                                  ? arrived_at_ + connection_.options().body_timeout
+                                  : MonotonicTime::max();
+        const bool is_silent = silence_max_ && large_ == Large::kNone;
+        until = is_silent ? begin + *silence_max_ : until;
+        if (connection_.env().clock.now() < until) {
             co_await wait(until);
+        } else {
+            refuse({Code::kDeadlineExceeded,
+                    is_silent ? "no request came for " + format_duration(*silence_max_)
+                              : "the rest of a message did not arrive in time"});
         }
     }
 }
@@ -282,20 +286,41 @@ void H2Stream::send_end() {
 
 // ---- the call ----
 
+std::optional<ByteView> H2Stream::find_only_message() const {
+    const auto prefix = find_message();
+    const bool is_only = is_call_ && has_input_ended_ && refusal_.ok() && prefix &&
+                         prefix->form == MessagePrefix::Form::kPlain &&
+                         kPrefixSize + prefix->size == input_.size() && check_waiting().ok();
+    return is_only ? std::optional(input_.view().substr(kPrefixSize)) : std::nullopt;
+}
+
 bool H2Stream::try_answer() {
     CallService* const calls = connection_.service().calls();
-    const auto prefix = find_message();
-    const bool is_one_message = is_call_ && has_input_ended_ && refusal_.ok() && prefix &&
-                                prefix->form == MessagePrefix::Form::kPlain &&
-                                kPrefixSize + prefix->size == input_.size();
+    const auto message = find_only_message();
     Bytes reply;
-    if (!is_one_message || calls == nullptr || !check_waiting().ok() ||
-        !calls->try_call(head_, input_.view().substr(kPrefixSize), reply)) {
+    if (!message || calls == nullptr || !calls->try_call(head_, *message, reply)) {
         return false;
     }
     queue(reply);
     finish({});
     return true;
+}
+
+async::Task<void> H2Stream::serve_unary() {
+    CallService* const calls = connection_.service().calls();
+    const auto message = find_only_message();
+    UnaryAnswer answer(connection_.env().scheduler);
+    if (message && calls != nullptr && calls->try_begin(head_, *message, deadline_, answer)) {
+        connection_.note_work(message->size());
+        if (std::optional<UnaryEnd> told = co_await answer) {
+            if (told->end.code == CallCode::kOk) {
+                queue(told->reply);
+            }
+            finish(std::move(told->end));
+            co_return;
+        }
+    }
+    co_await serve_call();
 }
 
 async::Task<void> H2Stream::serve_call() {
@@ -310,7 +335,7 @@ async::Task<void> H2Stream::serve_call() {
     }
     CallService* const calls = connection_.service().calls();
     if (!refusal_.ok()) {
-        finish(end_of(refusal_));
+        finish(calls != nullptr ? calls->refuse(refusal_) : end_of(refusal_));
     } else if (calls == nullptr) {
         finish(end_of({Code::kUnavailable, "the node does not serve yet; /readyz says why"}));
     } else {

@@ -231,7 +231,10 @@ async::Task<Status> ScriptedCalls::read_all(Exchange* exchange) {
 
 async::Task<Status> ScriptedCalls::act(Exchange* exchange) {
     const std::string& path = exchange->head().path;
-    if (path == "/now" || path == "/echo" || path == "/sum") {
+    if (path == "/hasty") {
+        exchange->limit_silence(std::chrono::seconds(1));
+    }
+    if (path == "/hasty" || path == "/now" || path == "/echo" || path == "/sum") {
         co_return co_await read_all(exchange);
     }
     if (path == "/deaf") {

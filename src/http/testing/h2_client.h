@@ -118,6 +118,7 @@ private:
 
 //     /now      its message, at once
 //     /echo     each message
+//     /hasty    as /echo, and waits at most a second for a message
 //     /sum      how many bytes came
 //     /flood    pieces of 10,000 bytes without an end
 //     /large    one reply of 1 MiB

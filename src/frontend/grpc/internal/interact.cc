@@ -1,4 +1,5 @@
 // Interact and Snapshot.
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,8 @@ namespace kvstore::grpc {
 namespace {
 
 using Step = v1::InteractRequest;
+
+constexpr Duration kIdleMax = std::chrono::seconds(60);
 
 // Lifetime  In the frame of its call.
 class InteractStream {
@@ -129,6 +132,7 @@ private:
 };
 
 async::Task<Status> answer_interact(Shared* shared, http::Exchange* exchange) {
+    exchange->limit_silence(kIdleMax);
     Step step;
     const std::size_t none = 0;
     KVSTORE_CO_TRY(const std::size_t bytes, co_await read_request(exchange, &step, &none));
@@ -143,9 +147,7 @@ async::Task<Status> answer_interact(Shared* shared, http::Exchange* exchange) {
 
 async::Task<Status> answer_snapshot(Shared* shared, http::Exchange* exchange) {
     v1::SnapshotRequest request;
-    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
-    KVSTORE_CO_TRY(const Target target,
-                   co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     const mvcc::ScanRequest bounds = bounds_of(request.range());
     KVSTORE_CO_TRY(const kv::Position position,
                    co_await kv::take_snapshot(

@@ -14,10 +14,8 @@ namespace {
 
 async::Task<Status> answer_get(Shared* shared, http::Exchange* exchange) {
     v1::GetRequest request;
-    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
     env::ReadLoan loan(exchange->head().account);
-    KVSTORE_CO_TRY(Target target,
-                   co_await target_of(&shared->kv, &request.call(), exchange, &loan));
+    KVSTORE_CO_TRY(Target target, co_await begin_call(&shared->kv, exchange, &request, &loan));
     kv::Position position;
     KVSTORE_CO_TRY_OK(read_at(request.position(), request.revision(), &position, target));
     std::optional<kv::OwnedRecord> found;

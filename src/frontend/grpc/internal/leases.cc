@@ -19,15 +19,9 @@ void put_lease(const kv::LeaseFacts& facts, v1::Lease& to) {
     to.set_left_ms(facts.left_ms);
 }
 
-template <typename Request>
-async::Task<Result<Target>> begin_call(Shared* shared, http::Exchange* exchange, Request* request) {
-    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, request));
-    co_return co_await target_of(&shared->kv, &request->call(), exchange, /*loan=*/nullptr);
-}
-
 async::Task<Status> answer_grant(Shared* shared, http::Exchange* exchange) {
     v1::GrantLeaseRequest request;
-    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     KVSTORE_CO_TRY(
         const kv::LeaseId lease,
         co_await kv::grant_lease(&shared->kv, target.context, target.keyspace, request.ttl_ms()));
@@ -62,7 +56,7 @@ async::Task<Status> answer_keep(Shared* shared, http::Exchange* exchange) {
 
 async::Task<Status> answer_revoke(Shared* shared, http::Exchange* exchange) {
     v1::RevokeLeaseRequest request;
-    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     KVSTORE_CO_TRY_OK(
         co_await kv::revoke_lease(&shared->kv, target.context, target.keyspace, request.lease()));
     v1::RevokeLeaseResponse reply;
@@ -73,7 +67,7 @@ async::Task<Status> answer_revoke(Shared* shared, http::Exchange* exchange) {
 
 async::Task<Status> answer_get_lease(Shared* shared, http::Exchange* exchange) {
     v1::GetLeaseRequest request;
-    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     KVSTORE_CO_TRY(
         const kv::LeaseFacts facts,
         co_await kv::look_at_lease(&shared->kv, target.context, target.keyspace, request.lease()));
@@ -93,7 +87,7 @@ async::Task<Status> answer_get_lease(Shared* shared, http::Exchange* exchange) {
 
 async::Task<Status> answer_list_leases(Shared* shared, http::Exchange* exchange) {
     v1::ListLeasesRequest request;
-    KVSTORE_CO_TRY(const Target target, co_await begin_call(shared, exchange, &request));
+    KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     for (kv::LeaseId after = 0;;) {
         KVSTORE_CO_TRY(
             const std::vector<kv::LeaseFacts> page,

@@ -1,6 +1,7 @@
 #include "frontend/grpc/internal/messages.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -112,6 +113,21 @@ void put_bytes_field(Bytes& to, int number, ByteView content) {
     put_length_prefixed(to, content);
 }
 
+// The first of that number. Nullopt: there is none, or the message is malformed.
+std::optional<ByteView> find_bytes_field(ByteView message, int number) {
+    for (Decoder from(message); from.ok() && !from.at_end();) {
+        const std::uint64_t tag = from.varint();
+        if ((tag & 7U) == WireFormatLite::WIRETYPE_VARINT) {
+            from.varint();
+        } else if (const ByteView content = from.length_prefixed();
+                   from.ok() && tag == WireFormatLite::MakeTag(
+                                           number, WireFormatLite::WIRETYPE_LENGTH_DELIMITED)) {
+            return content;
+        }
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 Result<std::size_t> parse_request(ByteView bytes, Message& request) {
@@ -197,6 +213,36 @@ http::CallEnd end_of(http::CallCode code, const v1::Error& error) {
     put_bytes_field(status, 2, error.message());
     put_bytes_field(status, 3, any);
     return {.code = code, .message = error.message(), .details = std::move(status)};
+}
+
+Status status_of(const v1::Error& error) {
+    Code code = error.reason() == v1::REASON_UNAVAILABLE ? Code::kUnavailable : Code::kInternal;
+    for (auto number = static_cast<unsigned>(Code::kNotFound);
+         code == Code::kInternal && number <= static_cast<unsigned>(Code::kNoLease);
+         ++number) {
+        code = reason_of(static_cast<Code>(number)) == error.reason() ? static_cast<Code>(number)
+                                                                      : code;
+    }
+    return {code,
+            error.effect() == v1::EFFECT_NONE ? Effect::kNone : Effect::kUnknown,
+            error.message()};
+}
+
+Status status_of(const http::CallEnd& end) {
+    if (end.code == http::CallCode::kOk) {
+        return {};
+    }
+    const ByteView any = find_bytes_field(end.details, 3).value_or("");
+    v1::Error error;
+    if (find_bytes_field(any, 1).value_or("").ends_with("/" + error.GetTypeName()) &&
+        error.ParseFromString(Bytes(find_bytes_field(any, 2).value_or("")))) {
+        return status_of(error);
+    }
+    const bool is_late = end.code == http::CallCode::kDeadlineExceeded;
+    return {is_late ? Code::kDeadlineExceeded : Code::kUnavailable,
+            Effect::kUnknown,
+            "gRPC status " + std::to_string(static_cast<unsigned>(end.code)) + ": " +
+                clean_text(end.message)};
 }
 
 }  // namespace kvstore::grpc

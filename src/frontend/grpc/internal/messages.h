@@ -58,5 +58,8 @@ void put_error(const Status& why, v1::Error& error);
 // With the error in its details. Ok where `why` is.
 [[nodiscard]] http::CallEnd end_of(const Status& why);
 [[nodiscard]] http::CallEnd end_of(http::CallCode code, const v1::Error& error);
+// The other way, for a client. The effect of an end without details is unknown.
+[[nodiscard]] Status status_of(const v1::Error& error);
+[[nodiscard]] Status status_of(const http::CallEnd& end);
 
 }  // namespace kvstore::grpc

@@ -1,6 +1,7 @@
 // The methods of all services. Each reads its requests from the exchange and writes its replies.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 
 #include "async/task.h"
@@ -14,11 +15,18 @@ namespace kvstore::grpc {
 // What the methods of one core share.
 struct Shared {
     kv::Kv& kv;
+    kv::Administration& administration;  // of the home core
+    metrics::Counter& requests;
     metrics::Counter& writes;
+    metrics::Histogram& duration;
     GrpcService::IsReady is_ready;
     // For those who watch the node's health, so that many cost no more than one.
     bool was_ready = false;
     std::optional<MonotonicTime> was_ready_at{};
+
+    void record_since(MonotonicTime begin) const {
+        duration.record(static_cast<std::uint64_t>((kv.env().clock.now() - begin).count()));
+    }
 };
 
 using Ending = async::Task<http::CallEnd>;
@@ -30,6 +38,10 @@ Ending get(Shared* shared, http::Exchange* exchange);
 Ending put(Shared* shared, http::Exchange* exchange);
 Ending erase(Shared* shared, http::Exchange* exchange);
 Ending execute(Shared* shared, http::Exchange* exchange);
+
+// ---- plain_put.cc ----
+// As CallService::try_begin().
+bool try_put(Shared& shared, ByteView message, async::Deadline deadline, http::UnaryAnswer& answer);
 
 // ---- ranges.cc ----
 Ending erase_range(Shared* shared, http::Exchange* exchange);
@@ -51,6 +63,23 @@ Ending keep_lease(Shared* shared, http::Exchange* exchange);
 Ending revoke_lease(Shared* shared, http::Exchange* exchange);
 Ending get_lease(Shared* shared, http::Exchange* exchange);
 Ending list_leases(Shared* shared, http::Exchange* exchange);
+
+// ---- keyspaces.cc ----
+Ending create_keyspace(Shared* shared, http::Exchange* exchange);
+Ending get_keyspace(Shared* shared, http::Exchange* exchange);
+Ending list_keyspaces(Shared* shared, http::Exchange* exchange);
+Ending change_keyspace(Shared* shared, http::Exchange* exchange);
+Ending drop_keyspace(Shared* shared, http::Exchange* exchange);
+
+// ---- cluster.cc ----
+Ending list_nodes(Shared* shared, http::Exchange* exchange);
+Ending add_node(Shared* shared, http::Exchange* exchange);
+Ending change_node(Shared* shared, http::Exchange* exchange);
+Ending list_shards(Shared* shared, http::Exchange* exchange);
+Ending move_shard(Shared* shared, http::Exchange* exchange);
+Ending move_leader(Shared* shared, http::Exchange* exchange);
+Ending get_upgrade(Shared* shared, http::Exchange* exchange);
+Ending end_upgrade(Shared* shared, http::Exchange* exchange);
 
 // ---- standard.cc ----
 Ending check_health(Shared* shared, http::Exchange* exchange);

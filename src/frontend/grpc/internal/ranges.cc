@@ -64,9 +64,7 @@ async::Task<Result<mvcc::ScanPage>> send_page(kv::Kv* kv,
 
 async::Task<Status> answer_scan(Shared* shared, http::Exchange* exchange) {
     v1::ScanRequest request;
-    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
-    KVSTORE_CO_TRY(Target target,
-                   co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
+    KVSTORE_CO_TRY(Target target, co_await begin_call(&shared->kv, exchange, &request));
     kv::Position position;
     KVSTORE_CO_TRY_OK(read_at(request.position(), request.revision(), &position, target));
     mvcc::ScanRequest rest = bounds_of(request.range());

@@ -9,6 +9,8 @@
 #include <grpc/health/v1/health.pb.h>
 #include <grpc/reflection/v1/reflection.pb.h>
 #include <grpc/reflection/v1alpha/reflection.pb.h>
+#include <kvstore/v1/cluster.pb.h>
+#include <kvstore/v1/keyspace.pb.h>
 #include <kvstore/v1/kv.pb.h>
 #include <kvstore/v1/lease.pb.h>
 #include <kvstore/v1/transaction.pb.h>
@@ -38,7 +40,9 @@ std::vector<std::string> service_names() {
                                    v1::GetRequest::descriptor(),
                                    v1::ExecuteRequest::descriptor(),
                                    v1::WatchRequest::descriptor(),
-                                   v1::Lease::descriptor()}) {
+                                   v1::Lease::descriptor(),
+                                   v1::Keyspace::descriptor(),
+                                   v1::Node::descriptor()}) {
         names.push_back(type->file()->service(0)->full_name());
     }
     return names;

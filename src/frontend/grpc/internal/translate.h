@@ -40,6 +40,16 @@ async::Task<Result<Target>> target_of(kv::Kv* kv,
                                       const http::Exchange* exchange,
                                       env::ReadLoan* loan);
 
+// Reads the only request of a call, and finds its target.
+template <typename Request>
+async::Task<Result<Target>> begin_call(kv::Kv* kv,
+                                       http::Exchange* exchange,
+                                       Request* request,
+                                       env::ReadLoan* loan = nullptr) {
+    KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, request));
+    co_return co_await target_of(kv, &request->call(), exchange, loan);
+}
+
 // As Kv::get(), but the loan and `bytes_max` are asked before the value is copied.
 async::Task<Result<std::optional<kv::OwnedRecord>>> read_key(kv::Kv* kv,
                                                              const Target* target,

@@ -1,0 +1,144 @@
+#include "frontend/grpc/client.h"
+
+#include <kvstore/v1/kv.pb.h>
+
+#include "frontend/grpc/internal/messages.h"
+
+namespace kvstore::grpc {
+namespace {
+
+constexpr std::size_t kPageBytes = 4U << 20U;
+
+void put_call(const ClientCall& call, v1::Call& to) {
+    to.set_keyspace(call.keyspace);
+    switch (call.consistency) {
+        case kv::Consistency::kLinearizable: break;
+        case kv::Consistency::kCausal: to.set_consistency(v1::CONSISTENCY_CAUSAL); break;
+        case kv::Consistency::kBounded: to.set_consistency(v1::CONSISTENCY_BOUNDED); break;
+        case kv::Consistency::kEventual: to.set_consistency(v1::CONSISTENCY_EVENTUAL); break;
+    }
+}
+
+template <typename Request>
+http::CallRequest call_of(std::string_view method, const ClientCall& call, Request& request) {
+    put_call(call, *request.mutable_call());
+    return {.path = "/kvstore.v1.KvService/" + std::string(method),
+            .message = request.SerializeAsString(),
+            .deadline = call.deadline};
+}
+
+// Returns: at least one.
+template <typename Reply>
+Result<std::vector<Reply>> replies_of(const http::CallAnswer& answer) {
+    std::vector<Reply> replies;
+    bool are_valid = !answer.messages.empty();
+    for (const Bytes& message : answer.messages) {
+        are_valid = are_valid && replies.emplace_back().ParseFromString(message);
+    }
+    if (!are_valid) {
+        return Status(Code::kInternal, Effect::kUnknown, "the reply is missing or malformed");
+    }
+    return replies;
+}
+
+template <typename Reply>
+async::Task<Result<std::vector<Reply>>> ask(http::CallClient* calls, http::CallRequest request) {
+    KVSTORE_CO_TRY(const http::CallAnswer answer, co_await calls->call(std::move(request)));
+    KVSTORE_CO_TRY_OK(status_of(answer.end));
+    co_return replies_of<Reply>(answer);
+}
+
+// Of a batch of one operation. Returns: its outcome's number.
+async::Task<Result<std::int64_t>> ask_batch(http::CallClient* calls, http::CallRequest request) {
+    KVSTORE_CO_TRY(const http::CallAnswer answer, co_await calls->call(std::move(request)));
+    // The end of the stream, and its effect, are not about a request that was answered.
+    KVSTORE_CO_TRY_OK(answer.messages.empty() ? status_of(answer.end) : Status());
+    KVSTORE_CO_TRY(const auto replies, replies_of<v1::BatchResponse>(answer));
+    if (replies.front().outcomes().empty()) {
+        co_return Status(Code::kInternal, Effect::kUnknown, "the reply has no outcome");
+    }
+    const v1::Outcome& outcome = replies.front().outcomes(0);
+    KVSTORE_CO_TRY_OK(outcome.has_error() ? status_of(outcome.error()) : Status());
+    co_return outcome.number();
+}
+
+}  // namespace
+
+async::Task<Status> Client::open(async::Deadline deadline) {
+    KVSTORE_CO_TRY_OK(co_await calls_.connect(deadline));
+    http::CallRequest nothing{
+        .path = "/kvstore.v1.KvService/Batch", .message = std::nullopt, .deadline = deadline};
+    const Result<http::CallAnswer> answer = co_await calls_.call(std::move(nothing));
+    const Status why = answer.ok() ? status_of(answer->end) : answer.status();
+    co_return why.ok() ? why : Status(why.code(), std::string(why.message()));
+}
+
+async::Task<Result<std::optional<Bytes>>> Client::get(ClientCall call, Bytes key) {
+    v1::GetRequest request;
+    request.set_key(std::move(key));
+    KVSTORE_CO_TRY(auto replies,
+                   co_await ask<v1::GetResponse>(&calls_, call_of("Get", call, request)));
+    if (!replies.front().has_record()) {
+        co_return std::optional<Bytes>();
+    }
+    co_return std::optional(std::move(*replies.front().mutable_record()->mutable_value()));
+}
+
+async::Task<Result<std::optional<Bytes>>> Client::put(ClientCall call, ClientPut put) {
+    v1::PutRequest request;
+    request.set_key(std::move(put.key));
+    request.set_value(std::move(put.value));
+    request.set_ttl_ms(put.ttl_ms);
+    request.set_previous(put.wants_previous);
+    if (put.only_if_absent) {
+        request.mutable_only_if()->set_present(false);
+    }
+    KVSTORE_CO_TRY(const auto replies,
+                   co_await ask<v1::PutResponse>(&calls_, call_of("Put", call, request)));
+    const v1::PutResponse& reply = replies.front();
+    co_return reply.has_previous() ? std::optional(reply.previous().value()) : std::nullopt;
+}
+
+async::Task<Result<std::uint64_t>> Client::remove(ClientCall call, Bytes key) {
+    v1::DeleteRequest request;
+    request.set_key(std::move(key));
+    KVSTORE_CO_TRY(const auto replies,
+                   co_await ask<v1::DeleteResponse>(&calls_, call_of("Delete", call, request)));
+    co_return std::uint64_t{replies.front().deleted() ? 1U : 0U};
+}
+
+async::Task<Result<std::int64_t>> Client::increment(ClientCall call, Bytes key, std::int64_t by) {
+    v1::BatchRequest request;
+    v1::Operation& operation = *request.add_operations();
+    operation.set_key(std::move(key));
+    operation.set_increment(by);
+    co_return co_await ask_batch(&calls_, call_of("Batch", call, request));
+}
+
+async::Task<Result<ClientPage>> Client::scan(ClientCall call, ClientScan scan) {
+    v1::ScanRequest request;
+    request.mutable_range()->set_prefix(std::move(scan.range.prefix));
+    request.mutable_range()->set_start(std::move(scan.range.start));
+    request.mutable_range()->set_end(std::move(scan.range.end));
+    request.set_limit(scan.limit);
+    request.set_reverse(scan.reverse);
+    request.set_keys_only(scan.keys_only);
+    request.set_count_only(scan.count_only);
+    http::CallRequest asked = call_of("Scan", call, request);
+    asked.enough_bytes = kPageBytes;
+    KVSTORE_CO_TRY(auto replies, co_await ask<v1::ScanResponse>(&calls_, std::move(asked)));
+    ClientPage page;
+    for (v1::ScanResponse& reply : replies) {
+        page.count += reply.count();
+        for (v1::Record& record : *reply.mutable_records()) {
+            page.rows.emplace_back(record.key(), std::move(*record.mutable_value()));
+        }
+    }
+    if (replies.back().has_rest()) {
+        const v1::Range& rest = replies.back().rest();
+        page.rest = {.prefix = rest.prefix(), .start = rest.start(), .end = rest.end()};
+    }
+    co_return page;
+}
+
+}  // namespace kvstore::grpc

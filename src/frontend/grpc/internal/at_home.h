@@ -1,0 +1,37 @@
+// Methods that only the home core can answer.
+#pragma once
+
+#include "env/on_core.h"
+#include "frontend/grpc/internal/messages.h"
+#include "frontend/grpc/internal/methods.h"
+
+namespace kvstore::grpc {
+
+// What such a method may use.
+struct Home {
+    kv::Kv& kv;
+    kv::Administration& administration;
+    kv::CallContext context;
+};
+
+template <typename Request, typename Reply>
+using HomeMethod = async::Task<Status> (*)(const Home* home, const Request* request, Reply* reply);
+
+template <typename Request, typename Reply>
+Ending answer_at_home(Shared* shared, http::Exchange* exchange, HomeMethod<Request, Reply> method) {
+    Request request;
+    Reply reply;
+    Home home{.kv = shared->kv.home(), .administration = shared->administration, .context = {}};
+    home.context.deadline = exchange->deadline();
+    Status done = co_await read_only_request(exchange, &request);
+    if (done.ok()) {
+        done = co_await env::on_core(
+            &shared->kv.env(), env::kHomeCore, method(&home, &request, &reply));
+    }
+    if (done.ok()) {
+        exchange->write(reply.SerializeAsString());
+    }
+    co_return end_of(done);
+}
+
+}  // namespace kvstore::grpc

@@ -1,0 +1,145 @@
+// KeyspaceService.
+#include <chrono>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include <kvstore/v1/keyspace.pb.h>
+
+#include "frontend/grpc/internal/at_home.h"
+#include "kv/keyspace_record.h"
+
+namespace kvstore::grpc {
+namespace {
+
+using replication::EngineKind;
+
+constexpr Duration kListPatience = std::chrono::seconds(1);
+
+void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
+    const kv::KeyspaceOptions& options = keyspace.info().options;
+    to.set_name(keyspace.info().name);
+    to.set_replication(options.replication == kv::Replication::kQuorum ? v1::REPLICATION_QUORUM
+                                                                       : v1::REPLICATION_STRONG);
+    to.set_replication_factor(options.replication_factor);
+    to.set_engine(options.engine == EngineKind::kMemory ? v1::ENGINE_MEMORY : v1::ENGINE_LSM);
+    to.set_history_ms(static_cast<std::uint64_t>(options.history / std::chrono::milliseconds(1)));
+    for (const kv::ShardHandle& shard : keyspace.shards()) {
+        to.add_shards(shard->id().value());
+    }
+}
+
+// The settings that both a new and an existing keyspace take.
+template <typename Request>
+Result<kv::Kv::KeyspaceChange> settings_of(const Request& request) {
+    kv::Kv::KeyspaceChange change;
+    if (request.history_ms() > static_cast<std::uint64_t>(kv::kHistoryMax.count())) {
+        return Status(Code::kInvalidArgument, "history_ms is at most ten years");
+    }
+    if (request.has_history_ms()) {
+        change.history = std::chrono::milliseconds(request.history_ms());
+    }
+    if (request.has_replication_factor()) {
+        change.replication_factor = request.replication_factor();
+    }
+    return change;
+}
+
+Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
+                                       kv::KeyspaceOptions options) {
+    if (!v1::Replication_IsValid(request.replication()) || !v1::Engine_IsValid(request.engine())) {
+        return Status(Code::kUnimplemented, "this server does not know that replication or engine");
+    }
+    if (request.replication() == v1::REPLICATION_QUORUM) {
+        options.replication = kv::Replication::kQuorum;
+    }
+    if (request.engine() != v1::ENGINE_UNSPECIFIED) {
+        options.engine =
+            request.engine() == v1::ENGINE_MEMORY ? EngineKind::kMemory : EngineKind::kLsm;
+    }
+    KVSTORE_TRY(const kv::Kv::KeyspaceChange settings, settings_of(request));
+    options.history = settings.history.value_or(options.history);
+    options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
+    return options;
+}
+
+async::Task<Status> create_at_home(const Home* home,
+                                   const v1::CreateKeyspaceRequest* request,
+                                   v1::CreateKeyspaceResponse* reply) {
+    KVSTORE_CO_TRY(const kv::KeyspaceOptions options,
+                   options_of(*request, home->kv.options().defaults));
+    std::vector<Bytes> split_at(request->split_at().begin(), request->split_at().end());
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle made,
+                   co_await home->kv.create_keyspace(
+                       home->context, request->name(), options, std::move(split_at)));
+    put_keyspace(*made, *reply->mutable_keyspace());
+    co_return Status();
+}
+
+async::Task<Status> show_at_home(const Home* home,
+                                 const v1::GetKeyspaceRequest* request,
+                                 v1::GetKeyspaceResponse* reply) {
+    const auto newest = co_await home->kv.find_newest_keyspace(home->context, request->name());
+    const kv::KeyspaceHandle found =
+        newest.ok() ? *newest : home->kv.find_keyspace(request->name());
+    if (found == nullptr || newest.status().code() == Code::kNotFound) {
+        co_return newest.status();
+    }
+    put_keyspace(*found, *reply->mutable_keyspace());
+    co_return Status();
+}
+
+async::Task<Status> list_at_home(const Home* home,
+                                 const v1::ListKeyspacesRequest* /*request*/,
+                                 v1::ListKeyspacesResponse* reply) {
+    const auto deadline = async::Deadline::after(home->kv.env().clock.now(), kListPatience);
+    static_cast<void>(co_await home->kv.refresh_keyspaces(deadline));
+    for (const kv::KeyspaceInfo& info : home->kv.keyspaces()) {
+        put_keyspace(*home->kv.find_keyspace(info.name), *reply->add_keyspaces());
+    }
+    co_return Status();
+}
+
+async::Task<Status> change_at_home(const Home* home,
+                                   const v1::ChangeKeyspaceRequest* request,
+                                   v1::ChangeKeyspaceResponse* reply) {
+    KVSTORE_CO_TRY(const kv::Kv::KeyspaceChange change, settings_of(*request));
+    const auto changed = co_await home->kv.change_keyspace(home->context, request->name(), change);
+    KVSTORE_CO_TRY_OK(changed.status());
+    const kv::KeyspaceHandle keyspace = home->kv.find_keyspace(request->name());
+    if (keyspace == nullptr) {
+        co_return kv::dropped_status(request->name());
+    }
+    put_keyspace(*keyspace, *reply->mutable_keyspace());
+    co_return Status();
+}
+
+async::Task<Status> drop_at_home(const Home* home,
+                                 const v1::DropKeyspaceRequest* request,
+                                 v1::DropKeyspaceResponse* /*reply*/) {
+    co_return co_await home->kv.drop_keyspace(home->context, request->name());
+}
+
+}  // namespace
+
+Ending create_keyspace(Shared* shared, http::Exchange* exchange) {
+    return answer_at_home(shared, exchange, create_at_home);
+}
+
+Ending get_keyspace(Shared* shared, http::Exchange* exchange) {
+    return answer_at_home(shared, exchange, show_at_home);
+}
+
+Ending list_keyspaces(Shared* shared, http::Exchange* exchange) {
+    return answer_at_home(shared, exchange, list_at_home);
+}
+
+Ending change_keyspace(Shared* shared, http::Exchange* exchange) {
+    return answer_at_home(shared, exchange, change_at_home);
+}
+
+Ending drop_keyspace(Shared* shared, http::Exchange* exchange) {
+    return answer_at_home(shared, exchange, drop_at_home);
+}
+
+}  // namespace kvstore::grpc

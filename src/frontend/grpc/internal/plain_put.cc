@@ -1,0 +1,132 @@
+// A Put without condition, lease, request id and previous record, which needs no coroutine.
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <kvstore/v1/kv.pb.h>
+
+#include "env/timer.h"
+#include "frontend/grpc/internal/messages.h"
+#include "frontend/grpc/internal/methods.h"
+#include "frontend/grpc/internal/translate.h"
+
+namespace kvstore::grpc {
+namespace {
+
+// Lifetime  Owns itself from its proposal until its outcome, which may come after its call's end.
+class PlainPut final : public replication::Proposal {
+public:
+    PlainPut(Shared& shared, kv::SessionToken session, http::UnaryAnswer& answer)
+        : shared_(shared),
+          session_(std::move(session)),
+          answer_(&answer),
+          timer_(shared.kv.env().clock),
+          begin_(shared.kv.env().clock.now()) {}
+    virtual ~PlainPut() = default;
+
+    static void propose(std::unique_ptr<PlainPut> put,
+                        const kv::Keyspace& keyspace,
+                        const mvcc::Operation& operation,
+                        async::Deadline deadline) {
+        PlainPut& self = *put;
+        self.self_ = std::move(put);
+        if (deadline.at != MonotonicTime::max()) {
+            self.timer_.start(deadline.at, [&self] {
+                self.tell({.end = end_of({Code::kDeadlineExceeded,
+                                          Effect::kUnknown,
+                                          "the deadline passed before the outcome was known"})});
+            });
+        }
+        const Status taken = self.shared_.kv.submit(keyspace, operation, &self, &self.shard_);
+        if (!taken.ok()) {
+            self.on_failed(taken);
+        }
+    }
+
+private:
+    void on_operation(std::size_t /*at*/, const mvcc::OperationResult& result) override {
+        code_ = result.code;
+        is_created_ = !result.had_previous;
+    }
+
+    void on_command(const mvcc::CommandResult& result) override {
+        if (code_ != Code::kOk) {
+            on_failed({code_, std::string(code_name(code_))});
+            return;
+        }
+        const std::unique_ptr<PlainPut> last = std::move(self_);
+        if (answer_ == nullptr) {
+            return;
+        }
+        session_.note(shard_, result.revision);
+        v1::PutResponse reply;
+        reply.set_revision(result.revision.value());
+        reply.set_session(session_.text());
+        reply.set_created(is_created_);
+        shared_.writes.add();
+        tell({.reply = reply.SerializeAsString()});
+    }
+
+    void on_failed(const Status& why) override {
+        const std::unique_ptr<PlainPut> last = std::move(self_);
+        if (answer_ == nullptr) {
+            return;
+        }
+        // The keyspace may have been made anew, which Kv::execute() finds out.
+        if (why.code() == Code::kNotFound && why.effect() == Effect::kNone) {
+            answer_->set(std::nullopt);
+        } else {
+            tell({.end = end_of(why)});
+        }
+    }
+
+    void tell(http::UnaryEnd end) {
+        shared_.requests.add();
+        shared_.record_since(begin_);
+        std::exchange(answer_, nullptr)->set(std::move(end));
+    }
+
+    Shared& shared_;
+    kv::SessionToken session_;
+    http::UnaryAnswer* answer_;  // null once it is told; `shared_` may be gone then
+    env::Timer timer_;
+    MonotonicTime begin_;
+    ShardId shard_;
+    Code code_ = Code::kOk;
+    bool is_created_ = false;
+    std::unique_ptr<PlainPut> self_;
+};
+
+}  // namespace
+
+bool try_put(Shared& shared,
+             ByteView message,
+             async::Deadline deadline,
+             http::UnaryAnswer& answer) {
+    v1::PutRequest request;
+    if (!parse_request(message, request).ok() || request.has_only_if() || request.previous() ||
+        request.lease() != 0 || !request.call().request_id().empty()) {
+        return false;
+    }
+    mvcc::Operation operation{
+        .kind = mvcc::OperationKind::kPut, .key = request.key(), .argument = request.value()};
+    const kv::KeyspaceHandle keyspace = find_keyspace(shared.kv, request.call());
+    if (keyspace == nullptr || !set_lifetime(request.ttl_ms(), /*lease=*/0, operation).ok()) {
+        return false;
+    }
+    kv::SessionToken session;
+    if (request.has_call()) {
+        const Result<kv::CallContext> context = context_of(request.call());
+        if (!context.ok()) {
+            return false;
+        }
+        session = std::move(*context->session);
+    }
+    PlainPut::propose(std::make_unique<PlainPut>(shared, std::move(session), answer),
+                      *keyspace,
+                      operation,
+                      deadline);
+    return true;
+}
+
+}  // namespace kvstore::grpc
