@@ -10,6 +10,7 @@ import dev_build
 import dev_chaos
 import dev_ci
 import dev_coverage
+import dev_grpc
 import dev_lint
 import dev_new
 import dev_raft
@@ -123,6 +124,8 @@ def dispatch(options):
         )  # fmt: skip
     if command == "run":
         return dev_tour.serve(options.arguments)
+    if command == "conformance" and options.suite == "grpc":
+        return dev_grpc.check()
     if command == "bench":
         return dev_bench.bench(options.name, options.arguments)
     actions = {

@@ -4,6 +4,7 @@ import sys
 
 from dev_build import build, manifest
 from dev_common import BIN, BUILD, ROOT, Failure, run
+from dev_grpc import build_cpp
 from dev_raft_go import new_enough_go
 from dev_setup import BENCH_PACKAGES, setup
 
@@ -26,6 +27,9 @@ def bench(name, arguments):
         return run([sys.executable, scripts["run"], *arguments], env=env, check=False)
     if name == "cluster":
         env["KVSTORE_LOAD"] = str(load_generator())
+    if name == "grpc":
+        env["KVSTORE_LOAD"] = str(load_generator("native"))
+        env["KVSTORE_PEER"] = str(build_cpp(ROOT / "tests/perf/grpc_peer.cc", ("kv",), "-O2"))
     if name in scripts:
         return run([sys.executable, scripts[name], *arguments], env=env, check=False)
     chosen = [path for program, path in sorted(programs.items()) if name in program]
@@ -34,10 +38,10 @@ def bench(name, arguments):
     return max(run([path, *arguments], env=env, check=False) for path in chosen)
 
 
-def load_generator():
+def load_generator(package="."):
     """The program that drives clusters. Go builds only what has changed."""
-    program = BUILD / "clusterload"
-    run([new_enough_go(), "build", "-o", program, "."], cwd=LOAD_SOURCES, env={"GOTOOLCHAIN": "local"})
+    program = BUILD / ("clusterload" if package == "." else f"{package}load")
+    run([new_enough_go(), "build", "-o", program, f"./{package}"], cwd=LOAD_SOURCES, env={"GOTOOLCHAIN": "local"})
     return program
 
 

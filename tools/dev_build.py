@@ -17,7 +17,7 @@ def preset_names():
     return [preset["name"] for preset in presets if not preset.get("hidden")]
 
 
-def build(preset="release", targets=()):
+def build(preset: str = "release", targets=()):
     if preset not in preset_names():
         raise Failure(f"no preset '{preset}'; there are {', '.join(preset_names())}")
     with locked(preset):

@@ -5,6 +5,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 
+import dev_grpc
 import dev_lint
 import dev_raft
 import dev_sim
@@ -146,6 +147,7 @@ def real_faults() -> Counts:
 FIRST_STAGES = (("setup", stage_setup), ("lint", dev_lint.lint))
 STAGES = (
     ("dev build, proofs and tests", stage_dev),
+    ("gRPC: buf and the official clients", dev_grpc.check),
     ("consensus core: etcd/raft's corpus, lock-step, planted bugs, small worlds", dev_raft.gates),
     ("simulation seeds of this commit", stage_seeds),
     ("address sanitizer and fuzz smoke", stage_asan),

@@ -87,8 +87,8 @@ def outcome(name, again, task):
 
 def add_commands(command):
     """Hangs these commands into ./dev."""
-    add = command("conformance", "replay another project's scripts: raft")
-    add.add_argument("suite", choices=["raft"])
+    add = command("conformance", "be judged by other projects: etcd's raft scripts, or buf and the grpc clients")
+    add.add_argument("suite", choices=["raft", "grpc"])
     add = command("mutants", "show that every planted bug is caught: raft")
     add.add_argument("suite", choices=["raft"])
     add.add_argument("--seeds", type=int, default=400)

@@ -54,7 +54,7 @@ def parse_version(text):
     return (int(found[1]), int(found[2])) if found else (0, 0)
 
 
-def new_enough_go():
+def new_enough_go() -> str:
     """A Go that compiles the oracle."""
     tool = any_go()
     if version_of(tool) >= GO_NEEDED:

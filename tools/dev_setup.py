@@ -43,7 +43,7 @@ def still_missing(listing, wanted):
     return [name for name in wanted if name not in installed]
 
 
-def setup(verbose=True, more=()):
+def setup(verbose=True, more=()) -> None:
     """Makes everything available that the other commands use, and `more`. Instant when it is."""
     wanted = [*PACKAGES, *more]
     if os.environ.get("KVSTORE_NO_SETUP") == "1":

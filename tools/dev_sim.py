@@ -19,9 +19,9 @@ KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1"}
 ALL_STATES_SEEDS_MIN = 10_000
 # Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.
 DIRECTED_STATES = ("log-not-continued",)
-# All directed workloads together take about a CPU-minute.
+# Half of CI's 500 clusters have transactions, watches and leases; with those here they are over 300.
 DIRECTED_SEEDS = 2
-SEEDS_OF_WORKLOAD = {"full-disks": 1, "cores": 40}
+SEEDS_OF_WORKLOAD = {"full-disks": 1, "cores": 40, "transactions": 90}
 
 
 def storm(preset="dev", seeds=100, start=None, minutes=10):

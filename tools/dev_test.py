@@ -207,7 +207,7 @@ def run_scripts(scripts, pattern, preset, settings):
     return counts
 
 
-def run_script(path, pattern, preset, settings):
+def run_script(path, pattern, preset, settings) -> Counts:
     report = report_folder(preset) / f"{path.stem}.json"
     report.unlink(missing_ok=True)
     build_dir = BUILD / preset

@@ -103,12 +103,12 @@ class Cluster:
 
 
 class OurNode(Measured):
-    def __init__(self, binary, folder, name, peer_port, engine, how):
+    def __init__(self, binary, folder, name, peer_port, engine, how, history="0"):
         any_port = "127.0.0.1:0"
         super().__init__(
             [binary, "server", "--cores", "1", "--id", name, "--data-dir", folder / "data", "--http-addr", any_port,
              "--grpc-addr", any_port, "--resp-addr", any_port, "--peer-addr", f"127.0.0.1:{peer_port}",
-             "--default-engine", engine, "--durability", "always", "--default-history", "0",
+             "--default-engine", engine, "--durability", "always", "--default-history", history,
              "--log-level", "warning", *how],
             folder,
         )  # fmt: skip
@@ -133,18 +133,20 @@ class OurNode(Measured):
 class Ours(Cluster):
     name = "kvstore"
 
-    def __init__(self, binary, folder, engine="memory", count=NODES):
+    def __init__(self, binary, folder, engine="memory", count=NODES, history="0"):
         super().__init__(folder)
         self.binary = binary
         self.engine = engine
         self.ports = free_ports(NODES + 1)
         self.count = count
+        self.history = history
 
     def listed(self):
         return ",".join(f"n{i + 1}=127.0.0.1:{port}" for i, port in enumerate(self.ports[: self.count]))
 
     def make(self, at, *how):
-        return OurNode(self.binary, self.folder / f"n{at + 1}", f"n{at + 1}", self.ports[at], self.engine, how)
+        name = f"n{at + 1}"
+        return OurNode(self.binary, self.folder / name, name, self.ports[at], self.engine, how, self.history)
 
     def start(self):
         self.nodes = [self.make(i, "--initial-cluster", self.listed()) for i in range(self.count)]

@@ -1,6 +1,7 @@
-"""./dev bench grpc: unary calls on one node as installed, beside etcd, driven by h2load."""
+"""./dev bench grpc: calls, transactions, watches and leases as installed, beside etcd and grpc++."""
 
 import argparse
+import contextlib
 import os
 import pathlib
 import re
@@ -8,12 +9,14 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from typing import Any
 
+import grpc_native
 import run
-from clusters import Etcd
+from clusters import Etcd, Ours, free_ports
 from installed import running
-from servers import Installed
+from servers import Installed, Measured
 
 KEY, VALUE = b"key:000000000001", b"v" * 100
 CONNECTIONS, STREAMS = 10, 10
@@ -49,12 +52,66 @@ def row(name: str, sides: list[tuple[Any, str, bytes, int]], folder: pathlib.Pat
         for (server, url, body, calls), into in zip(sides, samples, strict=True):
             (folder / "body").write_bytes(body)
             into.append(measure(server, url, folder / "body", calls))
-    rate, their_rate = (statistics.median(sample[0] for sample in taken) for taken in samples)
-    cpu, their_cpu = (statistics.median(sample[1] for sample in taken) for taken in samples)
-    return (
-        f"| {name} | {rate / 1000:.1f} | {their_rate / 1000:.1f} | {rate / their_rate:.1f} "
-        f"| {cpu:.1f} | {their_cpu:.1f} | {their_cpu / cpu:.1f} |"
-    )
+    rates = [statistics.median(sample[0] for sample in taken) / 1000 for taken in samples]
+    cpus = [statistics.median(sample[1] for sample in taken) for taken in samples]
+    return f"| {name} | " + " | ".join(f"{figure:.1f}" for figure in (*rates, *cpus)) + " |"
+
+
+class Peer(Measured):
+    """tests/perf/grpc_peer.cc."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        (port,) = free_ports(1)  # type: ignore[no-untyped-call]
+        super().__init__([os.environ["KVSTORE_PEER"], f"127.0.0.1:{port}"], folder)  # type: ignore[no-untyped-call]
+        self.port = port
+
+    def start(self) -> None:
+        self.spawn()  # type: ignore[no-untyped-call]
+
+
+def unary(ours: Any, etcd: Any, folder: pathlib.Path, rounds: int) -> Iterator[str]:
+    yield grpc_native.head("call", "k/s", "grpc++ k/s", "etcd k/s", "CPU µs", "grpc++ CPU µs", "etcd CPU µs")
+    with running(Peer(folder / "peer")) as (peer,):
+        for call, theirs, parts in (("Put", "Put", (KEY, VALUE)), ("Get", "Range", (KEY,))):
+            sides = [
+                (server, f"http://127.0.0.1:{port}/kvstore.v1.KvService/{call}", request(2, *parts), CALLS)
+                for server, port in ((ours, ours.http_port), (peer, peer.port))
+            ]
+            other = f"http://127.0.0.1:{etcd.port}/etcdserverpb.KV/{theirs}"
+            yield row(call, [*sides, (etcd, other, request(1, *parts), int(CALLS * ETCD_SHARE))], folder, rounds)
+
+
+@contextlib.contextmanager
+def stores(binary: str, folder: pathlib.Path, count: int) -> Iterator[list[grpc_native.Side]]:
+    """kvstore, with a keyspace `parts` of three shards, and etcd. Each is reached through its leader."""
+    with contextlib.ExitStack() as stack:
+        etcd = stack.enter_context(Etcd(None, folder / "etcd", count=count))  # type: ignore[no-untyped-call]
+        if count == 1:
+            nodes = stack.enter_context(running(Installed(binary, folder / "ours")))
+            address = f"127.0.0.1:{nodes[0].http_port}"
+        else:
+            cluster = Ours(binary, folder / "ours", "lsm", count, "10m")  # type: ignore[no-untyped-call]
+            ours = stack.enter_context(cluster)
+            nodes, address = ours.nodes, f"127.0.0.1:{ours.leader().http_port}"
+        create = [binary, "keyspace", "create", "parts", "--split-at", "h,p", "--endpoints", address]
+        subprocess.run(create, check=True, capture_output=True)
+        yield [grpc_native.Side(nodes, ["-address", address]),
+               grpc_native.Side(etcd.nodes, ["-etcd", "-address", f"127.0.0.1:{etcd.leader().port}"])]  # fmt: skip
+
+
+def tables(binary: str, folder: pathlib.Path, rounds: int) -> Iterator[str]:
+    with stores(binary, folder, 1) as sides:
+        yield from unary(sides[0].nodes[0], sides[1].nodes[0], folder, rounds)
+        yield from grpc_native.calls(sides, rounds)
+        yield from grpc_native.watches(sides, rounds)
+    yield grpc_native.head("watches", "MiB more", "etcd", "p50 ms of a put", "etcd")
+    for call in ("idle", "deaf"):
+        with stores(binary, folder, 1) as sides:
+            yield grpc_native.bystanders(sides, call)
+    with stores(binary, folder, 3) as sides:
+        yield "\nThree nodes:"
+        yield from grpc_native.calls(sides, rounds)
+        yield grpc_native.leases(sides[0])
 
 
 def main() -> int:
@@ -62,20 +119,10 @@ def main() -> int:
     parser.add_argument("--binary", default=os.environ.get("KVSTORE_BIN", "bin/kvstore"))
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    print(f"Machine: {run.machine()}. Load average before the run: {run.load()}.\n")
-    print("| call | k/s | etcd k/s | ratio | CPU µs | etcd CPU µs | ratio |\n" + "|---" * 7 + "|")
+    print(f"Machine: {run.machine()}. Load average before the run: {run.load()}.")
     with tempfile.TemporaryDirectory(prefix="kvstore-perf-") as name:
-        folder = pathlib.Path(name)
-        peers = Etcd(None, folder / "etcd", count=1)  # type: ignore[no-untyped-call]
-        with peers as etcd, running(Installed(os.path.abspath(options.binary), folder / "ours")) as (ours,):
-            own = f"http://127.0.0.1:{ours.http_port}/kvstore.v1.KvService"
-            other = f"http://127.0.0.1:{etcd.nodes[0].port}/etcdserverpb.KV"
-            for call, theirs, parts in (("Put", "Put", (KEY, VALUE)), ("Get", "Range", (KEY,))):
-                sides = [
-                    (ours, f"{own}/{call}", request(2, *parts), CALLS),
-                    (etcd.nodes[0], f"{other}/{theirs}", request(1, *parts), int(CALLS * ETCD_SHARE)),
-                ]
-                print(row(call, sides, folder, options.rounds), flush=True)
+        for line in tables(os.path.abspath(options.binary), pathlib.Path(name), options.rounds):
+            print(line, flush=True)
     return 0
 
 
