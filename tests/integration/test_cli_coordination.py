@@ -386,4 +386,4 @@ class ThreeNodes(CoordinationTestCase):
         self.command("del", "l")
         self.assertEqual(holder.end(), (CONFLICT, "kvstore lock: lost l: the key was deleted; sh was stopped\n"))
         self.assertEqual(watch.end()[0], 0)
-        self.assertIn(b"\nPUT\tk\tv\n", watch.stdout.read())
+        self.assertIn(b"PUT\tk\tv", watch.stdout.read().splitlines())
