@@ -31,6 +31,15 @@ def requests_of(node: Server, protocol: str) -> int:
 
 
 class Protocols(ClusterTestCase):
+    def mock(self, methods: dict[str, Any], *options: tuple[str, int]) -> str:
+        """Returns: the endpoint of a KvService with these methods."""
+        service = grpc.method_handlers_generic_handler("kvstore.v1.KvService", methods)
+        server = grpc.server(ThreadPoolExecutor(2), [service], options=options)
+        port = server.add_insecure_port("127.0.0.1:0")
+        server.start()
+        self.addCleanup(server.stop, 0)
+        return f"127.0.0.1:{port}"
+
     def test_commands_print_the_same_over_grpc_and_over_http(self) -> None:
         commands = (
             ("put", "a", "1", "--ttl", "1h"), ("put", "a", "2", "--if-absent"), ("put", "a", "3", "--prev"),
@@ -92,13 +101,23 @@ class Protocols(ClusterTestCase):
                 yield messages.BatchResponse(outcomes=[{"number": 7}]).SerializeToString()
                 context.abort(grpc.StatusCode.UNAVAILABLE, "the server is stopping")
 
-        methods = {"Batch": grpc.stream_stream_rpc_method_handler(batch)}
-        service = grpc.method_handlers_generic_handler("kvstore.v1.KvService", methods)
-        mock = grpc.server(ThreadPoolExecutor(2), [service])
-        port = mock.add_insecure_port("127.0.0.1:0")
-        mock.start()
-        self.addCleanup(mock.stop, 0)
-        self.assertEqual(run("incr", "n", "--endpoints", f"127.0.0.1:{port}"), (0, b"7\n"))
+        endpoint = self.mock({"Batch": grpc.stream_stream_rpc_method_handler(batch)})
+        self.assertEqual(run("incr", "n", "--endpoints", endpoint), (0, b"7\n"))
+
+    def test_stress_connects_again_when_a_proxy_ends_its_connection(self) -> None:
+        peers = set()
+
+        def answer(_request: bytes, context: Any) -> bytes:
+            peers.add(context.peer())
+            return b""
+
+        methods = dict.fromkeys(("Get", "Put"), grpc.unary_unary_rpc_method_handler(answer))
+        methods["Batch"] = grpc.stream_stream_rpc_method_handler(lambda requests, _: requests)
+        endpoint = self.mock(methods, ("grpc.max_connection_age_ms", 500))
+        code, output = run("stress", "--protocol", "grpc", "--endpoints", endpoint, "--seconds", 3, "--keys", 10,
+                           "--clients", 1, "--pipeline", 4)  # fmt: skip
+        self.assertEqual(code, 0, output)
+        self.assertGreater(len(peers), 2)
 
     def test_stress_goes_over_each_protocol(self) -> None:
         node = self.started()

@@ -34,7 +34,7 @@ def load(client: Any, count: int, first: float, seconds: float) -> None:
 def move_leader(cluster: Any, binary: str) -> "subprocess.Popen[bytes]":
     leader = cluster.leader()
     name = f"n{(cluster.nodes.index(leader) + 1) % len(cluster.nodes) + 1}"
-    words = [binary, "move-leader", name, "--shard", str(leader.shard()["id"]), "--endpoints",
+    words = [binary, "move-leader", name, "--shard", str(leader.shard()["shard"]), "--endpoints",
              f"127.0.0.1:{leader.http_port}"]
     return subprocess.Popen(words, stdout=subprocess.DEVNULL)
 
