@@ -30,6 +30,14 @@ struct Address {
 
 class Connection;
 
+// The other end of a TLS connection, as far as its certificate proves it.
+struct TlsPeer {
+    std::string user;           // the common name of a client certificate; empty: it showed none
+    std::string node;           // the name in a node certificate; empty: it showed none
+    std::string fingerprint;    // SHA-256 of the certificate in lower-case hex; empty: none
+    std::uint64_t ends_ms = 0;  // of the certificate's validity, since 1970
+};
+
 // What a protocol does with a connection.
 //
 // Lifetime  Owned by its connection, destroyed after on_closed().
@@ -107,6 +115,8 @@ public:
 
     [[nodiscard]] virtual const Address& peer() const = 0;
     [[nodiscard]] virtual const Address& local() const = 0;
+    // Null: the connection is plain. Known before the first on_input(), and the same from then on.
+    [[nodiscard]] virtual const TlsPeer* tls() const { return nullptr; }
 };
 
 // Makes the handler of a connection that was accepted. Null refuses it (closed at once).

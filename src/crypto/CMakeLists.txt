@@ -1,0 +1,1 @@
+kvstore_module(crypto DEPS base EXTERNAL ssl crypto)

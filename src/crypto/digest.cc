@@ -1,0 +1,41 @@
+#include "crypto/digest.h"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
+#include "base/assert.h"
+#include "crypto/internal/octets.h"
+
+namespace kvstore::crypto {
+
+Bytes sha256(ByteView message) {
+    Bytes digest(kDigestSize, '\0');
+    const int done = EVP_Q_digest(
+        nullptr, "SHA256", nullptr, message.data(), message.size(), octets(digest), nullptr);
+    KVSTORE_ASSERT(done == 1);
+    return digest;
+}
+
+Bytes hmac_sha256(ByteView key, ByteView message) {
+    Bytes digest(kDigestSize, '\0');
+    const unsigned char* const done = EVP_Q_mac(nullptr,
+                                                "HMAC",
+                                                nullptr,
+                                                "SHA256",
+                                                nullptr,
+                                                key.data(),
+                                                key.size(),
+                                                const_octets(message),
+                                                message.size(),
+                                                octets(digest),
+                                                digest.size(),
+                                                nullptr);
+    KVSTORE_ASSERT(done != nullptr);
+    return digest;
+}
+
+bool is_same_secret(ByteView one, ByteView other) {
+    return one.size() == other.size() && CRYPTO_memcmp(one.data(), other.data(), one.size()) == 0;
+}
+
+}  // namespace kvstore::crypto

@@ -1,0 +1,19 @@
+// Hashes that an adversary cannot steer, and the comparison of secrets.
+#pragma once
+
+#include <cstddef>
+
+#include "base/bytes.h"
+
+namespace kvstore::crypto {
+
+inline constexpr std::size_t kDigestSize = 32;
+
+[[nodiscard]] Bytes sha256(ByteView message);
+// Requires: `key` has 14 bytes or more, the least that a FIPS provider takes.
+[[nodiscard]] Bytes hmac_sha256(ByteView key, ByteView message);
+
+// Takes the same time wherever two texts of one size differ.
+[[nodiscard]] bool is_same_secret(ByteView one, ByteView other);
+
+}  // namespace kvstore::crypto
