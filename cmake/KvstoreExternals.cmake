@@ -60,4 +60,6 @@ kvstore_external(yaml PACKAGE libyaml-cpp-dev HEADER yaml-cpp/yaml.h LIBRARY yam
 kvstore_external(edit PACKAGE libedit-dev HEADER histedit.h LIBRARY edit)
 kvstore_external(jemalloc PACKAGE libjemalloc-dev HEADER jemalloc/jemalloc.h LIBRARY jemalloc)
 kvstore_external(crypto PACKAGE libssl-dev HEADER openssl/evp.h LIBRARY crypto)
+kvstore_external(cjose PACKAGE libcjose-dev HEADER cjose/cjose.h LIBRARY cjose)
+kvstore_external(jansson PACKAGE libjansson-dev HEADER jansson.h LIBRARY jansson)
 kvstore_external(ssl PACKAGE libssl-dev HEADER openssl/ssl.h LIBRARY ssl)

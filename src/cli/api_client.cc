@@ -225,8 +225,9 @@ async::Task<void> ApiClient::connect_to_live_endpoint() {
     const std::size_t count = options_.endpoints.size();
     const Duration patience =
         std::min<Duration>(std::chrono::seconds(1), options_.timeout / (2 * count));
+    const http::ClientOptions logged_in{.authorization = options_.authorization};
     for (std::size_t tried = 0; count > 1 && tried < count; ++tried) {
-        client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_]);
+        client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_], logged_in);
         http::ClientRequest probe;
         probe.target = "/livez";
         const auto deadline = async::Deadline::after(env_.clock.now(), patience);
@@ -236,7 +237,7 @@ async::Task<void> ApiClient::connect_to_live_endpoint() {
         }
         current_ = (current_ + 1) % count;
     }
-    client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_]);
+    client_ = std::make_unique<http::Client>(env_, options_.endpoints[current_], logged_in);
 }
 
 async::Task<std::optional<grpc::ClientCall>> ApiClient::begin_grpc() {
@@ -253,10 +254,12 @@ async::Task<std::optional<grpc::ClientCall>> ApiClient::begin_grpc() {
             co_await connect_to_live_endpoint();
         }
         const Duration patience = std::min<Duration>(std::chrono::seconds(1), options_.timeout / 4);
-        grpc_ = std::make_unique<grpc::Client>(env_, options_.endpoints[current_]);
+        grpc_ = std::make_unique<grpc::Client>(
+            env_, options_.endpoints[current_], options_.authorization);
         const Status opened =
             co_await grpc_->open(async::Deadline::after(env_.clock.now(), patience));
         options_.prefers_grpc = opened.ok();
+        grpc_refusal_ = opened;
     }
     if (!options_.prefers_grpc || !level) {
         co_return std::nullopt;
@@ -305,6 +308,11 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request)
         is_answered = is_answered || answer.ok();
         failure = answer.ok() ? status_of_answer(*answer)
                               : answer.status().with_context(client_->server().to_string());
+        // A proxy that speaks HTTP/2 alone has said more to the gRPC call.
+        if (!answer.ok() && grpc_refusal_.message().find("HTTP status") != std::string_view::npos) {
+            failure =
+                failure.with_context(std::string(grpc_refusal_.message()) + "; then over HTTP/1.1");
+        }
         if (request.method == http::Method::kGet) {
             failure =
                 Status(failure.code(), std::string(failure.message()));  // a read has no effect
@@ -401,12 +409,14 @@ http::ClientRequest ApiClient::put_request(ByteView key,
 }
 
 async::Task<Result<json::object>> ApiClient::put(Bytes key, Bytes value, PutOptions options) {
-    constexpr std::uint64_t kSecondsMax = 1000ULL * 365 * 24 * 3600;  // of gRPC
     const std::uint64_t seconds = options.ttl_seconds.value_or(0);
     const bool is_plain =
-        options.if_match.empty() && options.lease.empty() && seconds <= kSecondsMax;
-    const auto native = co_await begin_grpc();
-    if (native && is_plain) {
+        options.if_match.empty() && options.lease.empty() && seconds <= grpc::kLifetimeMsMax / 1000;
+    std::optional<grpc::ClientCall> native;
+    if (is_plain) {
+        native = co_await begin_grpc();
+    }
+    if (native) {
         grpc::ClientPut put{.key = key,
                             .value = value,
                             .ttl_ms = 1000 * seconds,
@@ -426,9 +436,12 @@ async::Task<Result<json::object>> ApiClient::put(Bytes key, Bytes value, PutOpti
 }
 
 async::Task<Result<std::uint64_t>> ApiClient::remove(std::vector<Bytes> keys) {
-    const auto native = co_await begin_grpc();
     // A batch of gRPC would delete the others where one key is refused.
-    if (native && keys.size() == 1) {
+    std::optional<grpc::ClientCall> native;
+    if (keys.size() == 1) {
+        native = co_await begin_grpc();
+    }
+    if (native) {
         auto count = co_await grpc_->remove(*native, keys.front());
         if (end_grpc(count, Changes::kKeys)) {
             co_return count;

@@ -30,6 +30,8 @@ struct ApiOptions {
     // get(), put(), remove(), increment() and scan_page() use gRPC where the endpoint has it. Their
     // answers then have keys, values and counts, and nothing else.
     bool prefers_grpc = false;
+    std::string authorization{};  // the header of every request; empty: none
+    std::string context{};        // the saved one that is in use; empty: none
 };
 
 // A target with its query, each part percent-encoded as it is added.
@@ -118,6 +120,7 @@ private:
     std::size_t current_ = 0;
     std::unique_ptr<http::Client> client_;
     std::unique_ptr<grpc::Client> grpc_;
+    Status grpc_refusal_;  // why the endpoint was found to have no gRPC
 };
 
 // The bytes of member `name` or `name`_base64; nullopt when there is neither.

@@ -6,19 +6,30 @@
 
 #include "base/log.h"
 #include "base/parse.h"
+#include "cli/login.h"
 #include "cli/output.h"
 #include "posix/runtime.h"
 
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 9> kCommonFlags{{
+constexpr std::array<FlagSpec, 13> kCommonFlags{{
     {.name = "endpoints",
      .value = "A,B",
      .help = "HTTP addresses of servers [127.0.0.1:8080] (KVSTORE_ENDPOINTS)"},
     {.name = "url", .value = "URL", .help = "the same: http://host:port"},
     {.name = "u", .value = "URL", .help = "the same"},
     {.name = "keyspace", .value = "NAME", .help = "the keyspace [default] (KVSTORE_KEYSPACE)"},
+    {.name = "user",
+     .value = "NAME",
+     .help = "log in; the password is asked for (KVSTORE_USER, KVSTORE_PASSWORD)"},
+    {.name = "password-file", .value = "FILE", .help = "its password (KVSTORE_PASSWORD_FILE)"},
+    {.name = "api-key-file",
+     .value = "FILE",
+     .help = "an API key or a token (KVSTORE_API_KEY, KVSTORE_API_KEY_FILE)"},
+    {.name = "context",
+     .value = "NAME|none",
+     .help = "a saved login [that of the endpoints] (KVSTORE_CONTEXT)"},
     {.name = "o", .value = "plain|table|json", .help = "how to print [plain]"},
     {.name = "output", .value = "FORMAT", .help = "the same"},
     {.name = "command-timeout", .value = "TIME", .help = "for each request [10s]"},
@@ -70,6 +81,11 @@ std::string_view repair_of(const ClientSession& session, const Status& why) {
         case Code::kUnavailable:
             return why.effect() == Effect::kNone ? "\n  nothing was changed" : "";
         case Code::kDeadlineExceeded: return "\n  --command-timeout allows more time";
+        case Code::kUnauthenticated:
+            return session.api.options().context.empty()
+                       ? "\n  log in with --user, --api-key-file or a client certificate"
+                       : "\n  a saved context is in use; --user overrides its login, and --context "
+                         "none all of it";
         default: return "";
     }
 }
@@ -95,7 +111,9 @@ Result<OutputFormat> read_output_format(const Arguments& arguments) {
     return invalid("-o must be plain, table or json, not '" + name + "'");
 }
 
-Result<ApiOptions> read_api_options(const Arguments& arguments) {
+namespace {
+
+Result<ApiOptions> read_without_login(const Arguments& arguments) {
     ApiOptions options;
     const std::string url = arguments.value("url").value_or(arguments.value("u").value_or(""));
     const std::string endpoints =
@@ -114,6 +132,26 @@ Result<ApiOptions> read_api_options(const Arguments& arguments) {
         }
         options.timeout = *timeout;
     }
+    return options;
+}
+
+Result<ApiOptions> options_of(const ClientCommand& command, const Arguments& arguments) {
+    KVSTORE_TRY(ApiOptions options, read_without_login(arguments));
+    if (command.timeout != Duration::zero() && !arguments.has("command-timeout")) {
+        options.timeout = command.timeout;
+    }
+    const auto data_dir = arguments.value("data-dir");
+    const UserFlag user_flag = command.has_own_user_flag ? UserFlag::kOwn : UserFlag::kLogin;
+    KVSTORE_TRY_OK(data_dir ? read_owner_login(*data_dir, options)
+                            : read_login(arguments, user_flag, options));
+    return options;
+}
+
+}  // namespace
+
+Result<ApiOptions> read_api_options(const Arguments& arguments) {
+    KVSTORE_TRY(ApiOptions options, read_without_login(arguments));
+    KVSTORE_TRY_OK(read_login(arguments, UserFlag::kLogin, options));
     return options;
 }
 
@@ -162,7 +200,7 @@ ExitCode run_client_command(const ClientCommand& command,
         write_output(help_of(command, flags));
         return ExitCode::kOk;
     }
-    auto options = read_api_options(*parsed);
+    auto options = options_of(command, *parsed);
     const auto format = read_output_format(*parsed);
     const Status words = check_words(command, parsed->words().size());
     for (const Status& status : {words, options.status(), format.status()}) {

@@ -41,6 +41,8 @@ struct ClientCommand {
     std::size_t words_max = 0;
     async::Task<ExitCode> (*run)(ClientSession* session);
     bool prefers_grpc = false;  // unless it prints the JSON of the HTTP API
+    Duration timeout{};         // without --command-timeout; 0: the usual one
+    bool has_own_user_flag = false;
 };
 
 // A flag of commands that only read.
@@ -55,7 +57,7 @@ inline constexpr std::size_t kManyWords = ~std::size_t{0};
 ExitCode run_client_command(const ClientCommand& command,
                             const std::vector<std::string>& arguments);
 
-// --endpoints (or --url) and --keyspace, or their environment variables, or the defaults.
+// --endpoints (or --url), --keyspace and the login, or their environment variables, or the defaults.
 // Errors: kInvalidArgument.
 Result<ApiOptions> read_api_options(const Arguments& arguments);
 Result<OutputFormat> read_output_format(const Arguments& arguments);
@@ -94,5 +96,10 @@ Result<std::uint64_t> parse_ttl(std::string_view text);
 [[nodiscard]] const ClientCommand& shard_command();
 [[nodiscard]] const ClientCommand& move_leader_command();
 [[nodiscard]] const ClientCommand& endpoint_command();
+[[nodiscard]] const ClientCommand& security_command();
+[[nodiscard]] const ClientCommand& user_command();
+[[nodiscard]] const ClientCommand& role_command();
+[[nodiscard]] const ClientCommand& key_command();
+[[nodiscard]] const ClientCommand& audit_command();
 
 }  // namespace kvstore::cli

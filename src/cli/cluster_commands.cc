@@ -15,6 +15,7 @@
 #include "base/parse.h"
 #include "cli/client_command.h"
 #include "cli/output.h"
+#include "cli/shown_text.h"
 #include "cli/text_table.h"
 
 namespace kvstore::cli {
@@ -37,7 +38,7 @@ std::string text_of(const json::object& from, std::string_view name) {
     if (value == nullptr) {
         return {};
     }
-    return value->is_string() ? std::string(value->as_string()) : json::serialize(*value);
+    return value->is_string() ? shown_text(value->as_string()) : json::serialize(*value);
 }
 
 // The objects of the list `name`.
@@ -532,7 +533,8 @@ async::Task<std::vector<Said>> ask_endpoints(ClientSession* session,
                                              std::string path) {
     std::vector<Said> said;
     for (const env::Address& endpoint : endpoints) {
-        http::Client client(session->env, endpoint);
+        http::Client client(
+            session->env, endpoint, {.authorization = session->api.options().authorization});
         http::ClientRequest request;
         request.target = path;
         const MonotonicTime begun = session->env.clock.now();

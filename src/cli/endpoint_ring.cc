@@ -11,8 +11,12 @@ bool is_passing(const Status& failure) {
            failure.code() == Code::kOverloaded;
 }
 
-EndpointRing::EndpointRing(env::Env& env, std::vector<env::Address> endpoints)
-    : env_(env), endpoints_(std::move(endpoints)), timer_(env.clock), woken_(env.scheduler) {
+EndpointRing::EndpointRing(env::Env& env, const ApiOptions& options)
+    : env_(env),
+      endpoints_(options.endpoints),
+      authorization_(options.authorization),
+      timer_(env.clock),
+      woken_(env.scheduler) {
     move_to(0);
 }
 
@@ -20,7 +24,8 @@ void EndpointRing::move_to(std::size_t endpoint) {
     if (!is_cancelled_) {
         current_ = endpoint;
         // Connecting cannot be cancelled, so it is kept short.
-        const http::ClientOptions options{.connect_timeout = std::chrono::seconds(2)};
+        const http::ClientOptions options{.connect_timeout = std::chrono::seconds(2),
+                                          .authorization = authorization_};
         client_ = std::make_unique<http::Client>(env_, endpoints_[current_], options);
     }
 }

@@ -9,6 +9,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "base/status.h"
+#include "cli/api_client.h"
 #include "env/env.h"
 #include "env/timer.h"
 #include "http/client.h"
@@ -22,7 +23,7 @@ namespace kvstore::cli {
 // Runs on   One core; one call at a time, and cancel() at any time.
 class EndpointRing {
 public:
-    EndpointRing(env::Env& env, std::vector<env::Address> endpoints);
+    EndpointRing(env::Env& env, const ApiOptions& options);
 
     [[nodiscard]] http::Client& client() { return *client_; }
     [[nodiscard]] std::size_t current() const { return current_; }
@@ -52,6 +53,7 @@ public:
 private:
     env::Env& env_;
     std::vector<env::Address> endpoints_;
+    std::string authorization_;
     std::size_t current_ = 0;
     std::unique_ptr<http::Client> client_;  // never null
     env::Timer timer_;

@@ -43,6 +43,8 @@ async::Task<Result<json::object>> FailoverClient::attempt(http::ClientRequest re
 }
 
 async::Task<Result<json::object>> FailoverClient::call(http::ClientRequest request, Duration span) {
+    // The clock stands still within a turn, and this one may have waited for a pipe.
+    co_await async::next_turn(env_.scheduler);
     const auto deadline = async::Deadline::after(env_.clock.now(), span);
     const Duration share = std::min<Duration>(span / 4, std::chrono::seconds(3));
     Effect effect = Effect::kNone;

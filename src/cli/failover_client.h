@@ -19,7 +19,7 @@ namespace kvstore::cli {
 class FailoverClient {
 public:
     FailoverClient(env::Env& env, const ApiOptions& options)
-        : env_(env), ring_(env, options.endpoints), timeout_(options.timeout) {}
+        : env_(env), ring_(env, options), timeout_(options.timeout) {}
 
     // Sends a request that does no harm when it is done twice, for at most `span`. An endpoint
     // that is silent for a part of that span is left for the next.

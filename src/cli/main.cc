@@ -44,7 +44,7 @@ ExitCode run_client(const Words& arguments) {
     return run_client_command(command(), arguments);
 }
 
-constexpr std::array<Command, 32> kCommands{{
+constexpr auto kCommands = std::to_array<Command>({
     {.name = "server", .aliases = "", .help = "start a node", .run = run_server},
     {.name = "demo",
      .aliases = "",
@@ -126,6 +126,26 @@ constexpr std::array<Command, 32> kCommands{{
      .aliases = "",
      .help = "ask each endpoint how it is",
      .run = run_client<endpoint_command>},
+    {.name = "security",
+     .aliases = "",
+     .help = "secure a running cluster, step by step",
+     .run = run_client<security_command>},
+    {.name = "user",
+     .aliases = "",
+     .help = "add, disable or remove users",
+     .run = run_client<user_command>},
+    {.name = "role",
+     .aliases = "",
+     .help = "list or change roles",
+     .run = run_client<role_command>},
+    {.name = "key",
+     .aliases = "",
+     .help = "create or revoke API keys",
+     .run = run_client<key_command>},
+    {.name = "audit",
+     .aliases = "",
+     .help = "show or verify the audit log",
+     .run = run_client<audit_command>},
     {.name = "save",
      .aliases = "",
      .help = "make everything durable without the log",
@@ -158,7 +178,7 @@ constexpr std::array<Command, 32> kCommands{{
      .aliases = " --version ",
      .help = "what this program is built on",
      .run = run_version},
-}};
+});
 
 std::string help_text() {
     std::string text = "Usage: kvstore COMMAND [flags]\n\n";

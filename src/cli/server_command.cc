@@ -22,6 +22,7 @@
 #include "posix/private_files.h"
 #include "posix/runtime.h"
 #include "posix/start_reserve.h"
+#include "security/policy_file.h"
 #include "server/node.h"
 #include "server/variable_names.h"
 
@@ -239,6 +240,9 @@ Result<server::Config> read_server_config(const std::vector<std::string>& argume
         KVSTORE_TRY_OK(setting->set(config, value).with_context(setting->flag()));
     }
     KVSTORE_TRY_OK(check_variables(flags));
+    config.read_file = read_small_file;
+    config.is_secured =
+        ::access((config.data_dir + "/" + std::string(security::kSecuredFile)).c_str(), F_OK) == 0;
     server::settle_hosts(config);
     KVSTORE_TRY_OK(server::check_config(config));
     return config;

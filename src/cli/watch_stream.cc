@@ -11,7 +11,7 @@ namespace kvstore::cli {
 namespace json = boost::json;
 
 WatchStream::WatchStream(env::Env& env, const ApiClient& api, WatchOptions options)
-    : env_(env), api_(api), options_(std::move(options)), ring_(env, api.options().endpoints) {}
+    : env_(env), api_(api), options_(std::move(options)), ring_(env, api.options()) {}
 
 http::ClientRequest WatchStream::request() const {
     Target target = api_.target("/v1/watch/" + http::percent_encode(options_.key));

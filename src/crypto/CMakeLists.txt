@@ -1,1 +1,1 @@
-kvstore_module(crypto DEPS base EXTERNAL ssl crypto)
+kvstore_module(crypto DEPS base EXTERNAL cjose jansson ssl crypto)

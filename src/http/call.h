@@ -62,7 +62,8 @@ public:
     // Errors:  those of a wait; kTooLarge, kOverloaded; kInvalidArgument: damaged framing;
     //          kUnimplemented: an unknown compression.
     virtual async::Task<Result<std::optional<Bytes>>> read() = 0;
-    // From now on a read() fails with kDeadlineExceeded when no message comes for so long.
+    // From now on a read() fails with kDeadlineExceeded when no message comes for so long, and
+    // wait_for_room() when the client takes nothing for so long.
     virtual void limit_silence(Duration span) = 0;
 
 protected:

@@ -318,13 +318,18 @@ async::Task<Result<CallAnswer>> CallClient::call(CallRequest request) {
     const bool has_deadline = request.deadline.at != MonotonicTime::max();
     const std::string host = server_.to_string();
     const std::string timeout = has_deadline ? timeout_text(left) : "";
-    const std::array<Field, 7> fields{{{":method", "POST"},
-                                       {":scheme", "http"},
-                                       {":authority", host},
-                                       {":path", request.path},
-                                       {"content-type", "application/grpc"},
-                                       {"te", "trailers"},
-                                       {"grpc-timeout", timeout}}};
+    std::vector<Field> fields{{":method", "POST"},
+                              {":scheme", "http"},
+                              {":authority", host},
+                              {":path", request.path},
+                              {"content-type", "application/grpc"},
+                              {"te", "trailers"}};
+    if (has_deadline) {
+        fields.push_back({"grpc-timeout", timeout});
+    }
+    if (!authorization_.empty()) {
+        fields.push_back({"authorization", authorization_});
+    }
     Bytes body;
     if (request.message) {
         internal::append_message(body, MessagePrefix::Form::kPlain, *request.message);
@@ -332,8 +337,7 @@ async::Task<Result<CallAnswer>> CallClient::call(CallRequest request) {
     OpenCall call(env_.scheduler);
     call.unsent = body;
     call.enough_bytes = request.enough_bytes;
-    const StreamId id =
-        link_->begin(std::span(fields).first(fields.size() - (has_deadline ? 0 : 1)), call);
+    const StreamId id = link_->begin(fields, call);
     env::Timer timer(env_.clock);
     if (has_deadline) {
         timer.start(request.deadline.at, [this, id] {

@@ -39,7 +39,9 @@ public:
     // Of all replies to one call.
     static constexpr std::size_t kAnswerBytesMax = 256U << 20U;
 
-    CallClient(env::Env& env, env::Address server) : env_(env), server_(std::move(server)) {}
+    // `authorization` is the header of every call; empty: none.
+    CallClient(env::Env& env, env::Address server, std::string authorization = {})
+        : env_(env), server_(std::move(server)), authorization_(std::move(authorization)) {}
     CallClient(const CallClient&) = delete;
     CallClient& operator=(const CallClient&) = delete;
     ~CallClient();
@@ -61,6 +63,7 @@ private:
 
     env::Env& env_;
     env::Address server_;
+    std::string authorization_;
     std::shared_ptr<Link> link_;  // null before connect()
 };
 

@@ -335,6 +335,9 @@ async::Task<Result<Response>> Client::send(ClientRequest request,
     if (is_cancelled_) {
         co_return Status(Code::kUnavailable, "cancelled");
     }
+    if (!options_.authorization.empty()) {
+        request.headers.emplace_back("Authorization", options_.authorization);
+    }
     Answer answer(env_.scheduler);
     link_->begin(request, server_, &answer, deadline, body);
     co_return co_await answer;

@@ -29,6 +29,7 @@ struct ClientOptions {
     std::size_t body_bytes_max = 1U << 30U;  // not of a stream
     // How long connecting may take, if that is less than the deadline allows.
     std::optional<Duration> connect_timeout{};
+    std::string authorization{};  // the header of every request; empty: none
 };
 
 // Lifetime  Owned by its user; no request is under way when it is destroyed. The env outlives it.

@@ -39,6 +39,7 @@ struct Request {
     Headers headers;
     Bytes body;
     env::Address peer;
+    std::shared_ptr<const env::TlsPeer> tls{};  // null: the connection is plain
     // The connection's share of the memory, valid until the request is answered. Null: no bound.
     env::ClientAccount* account = nullptr;
     // The feed of its answer will be sent as the messages of a WebSocket.
@@ -46,6 +47,13 @@ struct Request {
 
     [[nodiscard]] std::optional<std::string_view> header(std::string_view name) const {
         return find_header(headers, name);
+    }
+    // Sets `peer` and `tls`.
+    void note_origin(const env::Connection& connection) {
+        peer = connection.peer();
+        if (const env::TlsPeer* const other = connection.tls()) {
+            tls = std::make_shared<const env::TlsPeer>(*other);
+        }
     }
     // The first query parameter of this name.
     [[nodiscard]] std::optional<std::string_view> parameter(std::string_view name) const;

@@ -16,6 +16,10 @@
 #include "kv/session_token.h"
 #include "txn/request_id.h"
 
+namespace kvstore::security {
+struct Caller;
+}  // namespace kvstore::security
+
 namespace kvstore::kv {
 
 struct Position;
@@ -32,7 +36,8 @@ enum class Consistency : std::uint8_t { kLinearizable, kCausal, kBounded, kEvent
 inline constexpr Duration kMaxStalenessDefault = std::chrono::seconds(5);
 
 struct CallContext {
-    std::string identity;  // who calls; empty while access rules do not exist
+    // Access judges it, Kv does not. Null: a client without a name on a plain connection.
+    std::shared_ptr<security::Caller> caller;
     async::Deadline deadline;
     Consistency consistency = Consistency::kLinearizable;
     Duration max_staleness = kMaxStalenessDefault;  // of `bounded`

@@ -30,7 +30,7 @@ constexpr int kAttemptsMax = 20;
 
 Status check_options(const KeyspaceOptions& options) {
     if (options.replication == Replication::kQuorum) {
-        return {Code::kUnimplemented, "replication 'quorum' needs several nodes; use 'strong'"};
+        return {Code::kUnimplemented, "this version has no replication 'quorum'; use 'strong'"};
     }
     const std::uint32_t factor = options.replication_factor;
     if (factor != 1 && factor != 3 && factor != 5 && factor != 7) {

@@ -46,6 +46,8 @@ public:
     // Returns: kConflict if the request is not done and never will be; kAlreadyExists if it is done.
     async::Task<Status> give_up(CallContext context);
 
+    // What commit() would propose. It views this object.
+    [[nodiscard]] mvcc::Command command() const;
     [[nodiscard]] std::size_t memory_bytes() const { return bytes_; }
 
 private:
@@ -67,7 +69,6 @@ private:
     Seen& seen_in(const ShardHandle& shard, Revision revision);
     async::Task<Status> confirm(const CallContext* context);
     void show_own_writes(const Range& range, mvcc::ScanPage& page) const;
-    [[nodiscard]] mvcc::Command command() const;
 
     Kv& kv_;
     KeyspaceHandle keyspace_;

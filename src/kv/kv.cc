@@ -5,6 +5,7 @@
 
 #include "async/sync.h"
 #include "base/log.h"
+#include "kv/access.h"
 #include "kv/catalog.h"
 #include "kv/guest.h"
 #include "kv/guests.h"
@@ -72,6 +73,7 @@ Kv::Kv(OpenKey /*key*/, env::Env& env, replication::Host& host, Options options)
       options_(std::move(options)),
       memory_bytes_at_start_(options_.limits.memory_bytes_max),
       inner_(std::make_unique<Inner>(*this)),
+      access_(std::make_unique<Access>(*this)),
       gate_(env.scheduler) {}
 
 Kv::Kv(OpenKey /*key*/, env::Env& env, Kv& home, Guest& guest, replication::CoreShards& shards)
@@ -83,6 +85,7 @@ Kv::Kv(OpenKey /*key*/, env::Env& env, Kv& home, Guest& guest, replication::Core
       options_(home.options_),
       memory_bytes_at_start_(home.memory_bytes_at_start_),
       inner_(std::make_unique<Inner>(*this)),
+      access_(std::make_unique<Access>(*this)),
       gate_(env.scheduler) {}
 
 Kv::~Kv() {

@@ -1,5 +1,4 @@
-// The operations of the store, as every front end calls them. Routing, consistency, admission and,
-// later, authorization are decided here once, so that no protocol can forget them.
+// The operations of the store: routing, consistency and admission. Front ends come through access.h.
 //
 // Two surfaces over the same operations:
 //   - plain calls for what need not wait: find() answers from memory, submit() hands a write to its
@@ -46,6 +45,7 @@ struct KeyspaceStatistics {
     replication::ShardStatistics shard;
 };
 
+class Access;
 class Guest;
 class Guests;
 class Inner;
@@ -86,6 +86,7 @@ public:
     [[nodiscard]] Kv& home() { return home_; }
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] Kv& of(env::CoreId core);
+    [[nodiscard]] Access& access() { return *access_; }
 
     // ---- keyspaces; only the home core founds, creates, changes and drops ----
 
@@ -110,8 +111,7 @@ public:
     // By name.
     [[nodiscard]] std::vector<KeyspaceInfo> keyspaces() const;
     // Names are 1 to 128 of a-z A-Z 0-9 . _ - and '/' between parts; "system" is taken.
-    // Errors: kAlreadyExists, kInvalidArgument, kUnimplemented (quorum, until several nodes can
-    //         hold it), kOverloaded (too many), and a write's errors.
+    // Errors: kAlreadyExists, kInvalidArgument, kUnimplemented (quorum), kOverloaded; a write's.
     // `split_at`: the first key of each shard but the first, rising; at most kSplitPointsMax.
     static constexpr std::size_t kSplitPointsMax = 255;
     async::Task<Result<KeyspaceHandle>> create_keyspace(CallContext context,
@@ -187,7 +187,6 @@ public:
     // ---- coroutines ----
 
     // Each finds the keyspace by its name where it was dropped and made anew, also by another node.
-
     // The deadline of a read is looked at before it begins; what has gone to the disk is waited
     // for.
 
@@ -274,8 +273,7 @@ public:
     // Sets Limits::memory_bytes_max; 0: to what it was at the start.
     void limit_memory(std::uint64_t bytes);
     [[nodiscard]] bool is_memory_full() const { return home_.memory_.is_full; }
-    // Refuses every operation from now on with `why`, and ends the part of its replicas: this node
-    // is none of its cluster any more, and what it holds may be old. Requires: `why` has no effect.
+    // Refuses all calls with `why`, which has no effect, and retires the replicas: the node has left.
     void exclude(Status why);
 
     // Refuses new work with kUnavailable and waits for coroutines under way.
@@ -394,6 +392,7 @@ private:
     env::TimerId memory_timer_;
     Status exclusion_;  // ok: none
     std::unique_ptr<Inner> inner_;
+    std::unique_ptr<Access> access_;
     async::Gate gate_;
 };
 

@@ -13,6 +13,13 @@
 
 namespace kvstore::kv {
 
+// Of a write that was proposed, and whose deadline has passed.
+[[nodiscard]] inline Status late_outcome_status() {
+    return {Code::kDeadlineExceeded,
+            Effect::kUnknown,
+            "the deadline passed before the outcome was known"};
+}
+
 // A record that owns its value.
 struct OwnedRecord {
     Bytes value;

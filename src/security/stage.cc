@@ -6,12 +6,9 @@ namespace kvstore::security {
 
 std::string_view stage_name(Stage stage) {
     switch (stage) {
-        case Stage::kOpen:
-            return "open";
-        case Stage::kEnabled:
-            return "enabled";
-        case Stage::kRequired:
-            break;
+        case Stage::kOpen: return "open";
+        case Stage::kEnabled: return "enabled";
+        case Stage::kRequired: break;
     }
     return "required";
 }

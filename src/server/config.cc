@@ -13,6 +13,7 @@
 #include "frontend/rest/page_guard.h"
 #include "server/advertised.h"
 #include "server/peer_list.h"
+#include "server/security_settings.h"
 
 namespace kvstore::server {
 namespace {
@@ -117,7 +118,7 @@ Status set_size(Integer& to, std::string_view text, std::uint64_t low, std::uint
     const auto parsed = parse_size(text);
     if (!parsed || *parsed < low || *parsed > high) {
         return invalid(quoted(text) + " is no size between " + format_size(low) + " and " +
-                       format_size(high) + ": write 64MiB or bytes");
+                       format_size(high) + ": write bytes, or a number with KiB, MiB or GiB");
     }
     to = static_cast<Integer>(*parsed);
     return {};
@@ -628,16 +629,21 @@ std::string Setting::environment_variable() const {
 }
 
 std::span<const Setting> settings() {
-    return kSettings;
+    static const std::vector<Setting> kAll = [] {
+        std::vector<Setting> all(kSettings.begin(), kSettings.end());
+        std::ranges::copy(security_settings(), std::back_inserter(all));
+        return all;
+    }();
+    return kAll;
 }
 
 const Setting* find_setting(std::string_view name) {
-    const auto* found = std::ranges::find(kSettings, name, &Setting::name);
-    return found == kSettings.end() ? nullptr : found;
+    const auto found = std::ranges::find(settings(), name, &Setting::name);
+    return found == settings().end() ? nullptr : &*found;
 }
 
 Status apply_environment(Config& config, const char* (*lookup)(const char* name)) {
-    for (const Setting& setting : kSettings) {
+    for (const Setting& setting : settings()) {
         const std::string variable = setting.environment_variable();
         if (const char* value = lookup(variable.c_str()); value != nullptr) {
             KVSTORE_TRY_OK(setting.set(config, value).with_context(variable));
@@ -653,8 +659,8 @@ void settle_hosts(Config& config) {
     for (env::Address* const address :
          {&config.http_addr, &config.grpc_addr, &config.resp_addr, &config.peer_addr}) {
         // Without a host, a listener takes every interface, of IPv4 and IPv6.
-        const bool may_stay =
-            config.insecure && (address != &config.peer_addr || !joins_this_machine);
+        const bool may_stay = (config.insecure || config.is_secured) &&
+                              (address != &config.peer_addr || !joins_this_machine);
         if (address->host.empty() && !may_stay) {
             address->host = "127.0.0.1";
         }
@@ -662,6 +668,7 @@ void settle_hosts(Config& config) {
 }
 
 Status check_config(const Config& config) {
+    KVSTORE_TRY_OK(check_security_settings(config));
     struct Listener {
         std::string_view name;
         const env::Address& address;
@@ -678,7 +685,7 @@ Status check_config(const Config& config) {
                                listeners[i].address.to_string() + "; give each its own port");
             }
         }
-        if (!config.insecure && !listeners[i].address.is_loopback()) {
+        if (!config.insecure && !config.is_secured && !listeners[i].address.is_loopback()) {
             return invalid(std::string(listeners[i].name) + " is " +
                            listeners[i].address.to_string() +
                            ", which other machines can reach, and there is neither TLS nor "

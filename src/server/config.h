@@ -14,11 +14,13 @@
 #include "base/log.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "crypto/jwt.h"
 #include "env/network.h"
 #include "env/process_usage.h"
 #include "frontend/resp/event_classes.h"
 #include "kv/kv.h"
 #include "replication/host.h"
+#include "security/settings.h"
 #include "server/balance.h"
 #include "storage/wal/wal.h"
 
@@ -46,6 +48,13 @@ struct Config {
     // Nobody else: peers are neither called nor listened to (tools that work on a data directory).
     bool alone = false;
     bool insecure = false;
+    // No setting: the data directory is that of a cluster that requires logins for good.
+    bool is_secured = false;
+    security::Settings security;
+    crypto::TokenRules tokens;  // without an issuer none are taken
+    std::string token_keys;     // a file or a URL
+    // No setting: reads a small file outside the data directory, and may block. Null: there are none.
+    Result<std::string> (*read_file)(const std::string& path) = nullptr;
 
     // For the program that makes the env; a node uses the cores that it finds there. Nullopt: as
     // many as the process may use CPUs.

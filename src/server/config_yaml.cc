@@ -86,7 +86,12 @@ private:
         if (setting == nullptr) {
             return invalid(mark, unknown_key(name));
         }
-        if (!value.IsScalar()) {
+        const bool is_list = name.ends_with(".algorithms") && value.IsSequence();
+        std::string text = value.IsScalar() ? value.Scalar() : "";
+        for (std::size_t i = 0; is_list && i < value.size(); ++i) {
+            text += (value[i].IsScalar() ? value[i].Scalar() : "?") + ",";
+        }
+        if (!value.IsScalar() && !is_list) {
             return invalid(
                 mark,
                 name + " takes one value" + (value.IsSequence() ? "; write a list as a,b,c" : ""));
@@ -94,8 +99,7 @@ private:
         if (!seen_.insert(name).second) {
             return invalid(mark, name + " is set twice");
         }
-        return setting->set(config_, value.Scalar())
-            .with_context(place_of(mark, file_) + ": " + name);
+        return setting->set(config_, text).with_context(place_of(mark, file_) + ": " + name);
     }
 
     [[nodiscard]] Status invalid(const YAML::Mark& mark, std::string_view what) const {

@@ -11,6 +11,7 @@
 #include "kv/keyspace_record.h"
 #include "server/advertised.h"
 #include "server/members_file.h"
+#include "server/warden_start.h"
 
 namespace kvstore::server {
 namespace {
@@ -111,6 +112,7 @@ async::Task<Status> Node::open() {
         look_at_leaders();
         gate_.spawn(watch_leaders());
     }
+    KVSTORE_CO_TRY(warden_, co_await start_warden(kv_.get(), &config_, http_listener_->local()));
     make_front_ends();
     add_metrics();
     add_budget_metrics();
@@ -283,17 +285,17 @@ void Node::make_front_ends() {
     facts.resp_address = told.resp.to_string();
     facts.started = started_;
     rest_ = std::make_unique<rest::RestService>(
-        *kv_,
+        kv_->access(),
         registry_,
         std::move(facts),
         [this] { return ready_checks(); },
         administration(),
         page_guard());
     grpc_ = std::make_unique<grpc::GrpcService>(
-        *kv_, administration(), registry_, [this] { return door_.is_ready(); });
+        kv_->access(), administration(), registry_, [this] { return door_.is_ready(); });
     door_.open(*rest_, grpc_.get());
     resp_ = std::make_unique<resp::RespServer>(
-        *kv_, budget_.of(env::kHomeCore), resp_options(env_), registry_);
+        kv_->access(), budget_.of(env::kHomeCore), resp_options(env_), registry_);
 }
 
 resp::Options Node::resp_options(env::Env& env) {
@@ -449,6 +451,10 @@ std::vector<rest::ReadyCheck> Node::ready_checks() {
         {.name = "log", .status = host_->log_health()},
         {.name = "replicas", .status = fenced_replicas(), .is_warning = true},
         {.name = "clock", .status = clock_status(), .is_warning = true}};
+    if (warden_->stage() != security::Stage::kOpen) {
+        checks.push_back({.name = "rules", .status = warden_->readiness()});
+        checks.push_back({.name = "audit", .status = warden_->audit_health(), .is_warning = true});
+    }
     if (cluster_ != nullptr) {
         const auto name = [this](NodeId node) {
             return name_of(node);
@@ -696,6 +702,9 @@ async::Task<Status> Node::stop() {
         co_await env_.clock.sleep(notice);
     }
     is_closing_ = true;
+    if (warden_) {
+        warden_->begin_stop();
+    }
     if (host_) {
         host_->cancel_compactions();
     }
@@ -707,6 +716,9 @@ async::Task<Status> Node::stop() {
     resp_listener_.reset();
     co_await gate_.close();
     co_await stop_front_ends();
+    if (warden_) {
+        co_await warden_->stop();
+    }
     registrations_.clear();
     if (cluster_) {
         co_await cluster_->stop_cluster();

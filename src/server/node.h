@@ -18,6 +18,7 @@
 #include "http/server.h"
 #include "kv/administration.h"
 #include "kv/kv.h"
+#include "kv/warden.h"
 #include "metrics/registry.h"
 #include "replication/host.h"
 #include "server/cluster_node.h"
@@ -111,6 +112,7 @@ private:
     std::unique_ptr<ClusterNode> cluster_;  // null: alone
     std::unique_ptr<replication::Host> host_;
     std::unique_ptr<kv::Kv> kv_;
+    std::unique_ptr<kv::Warden> warden_;
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
     env::SharedBudget budget_;
     FrontDoor door_;

@@ -22,13 +22,14 @@ NodeCore::NodeCore(kv::Kv& kv,
                    resp::Options resp_options)
     : env_(kv.env()),
       home_(home.door),
-      rest_(kv, home.registry, /*facts=*/{}, /*ready=*/{}, home.administration, home.guard),
-      grpc_(kv,
+      rest_(
+          kv.access(), home.registry, /*facts=*/{}, /*ready=*/{}, home.administration, home.guard),
+      grpc_(kv.access(),
             home.administration,
             home.registry,
             [this] { return env::on_core(&env_, env::kHomeCore, home_.is_ready()); }),
       http_(env_, *this, budget, home.http_options, &home.http),
-      resp_(kv, budget, std::move(resp_options), home.registry, &home.resp) {}
+      resp_(kv.access(), budget, std::move(resp_options), home.registry, &home.resp) {}
 
 bool NodeCore::try_handle(const http::Request& request, http::Response& response) {
     return rest::RestService::asks_for_data(request) && rest_.try_handle(request, response);

@@ -14,8 +14,15 @@ constexpr std::string_view kPrefix = "KVSTORE_";
 // Shorter names have too many neighbours that mean something else.
 constexpr std::size_t kGuessedLettersMin = 4;
 // Of the commands that talk to a server.
-constexpr std::array<std::string_view, 3> kClientVariables{
-    "KVSTORE_ENDPOINTS", "KVSTORE_KEYSPACE", "KVSTORE_PROTOCOL"};
+constexpr auto kClientVariables = std::to_array<std::string_view>({"KVSTORE_ENDPOINTS",
+                                                                   "KVSTORE_KEYSPACE",
+                                                                   "KVSTORE_PROTOCOL",
+                                                                   "KVSTORE_USER",
+                                                                   "KVSTORE_PASSWORD",
+                                                                   "KVSTORE_PASSWORD_FILE",
+                                                                   "KVSTORE_API_KEY",
+                                                                   "KVSTORE_API_KEY_FILE",
+                                                                   "KVSTORE_CONTEXT"});
 
 std::string letters_of(std::string_view variable) {
     std::string letters(variable.substr(kPrefix.size()));

@@ -36,6 +36,7 @@ class Grpc:
         limits = [("grpc.max_receive_message_length", 32 << 20), ("grpc.enable_http_proxy", 0)]
         self.channel = grpc.insecure_channel(f"{host}:{port}", [*limits, ("grpc.use_local_subchannel_pool", 1)],
                                              **options)  # fmt: skip
+        self.metadata: list[tuple[str, str]] = []
 
     def method(self, name: str) -> Any:
         """Returns: the method as grpcio calls it, and the class of its requests."""
@@ -57,7 +58,7 @@ class Grpc:
 
         def call(requests: Any = None, timeout: float = 60, **fields: Any) -> Any:
             sent = asked(**fields) if requests is None else (asked(**request) for request in requests)
-            return method(sent, timeout=timeout)
+            return method(sent, timeout=timeout, metadata=self.metadata)
 
         return call
 

@@ -11,6 +11,7 @@ try:
     from contract import Contract, ContractBroken
 except ImportError:
     Contract = None
+from security_support import PLAIN, basic
 from support import Answer, Http, ServerTestCase, key_path
 
 RAW = {"Content-Type": "application/octet-stream"}
@@ -103,7 +104,27 @@ class HttpApi(ServerTestCase):
         ):  # fmt: skip
             with self.subTest(f"{method} {target}"):
                 self.call(method, target, body, status=status)
+        self.serve_security_operations()
         self.assertEqual(self.contract.operations() - self.contract.seen, set())
+
+    def serve_security_operations(self) -> None:
+        """On a node of its own, since it is secured by them."""
+        self.client = Http(self.started(*PLAIN).http_port)
+        self.addCleanup(self.client.close)
+        admin = basic("admin", self.call("POST", "/v1/security/enable").json()["password"])
+        user = {"name": "a", "roles": [{"role": "reader"}]}
+        for method, path, body in (
+            ("GET", "", None), ("GET", "/whoami", None), ("POST", "/require", {"try": "1m"}),
+            ("POST", "/confirm", None), ("POST", "/relax", None), ("POST", "/users", user), ("GET", "/users", None),
+            ("PATCH", "/users/a", {"disabled": True}), ("DELETE", "/users/a", None),
+            ("PUT", "/roles/a", {"grants": []}), ("PATCH", "/roles/a", {"grant": [{"verbs": ["list"]}]}),
+            ("GET", "/roles", None), ("DELETE", "/roles/a", None), ("POST", "/keys", user), ("GET", "/keys", None),
+            ("DELETE", "/keys/a", None), ("PUT", "/revoked/" + "ab" * 32, None), ("DELETE", "/revoked/" + "AB" * 32, None),
+        ):  # fmt: skip
+            self.call(method, "/v1/security" + path, body, admin)
+        self.call("PUT", "/v1/audit/keyspaces/default", {"level": "writes"}, admin)
+        self.call("GET", "/v1/audit?user=admin&after=1", None, admin)
+        self.call("GET", "/v1/audit/verify", None, admin)
 
     def test_the_server_hands_out_its_contract(self):
         self.assertEqual(self.call("GET", "/openapi.yaml").data.decode(), self.contract.text)

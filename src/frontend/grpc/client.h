@@ -17,6 +17,9 @@
 
 namespace kvstore::grpc {
 
+// The longest time to live that the API takes: a thousand years.
+inline constexpr std::uint64_t kLifetimeMsMax = 1000ULL * 365 * 24 * 3600 * 1000;
+
 struct ClientCall {
     std::string keyspace{};  // empty: `default`
     kv::Consistency consistency = kv::Consistency::kLinearizable;
@@ -58,7 +61,8 @@ struct ClientPage {
 // Runs on   One core; many calls at a time.
 class Client {
 public:
-    Client(env::Env& env, env::Address server) : calls_(env, std::move(server)) {}
+    Client(env::Env& env, env::Address server, std::string authorization = {})
+        : calls_(env, std::move(server), std::move(authorization)) {}
 
     // Connects, and makes a call that does nothing.
     // Errors: kUnavailable, kDeadlineExceeded; kUnimplemented: what answers has no KvService.

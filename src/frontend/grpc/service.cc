@@ -7,10 +7,20 @@
 
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
+#include "frontend/grpc/internal/translate.h"
 #include "kv/metrics.h"
 
 namespace kvstore::grpc {
 namespace {
+
+// What a call needs before its method runs. kv::Access judges what the method then does.
+enum class Need : std::uint8_t {
+    kNothing,
+    kKeys,  // each request logs in by itself (target_of())
+    kLogin,
+    kObserve,
+    kOperate,
+};
 
 struct Method {
     enum class Timed : std::uint8_t {
@@ -19,6 +29,7 @@ struct Method {
     };  // not where the client decides how long it takes
 
     std::string_view path;
+    Need need;
     Ending (*answer)(Shared* shared, http::Exchange* exchange);
     Timed timed = Timed::kYes;
 };
@@ -27,43 +38,59 @@ constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
 constexpr std::string_view kPutPath = "/kvstore.v1.KvService/Put";
 
 constexpr std::array<Method, 32> kMethods{{
-    {kGetPath, get},
-    {kPutPath, put},
-    {"/kvstore.v1.KvService/Delete", erase},
-    {"/kvstore.v1.KvService/DeleteRange", erase_range},
-    {"/kvstore.v1.KvService/Scan", scan, Method::Timed::kNo},
-    {"/kvstore.v1.KvService/Batch", batch, Method::Timed::kNo},
-    {"/kvstore.v1.TransactionService/Execute", execute},
-    {"/kvstore.v1.TransactionService/Interact", interact, Method::Timed::kNo},
-    {"/kvstore.v1.TransactionService/Snapshot", snapshot},
-    {"/kvstore.v1.WatchService/Watch", watch, Method::Timed::kNo},
-    {"/kvstore.v1.LeaseService/GrantLease", grant_lease},
-    {"/kvstore.v1.LeaseService/KeepLease", keep_lease, Method::Timed::kNo},
-    {"/kvstore.v1.LeaseService/RevokeLease", revoke_lease},
-    {"/kvstore.v1.LeaseService/GetLease", get_lease},
-    {"/kvstore.v1.LeaseService/ListLeases", list_leases, Method::Timed::kNo},
-    {"/kvstore.v1.KeyspaceService/CreateKeyspace", create_keyspace},
-    {"/kvstore.v1.KeyspaceService/GetKeyspace", get_keyspace},
-    {"/kvstore.v1.KeyspaceService/ListKeyspaces", list_keyspaces},
-    {"/kvstore.v1.KeyspaceService/ChangeKeyspace", change_keyspace},
-    {"/kvstore.v1.KeyspaceService/DropKeyspace", drop_keyspace},
-    {"/kvstore.v1.ClusterService/ListNodes", list_nodes, Method::Timed::kNo},
-    {"/kvstore.v1.ClusterService/AddNode", add_node, Method::Timed::kNo},
-    {"/kvstore.v1.ClusterService/ChangeNode", change_node, Method::Timed::kNo},
-    {"/kvstore.v1.ClusterService/ListShards", list_shards, Method::Timed::kNo},
-    {"/kvstore.v1.ClusterService/MoveShard", move_shard, Method::Timed::kNo},
-    {"/kvstore.v1.ClusterService/MoveLeader", move_leader, Method::Timed::kNo},
-    {"/kvstore.v1.ClusterService/GetUpgrade", get_upgrade, Method::Timed::kNo},
-    {"/kvstore.v1.ClusterService/EndUpgrade", end_upgrade, Method::Timed::kNo},
-    {"/grpc.health.v1.Health/Check", check_health},
-    {"/grpc.health.v1.Health/Watch", watch_health, Method::Timed::kNo},
-    {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", reflect, Method::Timed::kNo},
-    {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", reflect, Method::Timed::kNo},
+    {kGetPath, Need::kKeys, get},
+    {kPutPath, Need::kKeys, put},
+    {"/kvstore.v1.KvService/Delete", Need::kKeys, erase},
+    {"/kvstore.v1.KvService/DeleteRange", Need::kKeys, erase_range},
+    {"/kvstore.v1.KvService/Scan", Need::kKeys, scan, Method::Timed::kNo},
+    {"/kvstore.v1.KvService/Batch", Need::kKeys, batch, Method::Timed::kNo},
+    {"/kvstore.v1.TransactionService/Execute", Need::kKeys, execute},
+    {"/kvstore.v1.TransactionService/Interact", Need::kKeys, interact, Method::Timed::kNo},
+    {"/kvstore.v1.TransactionService/Snapshot", Need::kKeys, snapshot},
+    {"/kvstore.v1.WatchService/Watch", Need::kKeys, watch, Method::Timed::kNo},
+    {"/kvstore.v1.LeaseService/GrantLease", Need::kKeys, grant_lease},
+    {"/kvstore.v1.LeaseService/KeepLease", Need::kKeys, keep_lease, Method::Timed::kNo},
+    {"/kvstore.v1.LeaseService/RevokeLease", Need::kKeys, revoke_lease},
+    {"/kvstore.v1.LeaseService/GetLease", Need::kKeys, get_lease},
+    {"/kvstore.v1.LeaseService/ListLeases", Need::kKeys, list_leases, Method::Timed::kNo},
+    {"/kvstore.v1.KeyspaceService/CreateKeyspace", Need::kLogin, create_keyspace},
+    {"/kvstore.v1.KeyspaceService/GetKeyspace", Need::kLogin, get_keyspace},
+    {"/kvstore.v1.KeyspaceService/ListKeyspaces", Need::kLogin, list_keyspaces},
+    {"/kvstore.v1.KeyspaceService/ChangeKeyspace", Need::kLogin, change_keyspace},
+    {"/kvstore.v1.KeyspaceService/DropKeyspace", Need::kLogin, drop_keyspace},
+    {"/kvstore.v1.ClusterService/ListNodes", Need::kObserve, list_nodes, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/AddNode", Need::kOperate, add_node, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/ChangeNode", Need::kOperate, change_node, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/ListShards", Need::kObserve, list_shards, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/MoveShard", Need::kOperate, move_shard, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/MoveLeader", Need::kOperate, move_leader, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/GetUpgrade", Need::kObserve, get_upgrade, Method::Timed::kNo},
+    {"/kvstore.v1.ClusterService/EndUpgrade", Need::kOperate, end_upgrade, Method::Timed::kNo},
+    {"/grpc.health.v1.Health/Check", Need::kNothing, check_health},
+    {"/grpc.health.v1.Health/Watch", Need::kNothing, watch_health, Method::Timed::kNo},
+    {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+     Need::kLogin,
+     reflect,
+     Method::Timed::kNo},
+    {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
+     Need::kLogin,
+     reflect,
+     Method::Timed::kNo},
 }};
+
+async::Task<Status> admit_call(kv::Access* kv, const http::Request* head, Need need) {
+    kv::CallContext context;
+    KVSTORE_CO_TRY_OK(co_await log_in(kv, head, &context));
+    if (need == Need::kLogin) {
+        co_return Status();
+    }
+    co_return kv->check(
+        context, need == Need::kObserve ? kv::Verb::kObserve : kv::Verb::kOperate, head->path);
+}
 
 }  // namespace
 
-GrpcService::GrpcService(kv::Kv& kv,
+GrpcService::GrpcService(kv::Access& kv,
                          kv::Administration& administration,
                          metrics::Registry& registry,
                          IsReady is_ready)
@@ -99,7 +126,7 @@ bool GrpcService::try_begin(const http::Request& head,
                             ByteView message,
                             async::Deadline deadline,
                             http::UnaryAnswer& answer) {
-    return head.path == kPutPath && try_put(*shared_, message, deadline, answer);
+    return head.path == kPutPath && try_put(*shared_, head, message, deadline, answer);
 }
 
 http::CallEnd GrpcService::refuse(const Status& why) {
@@ -116,6 +143,12 @@ async::Task<http::CallEnd> GrpcService::call(http::Exchange* exchange) {
              "this server has no method " + path + "; reflection lists what there is"});
     }
     const MonotonicTime begin = shared_->kv.env().clock.now();
+    if (method->need > Need::kKeys) {
+        const Status admitted = co_await admit_call(&shared_->kv, &exchange->head(), method->need);
+        if (!admitted.ok()) {
+            co_return end_of(admitted);
+        }
+    }
     http::CallEnd end = co_await method->answer(shared_.get(), exchange);
     if (method->timed == Method::Timed::kYes) {
         shared_->record_since(begin);

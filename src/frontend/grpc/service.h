@@ -6,8 +6,8 @@
 #include "async/task.h"
 #include "base/callback.h"
 #include "http/call.h"
+#include "kv/access.h"
 #include "kv/administration.h"
-#include "kv/kv.h"
 #include "metrics/registry.h"
 
 namespace kvstore::grpc {
@@ -21,7 +21,7 @@ public:
     // Tells what /readyz would.
     using IsReady = Callback<async::Task<bool>()>;
 
-    GrpcService(kv::Kv& kv,
+    GrpcService(kv::Access& kv,
                 kv::Administration& administration,
                 metrics::Registry& registry,
                 IsReady is_ready);

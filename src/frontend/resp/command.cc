@@ -56,7 +56,7 @@ Session* AwaitedCall::session() const {
     return slot->session;
 }
 
-kv::Kv& Call::kv() {
+kv::Access& Call::kv() {
     return hub_.kv();
 }
 
@@ -99,8 +99,9 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
             return storage::Lookup::kMustWait;
         }
         found = session_.allows_stale_reads()
-                    ? hub_.kv().find(session_.reads(), *keyspace(), key, record)
-                    : hub_.kv().find(*keyspace(), key, record);
+                    ? hub_.kv().find(session_.reads(), *keyspace(), key, record, sight_of(spec_))
+                    : hub_.kv().find_newest(
+                          session_.reads(), *keyspace(), key, record, sight_of(spec_));
     } else if (loaded_[at].present) {
         *record = loaded_[at].record;
         found = storage::Lookup::kFound;

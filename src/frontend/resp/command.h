@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "frontend/resp/reply_writer.h"
 #include "frontend/resp/request_parser.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 
 namespace kvstore::resp {
 
@@ -51,6 +51,8 @@ inline constexpr CommandFlags kFlagSkipMonitor = 1U << 9U;
 inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
 inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
+// Not shown: shows the names and lifetimes of its keys, and nothing of their values.
+inline constexpr CommandFlags kFlagNamesOnly = 1U << 27U;
 // Not shown: its subcommands are told to be wrong when they are queued, not with EXEC.
 inline constexpr CommandFlags kFlagContainer = 1U << 28U;
 // Not shown: looks at keys without using them, so they stay as idle as they are.
@@ -86,6 +88,11 @@ struct CommandSpec {
     std::string_view since = "1.0.0";
     std::string_view summary;
 };
+
+// The right that a read needs on its keys.
+[[nodiscard]] constexpr kv::Verb sight_of(const CommandSpec& spec) {
+    return (spec.flags & kFlagNamesOnly) != 0 ? kv::Verb::kList : kv::Verb::kRead;
+}
 
 // Arguments that outlive the input they came in.
 class OwnedArguments {
@@ -151,7 +158,7 @@ public:
 
     [[nodiscard]] Hub& hub() { return hub_; }
     [[nodiscard]] Session& session() { return session_; }
-    [[nodiscard]] kv::Kv& kv();
+    [[nodiscard]] kv::Access& kv();
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const;
     [[nodiscard]] std::uint64_t now_ms();
 

@@ -14,7 +14,7 @@
 #include "env/network.h"
 #include "env/process_usage.h"
 #include "frontend/resp/event_classes.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 #include "metrics/registry.h"
 
 namespace kvstore::resp {
@@ -54,7 +54,7 @@ class Hub;
 class RespServer {
 public:
     // `home` is the home core's server; null on the home core.
-    RespServer(kv::Kv& kv,
+    RespServer(kv::Access& kv,
                env::ClientBudget& budget,
                Options options,
                metrics::Registry& registry,

@@ -52,6 +52,11 @@ http::Response problem_response(unsigned status, json::object body) {
     response.status = status;
     response.content_type = kProblemType;
     response.body = json::serialize(body);
+    if (status == 401) {
+        response.headers.emplace_back("WWW-Authenticate",
+                                      R"(Basic realm="kvstore", charset="UTF-8")");
+        response.headers.emplace_back("WWW-Authenticate", R"(Bearer realm="kvstore")");
+    }
     if (status == 429 || status == 503) {
         response.headers.emplace_back("Retry-After", "1");
     }
@@ -142,13 +147,14 @@ http::Response keyspace_not_found(const http::Request& request) {
         404, "keyspace not found", "no keyspace '" + name + "'; POST /v1/keyspaces makes one");
 }
 
-http::Response precondition_failed(const std::optional<kv::OwnedRecord>& current) {
+http::Response precondition_failed(const kv::OperationOutcome& outcome) {
+    const std::optional<kv::OwnedRecord>& current = outcome.previous;
     json::object body =
         problem_body(412, "conflict", "the condition does not hold; nothing was changed");
     if (current) {
         body["current_mod_revision"] = current->record.mod_revision.value();
         put_bytes(body, "current_value", current->value);
-    } else {
+    } else if (!outcome.had_previous) {
         body["current_mod_revision"] = 0;
     }
     return problem_response(412, std::move(body));

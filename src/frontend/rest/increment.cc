@@ -81,7 +81,7 @@ async::Task<http::Response> RestService::increment_key(http::Request request,
     }
     const kv::OperationOutcome& done = outcome->operations.front();
     if (done.code == Code::kConflict) {
-        co_return precondition_failed(done.previous);
+        co_return precondition_failed(done);
     }
     const Status failed = operation_status(done);
     if (!failed.ok()) {

@@ -202,10 +202,10 @@ bool RestService::try_get_key(const http::Request& request, http::Response& resp
     if (!is_plain || request.header("Kvstore-Timeout")) {
         return false;
     }
-    const auto context = context_of(request);
+    auto context = context_of(request, nullptr);
     const auto key =
         http::percent_decode(std::string_view(request.path).substr(kKeysPrefix.size()));
-    if (!key || !context.ok()) {
+    if (!key || !context.ok() || !try_log_in(request, *context)) {
         return false;
     }
     mvcc::Record record;
@@ -280,7 +280,7 @@ async::Task<http::Response> RestService::put_key(http::Request request, kv::Call
     }
     const kv::OperationOutcome& done = outcome->operations.front();
     if (done.code == Code::kConflict) {
-        co_return precondition_failed(done.previous);
+        co_return precondition_failed(done);
     }
     const Status failed = operation_status(done);
     if (!failed.ok()) {
@@ -318,7 +318,7 @@ async::Task<http::Response> RestService::delete_key(http::Request request,
     }
     const kv::OperationOutcome& done = outcome->operations.front();
     if (done.code == Code::kConflict) {
-        co_return precondition_failed(done.previous);
+        co_return precondition_failed(done);
     }
     const Status failed = operation_status(done);
     if (!failed.ok()) {

@@ -93,20 +93,24 @@ Result<std::vector<Bytes>> read_split_points(const json::object& body, const kv:
 
 }  // namespace
 
-async::Task<http::Response> RestService::list_keyspaces(http::Request /*request*/) {
+async::Task<http::Response> RestService::list_keyspaces(http::Request /*request*/,
+                                                        kv::CallContext judged) {
     // Where the records cannot be read, what this node knows is shown.
     (void)co_await kv_.refresh_keyspaces(
         async::Deadline::after(kv_.env().clock.now(), kListPatience));
     json::array list;
     for (const kv::KeyspaceInfo& info : kv_.keyspaces()) {
-        list.push_back(keyspace_body(*kv_.find_keyspace(info.name)));
+        if (kv_.may_know(judged, info.name)) {
+            list.push_back(keyspace_body(*kv_.find_keyspace(info.name)));
+        }
     }
     co_return json_response(200, json::object{{"keyspaces", std::move(list)}});
 }
 
-async::Task<http::Response> RestService::create_keyspace(http::Request request) {
+async::Task<http::Response> RestService::create_keyspace(http::Request request,
+                                                         kv::CallContext judged) {
     const auto body = parse_object(request);
-    const auto context = context_of(request);
+    const auto context = context_of(request, judged.caller);
     if (!body.ok() || !context.ok()) {
         co_return problem(body.ok() ? context.status() : body.status());
     }
@@ -131,9 +135,10 @@ async::Task<http::Response> RestService::create_keyspace(http::Request request) 
     co_return json_response(201, keyspace_body(**created));
 }
 
-async::Task<http::Response> RestService::get_keyspace(http::Request request) {
+async::Task<http::Response> RestService::get_keyspace(http::Request request,
+                                                      kv::CallContext judged) {
     const auto name = rest_of_path(request, kKeyspacesPrefix);
-    const auto context = context_of(request);
+    const auto context = context_of(request, judged.caller);
     if (!context.ok()) {
         co_return problem(context.status());
     }
@@ -147,16 +152,17 @@ async::Task<http::Response> RestService::get_keyspace(http::Request request) {
     }
     // Where the records cannot be read, what this node knows is shown.
     const kv::KeyspaceHandle found = newest.ok() ? *newest : kv_.find_keyspace(*name);
-    if (found == nullptr) {
+    if (found == nullptr || (!newest.ok() && !kv_.may_know(*context, *name))) {
         co_return problem(newest.status());
     }
     co_return json_response(200, keyspace_body(*found));
 }
 
-async::Task<http::Response> RestService::change_keyspace(http::Request request) {
+async::Task<http::Response> RestService::change_keyspace(http::Request request,
+                                                         kv::CallContext judged) {
     const auto name = rest_of_path(request, kKeyspacesPrefix);
     const auto body = parse_object(request);
-    const auto context = context_of(request);
+    const auto context = context_of(request, judged.caller);
     for (const Status& status : {name.status(), body.status(), context.status()}) {
         if (!status.ok()) {
             co_return problem(status);
@@ -174,7 +180,7 @@ async::Task<http::Response> RestService::change_keyspace(http::Request request) 
     if (!history.ok() || !factor.ok()) {
         co_return problem(history.ok() ? factor.status() : history.status());
     }
-    kv::Kv::KeyspaceChange change;
+    kv::Access::KeyspaceChange change;
     change.history = *history;
     if (*factor) {
         change.replication_factor = static_cast<std::uint32_t>(**factor);
@@ -188,9 +194,10 @@ async::Task<http::Response> RestService::change_keyspace(http::Request request) 
     co_return json_response(200, keyspace_body(*keyspace));
 }
 
-async::Task<http::Response> RestService::drop_keyspace(http::Request request) {
+async::Task<http::Response> RestService::drop_keyspace(http::Request request,
+                                                       kv::CallContext judged) {
     const auto name = rest_of_path(request, kKeyspacesPrefix);
-    const auto context = context_of(request);
+    const auto context = context_of(request, judged.caller);
     if (!name.ok() || !context.ok()) {
         co_return problem(name.ok() ? context.status() : name.status());
     }

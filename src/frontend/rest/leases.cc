@@ -59,7 +59,7 @@ json::object object_of_lease(const kv::LeaseFacts& facts) {
 }
 
 // Adds `keys`, and `next` where there are more.
-async::Task<Status> put_leased_keys(kv::Kv* kv,
+async::Task<Status> put_leased_keys(kv::Access* kv,
                                     const kv::CallContext* context,
                                     kv::KeyspaceHandle keyspace,
                                     kv::LeaseId lease,
@@ -69,7 +69,7 @@ async::Task<Status> put_leased_keys(kv::Kv* kv,
     // The store's pages may be short, and only an empty one says that there are no more.
     for (;;) {
         KVSTORE_CO_TRY(const auto keys,
-                       co_await kv::list_leased_keys(kv, *context, keyspace, lease, from));
+                       co_await kv->list_leased_keys(*context, keyspace, lease, from));
         if (keys.empty()) {
             co_return Status();
         }
@@ -85,14 +85,14 @@ async::Task<Status> put_leased_keys(kv::Kv* kv,
 }
 
 // The same for `leases`.
-async::Task<Status> put_leases(kv::Kv* kv,
+async::Task<Status> put_leases(kv::Access* kv,
                                const kv::CallContext* context,
                                kv::KeyspaceHandle keyspace,
                                kv::LeaseId after,
                                json::object* to) {
     json::array& items = (*to)["leases"].emplace_array();
     for (;;) {
-        KVSTORE_CO_TRY(const auto page, co_await kv::list_leases(kv, *context, keyspace, after));
+        KVSTORE_CO_TRY(const auto page, co_await kv->list_leases(*context, keyspace, after));
         if (page.empty()) {
             co_return Status();
         }
@@ -119,7 +119,7 @@ async::Task<http::Response> RestService::grant_lease(http::Request request,
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
-    const auto lease = co_await kv::grant_lease(&kv_, std::move(context), keyspace, *ttl_ms);
+    const auto lease = co_await kv_.grant_lease(std::move(context), keyspace, *ttl_ms);
     if (!lease.ok()) {
         co_return problem(lease.status());
     }
@@ -155,7 +155,7 @@ async::Task<http::Response> RestService::get_lease(http::Request request, kv::Ca
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
-    const auto facts = co_await kv::look_at_lease(&kv_, context, keyspace, *lease);
+    const auto facts = co_await kv_.look_at_lease(context, keyspace, *lease);
     if (!facts.ok()) {
         co_return problem(facts.status());
     }
@@ -179,8 +179,7 @@ async::Task<http::Response> RestService::keep_lease(http::Request request,
         co_return keyspace_not_found(request);
     }
     std::vector<kv::LeaseId> leases{*lease};
-    const auto ttls_ms =
-        co_await kv::keep_leases(&kv_, std::move(context), keyspace, std::move(leases));
+    const auto ttls_ms = co_await kv_.keep_leases(std::move(context), keyspace, std::move(leases));
     if (!ttls_ms.ok() || ttls_ms->front() == 0) {
         co_return problem(ttls_ms.ok() ? mvcc::no_lease_status() : ttls_ms.status());
     }
@@ -198,7 +197,7 @@ async::Task<http::Response> RestService::revoke_lease(http::Request request,
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
-    const Status revoked = co_await kv::revoke_lease(&kv_, std::move(context), keyspace, *lease);
+    const Status revoked = co_await kv_.revoke_lease(std::move(context), keyspace, *lease);
     if (!revoked.ok()) {
         co_return problem(revoked);
     }

@@ -83,7 +83,7 @@ async::Task<http::Response> RestService::legacy_set(http::Request request,
     }
     const kv::OperationOutcome& done = outcome->operations.front();
     if (done.code == Code::kConflict) {
-        co_return precondition_failed(done.previous);
+        co_return precondition_failed(done);
     }
     const Status failed = operation_status(done);
     co_return failed.ok() ? json_response(200, json::object{{"message", "success"}})
@@ -139,8 +139,8 @@ async::Task<http::Response> RestService::legacy_delete(http::Request request,
         co_return problem(outcome.status());
     }
     const kv::OperationOutcome& done = outcome->operations.front();
-    if (done.code == Code::kConflict && done.previous) {
-        co_return precondition_failed(done.previous);
+    if (done.code == Code::kConflict && (done.previous || done.had_previous)) {
+        co_return precondition_failed(done);
     }
     const Status failed = operation_status(done);
     if (!failed.ok()) {

@@ -42,6 +42,13 @@ json::object shard_body(const kv::KeyspaceStatistics& keyspace) {
     return body;
 }
 
+std::string without_keys(const Status& health) {
+    if (health.code() == Code::kCorruption) {
+        return "corruption: the node's log tells more";
+    }
+    return health.ok() ? "ok" : health.to_string();
+}
+
 http::Response text_response(unsigned status, std::string_view type, std::string body) {
     http::Response response;
     response.status = status;
@@ -52,18 +59,29 @@ http::Response text_response(unsigned status, std::string_view type, std::string
 
 }  // namespace
 
-async::Task<http::Response> RestService::show_status(http::Request /*request*/) {
-    co_await kv_.host().refresh();
+async::Task<http::Response> RestService::show_status(http::Request /*request*/,
+                                                     kv::CallContext context) {
+    co_await kv_.refresh_statistics();
     json::array shards;
     for (const kv::KeyspaceStatistics& keyspace : kv_.statistics()) {
-        shards.push_back(shard_body(keyspace));
+        json::object shard = shard_body(keyspace);
+        // A digest tests a guessed value, and the reason for a damage may name a key.
+        if (!kv_.may_all(context, kv::Verb::kRead, keyspace.info.name)) {
+            shard.erase("digest");
+            shard["health"] = without_keys(keyspace.shard.health);
+        }
+        shards.push_back(std::move(shard));
     }
     json::array damaged;
-    for (const replication::DamagedReplica& replica : kv_.host().damaged()) {
+    for (const replication::DamagedReplica& replica : kv_.damaged()) {
         damaged.push_back(
-            json::object{{"shard", replica.shard.value()}, {"reason", replica.why.to_string()}});
+            json::object{{"shard", replica.shard.value()},
+                         {"reason",
+                          kv_.may_all(context, kv::Verb::kRead, security::kEveryKeyspace)
+                              ? replica.why.to_string()
+                              : without_keys(replica.why)}});
     }
-    const storage::WalStatistics wal = kv_.host().wal_statistics();
+    const storage::WalStatistics wal = kv_.wal_statistics();
     const auto uptime =
         std::chrono::duration_cast<std::chrono::seconds>(kv_.env().clock.now() - facts_.started);
     json::object body{{"node_id", facts_.node_id},
@@ -103,7 +121,8 @@ async::Task<http::Response> RestService::show_readiness(http::Request request) {
         if (verbose || !check.status.ok()) {
             body += check.status.ok() ? "[+]" : check.is_warning ? "[!]" : "[-]";
             body += check.name;
-            body += check.status.ok() ? " ok" : " " + check.status.to_string();
+            body += " " + (check.status.ok() || kv_.is_guarded() ? without_keys(check.status)
+                                                                 : check.status.to_string());
             body += '\n';
         }
     }
@@ -124,7 +143,7 @@ async::Task<http::Response> RestService::show_openapi(http::Request /*request*/)
 }
 
 async::Task<http::Response> RestService::save(http::Request /*request*/) {
-    const Status saved = co_await kv_.host().persist_all();
+    const Status saved = co_await kv_.persist_all();
     if (!saved.ok()) {
         co_return problem(saved);
     }
@@ -132,7 +151,7 @@ async::Task<http::Response> RestService::save(http::Request /*request*/) {
 }
 
 async::Task<http::Response> RestService::compact(http::Request /*request*/) {
-    const Status compacted = co_await kv_.host().compact_all();
+    const Status compacted = co_await kv_.compact_all();
     if (!compacted.ok()) {
         co_return problem(compacted);
     }

@@ -106,7 +106,7 @@ public:
         self.name = "n1";
         administration_ = std::make_unique<kvstore::kv::AloneAdministration>(*kv_, std::move(self));
         service_ = std::make_unique<kvstore::rest::RestService>(
-            *kv_,
+            kv_->access(),
             registry_,
             kvstore::rest::NodeFacts{},
             [] { return std::vector<kvstore::rest::ReadyCheck>(); },

@@ -12,7 +12,7 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/watch_feed.h"
+#include "frontend/rest/internal/route.h"
 #include "kv/metrics.h"
 
 namespace kvstore::rest {
@@ -67,87 +67,21 @@ Result<txn::RequestId> request_id_of(const http::Request& request) {
     return id.ok() ? id : id.status().with_context(std::string(kHeader));
 }
 
-}  // namespace
-
-// A path, exact or with a name in it, and what it answers to one method.
-struct RestService::Route {
-    using PlainAnswer = async::Task<http::Response> (RestService::*)(http::Request);
-
-    http::Method method;
-    std::string_view path;
-    bool is_prefix;  // `path` ends in '/', and what follows is a name
-    std::variant<PlainAnswer, DataAnswer> answer;
-    std::string_view suffix = {};  // behind the name
-
-    [[nodiscard]] bool matches(std::string_view requested) const {
-        if (!is_prefix) {
-            return requested == path;
-        }
-        return requested.size() >= path.size() + suffix.size() && requested.starts_with(path) &&
-               requested.ends_with(suffix);
-    }
-};
-
-const std::vector<RestService::Route>& RestService::routes() {
-    using enum http::Method;
-    using S = RestService;
-    static const std::vector<Route> kRoutes{
-        {kGet, kKeysPrefix, true, &S::get_key},
-        {kPut, kKeysPrefix, true, &S::put_key},
-        {kDelete, kKeysPrefix, true, &S::delete_key},
-        {kPost, kKeysPrefix, true, &S::increment_key, kIncrementSuffix},
-        {kGet, "/v1/keys", false, &S::list_keys},
-        {kPost, "/v1/batch/put", false, &S::batch_put},
-        {kPost, "/v1/batch/get", false, &S::batch_get},
-        {kPost, "/v1/batch/delete", false, &S::batch_delete},
-        {kPost, "/v1/transaction", false, &S::transact},
-        {kPost, "/v1/snapshot", false, &S::take_snapshot},
-        {kGet, kWatchPrefix, true, &S::watch_keys},
-        {kPost, "/v1/leases", false, &S::grant_lease},
-        {kGet, "/v1/leases", false, &S::list_leases},
-        {kPost, kLeasesPrefix, true, &S::keep_lease, kKeepSuffix},
-        {kGet, kLeasesPrefix, true, &S::get_lease},
-        {kDelete, kLeasesPrefix, true, &S::revoke_lease},
-        {kGet, "/v1/keyspaces", false, &S::list_keyspaces},
-        {kPost, "/v1/keyspaces", false, &S::create_keyspace},
-        {kGet, "/v1/keyspaces/", true, &S::get_keyspace},
-        {kPatch, "/v1/keyspaces/", true, &S::change_keyspace},
-        {kDelete, "/v1/keyspaces/", true, &S::drop_keyspace},
-        {kGet, "/v1/cluster/members", false, &S::list_members},
-        {kPost, "/v1/cluster/members", false, &S::add_member},
-        {kPost, "/v1/cluster/members/", true, &S::change_member, "/drain"},
-        {kPost, "/v1/cluster/members/", true, &S::change_member, "/undrain"},
-        {kPost, "/v1/cluster/members/", true, &S::change_member, "/decommission"},
-        {kPost, "/v1/cluster/members/", true, &S::change_member, "/recommission"},
-        {kPost, "/v1/cluster/members/", true, &S::change_member, "/promote"},
-        {kDelete, "/v1/cluster/members/", true, &S::remove_member},
-        {kGet, "/v1/cluster/upgrade", false, &S::show_upgrade},
-        {kPost, "/v1/cluster/upgrade", false, &S::end_upgrade},
-        {kGet, "/v1/cluster/shards", false, &S::list_shards},
-        {kPost, "/v1/cluster/shards/", true, &S::move_shard, "/move"},
-        {kPost, "/v1/cluster/shards/", true, &S::lead_shard, "/leader"},
-        {kGet, "/v1/status", false, &S::show_status},
-        {kPost, "/v1/admin/save", false, &S::save},
-        {kPost, "/v1/admin/compact", false, &S::compact},
-        {kGet, "/metrics", false, &S::show_metrics},
-        {kGet, "/readyz", false, &S::show_readiness},
-        {kGet, "/", false, &S::show_readiness},
-        {kGet, "/livez", false, &S::show_life},
-        {kGet, "/healthz", false, &S::show_life},
-        {kGet, "/startupz", false, &S::show_life},
-        {kGet, "/openapi.yaml", false, &S::show_openapi},
-        {kPost, "/Set", false, &S::legacy_set},
-        {kGet, "/Get", false, &S::legacy_get},
-        {kDelete, "/Delete", false, &S::legacy_delete},
-        {kGet, "/kvstore", false, &S::legacy_get},
-        {kPost, "/kvstore", false, &S::legacy_set},
-        {kPut, "/kvstore", false, &S::legacy_set},
-        {kDelete, "/kvstore", false, &S::legacy_delete},
-    };
-    return kRoutes;
+security::Arrival arrival_of(const http::Request& request) {
+    return security::Arrival::of(
+        "http", request.peer, request.tls.get(), request.header("Authorization"));
 }
 
-RestService::RestService(kv::Kv& kv,
+async::Task<http::Response> answer_at_desk(DeskReply (*answer)(DeskCall*), DeskCall call) {
+    const Result<boost::json::object> body = co_await answer(&call);
+    http::Response response = body.ok() ? json_response(200, *body) : problem(body.status());
+    response.headers.emplace_back("Cache-Control", "no-store");
+    co_return response;
+}
+
+}  // namespace
+
+RestService::RestService(kv::Access& kv,
                          metrics::Registry& registry,
                          NodeFacts facts,
                          Callback<std::vector<ReadyCheck>()> ready,
@@ -173,7 +107,7 @@ bool RestService::asks_for_data(const http::Request& request) {
     const auto route = std::ranges::find_if(routes(), [&request](const Route& each) {
         return each.method == method_of(request) && each.matches(request.path);
     });
-    return route != routes().end() && std::holds_alternative<DataAnswer>(route->answer);
+    return route != routes().end() && route->need == Need::kKeys;
 }
 
 kv::KeyspaceHandle RestService::keyspace_of(const http::Request& request) const {
@@ -189,8 +123,10 @@ Etag RestService::etag_of(const kv::Keyspace& keyspace, ShardId shard, Revision 
     return {.revision = mod_revision, .shard = names_shard ? shard : ShardId()};
 }
 
-Result<kv::CallContext> RestService::context_of(const http::Request& request) const {
+Result<kv::CallContext> RestService::context_of(const http::Request& request,
+                                                security::CallerHandle caller) const {
     kv::CallContext context;
+    context.caller = std::move(caller);
     if (const auto consistency = request.parameter("consistency")) {
         const auto parsed = kv::parse_consistency(*consistency);
         if (!parsed) {
@@ -274,17 +210,19 @@ async::Task<http::Response> RestService::dispatch(http::Request request) {
             continue;
         }
         if (route.method == method) {
-            if (const auto* data = std::get_if<DataAnswer>(&route.answer)) {
-                co_return co_await answer_in_session(*data, std::move(request));
+            kv::CallContext context;
+            if (kv_.is_guarded() && route.need != Need::kNothing) {
+                const Status admitted = co_await admit(&route, &request, &context);
+                if (!admitted.ok()) {
+                    co_return problem(admitted);
+                }
             }
-            const auto plain = std::get<Route::PlainAnswer>(route.answer);
-            http::Response response = co_await (this->*plain)(std::move(request));
-            // Names and reasons may come from older nodes and from the system. What clients store
-            // is told apart where it is written down (put_bytes()).
-            if (!is_utf8(response.body)) {
-                response.body = clean_text(response.body);
+            if (route.need == Need::kKeys) {
+                co_return co_await answer_in_session(std::get<DataAnswer>(route.answer),
+                                                     std::move(request),
+                                                     std::move(context.caller));
             }
-            co_return response;
+            co_return co_await answer_route(&route, std::move(request), std::move(context));
         }
         allowed += allowed.empty() ? "" : ", ";
         allowed += http::method_name(route.method);
@@ -305,14 +243,71 @@ async::Task<http::Response> RestService::dispatch(http::Request request) {
     co_return response;
 }
 
+bool RestService::try_log_in(const http::Request& request, kv::CallContext& context) {
+    if (kv_.is_guarded()) {
+        context.caller = kv_.try_log_in(arrival_of(request));
+    }
+    return !kv_.is_guarded() || context.caller != nullptr;
+}
+
+async::Task<Status> RestService::admit(const Route* route,
+                                       const http::Request* request,
+                                       kv::CallContext* context) {
+    if (!try_log_in(*request, *context)) {
+        KVSTORE_CO_TRY(context->caller, co_await kv_.log_in(arrival_of(*request)));
+    }
+    const std::string_view method = http::method_name(request->method);
+    const auto check = [&](kv::Verb verb) {
+        return kv_.check(*context, verb, std::string(method) + " " + request->path);
+    };
+    switch (route->need) {
+        case Need::kObserve: co_return check(kv::Verb::kObserve);
+        case Need::kOperate: co_return check(kv::Verb::kOperate);
+        case Need::kSecure: co_return check(kv::Verb::kSecure);
+        case Need::kNothing:
+        case Need::kKeys:
+        case Need::kLogin: break;
+    }
+    co_return Status();
+}
+
+async::Task<http::Response> RestService::answer_route(const Route* route,
+                                                      http::Request request,
+                                                      kv::CallContext context) {
+    http::Response response;
+    if (const auto* const plain = std::get_if<Route::PlainAnswer>(&route->answer)) {
+        response = co_await (this->**plain)(std::move(request));
+    } else if (const auto* const judged = std::get_if<DataAnswer>(&route->answer)) {
+        response = co_await (this->**judged)(std::move(request), std::move(context));
+    } else {
+        DeskCall call{.env = kv_.env(), .desk = kv_.desk(std::move(context)), .request = request};
+        response =
+            co_await answer_at_desk(std::get<Route::DeskAnswer>(route->answer), std::move(call));
+    }
+    // Names and reasons may come from older nodes and from the system. What clients store is told
+    // apart where it is written down (put_bytes()).
+    if (!is_utf8(response.body)) {
+        response.body = clean_text(response.body);
+    }
+    co_return response;
+}
+
+async::Task<http::Response> RestService::show_caller(http::Request request,
+                                                     kv::CallContext context) {
+    const std::string user = context.caller != nullptr ? context.caller->proof.label() : "";
+    const boost::json::object body{{"user", user}, {"tls", request.tls != nullptr}};
+    co_return json_response(200, body);
+}
+
 async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
-                                                           http::Request request) {
-    auto context = context_of(request);
+                                                           http::Request request,
+                                                           security::CallerHandle caller) {
+    auto context = context_of(request, std::move(caller));
     if (!context.ok()) {
         co_return problem(context.status());
     }
     const auto name = request.parameter("keyspace");
-    if (name && kv_.find_keyspace(*name) == nullptr) {
+    if (name && (kv_.find_keyspace(*name) == nullptr || !kv_.may_know(*context, *name))) {
         // Another node may have made it a moment ago. That there is none is told by the answer.
         const auto newest = co_await kv_.find_newest_keyspace(*context, std::string(*name));
         if (!newest.ok() && newest.status().code() != Code::kNotFound) {

@@ -12,8 +12,8 @@
 #include "frontend/rest/page_guard.h"
 #include "http/message.h"
 #include "http/server.h"
+#include "kv/access.h"
 #include "kv/administration.h"
-#include "kv/kv.h"
 #include "metrics/registry.h"
 
 namespace kvstore::rest {
@@ -44,7 +44,7 @@ struct NodeFacts {
 // Runs on   One core. On other cores than home, it may only be given requests for data.
 class RestService final : public http::Service {
 public:
-    RestService(kv::Kv& kv,
+    RestService(kv::Access& kv,
                 metrics::Registry& registry,
                 NodeFacts facts,
                 Callback<std::vector<ReadyCheck>()> ready,
@@ -67,11 +67,22 @@ private:
 
     struct Route;
     static const std::vector<Route>& routes();
-    // Of the store's data: a route that has a consistency and a session.
+    // Routes for data get the request's level and session; others its caller alone.
     using DataAnswer = async::Task<http::Response> (RestService::*)(http::Request, kv::CallContext);
 
     async::Task<http::Response> dispatch(http::Request request);
-    async::Task<http::Response> answer_in_session(DataAnswer answer, http::Request request);
+    async::Task<http::Response> answer_in_session(DataAnswer answer,
+                                                  http::Request request,
+                                                  security::CallerHandle caller);
+    async::Task<http::Response> answer_route(const Route* route,
+                                             http::Request request,
+                                             kv::CallContext context);
+    // Sets the context's caller where that needs no waiting. Returns: false: use admit().
+    bool try_log_in(const http::Request& request, kv::CallContext& context);
+    // Sets it, and checks what the route needs. Errors: those of kv::Access::log_in() and check().
+    async::Task<Status> admit(const Route* route,
+                              const http::Request* request,
+                              kv::CallContext* context);
     void record_since(MonotonicTime begin);
 
     // ---- keys ----
@@ -100,11 +111,11 @@ private:
     async::Task<http::Response> revoke_lease(http::Request request, kv::CallContext context);
 
     // ---- keyspaces ----
-    async::Task<http::Response> list_keyspaces(http::Request request);
-    async::Task<http::Response> create_keyspace(http::Request request);
-    async::Task<http::Response> get_keyspace(http::Request request);
-    async::Task<http::Response> change_keyspace(http::Request request);
-    async::Task<http::Response> drop_keyspace(http::Request request);
+    async::Task<http::Response> list_keyspaces(http::Request request, kv::CallContext judged);
+    async::Task<http::Response> create_keyspace(http::Request request, kv::CallContext judged);
+    async::Task<http::Response> get_keyspace(http::Request request, kv::CallContext judged);
+    async::Task<http::Response> change_keyspace(http::Request request, kv::CallContext judged);
+    async::Task<http::Response> drop_keyspace(http::Request request, kv::CallContext judged);
 
     // ---- the cluster ----
     async::Task<http::Response> list_members(http::Request request);
@@ -121,7 +132,7 @@ private:
     async::Task<http::Response> lead_shard(http::Request request);
 
     // ---- the node ----
-    async::Task<http::Response> show_status(http::Request request);
+    async::Task<http::Response> show_status(http::Request request, kv::CallContext context);
     async::Task<http::Response> show_metrics(http::Request request);
     async::Task<http::Response> show_readiness(http::Request request);
     async::Task<http::Response> show_life(http::Request request);
@@ -130,6 +141,8 @@ private:
     async::Task<http::Response> show_openapi(http::Request request);
     async::Task<http::Response> save(http::Request request);
     async::Task<http::Response> compact(http::Request request);
+
+    async::Task<http::Response> show_caller(http::Request request, kv::CallContext context);
 
     // ---- the older paths ----
     async::Task<http::Response> legacy_set(http::Request request, kv::CallContext context);
@@ -141,9 +154,10 @@ private:
     // The tag of a record that `shard` of the keyspace holds.
     [[nodiscard]] Etag etag_of(const kv::Keyspace& keyspace, ShardId shard, Revision mod_revision);
     // Level, session, deadline and trace. Errors: kInvalidArgument.
-    [[nodiscard]] Result<kv::CallContext> context_of(const http::Request& request) const;
+    [[nodiscard]] Result<kv::CallContext> context_of(const http::Request& request,
+                                                     security::CallerHandle caller) const;
 
-    kv::Kv& kv_;
+    kv::Access& kv_;
     metrics::Registry& registry_;
     NodeFacts facts_;
     Callback<std::vector<ReadyCheck>()> ready_;

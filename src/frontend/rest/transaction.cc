@@ -10,7 +10,6 @@
 #include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/transaction_plan.h"
 #include "frontend/rest/service.h"
-#include "kv/snapshot.h"
 
 namespace kvstore::rest {
 namespace {
@@ -128,7 +127,7 @@ async::Task<http::Response> RestService::take_snapshot(http::Request request,
     }
     const Bytes prefix(request.parameter("prefix").value_or(""));
     const auto position =
-        co_await kv::take_snapshot(&kv_, std::move(context), keyspace, prefix, prefix_end(prefix));
+        co_await kv_.take_snapshot(std::move(context), keyspace, prefix, prefix_end(prefix));
     if (!position.ok()) {
         co_return problem(position.status());
     }

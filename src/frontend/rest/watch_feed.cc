@@ -72,8 +72,8 @@ async::Task<Status> WatchFeed::open(kv::CallContext context,
     };
     KVSTORE_CO_TRY(
         watch_,
-        co_await kv::Watch::open(
-            &kv_, std::move(context), std::move(keyspace), std::move(request), std::move(tell)));
+        co_await kv_.open_watch(
+            std::move(context), std::move(keyspace), std::move(request), std::move(tell)));
     co_return Status();
 }
 

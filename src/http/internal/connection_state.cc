@@ -201,7 +201,7 @@ void Server::ConnectionState::finish_request() {
     reader_.reset();
     header_begin_.reset();
     body_begin_.reset();
-    request.peer = connection_->peer();
+    request.note_origin(*connection_);
     request.account = &account_;
     is_read_ = request.method == Method::kGet;
     if (request.path.empty()) {

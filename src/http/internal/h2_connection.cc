@@ -156,7 +156,7 @@ void H2Connection::on_stream_begun(StreamId id) {
     ++server_.statistics_.request_count;
     used_at_ = heard_at_;
     Request head;
-    head.peer = connection_->peer();
+    head.note_origin(*connection_);
     head.account = &account_;
     streams_.emplace_hint(
         streams_.end(), id, std::make_shared<H2Stream>(*this, id, std::move(head)));

@@ -206,10 +206,19 @@ void H2Stream::queue(ByteView message) {
 }
 
 async::Task<Status> H2Stream::wait_for_room() {
-    for (;;) {
+    env::Clock& clock = connection_.env().clock;
+    MonotonicTime until = MonotonicTime::max();
+    for (std::size_t unsent = SIZE_MAX;;) {
         KVSTORE_CO_TRY_OK(check_waiting());
+        if (silence_max_ && std::exchange(unsent, output_.size()) > output_.size()) {
+            until = clock.now() + *silence_max_;
+        }
+        if (output_.size() > kUnsentBytesMax && silence_max_ && clock.now() >= until) {
+            co_return Status(Code::kDeadlineExceeded,
+                             "no reply was read for " + format_duration(*silence_max_));
+        }
         if (output_.size() > kUnsentBytesMax) {
-            co_await wait(MonotonicTime::max());
+            co_await wait(until);
         } else if (connection_.has_used_turn()) {
             co_await async::next_turn(connection_.env().scheduler);
         } else {

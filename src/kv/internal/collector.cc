@@ -74,11 +74,8 @@ void Collector::expect(const Pending& pending, const Status& taken, async::Deadl
     }
     pending->self_ = pending;
     if (deadline.at != MonotonicTime::max()) {
-        pending->timer_.start(deadline.at, [&done = pending->done_] {
-            done.set(Status(Code::kDeadlineExceeded,
-                            Effect::kUnknown,
-                            "the deadline passed before the outcome was known"));
-        });
+        pending->timer_.start(deadline.at,
+                              [&done = pending->done_] { done.set(late_outcome_status()); });
     }
 }
 

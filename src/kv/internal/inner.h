@@ -33,6 +33,11 @@ public:
     [[nodiscard]] env::Env& env() const { return kv_.env_; }
     [[nodiscard]] async::Gate& gate() const { return kv_.gate_; }
     [[nodiscard]] Inside enter() const { return Inside(kv_.gate_, kv_.exclusion_); }
+    // Both are for the home core.
+    [[nodiscard]] cluster::Directory& directory() const { return kv_.directory(); }
+    [[nodiscard]] std::uint32_t core_count() const {
+        return kv_.guests_ != nullptr ? kv_.env_.cores.count() : 1;
+    }
     // Errors: kUnimplemented: the cluster is below level 2.
     [[nodiscard]] Status check_level() const;
     [[nodiscard]] ShardHandle find_shard(ShardId id) const { return kv_.find_shard(id); }

@@ -4,14 +4,15 @@
 #include "env/on_core.h"
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
+#include "frontend/grpc/internal/translate.h"
 
 namespace kvstore::grpc {
 
 // What such a method may use.
 struct Home {
-    kv::Kv& kv;
+    kv::Access& kv;
     kv::Administration& administration;
-    kv::CallContext context;
+    kv::CallContext context;  // its caller is shared with nothing on the core of the call
 };
 
 template <typename Request, typename Reply>
@@ -24,6 +25,9 @@ Ending answer_at_home(Shared* shared, http::Exchange* exchange, HomeMethod<Reque
     Home home{.kv = shared->kv.home(), .administration = shared->administration, .context = {}};
     home.context.deadline = exchange->deadline();
     Status done = co_await read_only_request(exchange, &request);
+    if (done.ok()) {
+        done = co_await log_in(&shared->kv, &exchange->head(), &home.context);
+    }
     if (done.ok()) {
         done = co_await env::on_core(
             &shared->kv.env(), env::kHomeCore, method(&home, &request, &reply));

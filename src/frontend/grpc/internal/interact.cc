@@ -8,8 +8,6 @@
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
 #include "frontend/grpc/internal/translate.h"
-#include "kv/interaction.h"
-#include "kv/snapshot.h"
 
 namespace kvstore::grpc {
 namespace {
@@ -128,7 +126,7 @@ private:
     Shared& shared_;
     http::Exchange& exchange_;
     Target target_;
-    kv::Interaction interaction_;
+    kv::JudgedInteraction interaction_;
 };
 
 async::Task<Status> answer_interact(Shared* shared, http::Exchange* exchange) {
@@ -149,9 +147,9 @@ async::Task<Status> answer_snapshot(Shared* shared, http::Exchange* exchange) {
     v1::SnapshotRequest request;
     KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     const mvcc::ScanRequest bounds = bounds_of(request.range());
-    KVSTORE_CO_TRY(const kv::Position position,
-                   co_await kv::take_snapshot(
-                       &shared->kv, target.context, target.keyspace, bounds.from, bounds.to));
+    KVSTORE_CO_TRY(
+        const kv::Position position,
+        co_await shared->kv.take_snapshot(target.context, target.keyspace, bounds.from, bounds.to));
     v1::SnapshotResponse reply;
     reply.set_position(position.text());
     exchange->write(reply.SerializeAsString());

@@ -155,7 +155,7 @@ bool try_get(Shared& shared, const http::Request& head, ByteView message, Bytes&
     }
     Result<kv::CallContext> context = context_of(request.call());
     kv::KeyspaceHandle keyspace = find_keyspace(shared.kv, request.call());
-    if (!context.ok() || keyspace == nullptr) {
+    if (!context.ok() || keyspace == nullptr || !try_log_in(shared.kv, head, *context)) {
         return false;
     }
     const Target target{.context = *std::move(context), .keyspace = std::move(keyspace)};

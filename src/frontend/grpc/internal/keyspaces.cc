@@ -31,8 +31,8 @@ void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
 
 // The settings that both a new and an existing keyspace take.
 template <typename Request>
-Result<kv::Kv::KeyspaceChange> settings_of(const Request& request) {
-    kv::Kv::KeyspaceChange change;
+Result<kv::Access::KeyspaceChange> settings_of(const Request& request) {
+    kv::Access::KeyspaceChange change;
     if (request.history_ms() > static_cast<std::uint64_t>(kv::kHistoryMax.count())) {
         return Status(Code::kInvalidArgument, "history_ms is at most ten years");
     }
@@ -57,7 +57,7 @@ Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
         options.engine =
             request.engine() == v1::ENGINE_MEMORY ? EngineKind::kMemory : EngineKind::kLsm;
     }
-    KVSTORE_TRY(const kv::Kv::KeyspaceChange settings, settings_of(request));
+    KVSTORE_TRY(const kv::Access::KeyspaceChange settings, settings_of(request));
     options.history = settings.history.value_or(options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     return options;
@@ -80,6 +80,9 @@ async::Task<Status> show_at_home(const Home* home,
                                  const v1::GetKeyspaceRequest* request,
                                  v1::GetKeyspaceResponse* reply) {
     const auto newest = co_await home->kv.find_newest_keyspace(home->context, request->name());
+    if (!home->kv.may_know(home->context, request->name())) {
+        KVSTORE_CO_TRY_OK(newest.status());
+    }
     const kv::KeyspaceHandle found =
         newest.ok() ? *newest : home->kv.find_keyspace(request->name());
     if (found == nullptr || newest.status().code() == Code::kNotFound) {
@@ -95,7 +98,9 @@ async::Task<Status> list_at_home(const Home* home,
     const auto deadline = async::Deadline::after(home->kv.env().clock.now(), kListPatience);
     static_cast<void>(co_await home->kv.refresh_keyspaces(deadline));
     for (const kv::KeyspaceInfo& info : home->kv.keyspaces()) {
-        put_keyspace(*home->kv.find_keyspace(info.name), *reply->add_keyspaces());
+        if (home->kv.may_know(home->context, info.name)) {
+            put_keyspace(*home->kv.find_keyspace(info.name), *reply->add_keyspaces());
+        }
     }
     co_return Status();
 }
@@ -103,7 +108,7 @@ async::Task<Status> list_at_home(const Home* home,
 async::Task<Status> change_at_home(const Home* home,
                                    const v1::ChangeKeyspaceRequest* request,
                                    v1::ChangeKeyspaceResponse* reply) {
-    KVSTORE_CO_TRY(const kv::Kv::KeyspaceChange change, settings_of(*request));
+    KVSTORE_CO_TRY(const kv::Access::KeyspaceChange change, settings_of(*request));
     const auto changed = co_await home->kv.change_keyspace(home->context, request->name(), change);
     KVSTORE_CO_TRY_OK(changed.status());
     const kv::KeyspaceHandle keyspace = home->kv.find_keyspace(request->name());

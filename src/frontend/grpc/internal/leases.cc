@@ -24,7 +24,7 @@ async::Task<Status> answer_grant(Shared* shared, http::Exchange* exchange) {
     KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     KVSTORE_CO_TRY(
         const kv::LeaseId lease,
-        co_await kv::grant_lease(&shared->kv, target.context, target.keyspace, request.ttl_ms()));
+        co_await shared->kv.grant_lease(target.context, target.keyspace, request.ttl_ms()));
     v1::GrantLeaseResponse reply;
     reply.set_lease(lease);
     exchange->write(reply.SerializeAsString());
@@ -42,9 +42,8 @@ async::Task<Status> answer_keep(Shared* shared, http::Exchange* exchange) {
         KVSTORE_CO_TRY(const Target target,
                        co_await target_of(&shared->kv, &request.call(), exchange, nullptr));
         const std::vector<kv::LeaseId> leases(request.leases().begin(), request.leases().end());
-        KVSTORE_CO_TRY(
-            const std::vector<std::uint64_t> ttls,
-            co_await kv::keep_leases(&shared->kv, target.context, target.keyspace, leases));
+        KVSTORE_CO_TRY(const std::vector<std::uint64_t> ttls,
+                       co_await shared->kv.keep_leases(target.context, target.keyspace, leases));
         v1::KeepLeaseResponse reply;
         for (std::size_t i = 0; i < leases.size(); ++i) {
             (ttls[i] != 0 ? reply.mutable_kept() : reply.mutable_gone())->Add(leases[i]);
@@ -58,7 +57,7 @@ async::Task<Status> answer_revoke(Shared* shared, http::Exchange* exchange) {
     v1::RevokeLeaseRequest request;
     KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     KVSTORE_CO_TRY_OK(
-        co_await kv::revoke_lease(&shared->kv, target.context, target.keyspace, request.lease()));
+        co_await shared->kv.revoke_lease(target.context, target.keyspace, request.lease()));
     v1::RevokeLeaseResponse reply;
     reply.set_session(target.session());
     exchange->write(reply.SerializeAsString());
@@ -70,14 +69,13 @@ async::Task<Status> answer_get_lease(Shared* shared, http::Exchange* exchange) {
     KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     KVSTORE_CO_TRY(
         const kv::LeaseFacts facts,
-        co_await kv::look_at_lease(&shared->kv, target.context, target.keyspace, request.lease()));
+        co_await shared->kv.look_at_lease(target.context, target.keyspace, request.lease()));
     v1::GetLeaseResponse reply;
     put_lease(facts, *reply.mutable_lease());
     if (request.keys()) {
-        KVSTORE_CO_TRY(
-            std::vector<Bytes> keys,
-            co_await kv::list_leased_keys(
-                &shared->kv, target.context, target.keyspace, facts.lease, request.keys_from()));
+        KVSTORE_CO_TRY(std::vector<Bytes> keys,
+                       co_await shared->kv.list_leased_keys(
+                           target.context, target.keyspace, facts.lease, request.keys_from()));
         for (Bytes& key : keys) {
             reply.add_keys(std::move(key));
         }
@@ -89,9 +87,8 @@ async::Task<Status> answer_list_leases(Shared* shared, http::Exchange* exchange)
     v1::ListLeasesRequest request;
     KVSTORE_CO_TRY(const Target target, co_await begin_call(&shared->kv, exchange, &request));
     for (kv::LeaseId after = 0;;) {
-        KVSTORE_CO_TRY(
-            const std::vector<kv::LeaseFacts> page,
-            co_await kv::list_leases(&shared->kv, target.context, target.keyspace, after));
+        KVSTORE_CO_TRY(const std::vector<kv::LeaseFacts> page,
+                       co_await shared->kv.list_leases(target.context, target.keyspace, after));
         if (page.empty()) {
             co_return Status();
         }

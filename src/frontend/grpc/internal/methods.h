@@ -7,14 +7,14 @@
 #include "async/task.h"
 #include "frontend/grpc/service.h"
 #include "http/call.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 #include "metrics/registry.h"
 
 namespace kvstore::grpc {
 
 // What the methods of one core share.
 struct Shared {
-    kv::Kv& kv;
+    kv::Access& kv;
     kv::Administration& administration;  // of the home core
     metrics::Counter& requests;
     metrics::Counter& writes;
@@ -41,7 +41,11 @@ Ending execute(Shared* shared, http::Exchange* exchange);
 
 // ---- plain_put.cc ----
 // As CallService::try_begin().
-bool try_put(Shared& shared, ByteView message, async::Deadline deadline, http::UnaryAnswer& answer);
+bool try_put(Shared& shared,
+             const http::Request& head,
+             ByteView message,
+             async::Deadline deadline,
+             http::UnaryAnswer& answer);
 
 // ---- ranges.cc ----
 Ending erase_range(Shared* shared, http::Exchange* exchange);

@@ -25,19 +25,18 @@ public:
     virtual ~PlainPut() = default;
 
     static void propose(std::unique_ptr<PlainPut> put,
+                        const kv::CallContext& context,
                         const kv::Keyspace& keyspace,
                         const mvcc::Operation& operation,
                         async::Deadline deadline) {
         PlainPut& self = *put;
         self.self_ = std::move(put);
         if (deadline.at != MonotonicTime::max()) {
-            self.timer_.start(deadline.at, [&self] {
-                self.tell({.end = end_of({Code::kDeadlineExceeded,
-                                          Effect::kUnknown,
-                                          "the deadline passed before the outcome was known"})});
-            });
+            self.timer_.start(deadline.at,
+                              [&self] { self.tell({.end = end_of(kv::late_outcome_status())}); });
         }
-        const Status taken = self.shared_.kv.submit(keyspace, operation, &self, &self.shard_);
+        const Status taken =
+            self.shared_.kv.submit(context, keyspace, operation, &self, &self.shard_);
         if (!taken.ok()) {
             self.on_failed(taken);
         }
@@ -100,6 +99,7 @@ private:
 }  // namespace
 
 bool try_put(Shared& shared,
+             const http::Request& head,
              ByteView message,
              async::Deadline deadline,
              http::UnaryAnswer& answer) {
@@ -122,7 +122,13 @@ bool try_put(Shared& shared,
         }
         session = std::move(*context->session);
     }
+    kv::CallContext judged;
+    if (!try_log_in(shared.kv, head, judged) ||
+        !shared.kv.may(judged, kv::Verb::kWrite, keyspace->info().name, operation.key)) {
+        return false;
+    }
     PlainPut::propose(std::make_unique<PlainPut>(shared, std::move(session), answer),
+                      judged,
                       *keyspace,
                       operation,
                       deadline);

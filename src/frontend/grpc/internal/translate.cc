@@ -6,13 +6,13 @@
 #include <utility>
 #include <vector>
 
+#include "frontend/grpc/client.h"
 #include "frontend/grpc/internal/messages.h"
 
 namespace kvstore::grpc {
 namespace {
 
 constexpr int kSessionsMax = 32;
-constexpr std::uint64_t kLifetimeMsMax = 1000ULL * 365 * 24 * 3600 * 1000;
 
 Status invalid(std::string message) {
     return {Code::kInvalidArgument, std::move(message)};
@@ -43,7 +43,25 @@ Status failure_of(Code code) {
     }
 }
 
+security::Arrival arrival_of(const http::Request& head) {
+    return security::Arrival::of("grpc", head.peer, head.tls.get(), head.header("authorization"));
+}
+
 }  // namespace
+
+bool try_log_in(kv::Access& kv, const http::Request& head, kv::CallContext& context) {
+    if (kv.is_guarded()) {
+        context.caller = kv.try_log_in(arrival_of(head));
+    }
+    return !kv.is_guarded() || context.caller != nullptr;
+}
+
+async::Task<Status> log_in(kv::Access* kv, const http::Request* head, kv::CallContext* context) {
+    if (!try_log_in(*kv, *head, *context)) {
+        KVSTORE_CO_TRY(context->caller, co_await kv->log_in(arrival_of(*head)));
+    }
+    co_return Status();
+}
 
 Result<kv::CallContext> context_of(const v1::Call& call) {
     kv::CallContext context;
@@ -71,7 +89,7 @@ Result<kv::CallContext> context_of(const v1::Call& call) {
     return context;
 }
 
-kv::KeyspaceHandle find_keyspace(kv::Kv& kv, const v1::Call& call) {
+kv::KeyspaceHandle find_keyspace(kv::Access& kv, const v1::Call& call) {
     return call.keyspace().empty() ? kv.default_keyspace() : kv.find_keyspace(call.keyspace());
 }
 
@@ -79,7 +97,7 @@ std::string Target::session() const {
     return context.session->empty() ? std::string() : context.session->text();
 }
 
-async::Task<Result<Target>> target_of(kv::Kv* kv,
+async::Task<Result<Target>> target_of(kv::Access* kv,
                                       const v1::Call* call,
                                       const http::Exchange* exchange,
                                       env::ReadLoan* loan) {
@@ -89,14 +107,18 @@ async::Task<Result<Target>> target_of(kv::Kv* kv,
     target.context.trace = exchange->head().header("traceparent").value_or("");
     target.context.loan = loan;
     target.context.previous_bytes_max = kReplyValuesBytesMax;
-    if (target.keyspace == nullptr) {
+    if (kv->is_guarded()) {
+        KVSTORE_CO_TRY_OK(co_await log_in(kv, &exchange->head(), &target.context));
+    }
+    if (target.keyspace == nullptr ||
+        (kv->is_guarded() && !kv->may_know(target.context, target.keyspace->info().name))) {
         const std::string name = call->keyspace().empty() ? "default" : call->keyspace();
         KVSTORE_CO_TRY(target.keyspace, co_await kv->find_newest_keyspace(target.context, name));
     }
     co_return target;
 }
 
-async::Task<Result<std::optional<kv::OwnedRecord>>> read_key(kv::Kv* kv,
+async::Task<Result<std::optional<kv::OwnedRecord>>> read_key(kv::Access* kv,
                                                              const Target* target,
                                                              Bytes key,
                                                              std::size_t bytes_max) {

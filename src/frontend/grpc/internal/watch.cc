@@ -14,7 +14,6 @@
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
 #include "frontend/grpc/internal/translate.h"
-#include "kv/snapshot.h"
 
 namespace kvstore::grpc {
 namespace {
@@ -85,6 +84,7 @@ public:
 private:
     struct Entry : std::enable_shared_from_this<Entry> {
         std::uint64_t number = 0;
+        security::CallerHandle caller;
         kv::KeyspaceHandle keyspace;
         Bytes from;
         Bytes to;
@@ -178,6 +178,7 @@ private:
         KVSTORE_CO_TRY(kv::WatchRequest request, request_of(start));
         KVSTORE_CO_TRY(const Target target,
                        co_await target_of(&kv_, &start.call(), &exchange_, nullptr));
+        entry->caller = target.context.caller;
         entry->keyspace = target.keyspace;
         entry->from = request.from;
         entry->to = request.to;
@@ -186,8 +187,8 @@ private:
         };
         KVSTORE_CO_TRY(
             entry->watch,
-            co_await kv::Watch::open(
-                &kv_, target.context, target.keyspace, std::move(request), std::move(on_ready)));
+            co_await kv_.open_watch(
+                target.context, target.keyspace, std::move(request), std::move(on_ready)));
         if (entry->has_ended) {
             co_return Status();
         }
@@ -206,9 +207,11 @@ private:
     }
 
     async::Task<Status> find_goal(EntryPtr entry, std::uint64_t mark) {
+        kv::CallContext context;
+        context.caller = entry->caller;
         KVSTORE_CO_TRY(kv::Position goal,
-                       co_await kv::take_snapshot(
-                           &kv_, kv::CallContext(), entry->keyspace, entry->from, entry->to));
+                       co_await kv_.take_snapshot(
+                           std::move(context), entry->keyspace, entry->from, entry->to));
         entry->watch->add_mark(std::move(goal), mark);
         enqueue(*entry);
         co_return Status();
@@ -357,7 +360,7 @@ private:
         exchange_.write(reply.SerializeAsString());
     }
 
-    kv::Kv& kv_;
+    kv::Access& kv_;
     http::Exchange& exchange_;
     std::map<std::uint64_t, EntryPtr> watches_;
     std::deque<std::weak_ptr<Entry>> ready_;

@@ -30,6 +30,12 @@ std::string flags_of(Session& session) {
     return flags.empty() ? "N" : flags;
 }
 
+// The subject of a token may be any text.
+std::string as_one_word(std::string text) {
+    std::ranges::replace_if(text, [](char c) { return c < '!' || c > '~'; }, '?');
+    return text;
+}
+
 std::string describe(Session& session, std::uint64_t turn_ms) {
     constexpr std::uint64_t kSecond = 1000;
     const Session::Facts& facts = session.facts();
@@ -52,7 +58,7 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
     text += " tot-mem=" +
             std::to_string(session.input_size() + session.output_size() + session.command_bytes());
     text += " events=r cmd=" + std::string(facts.last_command);
-    text += " user=default redir=-1 resp=";
+    text += " user=" + as_one_word(session.user()) + " redir=-1 resp=";
     text += session.protocol() == Protocol::kResp2 ? "2" : "3";
     text += " lib-name=" + facts.library_name + " lib-ver=" + facts.library_version;
     return text;
@@ -135,6 +141,7 @@ struct KillFilter {
     std::optional<std::uint64_t> id;
     std::optional<std::string> address;
     std::optional<std::string> local_address;
+    std::optional<std::string> user;
     bool skips_me = true;
     std::string type;
 
@@ -142,12 +149,12 @@ struct KillFilter {
         return is_of_type(session, type) && (!id || *id == session.id()) &&
                (!address || *address == session.connection().peer().to_string()) &&
                (!local_address || *local_address == session.connection().local().to_string()) &&
-               (!skips_me || session.id() != own_id);
+               (!user || *user == session.user()) && (!skips_me || session.id() != own_id);
     }
 };
 
 // Returns: the error; empty when `filter` is right.
-std::string take_kill_filter(Arguments arguments, KillFilter& filter) {
+std::string take_kill_filter(Hub& hub, Arguments arguments, KillFilter& filter) {
     filter.is_old_form = arguments.size() == 3;
     if (filter.is_old_form) {
         filter.address = arguments[2];
@@ -172,9 +179,10 @@ std::string take_kill_filter(Arguments arguments, KillFilter& filter) {
         } else if (word == "type") {
             filter.type = value.empty() ? "none" : lower_case(value);
         } else if (word == "user") {
-            if (value != "default") {
+            if (value != "default" && !hub.kv().is_guarded()) {
                 return "ERR No such user '" + std::string(value) + "'";
             }
+            filter.user = value;
         } else if (word == "skipme" &&
                    (equals_ignoring_case(value, "yes") || equals_ignoring_case(value, "no"))) {
             filter.skips_me = equals_ignoring_case(value, "yes");
@@ -214,7 +222,7 @@ void reply_killed(ReplyWriter& reply, const KillFilter& filter, std::int64_t cou
 
 async::Task<void> kill_everywhere(AwaitedCall* call) {
     KillFilter filter;
-    take_kill_filter(call->arguments(), filter);
+    take_kill_filter(call->hub, call->arguments(), filter);
     filter.own_id = call->session() != nullptr ? call->session()->id() : 0;
     std::atomic<std::int64_t> count = 0;
     const auto kill = [&count, &filter](Hub& hub) {
@@ -272,7 +280,8 @@ Outcome client_list(Call& call) {
 
 Outcome client_kill(Call& call) {
     KillFilter filter;
-    if (const std::string error = take_kill_filter(call.arguments(), filter); !error.empty()) {
+    if (const std::string error = take_kill_filter(call.hub(), call.arguments(), filter);
+        !error.empty()) {
         return call.fail(error);
     }
     if (!call.hub().is_only()) {

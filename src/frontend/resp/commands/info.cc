@@ -73,7 +73,7 @@ env::ProcessUsage usage_of(Hub& hub) {
 
 void add_memory(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     std::uint64_t used = 0;
-    for (const replication::ShardStatistics& shard : hub.kv().host().statistics()) {
+    for (const replication::ShardStatistics& shard : hub.kv().shard_statistics()) {
         used += shard.engine.memory_bytes;
     }
     lines.add("used_memory", used);
@@ -86,7 +86,7 @@ void add_memory(Hub& hub, const Totals& /*totals*/, Lines& lines) {
 }
 
 void add_persistence(Hub& hub, const Totals& /*totals*/, Lines& lines) {
-    const storage::WalStatistics wal = hub.kv().host().wal_statistics();
+    const storage::WalStatistics wal = hub.kv().wal_statistics();
     lines.add("loading", "0");
     lines.add("async_loading", "0");
     lines.add("durability", hub.options().durability);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/parse.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/commands.h"
 #include "frontend/resp/internal/hub.h"
@@ -85,8 +86,25 @@ async::Task<void> unsubscribe(AwaitedCall* call) {
 
 using Audience = std::map<Bytes, std::size_t, std::less<>>;  // subscribers by name
 
+// The name of a channel may hold a key.
+bool may_see_channel(AwaitedCall& call, ByteView name) {
+    constexpr ByteView kStart = "__keyspace@";
+    const std::size_t end = name.find("__:");
+    if (!name.starts_with(kStart) || end == ByteView::npos) {
+        return true;
+    }
+    const auto database = parse_uint64(name.substr(kStart.size(), end - kStart.size()));
+    return call.hub.kv().may(call.context,
+                             kv::Verb::kList,
+                             database_name(static_cast<unsigned>(database.value_or(0))),
+                             name.substr(end + 3));
+}
+
 // Of all cores. With a pattern, only the names that match.
-async::Task<Audience> find_audience(Hub* own, Topic topic, std::optional<ByteView> pattern) {
+async::Task<Audience> find_audience(AwaitedCall* call,
+                                    Topic topic,
+                                    std::optional<ByteView> pattern) {
+    Hub* const own = &call->hub;
     std::vector<Audience> by_core(own->assembly().hubs.size());
     const auto find = [&by_core, topic, pattern](Hub& hub) {
         for (const auto& [name, sessions] : hub.notifications().index(topic)) {
@@ -99,7 +117,9 @@ async::Task<Audience> find_audience(Hub* own, Topic topic, std::optional<ByteVie
     Audience all;
     for (const Audience& audience : by_core) {
         for (const auto& [name, count] : audience) {
-            all[name] += count;
+            if (topic == Topic::kPattern || may_see_channel(*call, name)) {
+                all[name] += count;
+            }
         }
     }
     co_return all;
@@ -108,7 +128,7 @@ async::Task<Audience> find_audience(Hub* own, Topic topic, std::optional<ByteVie
 async::Task<void> list_channels(AwaitedCall* call) {
     const Arguments arguments = call->arguments();
     const auto pattern = arguments.size() > 2 ? std::optional(arguments[2]) : std::nullopt;
-    const Audience audience = co_await find_audience(&call->hub, Topic::kChannel, pattern);
+    const Audience audience = co_await find_audience(call, Topic::kChannel, pattern);
     call->reply.array(audience.size());
     for (const auto& [name, count] : audience) {
         call->reply.bulk(name);
@@ -116,7 +136,7 @@ async::Task<void> list_channels(AwaitedCall* call) {
 }
 
 async::Task<void> count_subscribers(AwaitedCall* call) {
-    const Audience audience = co_await find_audience(&call->hub, Topic::kChannel, std::nullopt);
+    const Audience audience = co_await find_audience(call, Topic::kChannel, std::nullopt);
     const Arguments names = call->arguments().subspan(2);
     call->reply.array(2 * names.size());
     for (const ByteView name : names) {
@@ -127,7 +147,7 @@ async::Task<void> count_subscribers(AwaitedCall* call) {
 }
 
 async::Task<void> count_patterns(AwaitedCall* call) {
-    const Audience audience = co_await find_audience(&call->hub, Topic::kPattern, std::nullopt);
+    const Audience audience = co_await find_audience(call, Topic::kPattern, std::nullopt);
     call->reply.integer(static_cast<std::int64_t>(audience.size()));
 }
 

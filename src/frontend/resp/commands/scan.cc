@@ -84,18 +84,21 @@ async::Task<void> scan(AwaitedCall* call) {
     request.limit = static_cast<std::size_t>(
         std::min<std::int64_t>(options.count, static_cast<std::int64_t>(kPageKeysMax)));
     Cursors& cursors = call->hub.assembly().cursors;
+    // A place stands behind the name of its owner, so that no other user can go on from it.
+    const Bytes owner = call->context.caller != nullptr ? call->context.caller->proof.label() + '\0'
+                                                        : Bytes(1, '\0');
     if (*cursor != 0) {
         const auto find = [&cursors, &cursor] {
             return cursors.find(*cursor);
         };
         const std::optional<Bytes> place = co_await call->hub.call_at_home(find);
-        if (!place) {
+        if (!place || !place->starts_with(owner)) {
             call->reply.error(
                 "ERR invalid cursor: it is of another node, of before a restart, or too old; begin "
                 "the scan again with cursor 0");
             co_return;
         }
-        request.from = std::max(request.from, *place);
+        request.from = std::max(request.from, place->substr(owner.size()));
     }
     auto page = co_await call->hub.kv().scan(call->context, call->keyspace, std::move(request));
     if (!page.ok()) {
@@ -108,8 +111,8 @@ async::Task<void> scan(AwaitedCall* call) {
     };
     std::uint64_t next = 0;
     if (page->has_more) {
-        const auto add = [&cursors, &page, random = call->hub.random()] {
-            return cursors.add(std::move(page->next), random);
+        const auto add = [&cursors, &page, &owner, random = call->hub.random()] {
+            return cursors.add(owner + page->next, random);
         };
         next = co_await call->hub.call_at_home(add);
     }
@@ -190,7 +193,7 @@ Bytes probe_between(ByteView first, ByteView last, Hub& hub) {
 // Every key of a small keyspace is as likely as any other; of a large one, keys beside wide gaps
 // are chosen more often.
 async::Task<void> random_key(AwaitedCall* call) {
-    kv::Kv& kv = call->hub.kv();
+    kv::Access& kv = call->hub.kv();
     mvcc::ScanRequest request = walk(std::nullopt);
     request.limit = kRandomKeys;
     auto page = co_await kv.scan(call->context, call->keyspace, request);

@@ -1,4 +1,5 @@
 // Commands on the server and on databases as a whole.
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <string>
@@ -27,27 +28,23 @@ mvcc::Operation delete_everything() {
     return operation;
 }
 
-bool is_database(std::string_view keyspace) {
-    return keyspace == "default" || keyspace.starts_with("redis/");
-}
-
 bool flush_arguments_suit(Call& call) {
     return call.size() == 1 || (call.size() == 2 && (equals_ignoring_case(call[1], "async") ||
                                                      equals_ignoring_case(call[1], "sync")));
 }
 
-bool holds_full_memory(const kv::Kv& kv, const kv::KeyspaceInfo& info) {
+bool holds_full_memory(const kv::Access& kv, const kv::KeyspaceInfo& info) {
     return kv.is_memory_full() && info.options.engine == replication::EngineKind::kMemory;
 }
 
 // Memory is freed in the background and measured now and then. A client that flushed to make room
 // expects its next write to be taken.
-async::Task<void> wait_for_room(kv::Kv* kv) {
+async::Task<void> wait_for_room(kv::Access* kv) {
     constexpr Duration kPatience = std::chrono::seconds(1);
     env::Clock& clock = kv->env().clock;
     const MonotonicTime end = clock.now() + kPatience;
     while (kv->is_memory_full() && clock.now() < end) {
-        co_await clock.sleep(kv::Kv::kMemoryCheckInterval / 10);
+        co_await clock.sleep(kv::Access::kMemoryCheckInterval / 10);
     }
 }
 
@@ -74,18 +71,24 @@ async::Task<void> count_keys(AwaitedCall* call) {
 }
 
 async::Task<void> flush_all_but(AwaitedCall* call, std::string spared) {
-    kv::Kv& kv = call->hub.kv();
+    kv::Access& kv = call->hub.kv();
     // Also those that another node made a moment ago.
     const Status known = co_await kv.refresh_keyspaces(call->context.deadline);
     if (!known.ok()) {
         call->reply.status(known);
         co_return;
     }
-    const std::vector<kv::KeyspaceInfo> all = kv.keyspaces();
+    std::vector<kv::KeyspaceInfo> all = kv.keyspaces();
+    // One that is refused comes first, before anything is deleted.
+    std::ranges::partition(all, [&](const kv::KeyspaceInfo& info) {
+        return !kv.may_all(call->context, kv::Verb::kWrite, info.name);
+    });
     bool frees_memory = false;
     for (const kv::KeyspaceInfo& info : all) {
         const kv::KeyspaceHandle keyspace =
-            is_database(info.name) && info.name != spared ? kv.find_keyspace(info.name) : nullptr;
+            security::is_redis_database(info.name) && info.name != spared
+                ? kv.find_keyspace(info.name)
+                : nullptr;
         if (keyspace == nullptr) {
             continue;
         }
@@ -111,7 +114,7 @@ async::Task<void> flush_others(AwaitedCall* call) {
 }
 
 async::Task<Status> persist_here(Hub* home) {
-    const Status persisted = co_await home->kv().host().persist_all();
+    const Status persisted = co_await home->kv().persist_all();
     if (persisted.ok()) {
         home->assembly().last_save_ms = home->now_ms();
     }
@@ -240,9 +243,10 @@ Outcome dbsize_command(Call& call) {
     if (call.keyspace()->shards().size() > 1 && !call.is_in_transaction()) {
         return call.await(count_keys);
     }
-    const auto counter =
-        call.is_in_transaction() ? kv::Kv::Counter::kTransaction : kv::Kv::Counter::kCommand;
-    const std::optional<std::uint64_t> count = kv::Kv::find_key_count(*call.keyspace(), counter);
+    const auto counter = call.is_in_transaction() ? kv::Access::Counter::kTransaction
+                                                  : kv::Access::Counter::kCommand;
+    const std::optional<std::uint64_t> count =
+        call.kv().find_key_count(call.session().reads(), *call.keyspace(), counter);
     return count ? call.integer(static_cast<std::int64_t>(*count)) : call.await(count_keys);
 }
 

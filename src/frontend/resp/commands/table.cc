@@ -9,6 +9,7 @@ namespace {
 
 constexpr CommandFlags kReads = kFlagReadonly;
 constexpr CommandFlags kReadsFast = kFlagReadonly | kFlagFast;
+constexpr CommandFlags kLooks = kReadsFast | kFlagNoTouch | kFlagNamesOnly;
 constexpr CommandFlags kWrites = kFlagWrite;
 constexpr CommandFlags kWritesFast = kFlagWrite | kFlagFast;
 constexpr CommandFlags kGrows = kFlagWrite | kFlagDenyOom;
@@ -63,25 +64,25 @@ constexpr auto kRows = std::to_array<CommandSpec>({
     {"del", -2, kWrite, kWrites, 1, -1, 1, kGeneric, del_command, "1.0.0", "Delete a key"},
     {"remove", -2, kWrite, kWrites, 1, -1, 1, kGeneric, del_command, "1.0.0", "Delete a key"},
     {"dump", 2, kRead, kReads, 1, 1, 1, kGeneric, dump_command, "2.6.0", "Return a serialized version of the value stored at the specified key."},
-    {"exists", -2, kRead, kReadsFast | kFlagNoTouch, 1, -1, 1, kGeneric, exists_command, "1.0.0", "Determine if a key exists"},
+    {"exists", -2, kRead, kLooks, 1, -1, 1, kGeneric, exists_command, "1.0.0", "Determine if a key exists"},
     {"expire", -3, kWrite, kWritesFast, 1, 1, 1, kGeneric, expire_command, "1.0.0", "Set a key's time to live in seconds"},
     {"expireat", -3, kWrite, kWritesFast, 1, 1, 1, kGeneric, expireat_command, "1.2.0", "Set the expiration for a key as a UNIX timestamp"},
-    {"expiretime", 2, kRead, kReadsFast | kFlagNoTouch, 1, 1, 1, kGeneric, expiretime_command, "7.0.0", "Get the expiration Unix timestamp for a key"},
+    {"expiretime", 2, kRead, kLooks, 1, 1, 1, kGeneric, expiretime_command, "7.0.0", "Get the expiration Unix timestamp for a key"},
     {"keys", 2, kInstant, kReads | kFlagUnordered, 0, 0, 0, kGeneric, keys_command, "1.0.0", "Find all keys matching the given pattern"},
     {"object", -2, kRead, kReads | kFlagNoTouch | kFlagContainer, 2, 2, 1, kGeneric, object_command, "2.2.3", "A container for object introspection commands"},
     {"persist", 2, kWrite, kWritesFast, 1, 1, 1, kGeneric, persist_command, "2.2.0", "Remove the expiration from a key"},
     {"pexpire", -3, kWrite, kWritesFast, 1, 1, 1, kGeneric, pexpire_command, "2.6.0", "Set a key's time to live in milliseconds"},
     {"pexpireat", -3, kWrite, kWritesFast, 1, 1, 1, kGeneric, pexpireat_command, "2.6.0", "Set the expiration for a key as a UNIX timestamp specified in milliseconds"},
-    {"pexpiretime", 2, kRead, kReadsFast | kFlagNoTouch, 1, 1, 1, kGeneric, pexpiretime_command, "7.0.0", "Get the expiration Unix timestamp for a key in milliseconds"},
-    {"pttl", 2, kRead, kReadsFast | kFlagNoTouch, 1, 1, 1, kGeneric, pttl_command, "2.6.0", "Get the time to live for a key in milliseconds"},
+    {"pexpiretime", 2, kRead, kLooks, 1, 1, 1, kGeneric, pexpiretime_command, "7.0.0", "Get the expiration Unix timestamp for a key in milliseconds"},
+    {"pttl", 2, kRead, kLooks, 1, 1, 1, kGeneric, pttl_command, "2.6.0", "Get the time to live for a key in milliseconds"},
     {"randomkey", 1, kInstant, kReads | kFlagUnordered, 0, 0, 0, kGeneric, randomkey_command, "1.0.0", "Return a random key from the keyspace"},
     {"rename", 3, kWrite, kWrites, 1, 2, 1, kGeneric, rename_command, "1.0.0", "Rename a key"},
     {"renamenx", 3, kWrite, kWritesFast, 1, 2, 1, kGeneric, renamenx_command, "1.0.0", "Rename a key, only if the new key does not exist"},
     {"restore", -4, kWrite, kGrows, 1, 1, 1, kGeneric, restore_command, "2.6.0", "Create a key using the provided serialized value, previously obtained using DUMP."},
     {"scan", -2, kInstant, kReads | kFlagUnordered, 0, 0, 0, kGeneric, scan_command, "2.8.0", "Incrementally iterate the keys space"},
-    {"touch", -2, kRead, kReadsFast, 1, -1, 1, kGeneric, exists_command, "3.2.1", "Alters the last access time of a key(s). Returns the number of existing keys specified."},
-    {"ttl", 2, kRead, kReadsFast | kFlagNoTouch, 1, 1, 1, kGeneric, ttl_command, "1.0.0", "Get the time to live for a key in seconds"},
-    {"type", 2, kRead, kReadsFast | kFlagNoTouch, 1, 1, 1, kGeneric, type_command, "1.0.0", "Determine the type stored at key"},
+    {"touch", -2, kRead, kReadsFast | kFlagNamesOnly, 1, -1, 1, kGeneric, exists_command, "3.2.1", "Alters the last access time of a key(s). Returns the number of existing keys specified."},
+    {"ttl", 2, kRead, kLooks, 1, 1, 1, kGeneric, ttl_command, "1.0.0", "Get the time to live for a key in seconds"},
+    {"type", 2, kRead, kLooks, 1, 1, 1, kGeneric, type_command, "1.0.0", "Determine the type stored at key"},
     {"unlink", -2, kWrite, kWritesFast, 1, -1, 1, kGeneric, del_command, "4.0.0", "Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non blocking."},
 
     {"wait", 3, kInstant, kFlagNoscript, 0, 0, 0, kGeneric, wait_command, "3.0.0", "Wait for the synchronous replication of all the write commands sent in the context of the current connection"},
@@ -109,6 +110,7 @@ constexpr auto kRows = std::to_array<CommandSpec>({
     {"unwatch", 1, kInstant, kAlways | kFlagNoscript | kFlagFast | kFlagAllowBusy, 0, 0, 0, kTransactions, unwatch_command, "2.2.0", "Forget about all watched keys"},
     {"watch", -2, kInstant, kOfTransaction, 1, -1, 1, kTransactions, watch_command, "2.2.0", "Watch the given keys to determine execution of the MULTI/EXEC block"},
 
+    {"acl", -2, kInstant, kAlways | kFlagNoscript | kFlagContainer, 0, 0, 0, kServer, acl_command, "6.0.0", "A container for commands on users and their rights"},
     {"bgrewriteaof", 1, kInstant, kOfAdministrator, 0, 0, 0, kServer, bgrewriteaof_command, "1.0.0", "Asynchronously rewrite the append-only file"},
     {"bgsave", -1, kInstant, kOfAdministrator, 0, 0, 0, kServer, bgsave_command, "1.0.0", "Asynchronously save the dataset to disk"},
     {"command", -1, kInstant, kAlways | kFlagContainer, 0, 0, 0, kServer, command_command, "2.8.13", "Get array of Redis command details"},

@@ -48,6 +48,16 @@ bool leaves_database(Call& call, Transaction& transaction) {
     });
 }
 
+// Rights may have been taken away since the commands were queued.
+Status check_queued(Call& call) {
+    if (call.kv().is_guarded()) {
+        for (const TransactionStep& step : call.session().transaction().steps()) {
+            KVSTORE_TRY_OK(call.session().check_command(*step.spec, step.arguments.views()));
+        }
+    }
+    return {};
+}
+
 }  // namespace
 
 Outcome multi_command(Call& call) {
@@ -88,6 +98,10 @@ Outcome exec_command(Call& call) {
          queue.may_span_shards(*session.keyspace()))) {
         return Outcome::kNotNow;
     }
+    if (const Status may = check_queued(call); !may.ok()) {
+        queue.close();
+        return call.fail(error_text(may));
+    }
     auto transaction = std::make_unique<Transaction>(call.hub(), session, queue);
     queue.close();
     if (leaves_database(call, *transaction)) {
@@ -95,7 +109,7 @@ Outcome exec_command(Call& call) {
             "EXECABORT Transaction discarded: SELECT of another database inside MULTI is not "
             "supported");
     }
-    switch (transaction->compare_elsewhere()) {
+    switch (transaction->compare_elsewhere(session.reads())) {
         case Transaction::Comparison::kChanged: break;
         case Transaction::Comparison::kSame:
             return session.propose(call.spec(), std::move(transaction));

@@ -1,6 +1,7 @@
 // The handlers, by the file of commands/ that holds them, and what those files share.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -30,6 +31,9 @@ Outcome unknown_subcommand(Call& call);
 Outcome use_consistency(Call& call,
                         kv::Consistency level,
                         Duration max_staleness = kv::kMaxStalenessDefault);
+
+// The right on the cluster that a command needs (session_access.cc). Nullopt: none.
+[[nodiscard]] std::optional<kv::Verb> cluster_verb_of(const CommandSpec& spec, Arguments arguments);
 
 // table.cc
 [[nodiscard]] std::span<const CommandSpec> command_rows();
@@ -89,9 +93,7 @@ Outcome pttl_command(Call& call);
 Outcome ttl_command(Call& call);
 
 // connection.cc
-Outcome auth_command(Call& call);
 Outcome echo_command(Call& call);
-Outcome hello_command(Call& call);
 Outcome ping_command(Call& call);
 Outcome quit_command(Call& call);
 Outcome readonly_command(Call& call);
@@ -99,6 +101,11 @@ Outcome readwrite_command(Call& call);
 Outcome reset_command(Call& call);
 Outcome select_command(Call& call);
 Outcome swapdb_command(Call& call);
+
+// login.cc, acl.cc
+Outcome auth_command(Call& call);
+Outcome hello_command(Call& call);
+Outcome acl_command(Call& call);
 
 // client.cc
 Outcome client_command(Call& call);

@@ -26,7 +26,7 @@ kv::Position start_of(const kv::Keyspace& keyspace, std::uint64_t run) {
 
 }  // namespace
 
-Feed::Feed(kv::Kv& kv, unsigned database, Listener& listener)
+Feed::Feed(kv::Access& kv, unsigned database, Listener& listener)
     : kv_(kv),
       database_(database),
       name_(database_name(database)),
@@ -80,7 +80,7 @@ void Feed::tell_waiters() {
 }
 
 async::Task<Status> Feed::open() {
-    kv::CallContext context;
+    kv::CallContext context = kv::Access::relay_context();
     context.deadline.at = kv_.env().clock.now() + kAttemptTimeout;
     keyspace_ = kv_.find_keyspace(name_);
     if (keyspace_ == nullptr && !has_begun_) {
@@ -114,7 +114,7 @@ async::Task<Status> Feed::open() {
         wake_.set();
     };
     auto opened =
-        co_await kv::Watch::open(&kv_, context, keyspace_, std::move(request), std::move(on_ready));
+        co_await kv_.open_watch(context, keyspace_, std::move(request), std::move(on_ready));
     KVSTORE_CO_TRY_OK(opened.status());
     watch_ = *std::move(opened);
     co_return Status();

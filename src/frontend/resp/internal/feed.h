@@ -11,7 +11,7 @@
 #include "async/task.h"
 #include "base/status.h"
 #include "env/timer.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 #include "kv/watch.h"
 
 namespace kvstore::resp {
@@ -38,7 +38,7 @@ public:
         ~Listener() = default;
     };
 
-    Feed(kv::Kv& kv, unsigned database, Listener& listener);
+    Feed(kv::Access& kv, unsigned database, Listener& listener);
 
     // Suspends: until end() is called and an attempt to open the watch is over.
     static async::Task<void> run(std::shared_ptr<Feed> feed);
@@ -57,7 +57,7 @@ private:
     void note_failure();
     void tell_waiters();
 
-    kv::Kv& kv_;
+    kv::Access& kv_;
     const unsigned database_;
     const std::string name_;
     Listener& listener_;

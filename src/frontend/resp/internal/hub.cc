@@ -59,7 +59,7 @@ std::string hexadecimal(std::uint64_t number) {
 
 }  // namespace
 
-Hub::Hub(kv::Kv& kv,
+Hub::Hub(kv::Access& kv,
          env::ClientBudget& budget,
          Options options,
          metrics::Registry& registry,
@@ -86,6 +86,7 @@ Hub::Hub(kv::Kv& kv,
       connections_open_(registry.add_gauge("kvstore_resp_connections_open",
                                            "Connections of Redis clients now.")) {
     assembly_->hubs[env().cores.self().value()] = this;
+    kv_.add_listener(this);
     // A pipeline whose replies are read stays far below the budget.
     options_.waiting_bytes_max = std::min(options_.waiting_bytes_max, budget.bytes_max() / 8);
     for (int i = 0; i < 2; ++i) {
@@ -152,6 +153,7 @@ void Hub::remove(Session& session) {
 
 async::Task<void> Hub::stop() {
     is_stopping_ = true;
+    kv_.remove_listener(this);
     notifications_.end_feeds();
     for_each_session([](Session& session) { session.close_when_idle(); });
     constexpr Duration kNap = std::chrono::milliseconds(1);
@@ -257,7 +259,8 @@ bool Hub::send_read(Slot& slot, replication::ReadOrder order) {
     for (std::size_t i = 0; i < positions.count(); ++i) {
         scratch_keys_.push_back(arguments[positions.at(i)]);
     }
-    const bool is_sent = kv_.send_read(*slot.keyspace, scratch_keys_, order, &slot);
+    const bool is_sent =
+        kv_.send_read(slot.session->reads(), *slot.keyspace, scratch_keys_, order, &slot);
     empty(scratch_keys_);
     return is_sent;
 }
@@ -294,8 +297,8 @@ async::Task<void> Hub::run_load(Slot* slot) {
     env::ReadLoan loan(account.get());
     context.loan = &loan;
     const kv::KeyspaceHandle keyspace = slot->keyspace;
-    const auto found =
-        co_await kv_.get_many(context, keyspace, std::move(keys), budget_.bytes_max());
+    const auto found = co_await kv_.get_many(
+        context, keyspace, std::move(keys), budget_.bytes_max(), sight_of(*slot->spec));
     if (!found.ok()) {
         slot->answer.reply.status(found.status());
     } else if (slot->listener() != nullptr) {
@@ -337,14 +340,14 @@ void Hub::compare_watched(Slot& slot) {
     async::spawn(run_comparison(&slot));
 }
 
-async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transaction) {
+async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transaction,
+                                                   kv::CallContext context) {
     for (const WatchedKey& watched : transaction->watched()) {
         if (watched.keyspace == transaction->keyspace()) {
             continue;
         }
         Bytes key = watched.key;
-        const auto found =
-            co_await kv_.get(kv::CallContext(), watched.keyspace, std::move(key), Revision());
+        const auto found = co_await kv_.get(context, watched.keyspace, std::move(key), Revision());
         if (watched.keyspace->is_dropped() || found.status().code() == Code::kNotFound) {
             co_return true;  // one that was made in its place has other revisions
         }
@@ -358,7 +361,10 @@ async::Task<Result<bool>> Hub::has_watched_changed(const Transaction* transactio
 }
 
 async::Task<void> Hub::run_comparison(Slot* slot) {
-    const Result<bool> changed = co_await has_watched_changed(slot->transaction.get());
+    kv::CallContext context;
+    context.caller = slot->session->reads().caller;
+    const Result<bool> changed =
+        co_await has_watched_changed(slot->transaction.get(), std::move(context));
     if (slot->session == nullptr) {
         slot->finish();  // nobody waits for the outcome any more
     } else if (!changed.ok()) {
@@ -377,7 +383,7 @@ void Hub::look_for_keyspace(Slot& slot) {
 
 async::Task<void> Hub::run_look_for_keyspace(Slot* slot) {
     const kv::KeyspaceInfo gone = slot->session->keyspace()->info();
-    const auto newest = co_await kv_.find_newest_keyspace(kv::CallContext(), gone.name);
+    const auto newest = co_await kv_.find_newest_keyspace(slot->session->reads(), gone.name);
     if (newest.ok() && (*newest)->info().shard != gone.shard) {
         slot->answer.reply.error("TRYAGAIN keyspace '" + gone.name +
                                  "' was dropped and made anew; nothing was done");
@@ -417,6 +423,14 @@ async::Task<void> Hub::run_transaction_rest(Slot* slot) {
 }
 
 // ---- clients ----
+
+void Hub::on_rules_changed() {
+    for_each_session([this](Session& session) {
+        if (session.is_subscribed() && kv_.is_guarded()) {
+            session.end_if_refused();
+        }
+    });
+}
 
 void Hub::resume_later(Session& session) {
     if (session.is_resume_due) {
@@ -568,7 +582,7 @@ void Hub::reset_statistics() {
 
 // ---- the server ----
 
-RespServer::RespServer(kv::Kv& kv,
+RespServer::RespServer(kv::Access& kv,
                        env::ClientBudget& budget,
                        Options options,
                        metrics::Registry& registry,

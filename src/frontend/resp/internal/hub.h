@@ -27,7 +27,7 @@
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/reply_writer.h"
 #include "frontend/resp/server.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 #include "metrics/registry.h"
 
 namespace kvstore::resp {
@@ -91,10 +91,10 @@ struct Totals {
 
 // Lifetime  Owned by the server. stop() before destruction.
 // Runs on   One core.
-class Hub final : public ErrorCounter {
+class Hub final : public ErrorCounter, private kv::RulesListener {
 public:
     // `home` is the home core's hub; null on the home core.
-    Hub(kv::Kv& kv,
+    Hub(kv::Access& kv,
         env::ClientBudget& budget,
         Options options,
         metrics::Registry& registry,
@@ -106,7 +106,7 @@ public:
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
     async::Task<void> stop();
 
-    [[nodiscard]] kv::Kv& kv() { return kv_; }
+    [[nodiscard]] kv::Access& kv() { return kv_; }
     [[nodiscard]] env::Env& env() { return kv_.env(); }
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
@@ -221,6 +221,7 @@ private:
     async::Task<bool> call_on_all_in_turn(Callback<void(Hub& hub)> work);
     std::vector<MovingSession> release_sessions(env::CoreId to, env::MoveOrder order);
     void adopt(MovingSession moving);
+    void on_rules_changed() override;
     void resume_sessions();
     void end_overdue_requests();
     void end_idle_sessions();
@@ -228,13 +229,14 @@ private:
     static async::Task<void> run_awaited(Slot* slot,
                                          std::unique_ptr<AwaitedCall> call,
                                          AwaitedHandler handler);
-    async::Task<Result<bool>> has_watched_changed(const Transaction* transaction);
+    async::Task<Result<bool>> has_watched_changed(const Transaction* transaction,
+                                                  kv::CallContext context);
     async::Task<void> run_comparison(Slot* slot);
     async::Task<void> run_look_for_keyspace(Slot* slot);
     async::Task<void> run_transaction_rest(Slot* slot);
     void note_idle();
 
-    kv::Kv& kv_;
+    kv::Access& kv_;
     env::ClientBudget& budget_;
     Options options_;
     const bool applies_at_once_;

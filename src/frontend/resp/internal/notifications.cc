@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "frontend/resp/glob.h"
+#include "frontend/resp/internal/commands.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -31,9 +32,10 @@ bool makes_key(const kv::WatchEvent& event) {
 
 }  // namespace
 
-Notifications::Notifications(kv::Kv& kv, unsigned databases, EventClasses classes)
+Notifications::Notifications(kv::Access& kv, unsigned databases, EventClasses classes)
     : kv_(kv), classes_(classes), databases_(databases), gate_(kv.env().scheduler) {
     for (unsigned number = 0; number < databases; ++number) {
+        databases_[number].keyspace = database_name(number);
         databases_[number].keyspace_prefix = "__keyspace@" + std::to_string(number) + "__:";
         databases_[number].keyevent_prefix = "__keyevent@" + std::to_string(number) + "__:";
     }
@@ -233,23 +235,27 @@ void Notifications::announce(const Database& database,
         return;
     }
     if (classes_.has(EventClasses::kOnKeyspace)) {
-        publish(database.keyspace_prefix, key, event);
+        channel_.assign(database.keyspace_prefix).append(key);
+        publish(database, key, event);
     }
     if (classes_.has(EventClasses::kOnKeyevent)) {
-        publish(database.keyevent_prefix, event, key);
+        channel_.assign(database.keyevent_prefix).append(event);
+        publish(database, key, key);
     }
 }
 
 // A session that a message disconnects leaves the index later, in on_closed().
-void Notifications::publish(ByteView prefix, ByteView suffix, ByteView message) {
+void Notifications::publish(const Database& database, ByteView key, ByteView message) {
     constexpr std::size_t kBytesPerWork = 128;
-    channel_.assign(prefix).append(suffix);
+    const bool is_open = !kv_.is_guarded();
     const std::size_t cost = 1 + ((channel_.size() + message.size()) / kBytesPerWork);
     work_ += cost * (1 + patterns_.size());
     if (const auto entry = channels_.find(channel_); entry != channels_.end()) {
         work_ += cost * entry->second.size();
         for (const auto& [id, session] : entry->second) {
-            session->push({"message", channel_, message});
+            if (is_open || session->may_hear(database.keyspace, key)) {
+                session->push({"message", channel_, message});
+            }
         }
     }
     for (const auto& [pattern, sessions] : patterns_) {
@@ -258,7 +264,9 @@ void Notifications::publish(ByteView prefix, ByteView suffix, ByteView message) 
         }
         work_ += cost * sessions.size();
         for (const auto& [id, session] : sessions) {
-            session->push({"pmessage", pattern, channel_, message});
+            if (is_open || session->may_hear(database.keyspace, key)) {
+                session->push({"pmessage", pattern, channel_, message});
+            }
         }
     }
 }

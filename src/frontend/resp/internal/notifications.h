@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -17,7 +18,7 @@
 #include "frontend/resp/internal/feed.h"
 #include "frontend/resp/internal/subscriptions.h"
 #include "frontend/resp/request_parser.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 
 namespace kvstore::resp {
 
@@ -34,7 +35,7 @@ public:
     // Sessions by id, so that a simulated run can be replayed.
     using Index = std::map<Bytes, std::map<std::uint64_t, Session*>, std::less<>>;
 
-    Notifications(kv::Kv& kv, unsigned databases, EventClasses classes);
+    Notifications(kv::Access& kv, unsigned databases, EventClasses classes);
     virtual ~Notifications() = default;
 
     void use_classes(EventClasses classes);
@@ -62,6 +63,7 @@ public:
 
 private:
     struct Database {
+        std::string keyspace;
         // What its channels begin with.
         Bytes keyspace_prefix;
         Bytes keyevent_prefix;
@@ -81,9 +83,10 @@ private:
     void on_gap(unsigned database) override;
     void announce_put(const Database& database, const kv::WatchEvent& event);
     void announce(const Database& database, char event_class, std::string_view event, ByteView key);
-    void publish(ByteView prefix, ByteView suffix, ByteView message);
+    // On `channel_`, to the subscribers that may list `key`.
+    void publish(const Database& database, ByteView key, ByteView message);
 
-    kv::Kv& kv_;
+    kv::Access& kv_;
     EventClasses classes_;
     std::vector<Database> databases_;
     Index channels_;

@@ -76,7 +76,8 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
           hub.env().clock, connection, hub.budget().bytes_max(), [this] { on_input(connection_); }),
       read_bytes_(hub.options().waiting_bytes_max / kFirstReads),
       lane_(static_cast<std::uint16_t>((id % UINT16_MAX) + 1)),
-      pause_(hub.pause()) {
+      pause_(hub.pause()),
+      is_guarded_(hub.kv().is_guarded()) {
     reads_.session = std::make_shared<kv::SessionToken>();
     facts_.connected_ms = hub.turn_ms();
     facts_.last_used_ms = hub.turn_ms();
@@ -318,8 +319,9 @@ std::size_t Session::run_gathered(std::size_t& taken) {
         const Arguments arguments =
             Arguments(gathered_arguments_).subspan(request.first, request.count);
         request_bytes_ = request.end - taken;
-        if (!arguments.empty() && !(has_mode_ ? dispatch_in_mode(request.spec, arguments)
-                                              : dispatch(request.spec, arguments))) {
+        if (!arguments.empty() &&
+            !(has_mode_ || is_guarded_ ? dispatch_in_mode(request.spec, arguments)
+                                       : dispatch(request.spec, arguments))) {
             needs_no_slots_ = !is_write_next_;
             return i;
         }
@@ -337,7 +339,9 @@ void Session::end_processing(std::size_t taken) {
             close_as_too_large();
             return;
         }
-        if (parser_.wanted() > 0) {
+        if (is_guarded_ && is_stranger_with_long_request()) {
+            is_closing_ = true;
+        } else if (parser_.wanted() > 0) {
             connection_.expect_input(parser_.wanted());
         }
     }
@@ -727,7 +731,7 @@ Outcome Session::propose(const CommandSpec& spec,
     Slot& slot = push_write(spec);
     slot.finisher = &finisher;
     slot.answer.number = number;
-    return submitted(slot, hub_.kv().submit(*keyspace_, operation, &slot, &slot.shard));
+    return submitted(slot, hub_.kv().submit(reads_, *keyspace_, operation, &slot, &slot.shard));
 }
 
 // ---- coroutines ----

@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/time.h"
@@ -26,7 +27,7 @@
 #include "frontend/resp/internal/subscriptions.h"
 #include "frontend/resp/internal/transaction.h"
 #include "frontend/resp/request_parser.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 
 namespace kvstore::resp {
 
@@ -119,6 +120,19 @@ public:
     // Sends a message to a subscriber. May disconnect it, or evict any connection.
     // Requires: no handler of this core is running.
     void push(std::initializer_list<ByteView> words);
+
+    // ---- access (session_access.cc) ----
+
+    [[nodiscard]] security::Origin origin() const;
+    // "default" without a name.
+    [[nodiscard]] std::string user() const;
+    void use_caller(security::CallerHandle caller) { reads_.caller = std::move(caller); }
+    // Requires: the cluster is guarded. Errors: those of kv::Access::check().
+    Status check_command(const CommandSpec& spec, Arguments arguments);
+    // Whether this subscriber may get the events of a key.
+    bool may_hear(std::string_view keyspace, ByteView key);
+    // Tells a subscriber why it may do nothing any more, if so, and closes.
+    void end_if_refused();
 
     // ---- for Call, Slot and Hub ----
 
@@ -255,6 +269,7 @@ private:
         slot.expected_bytes = bytes;
     }
     void close_as_too_large();
+    bool is_stranger_with_long_request();
     bool is_beyond_subscriber_limits();
 
     Hub& hub_;
@@ -304,6 +319,7 @@ private:
     bool has_mode_ = false;     // a request id or a subscription: one test for plain commands
     const std::uint16_t lane_;  // of its proposals
     const Pause& pause_;        // of the core
+    const bool& is_guarded_;    // of the core
 
     txn::RequestId request_;
     Subscriptions subscriptions_;
@@ -320,6 +336,7 @@ struct MovingSession {
     kv::Consistency consistency = kv::Consistency::kLinearizable;
     Duration max_staleness{};
     kv::SessionToken seen;
+    std::optional<security::Caller> caller;
     Session::Facts facts;
     std::size_t read_bytes = 0;
 };

@@ -55,8 +55,9 @@ Outcome Session::propose(const CommandSpec& spec,
     slot.finisher = &finisher;
     slot.answer.number = number;
     expect_across(slot, command);
-    return is_slow ? submit_slowly(slot, keyspace_, command, request_)
-                   : submitted(slot, hub_.kv().submit(*keyspace_, command, &slot, &slot.shard));
+    return is_slow
+               ? submit_slowly(slot, keyspace_, command, request_)
+               : submitted(slot, hub_.kv().submit(reads_, *keyspace_, command, &slot, &slot.shard));
 }
 
 // ---- transactions ----
@@ -90,7 +91,7 @@ Outcome Session::propose_transaction(Slot& slot) {
     if (transaction.request().is_set() || (&slot == first_ && spans_shards(*keyspace, command))) {
         return submit_slowly(slot, keyspace, command, transaction.request());
     }
-    return submitted(slot, hub_.kv().submit(*keyspace, command, &slot, &slot.shard));
+    return submitted(slot, hub_.kv().submit(reads_, *keyspace, command, &slot, &slot.shard));
 }
 
 Outcome Session::compare_and_propose(const CommandSpec& spec,

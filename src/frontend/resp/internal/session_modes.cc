@@ -1,4 +1,4 @@
-// A session that has subscribed, or whose next write has a request id.
+// A session that has subscribed, whose next write has a request id, or whose cluster has access rules.
 #include <chrono>
 #include <string>
 
@@ -41,8 +41,14 @@ bool uses_request_up(const CommandSpec* spec, const TransactionQueue& transactio
 
 bool Session::dispatch_in_mode(const CommandSpec* spec, Arguments arguments) {
     const bool ends_request = uses_request_up(spec, transaction_);
-    if (takes_only_messages() && spec != nullptr && arity_suits(*spec, arguments.size()) &&
-        !suits_subscriber(*spec)) {
+    const Status may = is_guarded_ && spec != nullptr ? check_command(*spec, arguments) : Status();
+    if (!may.ok()) {
+        reject(spec, error_text(may));
+        if (spec->handler == exec_command) {
+            transaction_.close();
+        }
+    } else if (takes_only_messages() && spec != nullptr && arity_suits(*spec, arguments.size()) &&
+               !suits_subscriber(*spec)) {
         reject(spec, refusal_to_subscriber(*spec, arguments));
     } else if (!dispatch(spec, arguments)) {
         return false;

@@ -26,17 +26,19 @@ std::optional<MovingSession> Session::try_release() {
     }
     has_moved_ = true;
     is_closing_ = true;
-    return MovingSession{.stream = std::move(stream),
-                         .id = id_,
-                         .keyspace = keyspace_->info(),
-                         .database = database_,
-                         .protocol = protocol_,
-                         .reply_mode = reply_mode_,
-                         .consistency = reads_.consistency,
-                         .max_staleness = reads_.max_staleness,
-                         .seen = *reads_.session,
-                         .facts = facts_,
-                         .read_bytes = read_bytes_};
+    return MovingSession{
+        .stream = std::move(stream),
+        .id = id_,
+        .keyspace = keyspace_->info(),
+        .database = database_,
+        .protocol = protocol_,
+        .reply_mode = reply_mode_,
+        .consistency = reads_.consistency,
+        .max_staleness = reads_.max_staleness,
+        .seen = *reads_.session,
+        .caller = reads_.caller != nullptr ? std::optional(*reads_.caller) : std::nullopt,
+        .facts = facts_,
+        .read_bytes = read_bytes_};
 }
 
 void Session::take_over(MovingSession& moved) {
@@ -50,6 +52,9 @@ void Session::take_over(MovingSession& moved) {
     reads_.consistency = moved.consistency;
     reads_.max_staleness = moved.max_staleness;
     *reads_.session = std::move(moved.seen);
+    if (moved.caller) {
+        reads_.caller = std::make_shared<security::Caller>(*std::move(moved.caller));
+    }
     facts_ = std::move(moved.facts);
     read_bytes_ = moved.read_bytes;
 }

@@ -115,14 +115,15 @@ Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue)
       is_unordered_(queue.is_unordered()),
       has_writes_(queue.has_writes()) {}
 
-Transaction::Comparison Transaction::compare_elsewhere() const {
+Transaction::Comparison Transaction::compare_elsewhere(const kv::CallContext& context) const {
     bool must_load = false;
     for (const WatchedKey& watched : watched_) {
         if (watched.keyspace == keyspace_) {
             continue;
         }
         mvcc::Record record;
-        const storage::Lookup found = hub_.kv().find(*watched.keyspace, watched.key, &record);
+        const storage::Lookup found =
+            hub_.kv().find_newest(context, *watched.keyspace, watched.key, &record);
         if (found == storage::Lookup::kMustWait) {
             must_load = true;
             continue;

@@ -13,7 +13,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "frontend/resp/command.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 
 namespace kvstore::resp {
 
@@ -74,6 +74,7 @@ public:
     // Ends the transaction and forgets what was watched.
     void close();
 
+    [[nodiscard]] const std::deque<TransactionStep>& steps() const { return steps_; }
     std::deque<TransactionStep> take_steps() { return std::exchange(steps_, {}); }
     std::vector<WatchedKey> take_watched() { return std::exchange(watched_, {}); }
 
@@ -99,7 +100,7 @@ public:
     // Compares the watched keys of other keyspaces with what stands there now. Those of its own
     // keyspace become conditions of its command.
     enum class Comparison : std::uint8_t { kSame, kChanged, kMustWait };
-    [[nodiscard]] Comparison compare_elsewhere() const;
+    [[nodiscard]] Comparison compare_elsewhere(const kv::CallContext& context) const;
     [[nodiscard]] const std::vector<WatchedKey>& watched() const { return watched_; }
     [[nodiscard]] bool is_unordered() const { return is_unordered_; }
 

@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "http/message.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 
 namespace kvstore::rest {
 
@@ -32,8 +32,8 @@ namespace kvstore::rest {
                                      std::string_view detail);
 [[nodiscard]] http::Response key_not_found(ByteView key);
 [[nodiscard]] http::Response keyspace_not_found(const http::Request& request);
-// 412, with what is there instead.
-[[nodiscard]] http::Response precondition_failed(const std::optional<kv::OwnedRecord>& current);
+// 412, with what is there instead, if the caller may read it.
+[[nodiscard]] http::Response precondition_failed(const kv::OperationOutcome& outcome);
 
 // "name" where the bytes are UTF-8, "name_base64" where they are not.
 void put_bytes(boost::json::object& to, std::string_view name, ByteView bytes);

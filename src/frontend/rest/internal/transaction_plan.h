@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "http/message.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 
 namespace kvstore::rest {
 

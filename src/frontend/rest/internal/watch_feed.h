@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "env/timer.h"
 #include "http/feed.h"
-#include "kv/kv.h"
+#include "kv/access.h"
 #include "kv/watch.h"
 
 namespace kvstore::rest {
@@ -33,7 +33,7 @@ public:
         kEventStream,
         kMessages,  // bare JSON, which names its event
     };
-    WatchFeed(kv::Kv& kv, Form form) : kv_(kv), form_(form), recount_timer_(kv.env().clock) {}
+    WatchFeed(kv::Access& kv, Form form) : kv_(kv), form_(form), recount_timer_(kv.env().clock) {}
 
     // Errors: those of kv::Watch::open().
     async::Task<Status> open(kv::CallContext context,
@@ -52,7 +52,7 @@ private:
     async::Task<Status> flush(std::string* text);
     void count_batch(std::size_t bytes);
 
-    kv::Kv& kv_;
+    kv::Access& kv_;
     const Form form_;
     bool is_ready_ = false;               // on_ready() was called since the last take began
     http::FeedOutlet* outlet_ = nullptr;  // during run()

@@ -81,7 +81,7 @@ void RestFixture::start() {
         administration_ = std::make_unique<kv::AloneAdministration>(*kv_, std::move(self));
     }
     service_ = std::make_unique<RestService>(
-        *kv_, registry_, facts_, [this] { return checks_; }, *administration_);
+        kv_->access(), registry_, facts_, [this] { return checks_; }, *administration_);
 }
 
 Answer RestFixture::call(http::Method method,

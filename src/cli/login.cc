@@ -1,0 +1,227 @@
+#include "cli/login.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <optional>
+#include <utility>
+
+#include <unistd.h>
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
+#include "base/parse.h"
+#include "cli/input.h"
+#include "kv/warden.h"
+#include "posix/private_files.h"
+
+namespace kvstore::cli {
+namespace {
+
+namespace fs = std::filesystem;
+
+Status no_login(std::string message) {
+    return {Code::kInvalidArgument, std::move(message)};
+}
+
+std::optional<std::string> variable(const char* name) {
+    const char* const value = std::getenv(name);
+    return value != nullptr && *value != '\0' ? std::optional<std::string>(value) : std::nullopt;
+}
+
+std::optional<std::string> flag_or(const Arguments& arguments,
+                                   std::string_view flag,
+                                   const char* name) {
+    return arguments.has(flag) ? arguments.value(flag) : variable(name);
+}
+
+// ---- contexts ----
+
+fs::path contexts_folder() {
+    const fs::path home = variable("HOME").value_or("/nonexistent");
+    return fs::path(variable("XDG_CONFIG_HOME").value_or(home / ".config")) / "kvstore" /
+           "contexts";
+}
+
+Result<fs::path> context_path(const std::string& name) {
+    if (name.empty() || name == "none" || name.starts_with('.') ||
+        name.find('/') != std::string::npos) {
+        return no_login("'" + name + "' is no name for a context");
+    }
+    return contexts_folder() / (name + ".json");
+}
+
+Result<SavedContext> read_context(const fs::path& path) {
+    std::ifstream file(path);
+    const std::string text(std::istreambuf_iterator<char>(file), {});
+    boost::system::error_code error;
+    const boost::json::value value = boost::json::parse(text, error);
+    const boost::json::object saved = value.is_object() ? value.as_object() : boost::json::object();
+    auto endpoints = parse_endpoints(bytes_of(saved, "endpoints").value_or(""));
+    if (!endpoints.ok()) {
+        return no_login("the context " + path.string() + " cannot be read");
+    }
+    return SavedContext{.name = path.stem(),
+                        .endpoints = *std::move(endpoints),
+                        .user = bytes_of(saved, "user").value_or(""),
+                        .password = bytes_of(saved, "password").value_or(""),
+                        .ca = bytes_of(saved, "ca").value_or("")};
+}
+
+bool lists_all(const SavedContext& context, const std::vector<env::Address>& endpoints) {
+    return std::ranges::all_of(endpoints, [&context](const env::Address& endpoint) {
+        return std::ranges::count(
+                   context.endpoints, endpoint.to_string(), &env::Address::to_string) > 0;
+    });
+}
+
+Result<std::optional<SavedContext>> choose_context(const Arguments& arguments,
+                                                   ApiOptions& options) {
+    std::optional<SavedContext> chosen;
+    if (const auto name = flag_or(arguments, "context", "KVSTORE_CONTEXT")) {
+        if (*name != "none") {
+            KVSTORE_TRY(const fs::path path, context_path(*name));
+            KVSTORE_TRY(chosen, read_context(path));
+            const bool has_endpoints = arguments.has("url") || arguments.has("u") ||
+                                       flag_or(arguments, "endpoints", "KVSTORE_ENDPOINTS");
+            options.endpoints = has_endpoints ? options.endpoints : chosen->endpoints;
+        }
+        return chosen;
+    }
+    std::error_code error;
+    auto newest = fs::file_time_type::min();
+    for (fs::directory_iterator at(contexts_folder(), error), end; !error && at != end;
+         at.increment(error)) {
+        const auto context =
+            at->path().extension() == ".json" ? read_context(at->path()) : no_login("");
+        if (context.ok() && lists_all(*context, options.endpoints) &&
+            at->last_write_time(error) >= newest) {
+            newest = at->last_write_time(error);
+            chosen = *context;
+        }
+    }
+    return chosen;
+}
+
+// ---- secrets ----
+
+std::string basic_header(const std::string& user, const std::string& password) {
+    return "Basic " + base64_encode(user + ":" + password);
+}
+
+Result<std::string> bearer_header(const std::string& token) {
+    if (!std::ranges::all_of(token, [](char c) { return c > ' ' && c <= '~'; })) {
+        return no_login("an API key or a token has no blanks and no other signs than ASCII");
+    }
+    return "Bearer " + token;
+}
+
+Result<std::string> read_private_secret(const std::string& path) {
+    std::error_code error;
+    const fs::file_status status = fs::status(path, error);
+    if (fs::is_regular_file(status) &&
+        (status.permissions() & fs::perms::others_read) != fs::perms::none) {
+        return no_login("every account can read " + path + "; run `chmod o-r` on it");
+    }
+    return read_secret(path);
+}
+
+Result<std::string> password_of(const Arguments& arguments, const std::string& user) {
+    if (const auto path = flag_or(arguments, "password-file", "KVSTORE_PASSWORD_FILE")) {
+        return read_private_secret(*path);
+    }
+    if (auto password = variable("KVSTORE_PASSWORD")) {
+        return *std::move(password);
+    }
+    const char* const typed =
+        ::isatty(STDIN_FILENO) == 1 ? ::getpass(("Password of " + user + ": ").c_str()) : nullptr;
+    if (typed == nullptr) {
+        return no_login("--user needs a password: set KVSTORE_PASSWORD, or give --password-file");
+    }
+    return std::string(typed);
+}
+
+}  // namespace
+
+Result<std::string> read_secret(const std::string& path) {
+    auto reader = LineReader::open(path);
+    const auto line = reader.ok() ? reader->next() : reader.status();
+    if (!line.ok()) {
+        return no_login(std::string(line.status().message()));
+    }
+    std::string secret = line->value_or("");
+    secret.resize(secret.ends_with('\r') ? secret.size() - 1 : secret.size());
+    if (secret.empty()) {
+        return no_login("the first line of " + (path == "-" ? "the input" : path) + " is empty");
+    }
+    return secret;
+}
+
+Result<std::string> save_context(const SavedContext& context) {
+    KVSTORE_TRY(const fs::path path, context_path(context.name));
+    std::string endpoints;
+    for (const env::Address& endpoint : context.endpoints) {
+        endpoints += (endpoints.empty() ? "" : ",") + endpoint.to_string();
+    }
+    const boost::json::object saved{{"endpoints", endpoints},
+                                    {"user", context.user},
+                                    {"password", context.password},
+                                    {"ca", context.ca}};
+    posix::make_new_files_private();
+    std::error_code error;
+    fs::create_directories(path.parent_path(), error);
+    const fs::path fresh = path.string() + ".new";
+    fs::remove(fresh, error);
+    std::ofstream file(fresh);
+    file << boost::json::serialize(saved) << '\n';
+    file.close();
+    if (file.good()) {
+        fs::rename(fresh, path, error);
+    }
+    if (!file.good() || error) {
+        return Status(Code::kIoError, path.string() + " cannot be written");
+    }
+    return path.string();
+}
+
+Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options) {
+    KVSTORE_TRY(const std::optional<SavedContext> context, choose_context(arguments, options));
+    options.context = context ? context->name : "";
+    const auto named = user_flag == UserFlag::kLogin ? arguments.value("user") : std::nullopt;
+    const auto key_file =
+        named ? std::nullopt : flag_or(arguments, "api-key-file", "KVSTORE_API_KEY_FILE");
+    const auto key = named ? std::nullopt : variable("KVSTORE_API_KEY");
+    const auto user = named ? named : variable("KVSTORE_USER");
+    if (key_file || key) {
+        KVSTORE_TRY(const std::string token, key_file ? read_private_secret(*key_file) : *key);
+        KVSTORE_TRY(options.authorization, bearer_header(token));
+    } else if (user && user->find(':') != std::string::npos) {
+        options.authorization = "Basic " + base64_encode(*user);
+    } else if (user) {
+        KVSTORE_TRY(const std::string password, password_of(arguments, *user));
+        options.authorization = basic_header(*user, password);
+    } else if (context) {
+        options.authorization = basic_header(context->user, context->password);
+    }
+    return {};
+}
+
+Status read_owner_login(const std::string& data_dir, ApiOptions& options) {
+    const fs::path path = fs::path(data_dir) / kv::kOwnerKeyFile;
+    std::ifstream file(path);
+    std::string address;
+    std::string key;
+    if (!(file >> address >> key)) {
+        return no_login(
+            path.string() +
+            " cannot be read; run this as the account of a running node whose security is enabled");
+    }
+    KVSTORE_TRY(options.endpoints, parse_endpoints(address));
+    KVSTORE_TRY(options.authorization, bearer_header(key));
+    return {};
+}
+
+}  // namespace kvstore::cli

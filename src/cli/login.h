@@ -1,0 +1,40 @@
+// Who the client is: credentials from flags, the environment, a saved context or a data directory.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "cli/api_client.h"
+#include "cli/arguments.h"
+
+namespace kvstore::cli {
+
+// A login that `security enable` has saved, in $XDG_CONFIG_HOME/kvstore/contexts/NAME.json.
+struct SavedContext {
+    std::string name;
+    std::vector<env::Address> endpoints;
+    std::string user;
+    std::string password;
+    std::string
+        ca{};  // PEM of the cluster's authority; empty: the endpoints are called without TLS
+};
+
+// Returns: the path. Errors: kInvalidArgument: the name; kIoError.
+Result<std::string> save_context(const SavedContext& context);
+
+// What --user means to a command.
+enum class UserFlag : std::uint8_t { kLogin, kOwn };
+
+// Sets `options.authorization`. Without other credentials it takes the context that --context
+// names, or the newest one that lists the endpoints; so a password goes to no other server.
+// Errors: kInvalidArgument.
+Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options);
+// Sets endpoint and key of the node that runs in `data_dir`. Errors: kInvalidArgument.
+Status read_owner_login(const std::string& data_dir, ApiOptions& options);
+
+// The first line of a file, or of stdin for "-". Errors: kInvalidArgument.
+Result<std::string> read_secret(const std::string& path);
+
+}  // namespace kvstore::cli

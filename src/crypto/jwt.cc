@@ -1,0 +1,201 @@
+#include "crypto/jwt.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <optional>
+#include <utility>
+
+#include <cjose/cjose.h>
+#include <jansson.h>
+#include <openssl/err.h>
+
+#include "base/parse.h"
+
+namespace kvstore::crypto {
+namespace {
+
+using TokenJson = std::unique_ptr<json_t, decltype([](json_t* json) { json_decref(json); })>;
+using Jwk =
+    std::unique_ptr<cjose_jwk_t, decltype([](cjose_jwk_t* key) { cjose_jwk_release(key); })>;
+using Jws =
+    std::unique_ptr<cjose_jws_t, decltype([](cjose_jws_t* jws) { cjose_jws_release(jws); })>;
+
+Status bad_token(std::string_view why) {
+    return {Code::kUnauthenticated, "the token " + std::string(why)};
+}
+
+TokenJson json_of(std::string_view text) {
+    return TokenJson(json_loadb(text.data(), text.size(), JSON_REJECT_DUPLICATES, nullptr));
+}
+
+std::string_view text_in(const json_t* value) {
+    return json_is_string(value)
+               ? std::string_view(json_string_value(value), json_string_length(value))
+               : std::string_view();
+}
+
+std::string_view text_in(const json_t* object, const char* name) {
+    return text_in(json_object_get(object, name));
+}
+
+// Of an array, or of one text.
+std::vector<std::string> texts_in(const json_t* value) {
+    std::vector<std::string> texts;
+    if (json_is_string(value)) {
+        texts.emplace_back(text_in(value));
+    }
+    for (std::size_t i = 0; i < json_array_size(value); ++i) {
+        texts.emplace_back(text_in(json_array_get(value, i)));
+    }
+    return texts;
+}
+
+const json_t* find_claim(const json_t* claims, const std::string& path) {
+    const json_t* const whole = json_object_get(claims, path.c_str());
+    const std::size_t dot = path.find('.');
+    if (whole != nullptr || dot == std::string::npos) {
+        return whole;
+    }
+    return find_claim(json_object_get(claims, path.substr(0, dot).c_str()), path.substr(dot + 1));
+}
+
+Status check_token_header(const json_t* header, const TokenRules& rules) {
+    const std::string_view algorithm = text_in(header, "alg");
+    if (!is_token_algorithm(algorithm) || std::ranges::count(rules.algorithms, algorithm) == 0) {
+        return bad_token("has an algorithm that security.jwt.algorithms does not list");
+    }
+    for (const char* const name : {"jku", "jwk", "x5u", "crit", "enc", "zip", "b64"}) {
+        if (json_object_get(header, name) != nullptr) {
+            return bad_token("has the header '" + std::string(name) + "', which is not taken");
+        }
+    }
+    return {};
+}
+
+Result<TokenClaims> read_claims(const json_t* claims,
+                                const TokenRules& rules,
+                                std::uint64_t now_ms) {
+    constexpr double kLeeway = 30;
+    constexpr double kFarFuture = 1e11;
+    constexpr std::size_t kSubjectBytesMax = 256;
+    const double now = static_cast<double>(now_ms) / 1000;
+    const json_t* const end = json_object_get(claims, "exp");
+    const json_t* const begin = json_object_get(claims, "nbf");
+    const std::string_view subject = text_in(claims, "sub");
+    if (text_in(claims, "iss") != rules.issuer) {
+        return bad_token("is of another issuer than security.jwt.issuer");
+    }
+    if (std::ranges::count(texts_in(json_object_get(claims, "aud")), rules.audience) == 0) {
+        return bad_token("is for another audience than security.jwt.audience");
+    }
+    if (!json_is_number(end) || subject.empty() || subject.size() > kSubjectBytesMax) {
+        return bad_token("needs 'exp', and a 'sub' of 1 to 256 bytes");
+    }
+    if (json_number_value(end) + kLeeway <= now) {
+        return bad_token("has expired by this node's clock");
+    }
+    if (begin != nullptr && (!json_is_number(begin) || json_number_value(begin) - kLeeway > now)) {
+        return bad_token("is not valid yet by this node's clock");
+    }
+    const double ends = std::min(json_number_value(end) + kLeeway, kFarFuture);
+    return TokenClaims{.subject = std::string(subject),
+                       .roles = texts_in(find_claim(claims, rules.role_claim)),
+                       .ends_ms = static_cast<std::uint64_t>(ends * 1000)};
+}
+
+Jwk import_key(const json_t* key) {
+    constexpr std::size_t kRsaBitsMin = 2048;
+    const std::string_view type = text_in(key, "kty");
+    const std::string_view use = text_in(key, "use");
+    if ((type != "RSA" && type != "EC") || (!use.empty() && use != "sig")) {
+        return nullptr;
+    }
+    std::string text(json_dumpb(key, nullptr, 0, 0), '\0');
+    json_dumpb(key, text.data(), text.size(), 0);
+    Jwk imported(cjose_jwk_import(text.data(), text.size(), nullptr));
+    ERR_clear_error();
+    const bool is_weak = imported != nullptr && type == "RSA" &&
+                         cjose_jwk_get_keysize(imported.get(), nullptr) < kRsaBitsMin;
+    return is_weak ? nullptr : std::move(imported);
+}
+
+bool is_signed_by(std::string_view token, const cjose_jwk_t* key) {
+    const Jws jws(cjose_jws_import(token.data(), token.size(), nullptr));
+    const bool is_signed = jws != nullptr && cjose_jws_verify(jws.get(), key, nullptr);
+    ERR_clear_error();
+    return is_signed;
+}
+
+}  // namespace
+
+struct TokenKeys::Key {
+    std::string id;
+    std::string algorithm;  // empty: any of its type
+    bool is_rsa = false;
+    Jwk jwk;
+};
+
+bool is_token_algorithm(std::string_view name) {
+    return name.size() == 5 &&
+           (name.starts_with("RS") || name.starts_with("PS") || name.starts_with("ES")) &&
+           (name.ends_with("256") || name.ends_with("384") || name.ends_with("512"));
+}
+
+Result<TokenKeys> TokenKeys::parse(std::string_view text) {
+    constexpr std::size_t kKeysMax = 100;
+    constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+    const TokenJson set = json_of(text.substr(text.starts_with(kByteOrderMark) ? 3 : 0));
+    const json_t* const listed = json_object_get(set.get(), "keys");
+    TokenKeys keys;
+    for (std::size_t i = 0; i < std::min(json_array_size(listed), kKeysMax); ++i) {
+        const json_t* const key = json_array_get(listed, i);
+        if (Jwk jwk = import_key(key)) {
+            keys.keys_.push_back(
+                std::make_shared<Key>(Key{.id = std::string(text_in(key, "kid")),
+                                          .algorithm = std::string(text_in(key, "alg")),
+                                          .is_rsa = text_in(key, "kty") == "RSA",
+                                          .jwk = std::move(jwk)}));
+        }
+    }
+    if (keys.keys_.empty()) {
+        return Status(
+            Code::kInvalidArgument,
+            R"(it is no {"keys":[...]} in UTF-8 with an EC key, or an RSA key of 2,048 bits or more)");
+    }
+    return keys;
+}
+
+Result<TokenClaims> TokenKeys::verify(std::string_view token,
+                                      const TokenRules& rules,
+                                      std::uint64_t now_ms) const {
+    if (token.size() > kTokenBytesMax || std::ranges::count(token, '.') != 2) {
+        return bad_token("is no signed JWT of at most 16 KiB");
+    }
+    const std::size_t first = token.find('.');
+    const std::size_t second = token.rfind('.');
+    const TokenJson header = json_of(base64_decode(token.substr(0, first)).value_or(""));
+    const TokenJson claims =
+        json_of(base64_decode(token.substr(first + 1, second - first - 1)).value_or(""));
+    if (!json_is_object(header.get()) || !json_is_object(claims.get())) {
+        return bad_token("is malformed");
+    }
+    KVSTORE_TRY_OK(check_token_header(header.get(), rules));
+    const std::string_view algorithm = text_in(header.get(), "alg");
+    const std::string_view id = text_in(header.get(), "kid");
+    bool is_known = false;
+    for (const auto& key : keys_) {
+        if (!id.empty() && key->id != id) {
+            continue;
+        }
+        is_known = true;
+        const bool suits = key->is_rsa != algorithm.starts_with("ES") &&
+                           (key->algorithm.empty() || key->algorithm == algorithm);
+        if (suits && is_signed_by(token, key->jwk.get())) {
+            return read_claims(claims.get(), rules, now_ms);
+        }
+    }
+    return is_known ? bad_token("has a wrong signature")
+                    : Status(Code::kNotFound, "the token's key is not among the issuer's");
+}
+
+}  // namespace kvstore::crypto

@@ -1,0 +1,272 @@
+#include "frontend/resp/acl_rules.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "crypto/digest.h"
+#include "frontend/resp/command.h"
+#include "security/secrets.h"
+
+namespace kvstore::resp {
+namespace {
+
+using security::Selector;
+using security::Verbs;
+using security::verbs_of;
+
+constexpr Verbs kAclRead = verbs_of(security::Verb::kList, security::Verb::kRead);
+constexpr Verbs kAclWrite = verbs_of(security::Verb::kWrite);
+constexpr Verbs kAclInfo = verbs_of(security::Verb::kObserve);
+constexpr Verbs kAclAdmin = security::kAllVerbs & ~security::kKeyVerbs;
+
+Status refused_rule(ByteView rule, std::string_view why) {
+    const bool is_secret = rule.starts_with('>') || rule.starts_with('<');
+    return {Code::kInvalidArgument,
+            "Error in ACL SETUSER modifier '" + Bytes(rule.substr(0, is_secret ? 1 : 128)) +
+                "': " + std::string(why)};
+}
+
+// 0: every user has these commands. Nullopt: it cannot be granted by itself.
+std::optional<Verbs> verbs_of_commands(std::string_view name) {
+    constexpr auto kNames =
+        std::to_array<std::pair<std::string_view, Verbs>>({{"@all", security::kAllVerbs},
+                                                           {"@read", kAclRead},
+                                                           {"@write", kAclWrite},
+                                                           {"@admin", kAclAdmin},
+                                                           {"info", kAclInfo},
+                                                           {"@connection", 0},
+                                                           {"@transaction", 0},
+                                                           {"@pubsub", 0},
+                                                           {"ping", 0},
+                                                           {"select", 0},
+                                                           {"hello", 0},
+                                                           {"auth", 0},
+                                                           {"multi", 0},
+                                                           {"exec", 0},
+                                                           {"discard", 0}});
+    const auto* const found = std::ranges::find(kNames, name, &decltype(kNames)::value_type::first);
+    return found != kNames.end() ? std::optional(found->second) : std::nullopt;
+}
+
+Status apply_commands(Selector& selector, ByteView rule, std::string_view word) {
+    if (word == "-@dangerous") {
+        selector.commands &= ~kAclAdmin;
+        selector.forbids_flush = true;
+        return {};
+    }
+    const std::optional<Verbs> verbs = verbs_of_commands(word.substr(1));
+    if (!verbs) {
+        return refused_rule(rule,
+                            "rights hold in every protocol, so they are not given by command; use "
+                            "@read, @write, @admin, @all or info");
+    }
+    if (word.front() == '+') {
+        selector.commands |= *verbs;
+    } else if (*verbs == 0) {
+        return refused_rule(rule, "every user may use these commands; the keys in them are judged");
+    } else {
+        selector.commands &= ~*verbs;
+    }
+    selector.forbids_flush = selector.forbids_flush && *verbs != security::kAllVerbs;
+    return {};
+}
+
+Status apply_pattern(Selector& selector, ByteView rule) {
+    const std::size_t tilde = rule.find('~');
+    const std::string letters =
+        rule.starts_with('%') ? lower_case(rule.substr(1, tilde - 1)) : "rw";
+    if (tilde == ByteView::npos || letters.empty() ||
+        letters.find_first_not_of("rw") != std::string::npos) {
+        return refused_rule(rule, "Syntax error");
+    }
+    const ByteView pattern = rule.substr(tilde + 1);
+    if (pattern.empty() || pattern.find_first_of("*?[\\") != pattern.size() - 1 ||
+        !pattern.ends_with('*')) {
+        return refused_rule(rule,
+                            "only a prefix and a star are taken, as in ~cart:*, since no scan or "
+                            "watch can be judged by another pattern");
+    }
+    const Verbs verbs = (letters.find('r') != std::string::npos ? kAclRead : 0) |
+                        (letters.find('w') != std::string::npos ? kAclWrite : 0);
+    const ByteView prefix = pattern.substr(0, pattern.size() - 1);
+    const auto known = std::ranges::find(selector.patterns, prefix, &Selector::Pattern::prefix);
+    if (known != selector.patterns.end()) {
+        known->verbs |= verbs;
+    } else if (selector.patterns.size() >= security::kGrantsMax) {
+        return refused_rule(rule, "a user has at most 256 key patterns");
+    } else {
+        selector.patterns.push_back({.verbs = verbs, .prefix = Bytes(prefix)});
+    }
+    return {};
+}
+
+Status apply_to_selector(Selector& selector, ByteView rule) {
+    const std::string word = lower_case(rule);
+    if (word == "allcommands" || word == "nocommands") {
+        return apply_commands(selector, rule, word == "allcommands" ? "+@all" : "-@all");
+    }
+    if (word.starts_with('+') || word.starts_with('-')) {
+        return apply_commands(selector, rule, word);
+    }
+    if (word == "allkeys" || word.starts_with('~') || word.starts_with('%')) {
+        return apply_pattern(selector, word == "allkeys" ? "~*" : rule);
+    }
+    if (word == "resetkeys") {
+        selector.patterns.clear();
+        return {};
+    }
+    if (word == "allchannels" || word == "resetchannels" || word == "&*") {
+        return {};
+    }
+    return refused_rule(rule,
+                        word.starts_with('&') ? "the only messages are keyspace events, and a user "
+                                                "gets those of the keys that it may read"
+                                              : "Syntax error");
+}
+
+Status apply_password(security::User& user, ByteView rule, const PasswordHashes& hashes) {
+    crypto::PasswordHash named{
+        .algorithm = crypto::PasswordHash::Algorithm::kSha256, .salt = {}, .hash = {}};
+    if (rule.starts_with('#') || rule.starts_with('!')) {
+        named.hash = security::parse_hex_text(rule.substr(1)).value_or("");
+        if (named.hash.size() != crypto::kDigestSize) {
+            return refused_rule(rule.substr(0, 1),
+                                "The password hash must be exactly 64 hexadecimal characters");
+        }
+    } else if (const auto found = hashes.find(rule.substr(1)); found != hashes.end()) {
+        named = found->second;
+    }
+    const std::size_t removed = std::erase_if(
+        user.passwords, [&named](const auto& each) { return each.hash == named.hash; });
+    if (rule.starts_with('<') || rule.starts_with('!')) {
+        return removed > 0
+                   ? Status()
+                   : refused_rule(
+                         rule,
+                         "The password you are trying to remove from the user does not exist");
+    }
+    if (named.hash.empty() || user.passwords.size() >= security::kPasswordsMax) {
+        return refused_rule(rule.substr(0, 1),
+                            "a user has at most 4 passwords; begin with resetpass");
+    }
+    user.passwords.push_back(std::move(named));
+    return {};
+}
+
+// `text` stands between the brackets.
+Status add_selector(security::User& user, ByteView text) {
+    if (user.selectors.size() >= security::kGrantsMax) {
+        return refused_rule("(", "a user has at most 256 selectors");
+    }
+    Selector& selector = user.selectors.emplace_back();
+    while (!text.empty()) {
+        const ByteView rule = text.substr(0, text.find(' '));
+        text.remove_prefix(std::min(rule.size() + 1, text.size()));
+        KVSTORE_TRY_OK(rule.empty() ? Status() : apply_to_selector(selector, rule));
+    }
+    return {};
+}
+
+Status apply_to_user(security::User& user, ByteView rule, const PasswordHashes& hashes) {
+    const std::string word = lower_case(rule);
+    const bool takes_away = word.starts_with('-') || word == "nocommands" || word == "resetkeys" ||
+                            word == "clearselectors";
+    if (takes_away && !user.roles.empty()) {
+        return refused_rule(rule,
+                            "the user's roles would still hold; take them away with `kvstore user "
+                            "revoke`, or begin with reset");
+    }
+    if (word == "on" || word == "off") {
+        user.is_disabled = word == "off";
+    } else if (word == "reset") {
+        user = {.is_disabled = true, .passwords = {}, .roles = {}, .selectors = {Selector()}};
+    } else if (word == "resetpass") {
+        user.passwords.clear();
+    } else if (word == "clearselectors") {
+        user.selectors.resize(1);
+    } else if (word == "nopass") {
+        return refused_rule(rule, "every user has a password or a client certificate");
+    } else if (word.find_first_of("><#!") == 0) {
+        return apply_password(user, rule, hashes);
+    } else if (word.starts_with('(')) {
+        return add_selector(user, rule.substr(1, rule.size() - 2));
+    } else if (!word.empty() && word != "sanitize-payload" && word != "skip-sanitize-payload") {
+        return apply_to_selector(user.selectors.front(), rule);
+    }
+    return {};
+}
+
+bool lets_flush(const Selector& selector) {
+    return std::ranges::any_of(selector.patterns, [&selector](const Selector::Pattern& pattern) {
+        return pattern.prefix.empty() && (pattern.verbs & selector.commands & kAclWrite) != 0;
+    });
+}
+
+}  // namespace
+
+Status apply_acl_rules(security::User& user,
+                       std::span<const ByteView> rules,
+                       const PasswordHashes& hashes) {
+    user.selectors.resize(std::max<std::size_t>(user.selectors.size(), 1));
+    for (std::size_t at = 0; at < rules.size(); ++at) {
+        Bytes rule(rules[at]);
+        while (rule.starts_with('(') && !rule.ends_with(')')) {
+            if (++at == rules.size()) {
+                return refused_rule("(", "Unmatched parenthesis in acl selector");
+            }
+            rule.append(" ").append(rules[at]);
+        }
+        KVSTORE_TRY_OK(apply_to_user(user, rule, hashes));
+    }
+    for (const Selector& selector : user.selectors) {
+        if (selector.forbids_flush && lets_flush(selector)) {
+            return refused_rule("-@dangerous",
+                                "a user who may write every key may also flush them; give prefixes "
+                                "such as ~app:*, or write -@admin");
+        }
+    }
+    return {};
+}
+
+std::string acl_commands_text(const Selector& selector) {
+    if (selector.commands == security::kAllVerbs) {
+        return "+@all";
+    }
+    std::string text = selector.forbids_flush ? "-@all -@dangerous" : "-@all";
+    text += (selector.commands & kAclRead) == kAclRead ? " +@read" : "";
+    text += (selector.commands & kAclWrite) != 0 ? " +@write" : "";
+    if ((selector.commands & kAclAdmin) == kAclAdmin) {
+        return text + " +@admin";
+    }
+    return text + ((selector.commands & kAclInfo) != 0 ? " +info" : "");
+}
+
+std::string acl_keys_text(const Selector& selector) {
+    std::string text;
+    for (const Selector::Pattern& pattern : selector.patterns) {
+        text += text.empty() ? "" : " ";
+        if (pattern.verbs != security::kKeyVerbs) {
+            text += pattern.verbs == kAclWrite ? "%W" : "%R";
+        }
+        text += "~" + pattern.prefix + "*";
+    }
+    return text;
+}
+
+std::vector<Selector> acl_selectors(const security::Policy& policy, const security::User& user) {
+    std::vector<Selector> selectors = user.selectors;
+    for (const security::Grant& grant : policy.grants_of(user.roles)) {
+        if (grant.scope.keyspace.ends_with('*')) {
+            selectors.push_back(
+                {.commands = grant.verbs,
+                 .patterns = {{.verbs = security::kKeyVerbs, .prefix = grant.scope.prefix}}});
+        }
+    }
+    selectors.resize(std::max<std::size_t>(selectors.size(), 1));
+    return selectors;
+}
+
+}  // namespace kvstore::resp

@@ -1,0 +1,34 @@
+// The rules of ACL SETUSER as changes of a user, and back as text.
+//
+// kvstore grants what is done to keys, in every protocol alike. A rule that it could keep for Redis
+// clients alone is refused with the reason.
+#pragma once
+
+#include <map>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "security/policy.h"
+
+namespace kvstore::resp {
+
+// For each password behind `>` or `<`. One that the user has stands with its stored hash.
+using PasswordHashes = std::map<Bytes, crypto::PasswordHash, std::less<>>;
+
+// Errors: kInvalidArgument that names the rule, but never a password. `user` may be half changed.
+Status apply_acl_rules(security::User& user,
+                       std::span<const ByteView> rules,
+                       const PasswordHashes& hashes);
+
+// "+@read +@write", or "-@all".
+[[nodiscard]] std::string acl_commands_text(const security::Selector& selector);
+// "~a* %R~b*".
+[[nodiscard]] std::string acl_keys_text(const security::Selector& selector);
+// Its own, of which there is at least one, and what its roles grant in all Redis databases.
+[[nodiscard]] std::vector<security::Selector> acl_selectors(const security::Policy& policy,
+                                                            const security::User& user);
+
+}  // namespace kvstore::resp

@@ -1,0 +1,342 @@
+// ACL: the cluster's users, as Redis clients manage them.
+#include <algorithm>
+#include <array>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/parse.h"
+#include "frontend/resp/acl_rules.h"
+#include "frontend/resp/internal/arguments.h"
+#include "frontend/resp/internal/commands.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/session.h"
+#include "security/secrets.h"
+
+namespace kvstore::resp {
+namespace {
+
+using AclHandler = async::Task<Status> (*)(AwaitedCall* call, kv::SecurityDesk* desk);
+
+template <AclHandler Handler>
+async::Task<void> run_at_desk(AwaitedCall* call) {
+    kv::SecurityDesk desk = call->hub.kv().desk(call->context);
+    const Status done = co_await Handler(call, &desk);
+    if (!done.ok()) {
+        call->reply.status(done);
+    }
+}
+
+template <AclHandler Handler>
+Outcome at_desk(Call& call) {
+    return call.await(run_at_desk<Handler>);
+}
+
+// ---- changes ----
+
+async::Task<Result<PasswordHashes>> hash_passwords(kv::SecurityDesk* desk,
+                                                   std::string user,
+                                                   Arguments rules) {
+    PasswordHashes hashes;
+    for (const ByteView rule : rules) {
+        if ((!rule.starts_with('>') && !rule.starts_with('<')) || hashes.contains(rule.substr(1))) {
+            continue;
+        }
+        if (hashes.size() >= 2 * security::kPasswordsMax) {
+            co_return Status(Code::kTooLarge, "a user has at most 4 passwords");
+        }
+        const Bytes password(rule.substr(1));
+        auto hash = co_await desk->find_password(user, password);
+        if (hash.status().code() == Code::kNotFound) {
+            hash = co_await desk->hash_password(password);
+        }
+        KVSTORE_CO_TRY(hashes[password], std::move(hash));
+    }
+    co_return hashes;
+}
+
+async::Task<Status> set_user(AwaitedCall* call, kv::SecurityDesk* desk) {
+    const std::string name(call->arguments()[2]);
+    const Arguments rules = call->arguments().subspan(3);
+    KVSTORE_CO_TRY(const PasswordHashes hashes, co_await hash_passwords(desk, name, rules));
+    const kv::RulesEdit edit = [&](security::Policy& policy) {
+        const auto [user, is_new] = policy.users.try_emplace(name);
+        user->second.is_disabled = user->second.is_disabled || is_new;
+        return apply_acl_rules(user->second, rules, hashes);
+    };
+    KVSTORE_CO_TRY_OK((co_await desk->change("acl setuser " + name, edit)).status());
+    call->reply.ok();
+    co_return Status();
+}
+
+async::Task<Status> delete_users(AwaitedCall* call, kv::SecurityDesk* desk) {
+    const Arguments names = call->arguments().subspan(2);
+    std::string action = "acl deluser";
+    for (const ByteView name : names) {
+        action.append(" ").append(name);
+    }
+    std::size_t count = 0;
+    const kv::RulesEdit edit = [&](security::Policy& policy) {
+        count = 0;
+        for (const ByteView name : names) {
+            count += policy.users.erase(std::string(name));
+        }
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK((co_await desk->change(std::move(action), edit)).status());
+    call->reply.integer(static_cast<std::int64_t>(count));
+    co_return Status();
+}
+
+// ---- looks ----
+
+// An open cluster is shown as Redis shows a server without users.
+async::Task<Result<std::shared_ptr<const security::Policy>>> shown_policy(kv::SecurityDesk* desk) {
+    KVSTORE_CO_TRY(auto policy, co_await desk->policy());
+    if (policy->version == 0) {
+        auto open = std::make_shared<security::Policy>();
+        open->users["default"].selectors = {
+            {.commands = security::kAllVerbs,
+             .patterns = {{.verbs = security::kKeyVerbs, .prefix = {}}}}};
+        policy = std::move(open);
+    }
+    co_return policy;
+}
+
+std::string selector_text(const security::Selector& selector) {
+    const std::string keys = acl_keys_text(selector);
+    return keys + (keys.empty() ? "&* " : " &* ") + acl_commands_text(selector);
+}
+
+async::Task<Status> list_users(AwaitedCall* call, kv::SecurityDesk* desk) {
+    KVSTORE_CO_TRY(const auto policy, co_await shown_policy(desk));
+    const bool wants_names = equals_ignoring_case(call->arguments()[1], "users");
+    call->reply.array(policy->users.size());
+    for (const auto& [name, user] : policy->users) {
+        std::string line = "user " + name + (user.is_disabled ? " off" : " on");
+        line += policy->version == 0 ? " nopass" : "";
+        const std::vector<security::Selector> selectors = acl_selectors(*policy, user);
+        for (const security::Selector& each : selectors) {
+            line += &each == selectors.data() ? " " + selector_text(each)
+                                              : " (" + selector_text(each) + ")";
+        }
+        call->reply.bulk(wants_names ? name : line);
+    }
+    co_return Status();
+}
+
+void reply_selector(ReplyWriter& reply, const security::Selector& selector) {
+    reply.bulk("commands");
+    reply.bulk(acl_commands_text(selector));
+    reply.bulk("keys");
+    reply.bulk(acl_keys_text(selector));
+    reply.bulk("channels");
+    reply.bulk("&*");
+}
+
+async::Task<Status> show_user(AwaitedCall* call, kv::SecurityDesk* desk) {
+    KVSTORE_CO_TRY(const auto policy, co_await shown_policy(desk));
+    const auto found = policy->users.find(call->arguments()[2]);
+    ReplyWriter& reply = call->reply;
+    if (found == policy->users.end()) {
+        reply.null();
+        co_return Status();
+    }
+    const security::User& user = found->second;
+    const std::vector<security::Selector> selectors = acl_selectors(*policy, user);
+    reply.map(7);
+    reply.bulk("flags");
+    reply.set(policy->version == 0 ? 2 : 1);
+    reply.bulk(user.is_disabled ? "off" : "on");
+    if (policy->version == 0) {
+        reply.bulk("nopass");
+    }
+    reply.bulk("passwords");
+    reply.array(user.passwords.size());
+    for (const crypto::PasswordHash& password : user.passwords) {
+        reply.bulk(security::hex_text(password.hash));
+    }
+    reply_selector(reply, selectors.front());
+    reply.bulk("selectors");
+    reply.array(selectors.size() - 1);
+    for (const security::Selector& selector : std::span(selectors).subspan(1)) {
+        reply.map(3);
+        reply_selector(reply, selector);
+    }
+    reply.bulk("roles");
+    reply.array(user.roles.size());
+    for (const security::Assignment& each : user.roles) {
+        reply.bulk(each.role + " " + each.scope.keyspace + " " + each.scope.prefix + "*");
+    }
+    co_return Status();
+}
+
+// Plans the command as a transaction does, without running it.
+mvcc::Command plan_of(AwaitedCall& call, TransactionStep& step) {
+    mvcc::Command command;
+    const Arguments arguments = step.arguments.views();
+    if (step.spec->kind == CommandKind::kWrite && step.spec->handler != exec_command) {
+        step.command = &command;
+        Call planned(call.hub,
+                     *call.session(),
+                     *step.spec,
+                     arguments,
+                     ReplyWriter(step.reply, Protocol::kResp2, nullptr));
+        planned.use_step(&step);
+        step.spec->handler(planned);
+    }
+    return command;
+}
+
+async::Task<Status> dry_run(AwaitedCall* call, kv::SecurityDesk* desk) {
+    KVSTORE_CO_TRY(const auto policy, co_await shown_policy(desk));
+    const auto user = policy->users.find(call->arguments()[2]);
+    const Arguments arguments = call->arguments().subspan(3);
+    TransactionStep step;
+    step.spec = CommandTable::find(arguments.front());
+    if (user == policy->users.end() || step.spec == nullptr ||
+        !arity_suits(*step.spec, arguments.size()) || call->session() == nullptr) {
+        co_return Status(Code::kInvalidArgument,
+                         user == policy->users.end()
+                             ? "User not found"
+                             : "Command not found, or its arguments do not suit");
+    }
+    step.arguments.assign(arguments);
+    const security::Rights rights(policy->grants_of(user->second));
+    const security::KeyRights& keys = rights.in(call->keyspace->info().name);
+    std::optional<kv::Verb> lacked = kv::SecurityDesk::find_lacked_verb(keys, plan_of(*call, step));
+    const KeyPositions positions(*step.spec, arguments.size());
+    for (std::size_t i = 0; step.spec->kind != CommandKind::kWrite && i < positions.count(); ++i) {
+        lacked = keys.of(sight_of(*step.spec)).contains(arguments[positions.at(i)])
+                     ? lacked
+                     : sight_of(*step.spec);
+    }
+    const security::KeySet& listed = keys.of(kv::Verb::kList);
+    if (step.spec->kind == CommandKind::kInstant && (step.spec->flags & kFlagReadonly) != 0) {
+        lacked = (step.spec->handler == dbsize_command ? listed.is_all() : !listed.empty())
+                     ? lacked
+                     : kv::Verb::kList;
+    }
+    const std::optional<kv::Verb> on_cluster = cluster_verb_of(*step.spec, arguments);
+    lacked = on_cluster && !rights.has(*on_cluster) ? on_cluster : lacked;
+    if (lacked) {
+        call->reply.bulk("This user has no permissions for this command: it lacks the right '" +
+                         std::string(security::verb_name(*lacked)) + "'");
+    } else {
+        call->reply.ok();
+    }
+    co_return Status();
+}
+
+void reply_refusal(ReplyWriter& reply, const security::AuditEvent& event, std::uint64_t now_ms) {
+    const std::string_view other = event.action.starts_with("login") ? "auth" : "command";
+    reply.map(7);
+    reply.bulk("count");
+    reply.integer(1);
+    reply.bulk("reason");
+    reply.bulk(event.keyspace.empty() ? other : "key");
+    reply.bulk("context");
+    reply.bulk("toplevel");
+    reply.bulk("object");
+    reply.bulk(event.keyspace.empty() ? event.action : event.key);
+    reply.bulk("username");
+    reply.bulk(event.user.empty() ? "default" : event.user);
+    reply.bulk("age-seconds");
+    reply.real(static_cast<double>(now_ms - std::min(now_ms, event.at_ms)) / 1000);
+    // Clients expect these numbers.
+    reply.bulk("client-info");
+    reply.bulk("id=0 addr=" + event.address + " protocol=" + std::string(event.protocol) +
+               " age=0 idle=0 db=0 sub=0 psub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 "
+               "omem=0 tot-mem=0");
+}
+
+async::Task<Status> show_log(AwaitedCall* call, kv::SecurityDesk* desk) {
+    const ByteView word = call->arguments().size() > 2 ? call->arguments()[2] : "10";
+    const bool resets = equals_ignoring_case(word, "reset");
+    const std::optional<std::uint64_t> count = parse_uint64(word);
+    if (!resets && !count) {
+        co_return Status(Code::kInvalidArgument, "value is not an integer or out of range");
+    }
+    KVSTORE_CO_TRY(auto events, co_await desk->recent_refusals(resets));
+    if (resets) {
+        call->reply.ok();
+        co_return Status();
+    }
+    events.resize(std::min(events.size(), *count));
+    call->reply.array(events.size());
+    for (const security::AuditEvent& event : events) {
+        reply_refusal(call->reply, event, call->hub.now_ms());
+    }
+    co_return Status();
+}
+
+// ---- for every user ----
+
+Outcome acl_whoami(Call& call) {
+    call.reply().bulk(call.session().user());
+    return Outcome::kReplied;
+}
+
+Outcome acl_cat(Call& call) {
+    constexpr auto kCategories = std::to_array<std::pair<std::string_view, CommandFlags>>(
+        {{"read", kFlagReadonly}, {"write", kFlagWrite}, {"admin", kFlagAdmin}});
+    std::vector<std::string_view> names;
+    for (const auto& [category, flag] : kCategories) {
+        if (call.size() == 2) {
+            names.push_back(category);
+            continue;
+        }
+        for (const CommandSpec& spec : CommandTable::all()) {
+            if (equals_ignoring_case(call[2], category) && (spec.flags & flag) != 0) {
+                names.push_back(spec.name);
+            }
+        }
+    }
+    if (names.empty()) {
+        return call.fail("ERR Unknown category; rights are given for read, write and admin");
+    }
+    call.reply().array(names.size());
+    for (const std::string_view name : names) {
+        call.reply().bulk(name);
+    }
+    return Outcome::kReplied;
+}
+
+Outcome acl_genpass(Call& call) {
+    const std::uint64_t bits = call.size() > 2 ? parse_uint64(call[2]).value_or(0) : 256;
+    if (bits == 0 || bits > 4096) {
+        return call.fail(
+            "ERR ACL GENPASS argument must be the number of bits for the output password, a "
+            "positive number up to 4096");
+    }
+    const Bytes drawn = security::draw_bytes(call.hub().env().entropy, (bits + 7) / 8);
+    call.reply().bulk(security::hex_text(drawn).substr(0, (bits + 3) / 4));
+    return Outcome::kReplied;
+}
+
+// Every change is durable when it is answered.
+Outcome acl_save(Call& call) {
+    return call.ok();
+}
+
+constexpr auto kAclSubcommands = std::to_array<Subcommand>({
+    {"cat", -2, acl_cat},
+    {"deluser", -3, at_desk<delete_users>},
+    {"dryrun", -4, at_desk<dry_run>},
+    {"genpass", -2, acl_genpass},
+    {"getuser", 3, at_desk<show_user>},
+    {"list", 2, at_desk<list_users>},
+    {"log", -2, at_desk<show_log>},
+    {"save", 2, acl_save},
+    {"setuser", -3, at_desk<set_user>},
+    {"users", 2, at_desk<list_users>},
+    {"whoami", 2, acl_whoami},
+});
+
+}  // namespace
+
+Outcome acl_command(Call& call) {
+    return run_subcommand(call, kAclSubcommands);
+}
+
+}  // namespace kvstore::resp

@@ -1,0 +1,48 @@
+// Keeps a node's audit log: writes it, and anchors its end in the system shard.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "kv/kv.h"
+#include "security/audit_log.h"
+
+namespace kvstore::kv {
+
+// Lifetime  Owned by the Warden. No call is under way when it is destroyed.
+// Runs on   The home core.
+class Auditor {
+public:
+    Auditor(Kv& kv, std::uint64_t bytes_max);
+
+    void note(security::AuditEvent event);
+    // The log's files are made by the first flush that has a line to write.
+    async::Task<Status> flush();
+    [[nodiscard]] Status health() const { return log_.health(); }
+    // Tells the system shard where the log ends. The first time, it looks whether the log has been
+    // changed since the last run, and leaves that in the anchor.
+    async::Task<Status> anchor();
+
+    async::Task<Result<security::AuditPage>> read(security::AuditQuery query);
+    // As SecurityDesk::verify_audit().
+    async::Task<Result<std::uint64_t>> verify();
+    [[nodiscard]] std::vector<security::AuditEvent> recent_refusals(bool forgets);
+
+private:
+    [[nodiscard]] Bytes anchor_key() const;
+    async::Task<Result<security::AuditAnchor>> read_anchor();
+    async::Task<Status> anchor_in_turn();
+
+    Kv& kv_;
+    security::AuditLog log_;
+    bool has_lines_ = false;
+    std::deque<security::AuditEvent> refusals_;
+    std::optional<security::AuditAnchor> anchored_;  // nullopt: the last run's is not checked yet
+    async::Semaphore anchoring_;
+};
+
+}  // namespace kvstore::kv

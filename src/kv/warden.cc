@@ -1,0 +1,320 @@
+// The Warden follows, confirms and keeps the rules.
+#include "kv/warden.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/log.h"
+#include "crypto/digest.h"
+#include "env/on_core.h"
+#include "kv/access.h"
+#include "kv/internal/inner.h"
+#include "kv/internal/own_rows.h"
+#include "security/policy_file.h"
+#include "security/secrets.h"
+
+namespace kvstore::kv {
+namespace {
+
+constexpr Duration kWardenTick = std::chrono::milliseconds(50);
+constexpr Duration kWardenPause = std::chrono::seconds(1);
+
+}  // namespace
+
+Warden::Warden(Kv& kv, WardenOptions options)
+    : kv_(kv),
+      options_(std::move(options)),
+      logins_(kv.env(), std::move(options_.tokens)),
+      auditor_(kv, options_.settings.audit_bytes_max),
+      policy_(std::make_shared<const security::Policy>(std::move(options_.saved))),
+      saved_(policy_),
+      changing_(kv.env().scheduler, 1),
+      gate_(kv.env().scheduler) {}
+
+async::Task<void> Warden::start() {
+    Inner::of(kv_).directory().add_listener(
+        [this](const cluster::ClusterView& view) { follow(view.rows); });
+    follow(kv_.view()->rows);
+    publish();
+    const MonotonicTime patience = kv_.env().clock.now() + (2 * kWardenPause);
+    while (is_running_ && !is_confirmed() && kv_.env().clock.now() < patience) {
+        co_await kv_.env().clock.sleep(kWardenTick / 10);
+    }
+}
+
+void Warden::begin_stop() {
+    is_stopping_ = true;
+    logins_.begin_stop();
+}
+
+async::Task<void> Warden::stop() {
+    begin_stop();
+    co_await gate_.close();
+    if (is_running_) {
+        co_await env::wait_for_all_cores(&kv_.env());
+        static_cast<void>(co_await auditor_.flush());
+    }
+}
+
+Status Warden::readiness() const {
+    if (rules_->stage != security::Stage::kRequired) {
+        return {};
+    }
+    if (!is_confirmed()) {
+        return {Code::kUnavailable, "this node cannot confirm its access rules with the cluster"};
+    }
+    return rules_->for_all;
+}
+
+// ---- following ----
+
+void Warden::follow(const cluster::SystemRows& rows) {
+    const std::optional<Bytes> stored = rows.find(security::kVersionKey);
+    const std::uint64_t version = stored ? security::version_of_row(*stored) : 0;
+    if (!is_stopping_ && stored && (version == 0 || version > policy_->version)) {
+        adopt(rows);
+    }
+}
+
+void Warden::adopt(const cluster::SystemRows& rows) {
+    Result<security::Policy> policy = security::Policy::of_rows(rows.rows);
+    if (!policy.ok()) {
+        log_error("the access rules cannot be read", {{"reason", policy.status().message()}});
+    } else if (policy->version != 0 && *policy != *policy_) {
+        policy_ = std::make_shared<const security::Policy>(*std::move(policy));
+    }
+    is_unreadable_ = !policy.ok();
+    publish();
+}
+
+void Warden::publish() {
+    const security::Settings& settings = options_.settings;
+    auto rules = std::make_shared<security::Rules>();
+    rules->policy = policy_;
+    rules->stage = is_unreadable_ ? security::Stage::kRequired : policy_->stage.at(wall_ms());
+    rules->confirmed_until = confirmed_until_;
+    rules->allows_plain = settings.allows_plain;
+    rules->salt = rules_->salt;
+    if (const Status health = auditor_.health(); !health.ok()) {
+        rules->for_administration = {
+            Code::kUnavailable,
+            "the audit log cannot be written (audit.on_failure): " + std::string(health.message())};
+        const bool refuses_all = settings.on_audit_failure == security::AuditFailure::kRefuse;
+        rules->for_all = refuses_all ? rules->for_administration : Status();
+    }
+    const bool has_changed = rules->policy != rules_->policy || rules->stage != rules_->stage ||
+                             rules->for_administration.ok() != rules_->for_administration.ok() ||
+                             was_confirmed_ != is_confirmed();
+    if (!has_changed && rules->confirmed_until == rules_->confirmed_until) {
+        return;
+    }
+    if (rules->stage != rules_->stage) {
+        log_info("the stage of security has changed",
+                 {{"stage", security::stage_name(rules->stage)}});
+    }
+    const bool begins = rules->stage != security::Stage::kOpen && !std::exchange(is_running_, true);
+    if (begins) {
+        rules->salt = security::draw_bytes(kv_.env().entropy, crypto::kDigestSize);
+    }
+    rules->serial = rules_->serial + (has_changed ? 1 : 0);
+    was_confirmed_ = is_confirmed();
+    rules_ = std::move(rules);
+    for (std::uint32_t number = 1; number < Inner::of(kv_).core_count(); ++number) {
+        const env::CoreId core(number);
+        kv_.env().cores.post(core, [this, access = &kv_.of(core).access(), shown = rules_] {
+            access->show(this, shown);
+        });
+    }
+    kv_.access().show(this, rules_);
+    if (begins) {
+        auditor_.note({.event = "start", .at_ms = wall_ms()});
+        gate_.spawn(confirm_loop());
+        gate_.spawn(keep_loop());
+        gate_.spawn(audit_loop());
+        gate_.spawn(anchor_loop());
+    }
+}
+
+async::Task<void> Warden::nap(Duration span) {
+    const MonotonicTime end = kv_.env().clock.now() + span;
+    do {
+        co_await kv_.env().clock.sleep(std::min(span, 2 * kWardenTick));
+    } while (!is_stopping_ && kv_.env().clock.now() < end);
+}
+
+std::vector<cluster::NodeRecord> Warden::members() const {
+    std::vector<cluster::NodeRecord> nodes = kv_.view()->metadata.nodes;
+    std::erase_if(nodes, [](const auto& node) { return !cluster::is_member(node.state); });
+    return nodes;
+}
+
+async::Task<Status> Warden::refresh() {
+    const auto deadline = async::Deadline::after(kv_.env().clock.now(), 2 * kWardenPause);
+    KVSTORE_CO_TRY(cluster::SystemRows rows, co_await kv_.metadata().read(deadline));
+    co_return Inner::of(kv_).directory().update(std::move(rows));
+}
+
+// The rules were the newest when the read began, so their age counts from then.
+async::Task<Status> Warden::confirm() {
+    const MonotonicTime begun = kv_.env().clock.now();
+    KVSTORE_CO_TRY(const std::optional<Bytes> stored,
+                   co_await read_system_key(&kv_, Bytes(security::kVersionKey)));
+    const std::uint64_t version = stored ? security::version_of_row(*stored) : 0;
+    if (is_provisional_ || version > policy_->version) {
+        KVSTORE_CO_TRY_OK(co_await refresh());
+    }
+    // After a recovery the cluster's rules may be older than the saved ones.
+    if (std::exchange(is_provisional_, false)) {
+        adopt(kv_.view()->rows);
+    }
+    if (version == 0 || version > policy_->version) {
+        co_return Status(
+            Code::kCorruption,
+            "the cluster's are missing or unreadable; if they were lost in a recovery, "
+            "run `kvstore security enable --data-dir DIR`");
+    }
+    const Duration age_max = options_.settings.policy_max_age;
+    const bool never_ages = age_max == Duration::zero() || members().size() == 1;
+    confirmed_until_ = never_ages ? MonotonicTime::max() : begun + age_max;
+    publish();
+    co_return Status();
+}
+
+async::Task<void> Warden::confirm_loop() {
+    const Duration age_max = options_.settings.policy_max_age;
+    confirmed_until_ = age_max == Duration::zero() ? MonotonicTime::max() : confirmed_until_;
+    const Duration pause =
+        age_max == Duration::zero() ? kWardenPause : std::min(kWardenPause, age_max / 4);
+    for (bool has_told = false; !is_stopping_;) {
+        const Status confirmed = co_await confirm();
+        const bool is_stale = !confirmed.ok() && !is_confirmed();
+        if (is_stale && !has_told) {
+            log_warning("the access rules cannot be confirmed; named clients are refused",
+                        {{"reason", confirmed.message()}});
+        }
+        has_told = is_stale;
+        co_await nap(confirmed.ok() ? pause : 2 * kWardenTick);
+    }
+}
+
+// ---- files and acknowledgements ----
+
+Bytes Warden::seen_key(NodeId node) {
+    return "security/seen/" + std::to_string(node.value());
+}
+
+async::Task<Status> Warden::keep_once() {
+    env::Disk& plain = options_.plain_disk != nullptr ? *options_.plain_disk : kv_.env().disk;
+    const std::shared_ptr<const security::Policy> policy = policy_;
+    if (saved_ != policy) {
+        KVSTORE_CO_TRY_OK(co_await security::write_policy_file(&kv_.env().disk, policy.get()));
+        saved_ = policy;
+    }
+    if (owner_key_.empty()) {
+        Bytes key = security::draw_api_key(kv_.env().entropy);
+        Bytes text = options_.owner_address.to_string() + "\n" + key + "\n";
+        KVSTORE_CO_TRY_OK(co_await env::write_file_atomically(
+            &plain, std::string(kOwnerKeyFile), std::move(text)));
+        owner_key_ = std::move(key);
+    }
+    if (acknowledged_ != policy->version && is_confirmed() && !is_provisional_) {
+        co_await env::wait_for_all_cores(&kv_.env());
+        const Status told =
+            co_await write_own_row(&kv_, seen_key(kv_.self()), std::to_string(policy->version));
+        acknowledged_ = told.ok() ? policy->version : acknowledged_;
+    }
+    co_return Status();
+}
+
+async::Task<void> Warden::keep_loop() {
+    for (bool has_told = false; !is_stopping_;) {
+        const Status kept = co_await keep_once();
+        if (!kept.ok() && !has_told) {
+            log_warning("the access rules cannot be saved; it is tried again",
+                        {{"reason", kept.message()}});
+        }
+        has_told = !kept.ok();
+        co_await nap(kept.ok() ? kWardenTick : kWardenPause);
+    }
+}
+
+// ---- audit ----
+
+void Warden::note(security::AuditEvent event) {
+    constexpr std::size_t kHashBytes = 12;
+    if (options_.settings.audit_hashes_keys && !event.key.empty()) {
+        event.key =
+            policy_->secret.empty()
+                ? ""
+                : security::hex_text(
+                      crypto::hmac_sha256(policy_->secret, event.key).substr(0, kHashBytes));
+    }
+    auditor_.note(std::move(event));
+}
+
+async::Task<void> Warden::audit_loop() {
+    for (bool has_told = false; !is_stopping_;) {
+        const Status flushed = co_await auditor_.flush();
+        if (!flushed.ok() && !has_told) {
+            log_error("the audit log cannot be written", {{"reason", flushed.message()}});
+        }
+        has_told = !flushed.ok();
+        publish();
+        co_await nap(flushed.ok() ? 2 * kWardenTick : kWardenPause);
+    }
+}
+
+async::Task<void> Warden::anchor_loop() {
+    while (!is_stopping_) {
+        const Status anchored = co_await auditor_.anchor();
+        co_await nap(anchored.ok() ? 10 * kWardenPause : kWardenPause);
+    }
+}
+
+// ---- callers ----
+
+async::Task<Result<security::Proof>> Warden::prove(security::Arrival arrival) {
+    const env::Address peer{.host = arrival.origin.host};
+    if (!owner_key_.empty() && crypto::is_same_secret(arrival.credentials->secret, owner_key_) &&
+        (peer.is_loopback() || peer.host == options_.owner_address.host)) {
+        const security::Proof owner{.kind = security::Proof::Kind::kOwner};
+        co_return owner;
+    }
+    co_return co_await logins_.prove(rules_, std::move(arrival));
+}
+
+async::Task<std::shared_ptr<const security::Policy>> Warden::newest_policy() {
+    static_cast<void>(co_await refresh());
+    co_return policy_;
+}
+
+async::Task<SecurityStatus> Warden::status() {
+    static_cast<void>(co_await refresh());
+    SecurityStatus status;
+    const bool has_try_ended = policy_->stage.at(wall_ms()) != policy_->stage.stage;
+    status.stage =
+        has_try_ended ? security::StageRecord{.stage = security::Stage::kEnabled} : policy_->stage;
+    status.audit = auditor_.health();
+    for (const cluster::NodeRecord& node : members()) {
+        const std::optional<Bytes> seen = kv_.view()->rows.find(seen_key(node.id));
+        status.node = node.id == kv_.self() ? node.name : status.node;
+        status.nodes.push_back(
+            {.name = node.name,
+             .http_address = node.http_address,
+             .has_newest_rules = seen.value_or("0") == std::to_string(policy_->version)});
+    }
+    for (std::uint32_t number = 0; number < Inner::of(kv_).core_count(); ++number) {
+        const env::CoreId core(number);
+        const auto look = [access = &kv_.of(core).access()] {
+            return access->gatekeeper_.stragglers();
+        };
+        const security::Stragglers there = co_await env::call_on_core(&kv_.env(), core, look);
+        for (const auto& [straggler, seen_ms] : there) {
+            status.stragglers[straggler] = std::max(status.stragglers[straggler], seen_ms);
+        }
+    }
+    co_return status;
+}
+
+}  // namespace kvstore::kv

@@ -1,0 +1,115 @@
+// Keeps the access rules of a node: follows the system shard, shows the rules to every core's
+// Access, confirms that they are the newest, and changes them. docs/internals/security.md has the
+// protocol.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "kv/auditor.h"
+#include "kv/kv.h"
+#include "kv/security_desk.h"
+#include "security/logins.h"
+#include "security/settings.h"
+
+namespace kvstore::kv {
+
+// Two lines: an HTTP address of the node, and a key that is good on this machine until the node stops.
+inline constexpr std::string_view kOwnerKeyFile = "admin.key";
+
+struct WardenOptions {
+    security::Settings settings{};
+    security::TokenOptions tokens{};
+    security::Policy saved{};         // from the data directory
+    env::Address owner_address{};     // where a program on this machine finds the HTTP port
+    env::Disk* plain_disk = nullptr;  // for files that other programs read; null: the env's
+    // Asked before logins become required. Errors: kConflict. Empty: nothing stands in the way.
+    Callback<async::Task<Status>()> may_require{};
+};
+
+// While the cluster is open it has no timer and writes no file.
+//
+// Lifetime  Owned by the node. start() before any front end serves; stop() after all have stopped
+//           and before the Kv does. Outlives the Kv's stop().
+// Runs on   The home core.
+class Warden {
+public:
+    Warden(Kv& kv, WardenOptions options);
+
+    // Suspends: until the rules are confirmed, for two seconds at most.
+    async::Task<void> start();
+    // Ends the waiting of logins and changes.
+    void begin_stop();
+    async::Task<void> stop();
+
+    // Errors: kUnavailable: named clients are refused.
+    [[nodiscard]] Status readiness() const;
+    [[nodiscard]] Status audit_health() const { return auditor_.health(); }
+    [[nodiscard]] security::Stage stage() const { return rules_->stage; }
+
+    // ---- for Access and SecurityDesk, which have judged the caller ----
+
+    async::Task<Result<security::Proof>> prove(security::Arrival arrival);
+    void note(security::AuditEvent event);
+    async::Task<Result<RulesSpread>> change(security::Caller caller, RulesEdit edit);
+    async::Task<std::shared_ptr<const security::Policy>> newest_policy();
+    async::Task<SecurityStatus> status();
+    [[nodiscard]] security::Logins& logins() { return logins_; }
+    [[nodiscard]] Auditor& auditor() { return auditor_; }
+
+private:
+    struct Written {
+        std::uint64_t version = 0;
+        bool takes_away = false;
+    };
+
+    // ---- following (warden.cc) ----
+    void follow(const cluster::SystemRows& rows);
+    void adopt(const cluster::SystemRows& rows);
+    void publish();
+    [[nodiscard]] bool is_confirmed() const { return kv_.env().clock.now() < confirmed_until_; }
+    [[nodiscard]] std::uint64_t wall_ms() const { return to_unix_ms(kv_.env().clock.wall_now()); }
+    async::Task<Status> refresh();
+    async::Task<Status> confirm();
+    async::Task<void> confirm_loop();
+    async::Task<void> keep_loop();
+    async::Task<Status> keep_once();
+    async::Task<void> audit_loop();
+    async::Task<void> anchor_loop();
+    async::Task<void> nap(Duration span);
+    [[nodiscard]] static Bytes seen_key(NodeId node);
+    [[nodiscard]] std::vector<cluster::NodeRecord> members() const;
+
+    // ---- changing (warden_changes.cc) ----
+    async::Task<Result<Written>> change_once(const security::Caller* caller, const RulesEdit* edit);
+    async::Task<Status> check_may_require(const security::Caller* caller, std::uint64_t version);
+    // Errors: those of a read.
+    async::Task<Result<RulesSpread>> look_at_spread(std::uint64_t version);
+    async::Task<RulesSpread> wait_for_spread(Written written);
+
+    Kv& kv_;
+    WardenOptions options_;
+    security::Logins logins_;
+    Auditor auditor_;
+
+    std::shared_ptr<const security::Policy> policy_;
+    std::shared_ptr<const security::Rules> rules_ = std::make_shared<const security::Rules>();
+    MonotonicTime confirmed_until_{};
+    bool was_confirmed_ = false;  // when `rules_` were shown
+    bool is_provisional_ = true;  // no confirmation has come in this run
+    bool is_unreadable_ = false;  // the system shard has rules that this node cannot read
+    std::shared_ptr<const security::Policy> saved_;
+    std::uint64_t acknowledged_ = 0;  // the version
+    Bytes owner_key_;                 // empty: its file is not written yet
+
+    bool is_running_ = false;  // the loops
+    bool is_stopping_ = false;
+    async::Semaphore changing_;
+    async::Gate gate_;
+};
+
+}  // namespace kvstore::kv

@@ -1,0 +1,203 @@
+// The Warden changes the rules, and waits until the change is in force.
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <utility>
+
+#include "base/parse.h"
+#include "kv/internal/inner.h"
+#include "kv/internal/own_rows.h"
+#include "kv/warden.h"
+
+namespace kvstore::kv {
+namespace {
+
+using security::Policy;
+using security::Proof;
+
+// The version row is among them, so one change of the rules follows another.
+Result<std::vector<cluster::MetadataChange>> changes_between(const Policy& before,
+                                                             const Policy& after) {
+    std::map<Bytes, cluster::MetadataChange> by_key;
+    for (auto& [key, value] : before.rows()) {
+        by_key[key].expected = std::move(value);
+    }
+    std::size_t bytes = 0;
+    for (auto& [key, value] : after.rows()) {
+        bytes += key.size() + value.size();
+        by_key[key].value = std::move(value);
+    }
+    if (bytes > security::kPolicyBytesMax) {
+        return Status(Code::kTooLarge,
+                      "the access rules have at most 8 MiB; share roles among users");
+    }
+    std::vector<cluster::MetadataChange> changes;
+    for (auto& [key, change] : by_key) {
+        if (change.value != change.expected) {
+            change.key = key;
+            changes.push_back(std::move(change));
+        }
+    }
+    return changes;
+}
+
+bool takes_away(const Policy& before, const Policy& after) {
+    const auto keeps_all = [](const auto& old, const auto& now) {
+        return std::ranges::all_of(old, [&now](const auto& entry) {
+            const auto found = now.find(entry.first);
+            return found != now.end() && found->second == entry.second;
+        });
+    };
+    // A new user who is disabled shuts out the tokens of that name.
+    const auto is_newly_disabled = [&before](const auto& entry) {
+        return entry.second.is_disabled && !before.users.contains(entry.first);
+    };
+    return !keeps_all(before.users, after.users) || !keeps_all(before.roles, after.roles) ||
+           !keeps_all(before.keys, after.keys) || before.revoked != after.revoked ||
+           std::ranges::any_of(after.users, is_newly_disabled);
+}
+
+// By the cluster's newest rules, which this node's may lag behind.
+Status check_is_administrator(const Policy& policy, const Proof& proof, std::uint64_t now_ms) {
+    KVSTORE_TRY_OK(security::check_proof(policy, proof, now_ms));
+    if (!security::rights_of(policy, proof).has(security::Verb::kSecure)) {
+        return {Code::kPermissionDenied,
+                "a change of the access rules needs a login with the right 'secure'"};
+    }
+    return {};
+}
+
+}  // namespace
+
+async::Task<Result<RulesSpread>> Warden::change(security::Caller caller, RulesEdit edit) {
+    constexpr int kTriesMax = 20;
+    if (kv_.level() < Level(2)) {
+        co_return Status(Code::kConflict,
+                         "older nodes would not keep the rules; upgrade every node, then run "
+                         "`kvstore cluster upgrade`");
+    }
+    const Status audited = co_await auditor_.flush();
+    if (!audited.ok() && caller.proof.kind != Proof::Kind::kOwner) {
+        co_return Status(Code::kUnavailable,
+                         "the audit log cannot be written: " + std::string(audited.message()));
+    }
+    co_await changing_.acquire();
+    Result<Written> written = co_await change_once(&caller, &edit);
+    for (int tries = 1; tries < kTriesMax && written.status().code() == Code::kLocked; ++tries) {
+        written = co_await change_once(&caller, &edit);
+    }
+    changing_.release();
+    KVSTORE_CO_TRY_OK(written.status());
+    if (written->version == 1) {
+        note({.event = "secure",
+              .at_ms = wall_ms(),
+              .protocol = caller.origin.protocol,
+              .address = caller.origin.host,
+              .action = "security enable"});
+    }
+    co_return co_await wait_for_spread(*written);
+}
+
+// Errors: kLocked: another change came first.
+async::Task<Result<Warden::Written>> Warden::change_once(const security::Caller* caller,
+                                                         const RulesEdit* edit) {
+    if (is_stopping_) {
+        co_return Status(Code::kUnavailable, "the server is stopping");
+    }
+    KVSTORE_CO_TRY_OK(co_await refresh());
+    KVSTORE_CO_TRY(const Policy before, Policy::of_rows(kv_.view()->rows.rows));
+    Policy after = before;
+    if (before.version != 0) {
+        KVSTORE_CO_TRY_OK(check_is_administrator(before, caller->proof, wall_ms()));
+    }
+    const Status edited = (*edit)(after);
+    if (after.secret.empty()) {
+        co_return Status(Code::kConflict,
+                         "the cluster is open; run `kvstore security enable` first");
+    }
+    KVSTORE_CO_TRY_OK(edited);
+    KVSTORE_CO_TRY_OK(security::check_policy(after));
+    if (after.stage.stage == security::Stage::kRequired &&
+        before.stage.at(wall_ms()) != security::Stage::kRequired) {
+        KVSTORE_CO_TRY_OK(co_await check_may_require(caller, before.version));
+    }
+    // A change that changes nothing is written too: its caller may repeat one that is not in force yet.
+    const bool may_take_away = after == before || takes_away(before, after);
+    after.version = std::max(before.version, policy_->version) + 1;
+    KVSTORE_CO_TRY(auto changes, changes_between(before, after));
+    const auto deadline = async::Deadline::after(kv_.env().clock.now(), std::chrono::seconds(10));
+    const Status stored = co_await kv_.metadata().write(std::move(changes), deadline);
+    if (stored.code() == Code::kConflict) {
+        co_return Status(Code::kLocked, "the access rules are being changed by others; try again");
+    }
+    KVSTORE_CO_TRY_OK(stored);
+    static_cast<void>(co_await refresh());
+    const Written written{.version = after.version, .takes_away = may_take_away};
+    co_return written;
+}
+
+async::Task<Status> Warden::check_may_require(const security::Caller* caller,
+                                              std::uint64_t version) {
+    if (!caller->origin.tls && !options_.settings.allows_plain &&
+        caller->proof.kind != Proof::Kind::kOwner) {
+        co_return Status(
+            Code::kConflict,
+            "this connection has no TLS, and would be shut out; connect with TLS and ask again");
+    }
+    KVSTORE_CO_TRY(const RulesSpread spread, co_await look_at_spread(version));
+    if (!spread.silent_nodes.empty()) {
+        co_return Status(
+            Code::kConflict,
+            "the node '" + spread.silent_nodes.front() +
+                "' does not have the newest rules; start it, or remove it from the cluster");
+    }
+    if (options_.may_require) {
+        co_return co_await options_.may_require();
+    }
+    co_return Status();
+}
+
+async::Task<Result<RulesSpread>> Warden::look_at_spread(std::uint64_t version) {
+    const std::vector<cluster::NodeRecord> nodes = members();
+    std::vector<Bytes> keys;
+    keys.reserve(nodes.size());
+    for (const cluster::NodeRecord& node : nodes) {
+        keys.push_back(seen_key(node.id));
+    }
+    KVSTORE_CO_TRY(const auto seen, co_await read_system_keys(&kv_, std::move(keys)));
+    RulesSpread spread;
+    spread.node_count = nodes.size();
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+        if (parse_uint64(seen[i].value_or("0")).value_or(0) < version) {
+            spread.silent_nodes.push_back(nodes[i].name);
+        }
+    }
+    spread.is_in_force = spread.silent_nodes.empty();
+    co_return spread;
+}
+
+async::Task<RulesSpread> Warden::wait_for_spread(Written written) {
+    constexpr Duration kShortWait = std::chrono::milliseconds(1500);
+    constexpr Duration kLongWaitMax = std::chrono::seconds(30);
+    env::Clock& clock = kv_.env().clock;
+    const Duration age_max = options_.settings.policy_max_age;
+    const Duration stale_after = age_max + std::chrono::milliseconds(500);
+    const bool outwaits =
+        written.takes_away && age_max != Duration::zero() && age_max <= kLongWaitMax;
+    const MonotonicTime end = clock.now() + (outwaits ? stale_after : kShortWait);
+    RulesSpread spread;
+    for (const cluster::NodeRecord& node : members()) {
+        spread.silent_nodes.push_back(node.name);
+    }
+    spread.node_count = spread.silent_nodes.size();
+    while (!spread.is_in_force && !is_stopping_ && clock.now() < end) {
+        co_await clock.sleep(std::chrono::milliseconds(20));
+        if (Result<RulesSpread> newer = co_await look_at_spread(written.version); newer.ok()) {
+            spread = *std::move(newer);
+        }
+    }
+    spread.is_in_force = spread.is_in_force || (outwaits && clock.now() >= end);
+    co_return spread;
+}
+
+}  // namespace kvstore::kv

@@ -1,0 +1,123 @@
+#include "security/caller.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include "base/parse.h"
+
+namespace kvstore::security {
+namespace {
+
+Status not_valid(const std::string& why) {
+    return {Code::kUnauthenticated, why};
+}
+
+Status check_user(const Policy& policy, const Proof& proof) {
+    const auto user = policy.users.find(proof.name);
+    if (user == policy.users.end()) {
+        return proof.kind == Proof::Kind::kToken
+                   ? Status()
+                   : not_valid("there is no user '" + proof.name + "'");
+    }
+    if (user->second.is_disabled) {
+        return not_valid("the user '" + proof.name + "' is disabled");
+    }
+    if (proof.kind == Proof::Kind::kPassword &&
+        std::ranges::count(user->second.passwords, proof.mark, &crypto::PasswordHash::hash) == 0) {
+        return not_valid("the password of '" + proof.name + "' has changed; log in again");
+    }
+    return {};
+}
+
+}  // namespace
+
+Credentials parse_authorization(std::string_view header) {
+    const std::size_t blank = std::min(header.find(' '), header.size());
+    std::string scheme(header.substr(0, blank));
+    for (char& letter : scheme) {
+        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    }
+    header.remove_prefix(std::min(header.find_first_not_of(' ', blank), header.size()));
+    if (scheme == "bearer") {
+        return {.user = {}, .secret = Bytes(header)};
+    }
+    const Bytes pair = scheme == "basic" ? base64_decode(header).value_or("") : "";
+    const std::size_t colon = pair.find(':');
+    if (colon == Bytes::npos) {
+        return {};
+    }
+    return {.user = pair.substr(0, colon), .secret = pair.substr(colon + 1)};
+}
+
+Arrival Arrival::of(std::string_view protocol,
+                    const env::Address& peer,
+                    const env::TlsPeer* tls,
+                    std::optional<std::string_view> authorization) {
+    Arrival arrival{.origin = {.protocol = protocol, .host = peer.host}};
+    if (tls != nullptr) {
+        arrival.origin.tls = *tls;
+    }
+    if (authorization && !authorization->empty()) {
+        arrival.credentials = parse_authorization(*authorization);
+    }
+    return arrival;
+}
+
+std::string Proof::label() const {
+    switch (kind) {
+        case Kind::kNone:
+        case Kind::kPassword:
+        case Kind::kCertificate: break;
+        case Kind::kKey: return "key:" + name;
+        case Kind::kToken: return "jwt:" + name;
+        case Kind::kOwner: return "(owner)";
+        case Kind::kRelay: return "(node)";
+    }
+    return name;
+}
+
+Status check_proof(const Policy& policy, const Proof& proof, std::uint64_t now_ms) {
+    if (proof.ends_ms != 0 && now_ms >= proof.ends_ms) {
+        return not_valid("the credentials of '" + proof.label() + "' have expired");
+    }
+    switch (proof.kind) {
+        case Proof::Kind::kNone:
+        case Proof::Kind::kOwner:
+        case Proof::Kind::kRelay: return {};
+        case Proof::Kind::kPassword:
+        case Proof::Kind::kCertificate:
+        case Proof::Kind::kToken: return check_user(policy, proof);
+        case Proof::Kind::kKey: break;
+    }
+    const auto key = policy.keys.find(proof.name);
+    if (key == policy.keys.end() || key->second.digest != proof.mark) {
+        return not_valid("the API key '" + proof.name + "' is revoked");
+    }
+    return {};
+}
+
+Rights rights_of(const Policy& policy, const Proof& proof) {
+    std::vector<Grant> grants;
+    std::vector<Assignment> claimed;
+    switch (proof.kind) {
+        case Proof::Kind::kNone:
+            grants = {{.verbs = kAllVerbs & ~verbs_of(Verb::kSecure, Verb::kAudit)}};
+            break;
+        case Proof::Kind::kOwner: grants = {{.verbs = kAllVerbs}}; break;
+        case Proof::Kind::kRelay: grants = {{.verbs = verbs_of(Verb::kRead)}}; break;
+        case Proof::Kind::kPassword:
+        case Proof::Kind::kCertificate:
+            grants = policy.grants_of(policy.users.at(proof.name));
+            break;
+        case Proof::Kind::kKey: grants = policy.grants_of(policy.keys.at(proof.name).roles); break;
+        case Proof::Kind::kToken:
+            for (const std::string& role : proof.roles) {
+                claimed.push_back({.role = role});
+            }
+            grants = policy.grants_of(claimed);
+            break;
+    }
+    return Rights(grants);
+}
+
+}  // namespace kvstore::security

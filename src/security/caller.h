@@ -1,0 +1,87 @@
+// Who calls: what a client showed, what that proved, and the rights that follow.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "env/network.h"
+#include "security/policy.h"
+#include "security/rights.h"
+
+namespace kvstore::security {
+
+// A connection, as far as access depends on it.
+struct Origin {
+    std::string_view protocol = "unknown";  // a constant
+    std::string host{};
+    std::optional<env::TlsPeer> tls{};
+};
+
+struct Credentials {
+    std::string user;  // empty: `secret` is a key or a token
+    Bytes secret;
+};
+
+// Reads an Authorization header: Basic with a user and a password, or Bearer with a key or a token.
+// Anything else gives credentials that prove nothing.
+[[nodiscard]] Credentials parse_authorization(std::string_view header);
+
+struct Arrival {
+    Origin origin;
+    std::optional<Credentials> credentials{};
+
+    // Of a request over HTTP. `tls` may be null.
+    static Arrival of(std::string_view protocol,
+                      const env::Address& peer,
+                      const env::TlsPeer* tls,
+                      std::optional<std::string_view> authorization);
+};
+
+// A login that has succeeded. Each change of the rules decides anew what it is worth.
+struct Proof {
+    enum class Kind : std::uint8_t {
+        kNone,  // a client without a name
+        kPassword,
+        kCertificate,
+        kKey,
+        kToken,
+        kOwner,  // of the node's data directory
+        kRelay,  // the node itself, which reads changes for several subscribers
+    };
+
+    Kind kind = Kind::kNone;
+    std::string name{};
+    Bytes mark{};                      // the hash of the password, or the digest of the key
+    std::uint64_t ends_ms = 0;         // 0: never
+    std::vector<std::string> roles{};  // of a token
+
+    // "ada", "key:ci", "jwt:ada", "(owner)"; empty without a name.
+    [[nodiscard]] std::string label() const;
+};
+
+// Errors: kUnauthenticated: it has ended, or its user, password or key is gone.
+Status check_proof(const Policy& policy, const Proof& proof, std::uint64_t now_ms);
+// Requires: check_proof() is ok.
+[[nodiscard]] Rights rights_of(const Policy& policy, const Proof& proof);
+
+// Runs on  One core. Another core may take a copy.
+struct Caller {
+    Origin origin;
+    Proof proof;
+
+    // The last judgement of a Gatekeeper, which holds for these rules until then.
+    std::uint64_t serial = 0;
+    MonotonicTime judged_until{};
+    std::shared_ptr<const Rights> rights{};
+};
+// Null is a client without a name on a plain connection.
+using CallerHandle = std::shared_ptr<Caller>;
+
+}  // namespace kvstore::security

@@ -1,0 +1,158 @@
+#include "security/gatekeeper.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/coding.h"
+#include "crypto/digest.h"
+
+namespace kvstore::security {
+namespace {
+
+// Everything that rights_of() depends on.
+std::string rights_key_of(const Proof& proof) {
+    std::string key(1, static_cast<char>(proof.kind));
+    if (proof.kind != Proof::Kind::kToken) {
+        return key + proof.name;
+    }
+    for (const std::string& role : proof.roles) {
+        put_length_prefixed(key, role);
+    }
+    return key;
+}
+
+}  // namespace
+
+Bytes digest_of(ByteView salt, const Credentials& credentials) {
+    Bytes text(salt);
+    put_length_prefixed(text, credentials.user);
+    put_length_prefixed(text, credentials.secret);
+    return crypto::sha256(text);
+}
+
+void Gatekeeper::show(std::shared_ptr<const Rules> rules) {
+    if (rules->serial != serial_) {
+        compiled_.clear();
+    }
+    serial_ = rules->serial;
+    rules_ = std::move(rules);
+}
+
+const Proof& Gatekeeper::proof_of(const Caller& caller) const {
+    const bool is_unknown = caller.proof.kind == Proof::Kind::kCertificate &&
+                            rules_->stage != Stage::kRequired &&
+                            !rules_->policy->users.contains(caller.proof.name);
+    return is_unknown ? nameless_.proof : caller.proof;
+}
+
+Status Gatekeeper::refusal(const Caller* caller) const {
+    const Caller& known = caller != nullptr ? *caller : nameless_;
+    const Proof& proof = proof_of(known);
+    if (proof.kind == Proof::Kind::kOwner || proof.kind == Proof::Kind::kRelay) {
+        return {};
+    }
+    const bool is_required = rules_->stage == Stage::kRequired;
+    const std::optional<env::TlsPeer>& tls = known.origin.tls;
+    if (is_required && proof.kind == Proof::Kind::kNone) {
+        return {Code::kUnauthenticated, "Authentication required."};
+    }
+    if (is_required && !tls && !rules_->allows_plain) {
+        return {Code::kUnauthenticated,
+                "this cluster requires TLS; connect with TLS to the same port"};
+    }
+    if (tls && rules_->policy->revoked.contains(tls->fingerprint)) {
+        return {Code::kUnauthenticated, "the client certificate is revoked"};
+    }
+    if (proof.kind != Proof::Kind::kNone && clock_.now() >= rules_->confirmed_until) {
+        return {Code::kUnavailable,
+                "this node cannot confirm its access rules with the cluster "
+                "(security.policy_max_age); use another node"};
+    }
+    KVSTORE_TRY_OK(check_proof(*rules_->policy, proof, to_unix_ms(clock_.wall_now())));
+    return rules_->for_all;
+}
+
+const Rights* Gatekeeper::judge(Caller& caller) {
+    constexpr std::uint64_t kHoldsMs = 1000;
+    caller.judged_until = MonotonicTime();
+    if (!refusal(&caller).ok()) {
+        return nullptr;
+    }
+    const Proof& proof = proof_of(caller);
+    const std::uint64_t now_ms = to_unix_ms(clock_.wall_now());
+    if (compiled_.size() >= kRememberedMax) {
+        compiled_.clear();
+    }
+    std::shared_ptr<const Rights>& rights = compiled_[rights_key_of(proof)];
+    if (rights == nullptr) {
+        rights = std::make_shared<const Rights>(rights_of(*rules_->policy, proof));
+    }
+    const std::uint64_t left_ms = proof.ends_ms > now_ms ? proof.ends_ms - now_ms : kHoldsMs;
+    caller.serial = serial_;
+    caller.rights = rights;
+    caller.judged_until = clock_.now() + std::chrono::milliseconds(std::min(left_ms, kHoldsMs));
+    if (proof.kind != Proof::Kind::kNone) {
+        caller.judged_until = std::min(caller.judged_until, rules_->confirmed_until);
+    }
+    note_straggler(caller.origin, proof, now_ms);
+    return rights.get();
+}
+
+void Gatekeeper::note_straggler(const Origin& origin, const Proof& proof, std::uint64_t now_ms) {
+    const bool is_fine = proof.kind != Proof::Kind::kNone && (origin.tls || rules_->allows_plain);
+    if (is_fine || proof.kind == Proof::Kind::kOwner || proof.kind == Proof::Kind::kRelay) {
+        return;
+    }
+    stragglers_[{.host = origin.host,
+                 .protocol = origin.protocol,
+                 .user = proof.label(),
+                 .has_tls = origin.tls.has_value()}] = now_ms;
+    if (stragglers_.size() > kStragglersMax) {
+        stragglers_.erase(
+            std::ranges::min_element(stragglers_, {}, &Stragglers::value_type::second));
+    }
+}
+
+CallerHandle Gatekeeper::admit(Origin origin) {
+    Proof proof;
+    if (origin.tls && !origin.tls->user.empty()) {
+        proof = {.kind = Proof::Kind::kCertificate,
+                 .name = origin.tls->user,
+                 .ends_ms = origin.tls->ends_ms};
+    }
+    return std::make_shared<Caller>(Caller{.origin = std::move(origin), .proof = std::move(proof)});
+}
+
+CallerHandle Gatekeeper::recall(const Arrival& arrival) {
+    const auto found = remembered_.find(digest_of(rules_->salt, *arrival.credentials));
+    if (found == remembered_.end()) {
+        return nullptr;
+    }
+    auto caller =
+        std::make_shared<Caller>(Caller{.origin = arrival.origin, .proof = found->second});
+    return find_rights(caller.get()) != nullptr ? caller : nullptr;
+}
+
+CallerHandle Gatekeeper::remember(const Arrival& arrival, Proof proof) {
+    keep(digest_of(rules_->salt, *arrival.credentials), proof);
+    return std::make_shared<Caller>(Caller{.origin = arrival.origin, .proof = std::move(proof)});
+}
+
+// A fingerprint is longer than a digest, so it is never recalled.
+bool Gatekeeper::note_certificate(const std::string& fingerprint) {
+    const bool is_new = !remembered_.contains(fingerprint);
+    if (is_new) {
+        keep(fingerprint, {});
+    }
+    return is_new;
+}
+
+void Gatekeeper::keep(Bytes digest, Proof proof) {
+    if (remembered_.size() >= kRememberedMax) {
+        remembered_.clear();
+    }
+    remembered_.insert_or_assign(std::move(digest), std::move(proof));
+}
+
+}  // namespace kvstore::security

@@ -1,0 +1,96 @@
+// Judges the callers of one core by the rules that its node shows.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "env/clock.h"
+#include "security/caller.h"
+#include "security/policy.h"
+
+namespace kvstore::security {
+
+// The rules in force on a node. Immutable.
+struct Rules {
+    std::uint64_t serial = 0;  // rises when anything but `confirmed_until` changes
+    std::shared_ptr<const Policy> policy = std::make_shared<const Policy>();
+    Stage stage = Stage::kOpen;
+    MonotonicTime confirmed_until{};  // from then on named callers are refused
+    bool allows_plain = false;        // also at Stage::kRequired
+    // Why administration, and why everything, is refused: the audit log cannot be written.
+    Status for_administration;
+    Status for_all;
+    Bytes salt;  // of this run, for digest_of()
+};
+
+// By which a login is remembered.
+[[nodiscard]] Bytes digest_of(ByteView salt, const Credentials& credentials);
+
+// Clients that Stage::kRequired would refuse.
+struct Straggler {
+    std::string host;
+    std::string_view protocol;
+    std::string user;  // empty: it has no name
+    bool has_tls = false;
+
+    friend auto operator<=>(const Straggler&, const Straggler&) = default;
+};
+// With the time at which each was seen last, in ms since 1970.
+using Stragglers = std::map<Straggler, std::uint64_t>;
+
+// Runs on  One core.
+class Gatekeeper {
+public:
+    static constexpr std::size_t kRememberedMax = 20'000;
+    static constexpr std::size_t kStragglersMax = 1'000;  // the newest
+
+    explicit Gatekeeper(env::Clock& clock) : clock_(clock) {}
+
+    void show(std::shared_ptr<const Rules> rules);
+    [[nodiscard]] const Rules& rules() const { return *rules_; }
+
+    // Returns: its rights now, until the next call. Null: it is refused, and refusal() says why.
+    [[nodiscard]] const Rights* find_rights(Caller* caller) {
+        Caller& known = caller != nullptr ? *caller : nameless_;
+        return known.serial == serial_ && clock_.now() < known.judged_until ? known.rights.get()
+                                                                            : judge(known);
+    }
+    // Errors: kUnauthenticated; kUnavailable: the rules are not confirmed, or nothing can be audited.
+    Status refusal(const Caller* caller) const;
+
+    // The caller that an arrival without credentials is: nameless, or the user of its certificate.
+    [[nodiscard]] static CallerHandle admit(Origin origin);
+    // The caller of credentials that were remembered and still hold; else null.
+    [[nodiscard]] CallerHandle recall(const Arrival& arrival);
+    [[nodiscard]] CallerHandle remember(const Arrival& arrival, Proof proof);
+    // Returns: whether this core sees the certificate for the first time.
+    bool note_certificate(const std::string& fingerprint);
+
+    [[nodiscard]] const Stragglers& stragglers() const { return stragglers_; }
+
+private:
+    const Rights* judge(Caller& caller);
+    // A certificate without a user names nobody.
+    [[nodiscard]] const Proof& proof_of(const Caller& caller) const;
+    void keep(Bytes digest, Proof proof);
+    void note_straggler(const Origin& origin, const Proof& proof, std::uint64_t now_ms);
+
+    env::Clock& clock_;
+    std::shared_ptr<const Rules> rules_ = std::make_shared<const Rules>();
+    std::uint64_t serial_ = 0;
+    Caller nameless_;
+    std::unordered_map<Bytes, Proof> remembered_;
+    std::unordered_map<std::string, std::shared_ptr<const Rights>> compiled_;  // of `rules_`
+    Stragglers stragglers_;
+};
+
+}  // namespace kvstore::security

@@ -1,0 +1,193 @@
+#include "security/policy.h"
+
+#include <algorithm>
+
+#include "base/clean_text.h"
+
+namespace kvstore::security {
+namespace {
+
+Status bad_rule(std::string message) {
+    return {Code::kInvalidArgument, std::move(message)};
+}
+
+bool is_spelled_with(std::string_view name, std::string_view signs) {
+    constexpr std::size_t kNameBytesMax = 128;
+    return !name.empty() && name.size() <= kNameBytesMax && std::ranges::all_of(name, [&](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               signs.find(c) != std::string_view::npos;
+    });
+}
+
+std::string shown_name(std::string_view name) {
+    return "'" + clean_text(name.substr(0, 128)) + "'";
+}
+
+Status check_count(std::size_t count, std::size_t count_max, std::string_view what) {
+    if (count > count_max) {
+        return {Code::kTooLarge,
+                "at most " + std::to_string(count_max) + " " + std::string(what) + " are allowed"};
+    }
+    return {};
+}
+
+Status check_scope(const Scope& scope) {
+    if (scope.keyspace != kEveryKeyspace && scope.keyspace != kEveryDatabase &&
+        !is_spelled_with(scope.keyspace, "._-/")) {
+        return bad_rule(shown_name(scope.keyspace) +
+                        " is no keyspace; write its name, redis/* or *");
+    }
+    return check_count(scope.prefix.size(), kPrefixBytesMax, "bytes of a prefix");
+}
+
+Status check_assignments(const Policy& policy, std::span<const Assignment> assignments) {
+    KVSTORE_TRY_OK(check_count(assignments.size(), kGrantsMax, "roles"));
+    for (const Assignment& each : assignments) {
+        KVSTORE_TRY_OK(check_scope(each.scope));
+        if (policy.find_role(each.role) == nullptr) {
+            return bad_rule("its role " + shown_name(each.role) +
+                            " would not exist; `kvstore role list` shows the roles");
+        }
+        const auto built_in = built_in_roles().find(each.role);
+        if (built_in != built_in_roles().end() && !each.scope.is_everything() &&
+            (built_in->second.front().verbs & ~kKeyVerbs) != 0) {
+            return bad_rule("the role " + shown_name(each.role) +
+                            " is about the whole cluster, and takes no keyspace or prefix");
+        }
+    }
+    return {};
+}
+
+Status check_entry(const Policy& policy, const User& user) {
+    KVSTORE_TRY_OK(check_count(user.passwords.size(), kPasswordsMax, "passwords"));
+    std::size_t patterns = 0;
+    for (const Selector& selector : user.selectors) {
+        patterns += std::max<std::size_t>(selector.patterns.size(), 1);
+        for (const Selector::Pattern& pattern : selector.patterns) {
+            KVSTORE_TRY_OK(check_scope({.prefix = pattern.prefix}));
+        }
+    }
+    KVSTORE_TRY_OK(check_count(patterns, kGrantsMax, "key patterns"));
+    return check_assignments(policy, user.roles);
+}
+
+Status check_entry(const Policy& policy, const ApiKey& key) {
+    return check_assignments(policy, key.roles);
+}
+
+Status check_entry(const Policy& /*policy*/, const std::vector<Grant>& grants) {
+    for (const Grant& grant : grants) {
+        KVSTORE_TRY_OK(check_scope(grant.scope));
+        if ((grant.verbs & ~kKeyVerbs) != 0 && !grant.scope.is_everything()) {
+            return bad_rule("only list, read and write take a keyspace or a prefix");
+        }
+    }
+    return check_count(grants.size(), kGrantsMax, "grants");
+}
+
+template <typename T>
+Status check_entries(const Policy& policy,
+                     const Policy::Named<T>& entries,
+                     const std::string& kind) {
+    for (const auto& [name, entry] : entries) {
+        if (!is_spelled_with(name, "._-@")) {
+            return bad_rule(shown_name(name) + " is no name for a " + kind +
+                            "; write 1 to 128 of a-z A-Z 0-9 . _ - @");
+        }
+        if (const Status checked = check_entry(policy, entry); !checked.ok()) {
+            return checked.with_context(kind + " " + shown_name(name));
+        }
+    }
+    return check_count(entries.size(), kNamesMax, kind + "s");
+}
+
+bool has_administrator(const Policy& policy) {
+    return std::ranges::any_of(policy.users, [&policy](const auto& entry) {
+        return !entry.second.is_disabled &&
+               Rights(policy.grants_of(entry.second)).has(Verb::kSecure);
+    });
+}
+
+}  // namespace
+
+const Policy::Named<std::vector<Grant>>& built_in_roles() {
+    using enum Verb;
+    static const Policy::Named<std::vector<Grant>> kRoles{
+        {"reader", {{.verbs = verbs_of(kList, kRead)}}},
+        {"writer", {{.verbs = kKeyVerbs}}},
+        {"operator", {{.verbs = verbs_of(kObserve, kOperate)}}},
+        {"auditor", {{.verbs = verbs_of(kObserve, kAudit)}}},
+        {"backup", {{.verbs = verbs_of(kObserve, kBackup)}}},
+        {"admin", {{.verbs = kAllVerbs}}}};
+    return kRoles;
+}
+
+const std::vector<Grant>* Policy::find_role(std::string_view name) const {
+    for (const auto* const known : {&built_in_roles(), &roles}) {
+        if (const auto found = known->find(name); found != known->end()) {
+            return &found->second;
+        }
+    }
+    return nullptr;
+}
+
+std::vector<Grant> Policy::grants_of(std::span<const Assignment> assignments) const {
+    std::vector<Grant> grants;
+    for (const Assignment& assignment : assignments) {
+        const std::vector<Grant>* const role = find_role(assignment.role);
+        const Verbs kept = assignment.scope.is_everything() ? kAllVerbs : kKeyVerbs;
+        for (const Grant& grant : role != nullptr ? std::span(*role) : std::span<const Grant>()) {
+            if (auto scope = grant.scope.within(assignment.scope)) {
+                grants.push_back({.verbs = grant.verbs & kept, .scope = *std::move(scope)});
+            }
+        }
+    }
+    return grants;
+}
+
+std::vector<Grant> Policy::grants_of(const User& user) const {
+    std::vector<Grant> grants = grants_of(user.roles);
+    for (const Selector& selector : user.selectors) {
+        if (const Verbs on_cluster = selector.commands & ~kKeyVerbs; on_cluster != 0) {
+            grants.push_back({.verbs = on_cluster});
+        }
+        for (const Selector::Pattern& pattern : selector.patterns) {
+            grants.push_back(
+                {.verbs = pattern.verbs & selector.commands & kKeyVerbs,
+                 .scope = {.keyspace = std::string(kEveryDatabase), .prefix = pattern.prefix}});
+        }
+    }
+    return grants;
+}
+
+Status check_policy(const Policy& policy) {
+    KVSTORE_TRY_OK(check_entries(policy, policy.users, "user"));
+    KVSTORE_TRY_OK(check_entries(policy, policy.roles, "role"));
+    KVSTORE_TRY_OK(check_entries(policy, policy.keys, "key"));
+    for (const auto& [name, grants] : built_in_roles()) {
+        if (policy.roles.contains(name)) {
+            return bad_rule("the role " + shown_name(name) + " is built in; choose another name");
+        }
+    }
+    for (const auto& [keyspace, audited] : policy.audited) {
+        if (!is_spelled_with(keyspace, "._-/")) {
+            return bad_rule(shown_name(keyspace) + " is no name of a keyspace");
+        }
+    }
+    if (!has_administrator(policy)) {
+        return {Code::kConflict,
+                "no enabled user would have the right 'secure'; make another administrator first"};
+    }
+    return {};
+}
+
+Status check_new_password(ByteView password) {
+    if (password.empty() || password.size() > kPasswordBytesMax ||
+        password.starts_with(kApiKeyPrefix)) {
+        return bad_rule(
+            "a password has 1 to 512 bytes, and does not begin with kvs_ as API keys do");
+    }
+    return {};
+}
+
+}  // namespace kvstore::security

@@ -1,0 +1,118 @@
+// The access rules of a cluster: users, roles and API keys. They are rows of the system shard, which
+// docs/internals/security.md specifies.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "crypto/password.h"
+#include "security/rights.h"
+#include "security/stage.h"
+
+namespace kvstore::security {
+
+// Rises with each change of the rules.
+inline constexpr std::string_view kVersionKey = "security/version";
+// Every API key begins so, and no password may.
+inline constexpr std::string_view kApiKeyPrefix = "kvs_";
+
+inline constexpr std::size_t kNamesMax = 10'000;  // of users, of roles and of keys
+inline constexpr std::size_t kGrantsMax = 256;    // of one of them
+inline constexpr std::size_t kPasswordsMax = 4;   // of one user
+inline constexpr std::size_t kPasswordBytesMax = 512;
+inline constexpr std::size_t kPrefixBytesMax = 1024;
+inline constexpr std::size_t kPolicyBytesMax = 8U << 20U;
+
+// A role, given to a user or a key. A scope that is not everything narrows the role's verbs on
+// keys, and leaves out its verbs on the cluster.
+struct Assignment {
+    std::string role;
+    Scope scope{};
+
+    friend bool operator==(const Assignment&, const Assignment&) = default;
+};
+
+// Rights in the form of Redis' ACL: a verb holds on a key if both the commands and a pattern have it.
+struct Selector {
+    struct Pattern {
+        Verbs verbs = 0;
+        Bytes prefix;
+        friend bool operator==(const Pattern&, const Pattern&) = default;
+    };
+
+    Verbs commands = 0;
+    bool forbids_flush = false;  // -@dangerous
+    std::vector<Pattern> patterns;
+
+    friend bool operator==(const Selector&, const Selector&) = default;
+};
+
+struct User {
+    bool is_disabled = false;
+    std::vector<crypto::PasswordHash> passwords;
+    std::vector<Assignment> roles;
+    std::vector<Selector> selectors;
+
+    friend bool operator==(const User&, const User&) = default;
+};
+
+struct ApiKey {
+    Bytes digest;               // SHA-256 of its text
+    std::uint64_t ends_ms = 0;  // 0: never
+    std::vector<Assignment> roles;
+
+    friend bool operator==(const ApiKey&, const ApiKey&) = default;
+};
+
+// Which uses of a keyspace's keys go into the audit log.
+enum class Audited : std::uint8_t { kWrites = 1, kAll = 2 };
+
+using Rows = std::vector<std::pair<Bytes, Bytes>>;
+
+struct Policy {
+    template <typename T>
+    using Named = std::map<std::string, T, std::less<>>;
+
+    std::uint64_t version = 0;  // 0: there are no rules
+    StageRecord stage;
+    Bytes secret;  // keys are hashed with it for the audit log
+    Named<User> users;
+    Named<std::vector<Grant>> roles;  // without the built-in ones
+    Named<ApiKey> keys;
+    std::set<std::string, std::less<>> revoked;  // fingerprints of certificates
+    Named<Audited> audited;                      // by keyspace
+
+    // Passes over rows that are not of the rules. Errors: kCorruption that names the row.
+    static Result<Policy> of_rows(std::span<const std::pair<Bytes, Bytes>> rows);
+    // By key.
+    [[nodiscard]] Rows rows() const;
+
+    // Null: there is none of this name, also not built in.
+    [[nodiscard]] const std::vector<Grant>* find_role(std::string_view name) const;
+    [[nodiscard]] std::vector<Grant> grants_of(std::span<const Assignment> assignments) const;
+    [[nodiscard]] std::vector<Grant> grants_of(const User& user) const;
+
+    friend bool operator==(const Policy&, const Policy&) = default;
+};
+
+// Of the row kVersionKey; 0: it is damaged.
+[[nodiscard]] std::uint64_t version_of_row(ByteView stored);
+
+[[nodiscard]] const Policy::Named<std::vector<Grant>>& built_in_roles();
+
+// Whether rules may come into force: names, limits, roles that exist, and an administrator.
+// Errors: kInvalidArgument, kTooLarge, kConflict; each says what and how to repair it.
+Status check_policy(const Policy& policy);
+// Errors: kInvalidArgument.
+Status check_new_password(ByteView password);
+
+}  // namespace kvstore::security

@@ -1,0 +1,132 @@
+#include "security/rights.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvstore::security {
+namespace {
+
+// Whether `wide` names every keyspace that `narrow` names.
+bool names_all_of(std::string_view wide, std::string_view narrow) {
+    return wide == narrow || wide == kEveryKeyspace ||
+           (wide == kEveryDatabase && is_redis_database(narrow));
+}
+
+bool is_before_end(ByteView key, ByteView end) {
+    return end.empty() || key < end;
+}
+
+KeyRights rights_in(std::string_view keyspace, std::span<const Grant> grants) {
+    const auto keys_of = [&](Verbs any) {
+        std::vector<Bytes> prefixes;
+        for (const Grant& grant : grants) {
+            if ((grant.verbs & any) != 0 && names_all_of(grant.scope.keyspace, keyspace)) {
+                prefixes.push_back(grant.scope.prefix);
+            }
+        }
+        return KeySet(std::move(prefixes));
+    };
+    return {.sets = {keys_of(verbs_of(Verb::kList, Verb::kRead)),
+                     keys_of(verbs_of(Verb::kRead)),
+                     keys_of(verbs_of(Verb::kWrite))}};
+}
+
+}  // namespace
+
+std::optional<Verb> parse_verb(std::string_view name) {
+    const auto* const found = std::ranges::find(kVerbNames, name);
+    return found != kVerbNames.end() ? std::optional(static_cast<Verb>(found - kVerbNames.begin()))
+                                     : std::nullopt;
+}
+
+bool is_redis_database(std::string_view keyspace) {
+    return keyspace == "default" || keyspace.starts_with("redis/");
+}
+
+std::optional<Scope> Scope::within(const Scope& other) const {
+    const bool is_wider = names_all_of(keyspace, other.keyspace);
+    const bool is_shorter = other.prefix.starts_with(prefix);
+    if ((!is_wider && !names_all_of(other.keyspace, keyspace)) ||
+        (!is_shorter && !prefix.starts_with(other.prefix))) {
+        return std::nullopt;
+    }
+    return Scope{.keyspace = is_wider ? other.keyspace : keyspace,
+                 .prefix = is_shorter ? other.prefix : prefix};
+}
+
+KeySet::KeySet(std::vector<Bytes> prefixes) {
+    std::ranges::sort(prefixes);
+    for (Bytes& prefix : prefixes) {
+        Bytes end = prefix_end(prefix);
+        if (!ranges_.empty() && prefix == ranges_.back().to && !prefix.empty()) {
+            ranges_.back().to = std::move(end);
+        } else if (ranges_.empty() || !is_before_end(prefix, ranges_.back().to)) {
+            ranges_.push_back({.from = std::move(prefix), .to = std::move(end)});
+        }  // else a shorter prefix holds it
+    }
+}
+
+const KeyRange* KeySet::find(ByteView key) const {
+    const auto behind = std::ranges::upper_bound(
+        ranges_, key, {}, [](const KeyRange& range) { return ByteView(range.from); });
+    if (behind == ranges_.begin() || !is_before_end(key, std::prev(behind)->to)) {
+        return nullptr;
+    }
+    return &*std::prev(behind);
+}
+
+bool KeySet::covers(ByteView from, ByteView to) const {
+    if (!to.empty() && from == to) {
+        return !empty();  // what is left behind the last page
+    }
+    const KeyRange* const range = find(from);
+    return range != nullptr && (range->to.empty() || (!to.empty() && to <= range->to));
+}
+
+std::vector<KeyRange> KeySet::inside(ByteView from, ByteView to) const {
+    std::vector<KeyRange> parts;
+    for (const KeyRange& range : ranges_) {
+        const ByteView first = std::max<ByteView>(range.from, from);
+        const ByteView end = !to.empty() && is_before_end(to, range.to) ? to : ByteView(range.to);
+        if (is_before_end(first, end)) {
+            parts.push_back({.from = Bytes(first), .to = Bytes(end)});
+        }
+    }
+    return parts;
+}
+
+std::vector<KeyRange> KeySet::gaps() const {
+    std::vector<KeyRange> gaps;
+    Bytes from;
+    for (const KeyRange& range : ranges_) {
+        if (!range.from.empty()) {
+            gaps.push_back({.from = from, .to = range.from});
+        }
+        from = range.to;
+    }
+    if (ranges_.empty() || !from.empty()) {
+        gaps.push_back({.from = from, .to = {}});
+    }
+    return gaps;
+}
+
+Rights::Rights(std::span<const Grant> grants)
+    : in_databases_(rights_in(kEveryDatabase, grants)),
+      elsewhere_(rights_in(kEveryKeyspace, grants)) {
+    for (const Grant& grant : grants) {
+        verbs_ |= grant.verbs;
+        const std::string& name = grant.scope.keyspace;
+        if (!name.ends_with('*') && !named_.contains(name)) {
+            named_.emplace(name, rights_in(name, grants));
+        }
+    }
+}
+
+const KeyRights& Rights::in(std::string_view keyspace) const {
+    if (const auto found = named_.find(keyspace); found != named_.end()) {
+        return found->second;
+    }
+    return is_redis_database(keyspace) ? in_databases_ : elsewhere_;
+}
+
+}  // namespace kvstore::security

@@ -1,0 +1,131 @@
+// What a caller may do: verbs on the cluster, and verbs on the keys of keyspaces.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+
+namespace kvstore::security {
+
+enum class Verb : std::uint8_t {
+    // On keys.
+    kList,  // names, counts and lifetimes
+    kRead,  // values; includes kList
+    kWrite,
+    // On the cluster.
+    kObserve,
+    kOperate,
+    kSecure,
+    kBackup,
+    kAudit,
+};
+inline constexpr std::array<std::string_view, 8> kVerbNames{
+    "list", "read", "write", "observe", "operate", "secure", "backup", "audit"};
+
+[[nodiscard]] constexpr std::string_view verb_name(Verb verb) {
+    return kVerbNames[static_cast<std::size_t>(verb)];
+}
+[[nodiscard]] std::optional<Verb> parse_verb(std::string_view name);
+
+using Verbs = std::uint32_t;
+template <typename... Each>
+[[nodiscard]] constexpr Verbs verbs_of(Each... verbs) {
+    return ((Verbs{1} << static_cast<unsigned>(verbs)) | ...);
+}
+inline constexpr Verbs kKeyVerbs = verbs_of(Verb::kList, Verb::kRead, Verb::kWrite);
+inline constexpr Verbs kAllVerbs = (Verbs{1} << kVerbNames.size()) - 1;
+
+// No keyspace can have these names.
+inline constexpr std::string_view kEveryKeyspace = "*";
+inline constexpr std::string_view kEveryDatabase = "redis/*";  // `default` too
+
+[[nodiscard]] bool is_redis_database(std::string_view keyspace);
+
+// The keys that begin with `prefix`, in one keyspace or in several.
+struct Scope {
+    std::string keyspace{kEveryKeyspace};
+    Bytes prefix{};
+
+    [[nodiscard]] bool is_everything() const {
+        return keyspace == kEveryKeyspace && prefix.empty();
+    }
+    // The keys that are in both; nullopt: none.
+    [[nodiscard]] std::optional<Scope> within(const Scope& other) const;
+
+    friend bool operator==(const Scope&, const Scope&) = default;
+};
+
+struct Grant {
+    Verbs verbs = 0;
+    Scope scope{};  // of the verbs on keys
+
+    friend bool operator==(const Grant&, const Grant&) = default;
+};
+
+struct KeyRange {
+    Bytes from;  // inclusive
+    Bytes to;    // exclusive; empty: to the last key
+
+    friend bool operator==(const KeyRange&, const KeyRange&) = default;
+};
+
+// Invariants  its ranges rise, and neither overlap nor touch
+class KeySet {
+public:
+    KeySet() = default;
+    explicit KeySet(std::vector<Bytes> prefixes);
+
+    [[nodiscard]] bool empty() const { return ranges_.empty(); }
+    [[nodiscard]] bool is_all() const { return covers({}, {}); }
+    [[nodiscard]] bool contains(ByteView key) const { return find(key) != nullptr; }
+    [[nodiscard]] bool covers(ByteView from, ByteView to) const;
+    // Its parts of a range, rising.
+    [[nodiscard]] std::vector<KeyRange> inside(ByteView from, ByteView to) const;
+    // All other keys.
+    [[nodiscard]] std::vector<KeyRange> gaps() const;
+
+private:
+    [[nodiscard]] const KeyRange* find(ByteView key) const;
+
+    std::vector<KeyRange> ranges_;
+};
+
+// The rights in one keyspace.
+struct KeyRights {
+    std::array<KeySet, 3> sets;
+
+    // Requires: a verb on keys.
+    [[nodiscard]] const KeySet& of(Verb verb) const { return sets[static_cast<std::size_t>(verb)]; }
+    [[nodiscard]] bool has_any() const {
+        return !of(Verb::kList).empty() || !of(Verb::kWrite).empty();
+    }
+};
+
+// The sum of some grants. Rights only add.
+//
+// Runs on  Any thread; immutable.
+class Rights {
+public:
+    Rights() = default;
+    explicit Rights(std::span<const Grant> grants);
+
+    // Requires: a verb on the cluster.
+    [[nodiscard]] bool has(Verb verb) const { return (verbs_ & verbs_of(verb)) != 0; }
+    [[nodiscard]] const KeyRights& in(std::string_view keyspace) const;
+
+private:
+    Verbs verbs_ = 0;
+    std::map<std::string, KeyRights, std::less<>> named_;
+    KeyRights in_databases_;  // that are not named
+    KeyRights elsewhere_;
+};
+
+}  // namespace kvstore::security

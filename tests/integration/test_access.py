@@ -1,0 +1,235 @@
+"""Each way in which a value can be seen or changed (docs/reference/access.md), on each protocol."""
+
+import contextlib
+import re
+import socket
+import unittest
+from collections.abc import Callable
+from typing import Any
+
+import grpc
+import yaml
+
+from grpc_support import API, load, name_of
+from native_support import Stream, Watcher
+from security_support import SecurityTestCase, grant
+from support import RedisError
+
+# A user has these verbs on the keys that begin with them, and none on "x".
+GRANTS = [grant("list", "l"), grant("read", "r"), grant("write", "w"), grant("read write", "b")]
+LIST, READ, WRITE, BOTH = "lrb", "rb", "wb", "b"
+
+
+def is_let_through(call: Callable[[], Any]) -> bool:
+    try:
+        reply = call()
+    except RedisError as error:
+        return not str(error).startswith("NOPERM")
+    except grpc.RpcError as error:
+        return bool(error.code() != grpc.StatusCode.PERMISSION_DENIED)
+    return getattr(reply, "status", None) != 403 and "PERMISSION_DENIED" not in str(reply)
+
+
+class Access(SecurityTestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.store = self.secured("--durability", "memory", "--resp-notify-keyspace-events", "KEA")
+        self.root = self.redis_as(self.store, self.admins[self.store])
+        self.ada = self.add_user(self.store, "ada", *GRANTS)
+        self.fill()
+
+    def fill(self) -> None:
+        self.root("MSET", *(word for prefix in "lrwbx" for word in (f"{prefix}1", 77)))
+
+    def check(self, rows: list[tuple[str, Any]], call: Callable[[Any, str], Any]) -> None:
+        """Each row names the prefixes on whose keys its request is let through."""
+        for number, (allowed, request) in enumerate(rows):
+            self.fill()
+            seen = [prefix for prefix in "lrwbx" if is_let_through(lambda: call(request, f"{prefix}1"))]  # noqa: B023
+            self.assertEqual("".join(seen), allowed, f"row {number}: {request}")
+            self.assertEqual(self.root("MGET", "l1", "r1", "x1"), [b"77"] * 3, request)
+
+    def test_redis(self) -> None:
+        client = self.redis_as(self.store, self.ada)
+        rows = {
+            LIST: "EXISTS K;TYPE K;TTL K;PTTL K;EXPIRETIME K;TOUCH K;KEYS K*;SCAN 0 MATCH K*",
+            READ: "GET K;MGET b1 K;GETRANGE K 0 1;STRLEN K;LCS b1 K;DUMP K;OBJECT ENCODING K;MEMORY USAGE K;"
+                  "WATCH K;GETEX K;COPY K b2 REPLACE",
+            WRITE: "SET K v;SET K v NX;SETEX K 99 v;MSET b1 v K v;MSETNX K v;DEL K;DEL b1 K;APPEND K v;"
+                   "SETRANGE K 1 v;EXPIRE K 99;PERSIST K;RENAME b1 K;COPY r2 K REPLACE",
+            BOTH: "SET K v GET;GETSET K v;GETDEL K;GETEX K EX 99;INCR K;INCRBYFLOAT K 1;RENAME K b2;EXPIRE K 9 GT",
+            "": "DBSIZE;FLUSHDB;FLUSHALL;SELECT 1;COPY K b2 DB 1;INFO;CLIENT LIST;CLIENT KILL ID 1;CONFIG GET *;"
+                "CONFIG SET timeout 1;SAVE;SHUTDOWN;SLOWLOG GET;PUBSUB CHANNELS;ACL LIST;ACL SETUSER ada +@all",
+        }  # fmt: skip
+        listed = [(allowed, line) for allowed, lines in rows.items() for line in lines.split(";")]
+        self.check(listed, lambda line, key: client(*re.sub(r"\bK\b", key, line).split()))
+
+        def in_multi(line: str, key: str) -> None:
+            client.pipeline([["UNWATCH"], ["MULTI"], ["SET", "b9", "v"], re.sub(r"\bK\b", key, line).split()])
+            client("EXEC")
+
+        self.check([(READ, "GET K"), (WRITE, "SET K v"), (BOTH, "GETSET K v"), ("", "FLUSHDB")], in_multi)
+
+    def test_http(self) -> None:
+        def transaction(**parts: Any) -> tuple[str, str, Any]:
+            return "POST", "/v1/transaction", {"operations": [{"op": "get", "key": "b1"}]} | parts
+
+        rows: list[tuple[str, Any]] = [
+            (LIST, ("GET", "/v1/keys?prefix=K&keys_only=true")),
+            (LIST, ("GET", "/v1/keys?prefix=K&count_only=true")),
+            (READ, ("GET", "/v1/keys/K")),
+            (READ, ("GET", "/v1/keys/K?revision=1")),
+            (READ, ("GET", "/Get?key=K")),
+            (READ, ("GET", "/v1/keys?prefix=K")),
+            (READ, ("POST", "/v1/batch/get", {"keys": ["b1", "K"]})),
+            (READ, transaction(conditions=[{"key": "K", "value": "77"}])),
+            (READ, transaction(otherwise=[{"op": "get", "key": "K"}])),
+            (WRITE, ("PUT", "/v1/keys/K", {"value": "v"})),
+            (WRITE, ("PUT", "/v1/keys/K", {"value": "v", "expected": None})),
+            (WRITE, ("DELETE", "/v1/keys/K")),
+            (WRITE, ("POST", "/Set", {"key": "K", "value": "v"})),
+            (WRITE, ("POST", "/v1/batch/delete", {"keys": ["b1", "K"]})),
+            (WRITE, transaction(otherwise=[{"op": "delete", "key": "K"}])),
+            (BOTH, ("PUT", "/v1/keys/K?prev=true", {"value": "v"})),
+            (BOTH, ("PUT", "/v1/keys/K", {"value": "v", "expected": "77"})),
+            (BOTH, ("POST", "/v1/keys/K/increment")),
+            (BOTH, transaction(operations=[{"op": "delete", "key": "K", "previous": True}])),
+            ("", ("GET", "/v1/keys?from=K&to=y")),
+            ("", ("GET", "/v1/keys/K?keyspace=unknown")),
+            ("", ("GET", "/v1/watch/")),
+            ("", ("GET", "/v1/leases")),
+        ]
+
+        def call(request: Any, key: str) -> Any:
+            method, target, *body = yaml.safe_load(re.sub(r"\bK\b", key, yaml.safe_dump(list(request))))
+            return self.store.http(method, target, body[0] if body else None, self.ada)
+
+        self.check(rows, call)
+        self.fill()
+        failed = self.store.http("PUT", "/v1/keys/w1", {"value": "v", "expected": None}, self.ada)
+        self.assertEqual((failed.status, [name for name in failed.json() if "current" in name]), (412, []))
+
+    def test_grpc(self) -> None:
+        client = self.grpc_as(self.store, self.ada)
+
+        def watch(key: bytes) -> Any:
+            with contextlib.closing(Watcher(client, key=key)) as watcher:
+                return watcher.first
+
+        rows: list[tuple[str, Any]] = [
+            (LIST, lambda key: list(client.Scan(range={"prefix": key}, keys_only=True))),
+            (READ, lambda key: client.Get(key=key)),
+            (READ, lambda key: list(client.Scan(range={"prefix": key}))),
+            (READ, lambda key: list(client.Batch([{"operations": [{"key": key, "read": {}}]}]))),
+            (READ, lambda key: client.Execute(conditions=[{"key": key, "test": {"revision": 1}}])),
+            (READ, lambda key: list(client.Interact([{"read": {"keys": [key]}}]))),
+            (READ, lambda key: list(client.Interact([{"scan": {"range": {"prefix": key}}}]))),
+            (READ, watch),
+            (WRITE, lambda key: client.Put(key=key, value=b"v")),
+            (WRITE, lambda key: client.Delete(key=key)),
+            (WRITE, lambda key: client.DeleteRange(range={"prefix": key})),
+            (WRITE, lambda key: list(client.Batch([{"operations": [{"key": key, "append": b"v"}]}]))),
+            (WRITE, lambda key: list(client.Interact([{"write": {"operations": [{"key": key, "remove": {}}]}}, {"commit": {}}]))),
+            (BOTH, lambda key: client.Put(key=key, previous=True)),
+            (BOTH, lambda key: client.Execute(otherwise=[{"key": key, "increment": 1}])),
+            ("", lambda key: client.DeleteRange(range={"start": key})),
+        ]
+        self.check(rows, lambda call, key: call(key.encode()))
+
+    def test_every_route_and_method_needs_a_login_and_its_right(self) -> None:
+        nobody = self.add_user(self.store, "nobody")
+        health = {"/", "/readyz", "/livez", "/healthz", "/startupz"}
+        for path, methods in yaml.safe_load((API / "openapi.yaml").read_text())["paths"].items():
+            for method in {"get", "put", "post", "patch", "delete"} & set(methods):
+                target = re.sub(r"\{\w+\}", "2", path)
+                self.assertEqual(self.store.http(method.upper(), target).status, 200 if path in health else 401, path)
+                status = self.store.http(method.upper(), target, None, nobody).status
+                if path not in health | {"/v1/security/whoami"} and (method, path) != ("get", "/v1/keyspaces"):
+                    self.assertIn(status, (400, 403), f"{method} {path}")
+        self.assertEqual(self.store.http("GET", "/v1/keyspaces", None, nobody).json(), {"keyspaces": []})
+        stranger, named = self.grpc_as(self.store, {}), self.grpc_as(self.store, nobody)
+        for service in ("Kv", "Transaction", "Lease", "Keyspace", "Cluster"):
+            for method in load()[1].FindServiceByName(f"kvstore.v1.{service}Service").methods:
+                for client, word in ((stranger, "UNAUTHENTICATED"), (named, "PERMISSION_DENIED")):
+                    if (method.name, client) != ("ListKeyspaces", named):
+                        self.assertIn(word, self.outcome_of(client, method.name), method.name)
+
+    @staticmethod
+    def outcome_of(client: Any, name: str) -> str:
+        streams = {"Batch": {"operations": [{"read": {}}]}, "Interact": {"commit": {}}, "KeepLease": {}}
+        try:
+            call = getattr(client, name)
+            reply = call([streams[name]]) if name in streams else call(**({"all": True} if name == "DeleteRange" else {}))
+            return str(list(reply) if hasattr(reply, "__next__") else reply)
+        except grpc.RpcError as error:
+            return str(error.code())
+
+    def test_a_scan_without_an_end_shows_the_granted_part_in_pages(self) -> None:
+        self.root("MSET", *(word for prefix in "abcrs" for i in range(3) for word in (f"{prefix}{i}", "v")))
+        readable = [f"{prefix}{i}" for prefix in "br" for i in range(3)]
+        for reverse, limit in ((False, 1), (False, 3), (True, 2), (True, 3), (True, 100)):
+            keys, cursor = [], ""
+            while cursor is not None:
+                page = self.store.http("GET", f"/v1/keys?reverse={int(reverse)}&limit={limit}&cursor={cursor}", None, self.ada).json()
+                keys += [row["key"] for row in page["keys"]]
+                cursor = page.get("cursor")
+            self.assertEqual(keys, sorted(readable, reverse=reverse))
+        client = self.redis_as(self.store, self.ada)
+        self.assertEqual(client.scan_all("*", 2), sorted(key.encode() for key in [*readable, "l1"]))
+        with self.assertRaisesRegex(RedisError, "invalid cursor"):
+            client("SCAN", self.root("SCAN", 0, "COUNT", 1)[0])
+
+    def test_a_lease_belongs_to_those_who_may_write_all_its_keys(self) -> None:
+        client, root = self.grpc_as(self.store, self.ada), self.grpc_as(self.store, self.admins[self.store])
+        lease = client.GrantLease(ttl_ms=600_000).lease
+        calls: list[Callable[[], Any]] = [
+            lambda: client.Put(key=b"b2", lease=lease),
+            lambda: client.GetLease(lease=lease, keys=True),
+            lambda: list(client.KeepLease([{"leases": [lease]}])),
+            lambda: client.RevokeLease(lease=lease),
+        ]
+        for foreign in (b"a", b"c", b"x2"):
+            root.Put(key=foreign, lease=lease)
+            self.assertEqual([is_let_through(call) for call in calls], [False] * 4)
+            root.Delete(key=foreign)
+        self.assertEqual([is_let_through(call) for call in calls], [True] * 4)
+
+    def test_what_is_open_ends_when_its_right_does(self) -> None:
+        client = self.grpc_as(self.store, self.ada)
+        watcher, interaction = Watcher(client, range={"prefix": b"r"}), Stream(client, "Interact")
+        self.addCleanup(watcher.close)
+        self.addCleanup(interaction.close)
+        interaction.ask(read={"keys": [b"r1"]})
+        subscriber, queued = self.redis_as(self.store, self.ada), self.redis_as(self.store, self.ada)
+        subscriber("PSUBSCRIBE", "__keyevent*")
+        queued.pipeline([["MULTI"], ["GET", "r1"]])
+        events = socket.create_connection(("127.0.0.1", self.store.http_port), timeout=20)
+        self.addCleanup(events.close)
+        events.sendall(f"GET /v1/watch/r HTTP/1.1\r\nHost: localhost\r\nAuthorization: {self.ada['Authorization']}\r\n\r\n".encode())
+        self.assertIn(b"200", events.recv(12))
+        self.root.pipeline([["SET", "x1", "v"], ["SET", "w1", "v"], ["SET", "l1", "v"]])
+        self.assertEqual(subscriber.read()[-1], b"l1")
+
+        self.admin(self.store, "PATCH", "/v1/security/roles/of-ada", {"revoke": [grant("read", "r")]})
+        self.assertEqual(name_of(watcher.next().error, "reason"), "REASON_PERMISSION_DENIED")
+        with events.makefile("rb") as lines:
+            self.assertIn(b'"status":403', lines.read())
+        self.assertFalse(is_let_through(lambda: interaction.ask(commit={})))
+        self.assertFalse(is_let_through(lambda: queued("EXEC")))
+
+        self.admin(self.store, "PATCH", "/v1/security/users/ada", {"disabled": True})
+        self.assertRegex(str(subscriber.read()), "NOAUTH .* is disabled")
+        self.assertRaises(ConnectionError, subscriber.read)
+        self.assertRaisesRegex(RedisError, "NOAUTH", queued, "GET", "b1")
+
+    def test_an_operator_sees_no_value(self) -> None:
+        olga = self.add_user(self.store, "olga", grant("observe operate", keyspace="*"))
+        self.assertNotIn(b"digest", self.store.http("GET", "/v1/status", None, olga).data)
+        self.assertEqual(self.store.http("GET", "/v1/keys/r1", None, olga).status, 403)
+        self.assertEqual(self.store.http("POST", "/v1/keyspaces", {"name": "shop"}, olga).status, 201)
+        self.redis_as(self.store, self.ada)("SUBSCRIBE", "__keyspace@0__:r1")
+        self.assertEqual(self.redis_as(self.store, olga)("PUBSUB", "CHANNELS"), [])
+
+
+if __name__ == "__main__":
+    unittest.main()

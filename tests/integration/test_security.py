@@ -1,0 +1,180 @@
+"""From an open cluster to a secured one: stages, users, keys, Redis' ACL, and revoking."""
+
+import contextlib
+import hashlib
+import json
+import re
+import time
+import unittest
+
+import redis
+
+from security_support import PLAIN, SecurityTestCase, basic, bearer, grant
+from support import CONFIG_INVALID, CORRUPTION, RedisError, encode_command
+
+DENIED = 5
+CONFLICT = 6
+
+
+class Stages(SecurityTestCase):
+    def test_the_commands_of_the_manual(self) -> None:
+        node = self.node("n1", *PLAIN).start()
+        at = f"--endpoints=127.0.0.1:{node.http_port}"
+        old = self.enterContext(node.redis())
+        self.assertIn("security enable", self.command("user", "add", "ada", at, expect=CONFLICT))
+        self.assertRegex(self.command("security", "enable", at), r"admin / \w{4}-")
+        self.assertEqual(old("SET", "k", "v"), "OK")
+        self.assertEqual(node.http("POST", "/v1/security/users", {"name": "eve"}).status, 403)
+        self.assertRegex(self.command("security", "status", at), r"127.0.0.1 +redis +- +no")
+        added = self.command("user", "add", "ada", "--role", "writer", "--keyspace", "default", "--prefix", "cart:", at)
+        ada = {"KVSTORE_USER": "ada", "KVSTORE_PASSWORD": re.findall(r"password  (\S+)", added)[0]}
+        key = re.findall(r"kvs_\S+", self.command("key", "create", "ci", "--role", "reader", "--expires", "90d", at))[0]
+
+        self.command("security", "require", "--try", "2s", at)
+        self.assertRaisesRegex(RedisError, "NOAUTH", old, "GET", "k")
+        self.assertEqual(self.eventually(lambda: old("GET", "k")), b"v")
+        self.command("security", "confirm", at, expect=CONFLICT)
+        self.command("security", "require", "--try", "10m", at)
+        self.command("security", "confirm", at)
+
+        self.command("put", "cart:1", "v", at, **ada)
+        self.assertIn("lacks the right 'write'", self.command("put", "k", "v", at, expect=DENIED, **ada))
+        self.assertEqual(self.command("get", "k", at, KVSTORE_API_KEY=key).strip(), "v")
+        self.assertIn("--user", self.command("get", "k", at, "--context", "none", expect=DENIED))
+        self.assertIn("writer in default on cart:*", self.command("user", "list", at))
+        self.assertIn("no access on 1 of 1 nodes", self.command("user", "disable", "ada", at))
+        self.command("get", "cart:1", at, expect=DENIED, **ada)
+        self.command("key", "revoke", "ci", at)
+        self.command("get", "k", at, expect=DENIED, KVSTORE_API_KEY=key)
+        lines = [json.loads(line) for line in self.command("audit", "show", "--user", "ada", at).splitlines()]
+        self.assertEqual({line["event"] for line in lines}, {"login", "refusal"})
+        self.assertIn("unchanged", self.command("audit", "verify", at))
+        self.assertNotIn(ada["KVSTORE_PASSWORD"], node.log())
+
+    def test_nobody_is_locked_out(self) -> None:
+        node = self.node("n1").start()
+        self.admins[node] = basic("admin", node.http("POST", "/v1/security/enable").json()["password"])
+        self.assertIn("TLS", self.admin(node, "POST", "/v1/security/require", expect=412)["detail"])
+        self.admin(node, "DELETE", "/v1/security/users/admin", expect=412)
+        self.admin(node, "PATCH", "/v1/security/users/admin", {"revoke": [{"role": "admin"}]}, expect=412)
+        owner = ("--data-dir", str(node.data_dir))
+        self.command("user", "passwd", "admin", "--password-stdin", *owner, stdin="\ufeffnew secret\r\n")
+        self.admin(node, "GET", "/v1/security", expect=401)
+        self.admins[node] = basic("admin", "new secret")
+        self.admin(node, "GET", "/v1/security")
+        self.eventually(lambda: self.command("security", "require", *owner))
+        self.assertIn("requires TLS", self.admin(node, "GET", "/v1/keys/k", expect=401)["detail"])
+        self.command("security", "relax", *owner)
+        self.assertEqual(node.http("GET", "/v1/keys/k").status, 404)
+
+    def test_a_restart_never_opens_a_node(self) -> None:
+        node = self.secured()
+        node.restart_after_kill()
+        self.assertEqual(node.http("GET", "/v1/keys/k").status, 401)
+        self.admin(node, "GET", "/v1/keys/k", expect=404)
+        node.kill()
+        node.flags.append("--insecure")
+        self.assert_refuses_to_start(node, CONFIG_INVALID, "remove it")
+        node.flags.pop()
+        for name in ("policy", "policy-copy"):
+            (node.data_dir / name).unlink()
+        self.assert_refuses_to_start(node, CORRUPTION, "access rules are gone")
+
+    def test_rules_that_would_grant_too_much_are_refused(self) -> None:
+        node = self.secured()
+        for roles, words in (([{"role": "writer", "prefx": "a"}], "prefix"), ([{"role": "wrter"}], "role list"),
+                             ([{"role": "admin", "keyspace": "shop"}], "whole cluster")):  # fmt: skip
+            self.assertIn(words, self.admin(node, "POST", "/v1/security/users", {"name": "ada", "roles": roles}, 400)["detail"])
+        self.admin(node, "POST", "/v1/security/users", {"name": "a\nb"}, 400)
+        self.admin(node, "PUT", "/v1/security/roles/reader", {"grants": [grant("write")]}, 400)
+        self.add_user(node, "ada")
+        self.admin(node, "DELETE", "/v1/security/roles/of-ada", expect=400)
+
+
+class Logins(SecurityTestCase):
+    def test_redis_acl(self) -> None:
+        node = self.secured()
+        root = self.redis_as(node, self.admins[node])
+        digest = hashlib.sha256(b"two").hexdigest()
+        for _ in range(5):
+            root("ACL", "SETUSER", "bob", "on", ">one", f"#{digest}", "~a*", "%R~b*", "+@read", "+@write", "(~c*", "+@write)", "clearselectors")
+        root("ACL", "SETUSER", "bob", "(%W~c* +@write)")
+        self.assertIn(b"user bob on ~a* %R~b* &* -@all +@read +@write (%W~c* &* -@all +@write)", root("ACL", "LIST"))
+        with contextlib.closing(redis.Redis(port=node.resp_port, username="bob", password="two", db=3)) as bob:
+            self.assertEqual((bob.acl_whoami(), bob.set("a", 1), bob.get("b"), bob.set("c", 1)), ("bob", True, None, True))
+            self.assertRaises(redis.exceptions.NoPermissionError, bob.get, "c")
+            root("ACL", "SETUSER", "bob", "<two")
+            self.assertRaises(redis.exceptions.AuthenticationError, bob.get, "a")
+        self.assertEqual(root("ACL", "DRYRUN", "bob", "SET", "c", "v"), "OK")
+        self.assertIn(b"'read'", root("ACL", "DRYRUN", "bob", "SET", "c", "v", "GET"))
+        self.assertIn(b"bob", root("ACL", "LOG", 1)[0])
+        for rules, words in (("~a?c", "prefix"), ("~exact", "prefix"), ("+get", "every protocol"), ("nopass", "password"),
+                             ("~* +@all -@dangerous", "flush")):  # fmt: skip
+            self.assertRaisesRegex(RedisError, words, root, "ACL", "SETUSER", "bob", *rules.split())
+        with node.redis() as client:
+            self.assertRaisesRegex(RedisError, "NOAUTH", client, "HELLO", 2)
+            self.assertRaisesRegex(RedisError, "WRONGPASS", client, "AUTH", "bob", "two")
+            self.assertRaisesRegex(RedisError, "WRONGPASS", client, "AUTH", "default", "any")
+            self.assertIn(b"proto", client("HELLO", 2, "AUTH", "bob", "one"))
+            self.assertEqual(client.pipeline([["GET", "a"], ["RESET"]]), [None, "RESET"])
+            self.assertRaisesRegex(RedisError, "NOAUTH", client, "GET", "a")
+            client.send_raw(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\nv")
+            self.assertIn("NOAUTH", str(client.read()))
+            self.assertRaises(ConnectionError, client.read)
+        self.assertEqual(root("ACL", "DELUSER", "bob", "nobody"), 1)
+
+    def test_a_key_ends_on_an_open_connection(self) -> None:
+        node = self.secured()
+        made = self.admin(node, "POST", "/v1/security/keys", {"name": "ci", "roles": [{"role": "reader"}], "expires": "3s"})
+        client = self.redis_as(node, bearer(made["key"]))
+        self.assertEqual(client("ACL", "WHOAMI"), b"key:ci")
+        time.sleep(max(0, made["expires_at_ms"] / 1000 - time.time()) + 0.02)
+        self.assertRaisesRegex(RedisError, "expired", client, "GET", "k")
+
+    def test_many_clients_with_one_password_cost_one_hash(self) -> None:
+        node = self.secured()
+        self.add_user(node, "ada", grant("read"))
+        clients = [self.enterContext(node.redis()) for _ in range(500)]
+        begin = time.monotonic()
+        for number, client in enumerate(clients):
+            client.send_raw(encode_command("AUTH", "ada", "ada" if number % 2 else "wrong"))
+        self.assertEqual([client.read() == "OK" for client in clients], [False, True] * 250)
+        self.assertLess(time.monotonic() - begin, 10)  # a hash for each takes 15 s and more
+
+
+class Revoking(SecurityTestCase):
+    def test_a_disabled_user_is_out_on_every_node_also_on_one_that_is_cut_off(self) -> None:
+        nodes = self.cluster(3, *PLAIN, "--security-policy-max-age", "3s")
+        self.wait_healthy(*nodes)
+        self.secure(*nodes)
+        ada = self.add_user(nodes[0], "ada", grant("read"))
+        clients = [self.eventually(lambda node=node: self.redis_as(node, ada)) for node in nodes]
+        for client in clients:
+            client("CLIENT", "CONSISTENCY", "eventual")
+
+        def disable(node: int, is_disabled: bool) -> list[str]:
+            answer = self.eventually(lambda: nodes[node].http(
+                "PATCH", "/v1/security/users/ada", {"disabled": is_disabled}, self.admins[nodes[node]]
+            ).json().get("in_force") and self.admin(nodes[node], "GET", "/v1/security"))  # fmt: skip
+            return [each["name"] for each in answer["nodes"] if not each["has_newest_rules"]]
+
+        disable(1, is_disabled=True)
+        for client in clients:
+            self.assertRaisesRegex(RedisError, "disabled|cannot confirm", client, "GET", "k")
+        disable(0, is_disabled=False)
+        self.eventually(lambda: clients[2]("PING"))
+
+        nodes[2].pause()
+        self.assertEqual(disable(0, is_disabled=True), ["n3"])
+        for node in nodes[:2]:
+            node.pause()
+        nodes[2].resume()
+        self.assertRaisesRegex(RedisError, "cannot confirm", clients[2], "GET", "k")
+        self.assertIn(b"[-]rules", nodes[2].http("GET", "/readyz").data)
+        nodes[2].restart_after_kill()
+        self.assertEqual(nodes[2].http("GET", "/v1/keys/k?consistency=eventual").status, 401)
+        self.assertIn(nodes[2].http("GET", "/v1/keys/k?consistency=eventual", None, ada).status, (401, 503))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,98 @@
+"""JSON Web Tokens, signed here with the openssl program."""
+
+import base64
+import hmac
+import http.server
+import json
+import subprocess
+import threading
+import time
+import unittest
+from typing import Any
+
+from security_support import SecurityTestCase, bearer
+from support import CONFIG_INVALID, Server
+
+CLAIMS = ("--security-jwt-issuer", "https://id.example", "--security-jwt-audience", "shop")
+
+
+def coded(data: Any) -> str:
+    return base64.urlsafe_b64encode(data if isinstance(data, bytes) else json.dumps(data).encode()).decode().rstrip("=")
+
+
+class Tokens(SecurityTestCase):
+    def openssl(self, line: str, data: bytes = b"") -> bytes:
+        return subprocess.run(["openssl", *line.split()], cwd=self.folder, input=data, capture_output=True, check=True).stdout
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.openssl("genrsa -out RS256 2048")
+        self.openssl("ecparam -name prime256v1 -genkey -out ES256")
+        point = self.openssl("ec -in ES256 -pubout -outform DER")[-64:]
+        modulus = bytes.fromhex(self.openssl("rsa -in RS256 -noout -modulus").decode().split("=")[1])
+        self.keys = json.dumps({"keys": [
+            {"kty": "RSA", "kid": "RS256", "n": coded(modulus), "e": "AQAB"},
+            {"kty": "EC", "kid": "ES256", "crv": "P-256", "x": coded(point[:32]), "y": coded(point[32:])},
+        ]}).encode()  # fmt: skip
+
+    def token(self, algorithm: str = "ES256", header: Any = None, **claims: Any) -> str:
+        claims = {"iss": CLAIMS[1], "aud": ["shop"], "sub": "ada", "exp": time.time() + 600, "groups": ["reader"]} | claims
+        signed = f"{coded({'alg': algorithm, 'kid': algorithm} | (header or {}))}.{coded(claims)}"
+        signature = self.openssl(f"dgst -sha256 -sign {algorithm}", signed.encode())
+        if algorithm == "ES256":
+            r, s = signature[4 : 4 + signature[3]], signature[6 + signature[3] :]
+            signature = r[-32:].rjust(32, b"\0") + s[-32:].rjust(32, b"\0")
+        return f"{signed}.{coded(signature)}"
+
+    @staticmethod
+    def status(node: Server, token: str, method: str = "GET") -> int:
+        return int(node.http(method, "/v1/keys/k", None, bearer(token)).status)
+
+    def test_only_a_right_token_is_taken(self) -> None:
+        asked: list[str] = []
+        keys = self.keys
+
+        class Issuer(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:  # noqa: N802
+                asked.append(self.path)
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(keys), keys))
+
+        issuer = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Issuer))
+        threading.Thread(target=issuer.serve_forever, daemon=True).start()
+        self.addCleanup(issuer.shutdown)
+        node = self.secured(*CLAIMS, "--security-jwt-jwks", f"http://127.0.0.1:{issuer.server_port}/keys")
+        good = self.token()
+        self.assertEqual([self.status(node, token) for token in (good, self.token("RS256"))], [404, 404])
+        self.assertEqual(self.status(node, good, "DELETE"), 403)
+        self.assertEqual(self.status(node, self.token(groups="unknown")), 403)
+        _, claims, signature = good.split(".")
+        shared = f"{coded({'alg': 'HS256', 'kid': 'RS256'})}.{claims}"
+        wrong = [
+            f"{coded({'alg': 'none'})}.{claims}.",
+            f"{shared}.{coded(hmac.digest(self.keys, shared.encode(), 'sha256'))}",
+            self.token(groups=["admin"]).rsplit(".", 1)[0] + "." + signature,
+            self.token(header={"kid": "RS256"}), self.token(header={"kid": "new"}), self.token(header={"kid": "newer"}),
+            self.token(header={"jku": "https://id.example/other"}), self.token(aud="bank"), self.token(iss="other"),
+            self.token(exp=time.time() - 60), self.token(exp=None), self.token(nbf=time.time() + 60), self.token(sub=""),
+            good + ".a.b", "eyJ..",
+        ]  # fmt: skip
+        self.assertEqual([self.status(node, token) for token in wrong], [401] * len(wrong))
+        self.assertEqual(asked, ["/keys"])
+        client = self.redis_as(node, bearer(good))
+        self.assertEqual(client("ACL", "WHOAMI"), b"jwt:ada")
+        self.admin(node, "POST", "/v1/security/users", {"name": "ada", "password": False, "disabled": True})
+        self.assertIn("disabled", str(client.pipeline([["GET", "k"]])))
+
+    def test_keys_from_a_file_and_settings_in_yaml(self) -> None:
+        (self.folder / "keys.json").write_bytes(self.keys)
+        (self.folder / "node.yaml").write_text(
+            f"security:\n  jwt: {{jwks: {self.folder}/keys.json, algorithms: [RS256, PS256], role_claim: realm.roles}}\n"
+        )
+        node = self.secured(*CLAIMS, "--config", str(self.folder / "node.yaml"))
+        tokens = [self.token(algorithm, realm={"roles": ["writer"]}) for algorithm in ("RS256", "ES256")]
+        self.assertEqual([self.status(node, token, "DELETE") for token in tokens], [200, 401])
+        self.assert_refuses_to_start(self.server(*CLAIMS), CONFIG_INVALID, "security.jwt.jwks")
+
+
+if __name__ == "__main__":
+    unittest.main()
