@@ -226,12 +226,27 @@ json::object report_object(const NamedReport& named) {
 
 }  // namespace
 
+namespace {
+
+bool has_checked_nothing(const Verification& verification, std::span<const Judgement> judgements) {
+    const auto is_idle = [](const auto& named) {
+        return had_nothing_to_do(named.report);
+    };
+    return std::ranges::all_of(named_reports(verification), is_idle) &&
+           std::ranges::all_of(judgements, is_idle);
+}
+
+}  // namespace
+
 Verdict verdict_of(const Verification& verification, std::span<const Judgement> judgements) {
     const auto is_violated = [](const Judgement& judgement) {
         return judgement.report.verdict() == Verdict::kViolated;
     };
-    return std::ranges::any_of(judgements, is_violated) ? Verdict::kViolated
-                                                        : verification.verdict();
+    if (std::ranges::any_of(judgements, is_violated)) {
+        return Verdict::kViolated;
+    }
+    return has_checked_nothing(verification, judgements) ? Verdict::kUndecided
+                                                         : verification.verdict();
 }
 
 std::string verification_text(const HistoryFile& file,
@@ -260,7 +275,10 @@ std::string verification_text(const HistoryFile& file,
     switch (verdict_of(verification, judgements)) {
         case Verdict::kHolds: return text + "\nall checks hold\n";
         case Verdict::kViolated: return text + "\nVIOLATED\n";
-        case Verdict::kUndecided: return text + "\nUNDECIDED\n";
+        case Verdict::kUndecided:
+            return text + (has_checked_nothing(verification, judgements)
+                               ? "\nUNDECIDED: no operation has an outcome that can be checked\n"
+                               : "\nUNDECIDED\n");
     }
     return text;
 }

@@ -226,6 +226,7 @@ Status JudgedLines::add_watch(const LineMembers& members, std::size_t line) {
     if (!call.is_ok() || !started_.insert(name).second) {
         return members.fail("watch", "has one start, whose outcome is ok");
     }
+    stream.name = name;
     stream.earliest = call.called;
     stream.latest = call.returned;
     KVSTORE_TRY(stream.from, optional_text(members, "from"));

@@ -233,6 +233,10 @@ Result<std::vector<MetadataChange>> reserve(const ClusterState& state,
     node.state = NodeState::kExpected;
     node.is_learner = is_learner;
     KVSTORE_TRY_OK(check_record(node));
+    if (std::ranges::any_of(name, [](char c) { return c <= ' ' || c > '~'; })) {
+        return Status(Code::kInvalidArgument,
+                      "no node can have this name as its --id; write a-z A-Z 0-9 . _ -");
+    }
     cluster.next_node_id = cluster.next_node_id.next();
     std::vector<MetadataChange> changes = change_of(state, node_key(node.id), node, encode_node);
     changes.push_back({.key = Bytes(kClusterKey),

@@ -259,6 +259,27 @@ private:
         return shortest.empty() ? std::vector<std::size_t>(nodes.begin(), nodes.end()) : shortest;
     }
 
+    // The reads outside `window` by which its appends to one key are ordered.
+    [[nodiscard]] std::string orders_text(const std::vector<std::size_t>& window) const {
+        std::map<ByteView, std::size_t> append_counts;
+        std::set<std::size_t> readers;
+        for (const std::size_t place : window) {
+            for (const ListStep& step : transactions_[place].steps) {
+                const auto key = keys_.find(step.key);
+                if (step.appended && ++append_counts[step.key] > 1 && key != keys_.end() &&
+                    key->second.longest.seen != nullptr && readers.size() < kToldMax &&
+                    std::ranges::count(window, key->second.longest.by) == 0) {
+                    readers.insert(key->second.longest.by);
+                }
+            }
+        }
+        std::string text;
+        for (const std::size_t reader : readers) {
+            text += "\n  their order was seen by " + list_transaction_text(transactions_[reader]);
+        }
+        return text;
+    }
+
     void complain(ByteView key, std::string reason, std::vector<std::size_t> window) {
         if (window.size() > kToldMax) {
             reason += " (the first of " + std::to_string(window.size()) + ")";
@@ -267,6 +288,7 @@ private:
         for (const std::size_t place : window) {
             reason += "\n  " + list_transaction_text(transactions_[place]);
         }
+        reason += orders_text(window);
         std::ranges::sort(window, {}, [this](std::size_t place) {
             return std::pair(transactions_[place].call.called, place);
         });

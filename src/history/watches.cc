@@ -140,8 +140,10 @@ CheckReport check_watches(const std::vector<Commit>& commits,
         for (std::size_t i = 0; i < stream.deliveries.size(); ++i) {
             ++report.operation_count;
             if (const std::string wrong = check.take(stream.deliveries[i]); !wrong.empty()) {
-                std::string reason = "in delivery " + std::to_string(i + 1) + " of watch " +
-                                     std::to_string(place + 1) + ", " + wrong;
+                std::string reason =
+                    "in delivery " + std::to_string(i + 1) + " of watch " +
+                    (stream.name.empty() ? std::to_string(place + 1) : value_text(stream.name)) +
+                    ", " + wrong;
                 report.add(Violation{stream.from, std::move(reason), {place}, place});
                 break;
             }

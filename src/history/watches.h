@@ -42,6 +42,7 @@ struct WatchStream {
     MonotonicTime earliest{};
     MonotonicTime latest{};
     std::vector<Delivery> deliveries{};
+    Bytes name{};  // for explanations; empty: its number
 };
 
 // Reports the first violation of each stream. Windows are places in `streams`.

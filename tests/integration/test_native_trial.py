@@ -25,7 +25,8 @@ from native_support import PARTS, SPLITS, Watcher, request_id
 
 SECONDS = float(os.environ.get("KVSTORE_TRIAL_SECONDS", "12"))
 SHARDS = (b"a", b"k", b"z")
-ACCOUNTS = [b"%s/account%d" % (shard, number) for shard in SHARDS for number in range(20)]
+ACCOUNTS = [b"%s/account%d" % (shard, number) for shard in SHARDS for number in range(60)]
+TRANSFER_KEYS = 60
 
 
 @dataclass
@@ -99,7 +100,7 @@ class NativeTrial(ClusterTestCase):
         def requests() -> Iterator[list[dict[str, Any]]]:
             while True:
                 amount = random.randrange(1, 100)
-                keys = random.sample(ACCOUNTS, 10)
+                keys = random.sample(ACCOUNTS, TRANSFER_KEYS)
                 yield [{"key": key, "increment": amount * (-1) ** i} for i, key in enumerate(keys)]
 
         return sum(len(reply.outcomes) for _, reply in self.transact(requests()))
@@ -162,7 +163,7 @@ class NativeTrial(ClusterTestCase):
             moved += int(record.value) - int(values.get(record.key, b"0")) if b"account" in record.key else 0
             values[record.key] = record.value
         self.assertEqual(moved, 0)
-        self.assertIn(len(events), (1,) if events[0].record.key == b"end" else (2, 10), "a transaction is not whole")
+        self.assertIn(len(events), (1,) if events[0].record.key == b"end" else (2, TRANSFER_KEYS), "a transaction is not whole")
 
     def test_kills_lose_double_and_tear_nothing(self) -> None:
         first = Grpc(self.nodes[0].grpc_port)

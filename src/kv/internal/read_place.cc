@@ -34,7 +34,7 @@ Status unconfirmed(const Status& why, const replication::Group& group) {
     return {why.code(),
             std::string(why.message()) +
                 "; to see what this node holds, however old, read with ?consistency=eventual "
-                "(Redis: CLIENT CONSISTENCY eventual)"};
+                "(Redis: CLIENT CONSISTENCY eventual); a write always needs the majority"};
 }
 
 }  // namespace
