@@ -101,23 +101,13 @@ public:
     std::uint64_t big_endian64() noexcept { return __builtin_bswap64(fixed<std::uint64_t>()); }
 
     std::uint64_t varint() noexcept {
-        std::uint64_t value = 0;
-        for (unsigned shift = 0; shift < 64; shift += 7) {
-            if (!ok_ || input_.empty()) {
-                break;
-            }
-            const auto byte = static_cast<unsigned char>(input_.front());
+        if (ok_ && !input_.empty() && static_cast<unsigned char>(input_.front()) < 0x80)
+            [[likely]] {
+            const auto value = static_cast<unsigned char>(input_.front());
             input_.remove_prefix(1);
-            if (shift == 63 && byte > 1) {
-                break;
-            }
-            value |= static_cast<std::uint64_t>(byte & 0x7f) << shift;
-            if (byte < 0x80) {
-                return value;
-            }
+            return value;
         }
-        ok_ = false;
-        return 0;
+        return long_varint();
     }
 
     ByteView bytes(std::size_t size) noexcept {
@@ -140,6 +130,27 @@ public:
     }
 
 private:
+    // Apart, so that the case of one byte is inlined.
+    [[gnu::noinline]] std::uint64_t long_varint() noexcept {
+        std::uint64_t value = 0;
+        for (unsigned shift = 0; shift < 64; shift += 7) {
+            if (!ok_ || input_.empty()) {
+                break;
+            }
+            const auto byte = static_cast<unsigned char>(input_.front());
+            input_.remove_prefix(1);
+            if (shift == 63 && byte > 1) {
+                break;
+            }
+            value |= static_cast<std::uint64_t>(byte & 0x7f) << shift;
+            if (byte < 0x80) {
+                return value;
+            }
+        }
+        ok_ = false;
+        return 0;
+    }
+
     ByteView input_;
     bool ok_ = true;
 };
