@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -20,13 +21,17 @@ namespace kvstore::mvcc {
 class Deletions {
 public:
     void note(std::uint64_t key_hash, Revision revision) {
-        last_ = revision;
-        if (!by_hash_.empty()) {
+        if (by_hash_.empty()) {
+            last_ = std::max(
+                last_,
+                std::exchange(early_[early_count_++ % early_.size()], {key_hash, revision}).second);
+        } else {
             note_recent(key_hash, revision);
         }
     }
     void note_all(Revision revision) {
         last_ = revision;
+        early_ = {};
         by_hash_.clear();
         recent_.clear();
         in_order_.clear();
@@ -38,7 +43,10 @@ public:
         }
         const std::uint64_t hash = hash64(key);
         const auto found = recent_.find(hash);
-        return by_hash_[hash % kPlaces] > revision ||
+        const auto is_it = [&](const auto& each) {
+            return each.first == hash && each.second > revision;
+        };
+        return by_hash_[hash % kPlaces] > revision || std::ranges::any_of(early_, is_it) ||
                (found != recent_.end() && found->second > revision);
     }
 
@@ -59,6 +67,9 @@ private:
         }
     }
 
+    // Before the first question, only the last few are known; of the others, the newest revision.
+    std::array<std::pair<std::uint64_t, Revision>, 64> early_{};
+    std::size_t early_count_ = 0;
     Revision last_;
     // The newest are known one by one. Older ones share their places with other keys.
     std::unordered_map<std::uint64_t, Revision> recent_;
