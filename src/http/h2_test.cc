@@ -82,6 +82,20 @@ TEST_F(Http2, EndsACallWhoseClientIsSilentForLongerThanItsServiceAllows) {
     EXPECT_EQ(client().heard(id).code(), CallCode::kDeadlineExceeded);
 }
 
+TEST_F(Http2, EndsACallWhoseClientReadsNothingForLongerThanItsServiceAllows) {
+    const std::uint32_t id = client().begin(call_headers("/hasty-flood"));
+    for (int round = 0; round < 3; ++round) {
+        client().open_window(id, 20'000);
+        client().open_window(0, 20'000);
+        client().talk();
+        pass(milliseconds(600));
+    }
+    EXPECT_EQ(service_.scripted_calls.running_count, 1);
+
+    pass(milliseconds(1500));
+    EXPECT_EQ(service_.scripted_calls.running_count, 0);
+}
+
 TEST_F(Http2, KnowsItsPrefaceByteByByte) {
     const auto raw = connect();
     for (const char letter : testing::kPreface) {

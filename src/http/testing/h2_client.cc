@@ -231,7 +231,7 @@ async::Task<Status> ScriptedCalls::read_all(Exchange* exchange) {
 
 async::Task<Status> ScriptedCalls::act(Exchange* exchange) {
     const std::string& path = exchange->head().path;
-    if (path == "/hasty") {
+    if (path == "/hasty" || path == "/hasty-flood") {
         exchange->limit_silence(std::chrono::seconds(1));
     }
     if (path == "/hasty" || path == "/now" || path == "/echo" || path == "/sum") {
@@ -244,7 +244,7 @@ async::Task<Status> ScriptedCalls::act(Exchange* exchange) {
         co_await env_.clock.sleep(std::chrono::seconds(1));
         co_return Status();
     }
-    while (path == "/flood" || path == "/large") {
+    while (path.ends_with("flood") || path == "/large") {
         const Bytes piece(path == "/large" ? 1U << 20U : 10'000, 'x');
         written_bytes += piece.size();
         exchange->write(piece);
