@@ -84,8 +84,9 @@ public:
         return gatekeeper_.rules().policy->users.contains(name);
     }
 
-    void add_listener(RulesListener* listener);
-    void remove_listener(RulesListener* listener);
+    // Returns: its number, for remove_listener().
+    std::uint64_t add_listener(RulesListener* listener);
+    void remove_listener(std::uint64_t number) { listeners_.erase(number); }
 
     [[nodiscard]] SecurityDesk desk(CallContext context) { return {*this, std::move(context)}; }
 
@@ -334,8 +335,7 @@ private:
     bool is_guarded_ = false;
     security::Gatekeeper gatekeeper_;
     Warden* warden_ = nullptr;  // of the home core; null: this node has none
-    // With the order of their coming, so that a simulated run can be replayed.
-    std::map<RulesListener*, std::uint64_t> listeners_;
+    std::map<std::uint64_t, RulesListener*> listeners_;
     std::uint64_t listener_count_ = 0;
     MonotonicTime refusals_since_{};
     std::uint64_t refusal_count_ = 0;

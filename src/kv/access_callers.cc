@@ -26,21 +26,14 @@ void Access::show(Warden* warden, std::shared_ptr<const security::Rules> rules) 
     if (!has_changed) {
         return;
     }
-    std::map<std::uint64_t, RulesListener*> in_order;
-    for (const auto& [listener, number] : listeners_) {
-        in_order.emplace(number, listener);
-    }
-    for (const auto& [number, listener] : in_order) {
+    for (const auto& [number, listener] : listeners_) {
         listener->on_rules_changed();
     }
 }
 
-void Access::add_listener(RulesListener* listener) {
-    listeners_.emplace(listener, ++listener_count_);
-}
-
-void Access::remove_listener(RulesListener* listener) {
-    listeners_.erase(listener);
+std::uint64_t Access::add_listener(RulesListener* listener) {
+    listeners_.emplace(++listener_count_, listener);
+    return listener_count_;
 }
 
 // ---- logins ----

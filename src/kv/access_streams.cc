@@ -21,13 +21,13 @@ public:
         : access_(access),
           keyspace_(keyspace.info().name),
           range_(std::move(range)),
-          on_ready_(std::move(on_ready)) {
+          on_ready_(std::move(on_ready)),
+          listening_(access.add_listener(this)) {
         context_.caller = context.caller;
-        access_.add_listener(this);
     }
     JudgedWatch(const JudgedWatch&) = delete;
     JudgedWatch& operator=(const JudgedWatch&) = delete;
-    ~JudgedWatch() override { access_.remove_listener(this); }
+    ~JudgedWatch() override { access_.remove_listener(listening_); }
 
     async::Task<Status> begin(CallContext context, KeyspaceHandle keyspace, WatchRequest request) {
         Callback<void()> tell = [this] {
@@ -68,6 +68,7 @@ private:
     const std::string keyspace_;
     const security::KeyRange range_;
     Callback<void()> on_ready_;
+    const std::uint64_t listening_;
     std::unique_ptr<Watch> inner_;
 };
 

@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,6 +10,7 @@
 #include <vector>
 
 #include "async/task.h"
+#include "base/callback.h"
 #include "base/status.h"
 #include "kv/call_context.h"
 #include "mvcc/command.h"
@@ -23,7 +23,7 @@ namespace kvstore::kv {
 class Access;
 
 // Changes a copy of the newest rules. It runs on the home core, again where another change came first.
-using RulesEdit = std::function<Status(security::Policy& policy)>;
+using RulesEdit = Callback<Status(security::Policy& policy)>;
 
 // How far a change has come.
 struct RulesSpread {

@@ -85,7 +85,7 @@ private:
     [[nodiscard]] std::vector<cluster::NodeRecord> members() const;
 
     // ---- changing (warden_changes.cc) ----
-    async::Task<Result<Written>> change_once(const security::Caller* caller, const RulesEdit* edit);
+    async::Task<Result<Written>> change_once(const security::Caller* caller, RulesEdit* edit);
     async::Task<Status> check_may_require(const security::Caller* caller, std::uint64_t version);
     // Errors: those of a read.
     async::Task<Result<RulesSpread>> look_at_spread(std::uint64_t version);

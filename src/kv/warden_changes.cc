@@ -100,7 +100,7 @@ async::Task<Result<RulesSpread>> Warden::change(security::Caller caller, RulesEd
 
 // Errors: kLocked: another change came first.
 async::Task<Result<Warden::Written>> Warden::change_once(const security::Caller* caller,
-                                                         const RulesEdit* edit) {
+                                                         RulesEdit* edit) {
     if (is_stopping_) {
         co_return Status(Code::kUnavailable, "the server is stopping");
     }

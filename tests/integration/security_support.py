@@ -1,5 +1,6 @@
 """Nodes that require logins, and clients that log in. They use no TLS, which test_tls.py covers."""
 
+# mypy: allow-untyped-calls, no-warn-return-any
 import base64
 import subprocess
 from typing import Any
@@ -33,7 +34,9 @@ class SecurityTestCase(ClusterTestCase):
     def secure(self, *nodes: Server) -> None:
         password = nodes[0].http("POST", "/v1/security/enable").json()["password"]
         self.admins |= {node: basic("admin", password) for node in nodes}
-        self.eventually(lambda: nodes[0].http("POST", "/v1/security/require", None, self.admins[nodes[0]]).status == 200)
+        self.eventually(
+            lambda: nodes[0].http("POST", "/v1/security/require", None, self.admins[nodes[0]]).status == 200
+        )
 
     def secured(self, *flags: str) -> Server:
         node = self.node(f"n{len(self.admins) + 1}", *PLAIN, *flags).start()
@@ -48,7 +51,9 @@ class SecurityTestCase(ClusterTestCase):
     def add_user(self, node: Server, name: str, *grants: dict[str, Any]) -> dict[str, str]:
         """With a role of its own name, and that name as its password. Returns: its header."""
         self.admin(node, "PUT", f"/v1/security/roles/of-{name}", {"grants": grants})
-        self.admin(node, "POST", "/v1/security/users", {"name": name, "password": name, "roles": [{"role": f"of-{name}"}]})
+        self.admin(
+            node, "POST", "/v1/security/users", {"name": name, "password": name, "roles": [{"role": f"of-{name}"}]}
+        )
         return basic(name, name)
 
     def redis_as(self, node: Server, header: dict[str, str]) -> Redis:
@@ -59,7 +64,7 @@ class SecurityTestCase(ClusterTestCase):
         return client
 
     def grpc_as(self, node: Server, header: dict[str, str]) -> Grpc:
-        client = Grpc(node.grpc_port)
+        client = Grpc(int(node.grpc_port or 0))
         client.metadata = [(name.lower(), value) for name, value in header.items()]
         self.addCleanup(client.channel.close)
         return client
@@ -67,8 +72,13 @@ class SecurityTestCase(ClusterTestCase):
     def command(self, *words: str, expect: int = 0, stdin: str = "", **variables: str) -> str:
         """Runs the program with contexts of this test's own. Returns: what it printed."""
         ended = subprocess.run(
-            [BINARY, *words], env=clean_environment() | {"XDG_CONFIG_HOME": str(self.folder / "config")} | variables,
-            input=stdin, capture_output=True, text=True, timeout=100, check=False,
-        )  # fmt: skip
+            [BINARY, *words],
+            env=clean_environment() | {"XDG_CONFIG_HOME": str(self.folder / "config")} | variables,
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=100,
+            check=False,
+        )
         self.assertEqual(ended.returncode, expect, ended.stdout + ended.stderr)
         return str(ended.stdout + ended.stderr)

@@ -129,7 +129,12 @@ class Access(SecurityTestCase):
             (WRITE, lambda key: client.Delete(key=key)),
             (WRITE, lambda key: client.DeleteRange(range={"prefix": key})),
             (WRITE, lambda key: list(client.Batch([{"operations": [{"key": key, "append": b"v"}]}]))),
-            (WRITE, lambda key: list(client.Interact([{"write": {"operations": [{"key": key, "remove": {}}]}}, {"commit": {}}]))),
+            (
+                WRITE,
+                lambda key: list(
+                    client.Interact([{"write": {"operations": [{"key": key, "remove": {}}]}}, {"commit": {}}])
+                ),
+            ),
             (BOTH, lambda key: client.Put(key=key, previous=True)),
             (BOTH, lambda key: client.Execute(otherwise=[{"key": key, "increment": 1}])),
             ("", lambda key: client.DeleteRange(range={"start": key})),
@@ -159,7 +164,9 @@ class Access(SecurityTestCase):
         streams = {"Batch": {"operations": [{"read": {}}]}, "Interact": {"commit": {}}, "KeepLease": {}}
         try:
             call = getattr(client, name)
-            reply = call([streams[name]]) if name in streams else call(**({"all": True} if name == "DeleteRange" else {}))
+            reply = (
+                call([streams[name]]) if name in streams else call(**({"all": True} if name == "DeleteRange" else {}))
+            )
             return str(list(reply) if hasattr(reply, "__next__") else reply)
         except grpc.RpcError as error:
             return str(error.code())
@@ -170,7 +177,9 @@ class Access(SecurityTestCase):
         for reverse, limit in ((False, 1), (False, 3), (True, 2), (True, 3), (True, 100)):
             keys, cursor = [], ""
             while cursor is not None:
-                page = self.store.http("GET", f"/v1/keys?reverse={int(reverse)}&limit={limit}&cursor={cursor}", None, self.ada).json()
+                page = self.store.http(
+                    "GET", f"/v1/keys?reverse={int(reverse)}&limit={limit}&cursor={cursor}", None, self.ada
+                ).json()
                 keys += [row["key"] for row in page["keys"]]
                 cursor = page.get("cursor")
             self.assertEqual(keys, sorted(readable, reverse=reverse))
@@ -205,7 +214,10 @@ class Access(SecurityTestCase):
         queued.pipeline([["MULTI"], ["GET", "r1"]])
         events = socket.create_connection(("127.0.0.1", self.store.http_port), timeout=20)
         self.addCleanup(events.close)
-        events.sendall(f"GET /v1/watch/r HTTP/1.1\r\nHost: localhost\r\nAuthorization: {self.ada['Authorization']}\r\n\r\n".encode())
+        events.sendall(
+            b"GET /v1/watch/r HTTP/1.1\r\nHost: localhost\r\n"
+            + f"Authorization: {self.ada['Authorization']}\r\n\r\n".encode()
+        )
         self.assertIn(b"200", events.recv(12))
         self.root.pipeline([["SET", "x1", "v"], ["SET", "w1", "v"], ["SET", "l1", "v"]])
         self.assertEqual(subscriber.read()[-1], b"l1")

@@ -34,8 +34,14 @@ class Audit(SecurityTestCase):
         path = next((node.data_dir / "audit").iterdir())
         whole = path.read_bytes()
         lines = whole.splitlines(keepends=True)
-        changes = [whole.replace(b"ada", b"eve"), whole[:-9] + b'0000000"}\n'[1:], b"".join(lines[1:]), b"",
-                   b"".join(lines[:-1]), b"".join([lines[0], lines[2], lines[1], *lines[3:]])]  # fmt: skip
+        changes = [
+            whole.replace(b"ada", b"eve"),
+            whole[:-9] + b'0000000"}\n'[1:],
+            b"".join(lines[1:]),
+            b"",
+            b"".join(lines[:-1]),
+            b"".join([lines[0], lines[2], lines[1], *lines[3:]]),
+        ]
         for changed in changes:
             path.write_bytes(changed)
             self.assertIn("line", self.admin(node, "GET", "/v1/audit/verify", expect=500)["detail"])
@@ -47,8 +53,12 @@ class Audit(SecurityTestCase):
         node.kill()
         shutil.copytree(node.data_dir, self.folder / "kept")
         newest = max((node.data_dir / "audit").iterdir())
-        edits: list[Callable[[], Any]] = [newest.unlink, path.unlink, lambda: shutil.rmtree(path.parent),
-                                          lambda: newest.write_bytes(newest.read_bytes().splitlines(True)[0])]  # fmt: skip
+        edits: list[Callable[[], Any]] = [
+            newest.unlink,
+            path.unlink,
+            lambda: shutil.rmtree(path.parent),
+            lambda: newest.write_bytes(newest.read_bytes().splitlines(True)[0]),
+        ]
         for edit in edits:
             node.kill()
             shutil.rmtree(node.data_dir)

@@ -163,7 +163,8 @@ class NativeTrial(ClusterTestCase):
             moved += int(record.value) - int(values.get(record.key, b"0")) if b"account" in record.key else 0
             values[record.key] = record.value
         self.assertEqual(moved, 0)
-        self.assertIn(len(events), (1,) if events[0].record.key == b"end" else (2, TRANSFER_KEYS), "a transaction is not whole")
+        sizes = (1,) if events[0].record.key == b"end" else (2, TRANSFER_KEYS)
+        self.assertIn(len(events), sizes, "a transaction is not whole")
 
     def test_kills_lose_double_and_tear_nothing(self) -> None:
         first = Grpc(self.nodes[0].grpc_port)

@@ -82,9 +82,14 @@ class Stages(SecurityTestCase):
 
     def test_rules_that_would_grant_too_much_are_refused(self) -> None:
         node = self.secured()
-        for roles, words in (([{"role": "writer", "prefx": "a"}], "prefix"), ([{"role": "wrter"}], "role list"),
-                             ([{"role": "admin", "keyspace": "shop"}], "whole cluster")):  # fmt: skip
-            self.assertIn(words, self.admin(node, "POST", "/v1/security/users", {"name": "ada", "roles": roles}, 400)["detail"])
+        for roles, words in (
+            ([{"role": "writer", "prefx": "a"}], "prefix"),
+            ([{"role": "wrter"}], "role list"),
+            ([{"role": "admin", "keyspace": "shop"}], "whole cluster"),
+        ):
+            self.assertIn(
+                words, self.admin(node, "POST", "/v1/security/users", {"name": "ada", "roles": roles}, 400)["detail"]
+            )
         self.admin(node, "POST", "/v1/security/users", {"name": "a\nb"}, 400)
         self.admin(node, "PUT", "/v1/security/roles/reader", {"grants": [grant("write")]}, 400)
         self.add_user(node, "ada")
@@ -97,19 +102,40 @@ class Logins(SecurityTestCase):
         root = self.redis_as(node, self.admins[node])
         digest = hashlib.sha256(b"two").hexdigest()
         for _ in range(5):
-            root("ACL", "SETUSER", "bob", "on", ">one", f"#{digest}", "~a*", "%R~b*", "+@read", "+@write", "(~c*", "+@write)", "clearselectors")
+            root(
+                "ACL",
+                "SETUSER",
+                "bob",
+                "on",
+                ">one",
+                f"#{digest}",
+                "~a*",
+                "%R~b*",
+                "+@read",
+                "+@write",
+                "(~c*",
+                "+@write)",
+                "clearselectors",
+            )
         root("ACL", "SETUSER", "bob", "(%W~c* +@write)")
         self.assertIn(b"user bob on ~a* %R~b* &* -@all +@read +@write (%W~c* &* -@all +@write)", root("ACL", "LIST"))
         with contextlib.closing(redis.Redis(port=node.resp_port, username="bob", password="two", db=3)) as bob:
-            self.assertEqual((bob.acl_whoami(), bob.set("a", 1), bob.get("b"), bob.set("c", 1)), ("bob", True, None, True))
+            self.assertEqual(
+                (bob.acl_whoami(), bob.set("a", 1), bob.get("b"), bob.set("c", 1)), ("bob", True, None, True)
+            )
             self.assertRaises(redis.exceptions.NoPermissionError, bob.get, "c")
             root("ACL", "SETUSER", "bob", "<two")
             self.assertRaises(redis.exceptions.AuthenticationError, bob.get, "a")
         self.assertEqual(root("ACL", "DRYRUN", "bob", "SET", "c", "v"), "OK")
         self.assertIn(b"'read'", root("ACL", "DRYRUN", "bob", "SET", "c", "v", "GET"))
         self.assertIn(b"bob", root("ACL", "LOG", 1)[0])
-        for rules, words in (("~a?c", "prefix"), ("~exact", "prefix"), ("+get", "every protocol"), ("nopass", "password"),
-                             ("~* +@all -@dangerous", "flush")):  # fmt: skip
+        for rules, words in (
+            ("~a?c", "prefix"),
+            ("~exact", "prefix"),
+            ("+get", "every protocol"),
+            ("nopass", "password"),
+            ("~* +@all -@dangerous", "flush"),
+        ):
             self.assertRaisesRegex(RedisError, words, root, "ACL", "SETUSER", "bob", *rules.split())
         with node.redis() as client:
             self.assertRaisesRegex(RedisError, "NOAUTH", client, "HELLO", 2)
@@ -125,7 +151,9 @@ class Logins(SecurityTestCase):
 
     def test_a_key_ends_on_an_open_connection(self) -> None:
         node = self.secured()
-        made = self.admin(node, "POST", "/v1/security/keys", {"name": "ci", "roles": [{"role": "reader"}], "expires": "3s"})
+        made = self.admin(
+            node, "POST", "/v1/security/keys", {"name": "ci", "roles": [{"role": "reader"}], "expires": "3s"}
+        )
         client = self.redis_as(node, bearer(made["key"]))
         self.assertEqual(client("ACL", "WHOAMI"), b"key:ci")
         time.sleep(max(0, made["expires_at_ms"] / 1000 - time.time()) + 0.02)
@@ -153,9 +181,13 @@ class Revoking(SecurityTestCase):
             client("CLIENT", "CONSISTENCY", "eventual")
 
         def disable(node: int, is_disabled: bool) -> list[str]:
-            answer = self.eventually(lambda: nodes[node].http(
-                "PATCH", "/v1/security/users/ada", {"disabled": is_disabled}, self.admins[nodes[node]]
-            ).json().get("in_force") and self.admin(nodes[node], "GET", "/v1/security"))  # fmt: skip
+            answer = self.eventually(
+                lambda: nodes[node]
+                .http("PATCH", "/v1/security/users/ada", {"disabled": is_disabled}, self.admins[nodes[node]])
+                .json()
+                .get("in_force")
+                and self.admin(nodes[node], "GET", "/v1/security")
+            )
             return [each["name"] for each in answer["nodes"] if not each["has_newest_rules"]]
 
         disable(1, is_disabled=True)

@@ -22,7 +22,9 @@ def coded(data: Any) -> str:
 
 class Tokens(SecurityTestCase):
     def openssl(self, line: str, data: bytes = b"") -> bytes:
-        return subprocess.run(["openssl", *line.split()], cwd=self.folder, input=data, capture_output=True, check=True).stdout
+        return subprocess.run(
+            ["openssl", *line.split()], cwd=self.folder, input=data, capture_output=True, check=True
+        ).stdout
 
     def setUp(self) -> None:
         super().setUp()
@@ -30,17 +32,27 @@ class Tokens(SecurityTestCase):
         self.openssl("ecparam -name prime256v1 -genkey -out ES256")
         point = self.openssl("ec -in ES256 -pubout -outform DER")[-64:]
         modulus = bytes.fromhex(self.openssl("rsa -in RS256 -noout -modulus").decode().split("=")[1])
-        self.keys = json.dumps({"keys": [
-            {"kty": "RSA", "kid": "RS256", "n": coded(modulus), "e": "AQAB"},
-            {"kty": "EC", "kid": "ES256", "crv": "P-256", "x": coded(point[:32]), "y": coded(point[32:])},
-        ]}).encode()  # fmt: skip
+        self.keys = json.dumps(
+            {
+                "keys": [
+                    {"kty": "RSA", "kid": "RS256", "n": coded(modulus), "e": "AQAB"},
+                    {"kty": "EC", "kid": "ES256", "crv": "P-256", "x": coded(point[:32]), "y": coded(point[32:])},
+                ]
+            }
+        ).encode()
 
     def token(self, algorithm: str = "ES256", header: Any = None, **claims: Any) -> str:
-        claims = {"iss": CLAIMS[1], "aud": ["shop"], "sub": "ada", "exp": time.time() + 600, "groups": ["reader"]} | claims
+        claims = {
+            "iss": CLAIMS[1],
+            "aud": ["shop"],
+            "sub": "ada",
+            "exp": time.time() + 600,
+            "groups": ["reader"],
+        } | claims
         signed = f"{coded({'alg': algorithm, 'kid': algorithm} | (header or {}))}.{coded(claims)}"
         signature = self.openssl(f"dgst -sha256 -sign {algorithm}", signed.encode())
         if algorithm == "ES256":
-            r, s = signature[4 : 4 + signature[3]], signature[6 + signature[3] :]
+            r, s = signature[4:][: signature[3]], signature[6:][signature[3]:]  # fmt: skip
             signature = r[-32:].rjust(32, b"\0") + s[-32:].rjust(32, b"\0")
         return f"{signed}.{coded(signature)}"
 
@@ -71,11 +83,19 @@ class Tokens(SecurityTestCase):
             f"{coded({'alg': 'none'})}.{claims}.",
             f"{shared}.{coded(hmac.digest(self.keys, shared.encode(), 'sha256'))}",
             self.token(groups=["admin"]).rsplit(".", 1)[0] + "." + signature,
-            self.token(header={"kid": "RS256"}), self.token(header={"kid": "new"}), self.token(header={"kid": "newer"}),
-            self.token(header={"jku": "https://id.example/other"}), self.token(aud="bank"), self.token(iss="other"),
-            self.token(exp=time.time() - 60), self.token(exp=None), self.token(nbf=time.time() + 60), self.token(sub=""),
-            good + ".a.b", "eyJ..",
-        ]  # fmt: skip
+            self.token(header={"kid": "RS256"}),
+            self.token(header={"kid": "new"}),
+            self.token(header={"kid": "newer"}),
+            self.token(header={"jku": "https://id.example/other"}),
+            self.token(aud="bank"),
+            self.token(iss="other"),
+            self.token(exp=time.time() - 60),
+            self.token(exp=None),
+            self.token(nbf=time.time() + 60),
+            self.token(sub=""),
+            good + ".a.b",
+            "eyJ..",
+        ]
         self.assertEqual([self.status(node, token) for token in wrong], [401] * len(wrong))
         self.assertEqual(asked, ["/keys"])
         client = self.redis_as(node, bearer(good))
@@ -86,7 +106,8 @@ class Tokens(SecurityTestCase):
     def test_keys_from_a_file_and_settings_in_yaml(self) -> None:
         (self.folder / "keys.json").write_bytes(self.keys)
         (self.folder / "node.yaml").write_text(
-            f"security:\n  jwt: {{jwks: {self.folder}/keys.json, algorithms: [RS256, PS256], role_claim: realm.roles}}\n"
+            "security:\n"
+            f"  jwt: {{jwks: {self.folder}/keys.json, algorithms: [RS256, PS256], role_claim: realm.roles}}\n"
         )
         node = self.secured(*CLAIMS, "--config", str(self.folder / "node.yaml"))
         tokens = [self.token(algorithm, realm={"roles": ["writer"]}) for algorithm in ("RS256", "ES256")]

@@ -19,10 +19,13 @@ from support import Http
 
 REQUESTS = int(os.environ.get("KVSTORE_TWIN_REQUESTS", "8000"))
 GRANTS = [grant("list", "l"), grant("read", "r"), grant("write", "w"), grant("read write", "b")]
-COMMANDS = """GET K;MGET K K;GETRANGE K 0 N;STRLEN K;LCS K K;DUMP K;TYPE K;EXISTS K K;OBJECT ENCODING K;MEMORY USAGE K;TOUCH K;
-SET K N;SET K N NX;SET K N XX GET;GETSET K N;GETDEL K;GETEX K PERSIST;GETEX K EX 0;SETNX K N;MSET K N K N;MSETNX K N K N;
-DEL K K;INCR K;INCRBYFLOAT K N;SETRANGE K N N;RENAME K K;RENAMENX K K;COPY K K;COPY K K REPLACE;COPY K K DB 1;PERSIST K;
-RESTORE K 0 N;KEYS *;KEYS K*;KEYS *N;DBSIZE;FLUSHDB;SCAN 0 COUNT 999;WATCH K;MULTI;EXEC;EXEC;EXEC;EXEC;INFO""".split(";")  # fmt: skip
+COMMANDS = """
+GET K; MGET K K; GETRANGE K 0 N; STRLEN K; LCS K K; DUMP K; TYPE K; EXISTS K K; OBJECT ENCODING K;
+MEMORY USAGE K; TOUCH K; SET K N; SET K N NX; SET K N XX GET; GETSET K N; GETDEL K; GETEX K PERSIST;
+GETEX K EX 0; SETNX K N; MSET K N K N; MSETNX K N K N; DEL K K; INCR K; INCRBYFLOAT K N; SETRANGE K N N;
+RENAME K K; RENAMENX K K; COPY K K; COPY K K REPLACE; COPY K K DB 1; PERSIST K; RESTORE K 0 N; KEYS *;
+KEYS K*; KEYS *N; DBSIZE; FLUSHDB; SCAN 0 COUNT 999; WATCH K; MULTI; EXEC; EXEC; EXEC; EXEC; INFO
+""".split(";")
 
 
 class TwinStores(SecurityTestCase):
@@ -46,31 +49,57 @@ class TwinStores(SecurityTestCase):
     def http_request(self) -> tuple[str, str, Any]:
         key, pick = self.key, self.random.choice
         operation = {"op": pick(("get", "delete", "increment")), "key": key()}
-        return pick([
-            ("GET", f"/v1/keys/{key()}{pick(('', '?revision=1', '?consistency=eventual'))}", None),
-            ("GET", f"/v1/keys?{pick(('', 'prefix=', 'from=', 'to='))}{key()}&limit={pick((1, 3, 99))}"
-                    f"&{pick(('reverse', 'keys_only', 'count_only'))}={pick((0, 1))}", None),
-            ("PUT", f"/v1/keys/{key()}?prev={pick((0, 1))}", {"value": "5"} | pick(({}, {"expected": None}, {"expected": "1"}))),
-            ("DELETE", f"/Delete?key={key()}", None),
-            ("POST", "/v1/batch/put", {"items": [{"key": key(), "value": "6", "expected": None}]}),
-            ("POST", "/v1/transaction", {"conditions": [{"key": key()} | pick(({"present": True}, {"value": "1"}))],
-                                         "operations": [operation], "otherwise": [{"op": "get", "key": key()}]}),
-        ])  # fmt: skip
+        return pick(
+            [
+                ("GET", f"/v1/keys/{key()}{pick(('', '?revision=1', '?consistency=eventual'))}", None),
+                (
+                    "GET",
+                    f"/v1/keys?{pick(('', 'prefix=', 'from=', 'to='))}{key()}&limit={pick((1, 3, 99))}"
+                    f"&{pick(('reverse', 'keys_only', 'count_only'))}={pick((0, 1))}",
+                    None,
+                ),
+                (
+                    "PUT",
+                    f"/v1/keys/{key()}?prev={pick((0, 1))}",
+                    {"value": "5"} | pick(({}, {"expected": None}, {"expected": "1"})),
+                ),
+                ("DELETE", f"/Delete?key={key()}", None),
+                ("POST", "/v1/batch/put", {"items": [{"key": key(), "value": "6", "expected": None}]}),
+                (
+                    "POST",
+                    "/v1/transaction",
+                    {
+                        "conditions": [{"key": key()} | pick(({"present": True}, {"value": "1"}))],
+                        "operations": [operation],
+                        "otherwise": [{"op": "get", "key": key()}],
+                    },
+                ),
+            ]
+        )
 
     def grpc_request(self) -> tuple[str, Any]:
         pick = self.random.choice
         key, other = self.key().encode(), self.key().encode()
         test = pick(({"present": False}, {"value": b"1"}, {"version_count": 1}))
         operation = {"key": key} | pick(({"read": {}}, {"increment": 1}, {"put": {}, "only_if": test}))
-        return pick([
-            ("Get", {"key": key}),
-            ("Put", {"key": key, "value": b"7", "only_if": test, "previous": pick((False, True))}),
-            ("DeleteRange", {"range": pick(({"prefix": key}, {"start": key, "end": other}))}),
-            ("Scan", {"range": pick(({}, {"start": key}, {"end": key})), "reverse": pick((False, True)), "limit": pick((0, 2))}),
-            ("Execute", {"conditions": [{"key": other, "test": test}], "then": [operation]}),
-            ("Batch", [{"operations": [operation]}]),
-            ("Interact", [{"read": {"keys": [key]}}, {"scan": {"range": {"prefix": other}}}, {"commit": {}}]),
-        ])  # fmt: skip
+        return pick(
+            [
+                ("Get", {"key": key}),
+                ("Put", {"key": key, "value": b"7", "only_if": test, "previous": pick((False, True))}),
+                ("DeleteRange", {"range": pick(({"prefix": key}, {"start": key, "end": other}))}),
+                (
+                    "Scan",
+                    {
+                        "range": pick(({}, {"start": key}, {"end": key})),
+                        "reverse": pick((False, True)),
+                        "limit": pick((0, 2)),
+                    },
+                ),
+                ("Execute", {"conditions": [{"key": other, "test": test}], "then": [operation]}),
+                ("Batch", [{"operations": [operation]}]),
+                ("Interact", [{"read": {"keys": [key]}}, {"scan": {"range": {"prefix": other}}}, {"commit": {}}]),
+            ]
+        )
 
     @staticmethod
     def ask_grpc(method: Any, request: Any) -> str:
@@ -88,7 +117,9 @@ class TwinStores(SecurityTestCase):
         redises = [self.redis_as(node, login) for node in nodes]
         https = [self.enterContext(contextlib.closing(Http(node.http_port))) for node in nodes]
         names = ("Get", "Put", "DeleteRange", "Scan", "Execute", "Batch", "Interact")
-        grpcs = [{name: getattr(client, name) for name in names} for client in (self.grpc_as(node, login) for node in nodes)]
+        grpcs = [
+            {name: getattr(client, name) for name in names} for client in (self.grpc_as(node, login) for node in nodes)
+        ]
         counts: collections.Counter[str] = collections.Counter()
 
         def compare(request: Any, one: str, other: str) -> None:
@@ -108,7 +139,9 @@ class TwinStores(SecurityTestCase):
                 compare(request, *(re.sub(r'"version":"\d+"', "", text) for text in texts))
             for name, asked in (self.grpc_request() for _ in range(3)):
                 compare(asked, *(self.ask_grpc(methods[name], asked) for methods in grpcs))
-            self.assertEqual([root("MGET", *(p + i for p in "alrx" for i in ("", "1", "2", "3"))) for root in roots], closed)
+            self.assertEqual(
+                [root("MGET", *(p + i for p in "alrx" for i in ("", "1", "2", "3"))) for root in roots], closed
+            )
         self.assertGreater(min(counts["refused"], counts["answered"]), REQUESTS // 5)
         if "KVSTORE_TWIN_REQUESTS" in os.environ:
             print(dict(counts), file=sys.stderr)

@@ -85,7 +85,7 @@ DeskReply enable_security(DeskCall* call) {
     const std::string password = security::draw_password(call->env.entropy);
     const Bytes secret = security::draw_bytes(call->env.entropy, crypto::kDigestSize);
     KVSTORE_CO_TRY(const crypto::PasswordHash hash, co_await call->desk.hash_password(password));
-    const kv::RulesEdit edit = [&](security::Policy& policy) {
+    const auto edit = [&](security::Policy& policy) {
         return security::enable(policy, secret, hash);
     };
     const json::object body{{"user", security::kFirstUser}, {"password", password}};
@@ -104,7 +104,7 @@ DeskReply require_security(DeskCall* call) {
     KVSTORE_CO_TRY_OK(query);
     KVSTORE_CO_TRY(const std::uint64_t try_ms, span_ms_member(asked, "try"));
     const std::uint64_t now_ms = wall_ms_of(*call);
-    const kv::RulesEdit edit = [=](security::Policy& policy) {
+    const auto edit = [=](security::Policy& policy) {
         return security::require(policy, try_ms, now_ms);
     };
     json::object body;
@@ -123,7 +123,7 @@ DeskReply confirm_security(DeskCall* call) {
 }
 
 DeskReply relax_security(DeskCall* call) {
-    return change_rules(call, "security relax", security::relax, {});
+    return change_rules(call, "security relax", &security::relax, {});
 }
 
 DeskReply change_revoked(DeskCall* call) {
@@ -137,7 +137,7 @@ DeskReply change_revoked(DeskCall* call) {
     }
     const std::string fingerprint = security::hex_text(digest);
     const bool revokes = call->request.method == http::Method::kPut;
-    const kv::RulesEdit edit = [&](security::Policy& policy) {
+    const auto edit = [&](security::Policy& policy) {
         if (revokes) {
             policy.revoked.insert(fingerprint);
         } else {
@@ -182,7 +182,7 @@ DeskReply set_audited(DeskCall* call) {
     if (level != "off" && level != "writes" && level != "all") {
         co_return Status(Code::kInvalidArgument, "'level' must be off, writes or all");
     }
-    const kv::RulesEdit edit = [&](security::Policy& policy) {
+    const auto edit = [&](security::Policy& policy) {
         policy.audited[keyspace] =
             level == "all" ? security::Audited::kAll : security::Audited::kWrites;
         if (level == "off") {

@@ -148,7 +148,7 @@ DeskReply remove_named(DeskCall* call,
                        std::string kind,
                        Policy::Named<T> Policy::* entries) {
     KVSTORE_CO_TRY(const Bytes name, rest_of_path(call->request, prefix));
-    const kv::RulesEdit edit = [&](Policy& policy) {
+    const auto edit = [&](Policy& policy) {
         return (policy.*entries).erase(name) > 0 ? Status() : no_such(kind, name);
     };
     co_return co_await change_rules(call, kind + " remove " + name, edit, json::object());
@@ -257,7 +257,7 @@ DeskReply add_user(DeskCall* call) {
     KVSTORE_CO_TRY(change.passwords, co_await read_passwords(call, asked, &answer));
     security::User user;
     KVSTORE_CO_TRY_OK(change.apply(user));
-    const kv::RulesEdit edit = [&](Policy& policy) {
+    const auto edit = [&](Policy& policy) {
         return add_named(policy.users, "user", name, user);
     };
     co_return co_await change_rules(call, "user add " + name + change.text(), edit, answer);
@@ -275,7 +275,7 @@ DeskReply change_user(DeskCall* call) {
         KVSTORE_CO_TRY(change.passwords,
                        co_await read_passwords(call, body->at("password"), &answer));
     }
-    const kv::RulesEdit edit = [&](Policy& policy) {
+    const auto edit = [&](Policy& policy) {
         const auto user = policy.users.find(name);
         return user != policy.users.end() ? change.apply(user->second) : no_such("user", name);
     };
@@ -312,7 +312,7 @@ DeskReply set_role(DeskCall* call) {
     KVSTORE_CO_TRY(const auto granted,
                    read_list(*body, replaces ? "grants" : "grant", read_grant_item));
     KVSTORE_CO_TRY(const auto revoked, read_list(*body, "revoke", read_grant_item));
-    const kv::RulesEdit edit = [&](Policy& policy) -> Status {
+    const auto edit = [&](Policy& policy) -> Status {
         std::vector<Grant>& grants = policy.roles[name];
         grants.resize(replaces ? 0 : grants.size());
         for (const Grant& each : revoked) {
@@ -366,7 +366,7 @@ DeskReply create_api_key(DeskCall* call) {
     if (key.roles.empty()) {
         co_return bad_member("a key needs a role, which cannot be added later");
     }
-    const kv::RulesEdit edit = [&](Policy& policy) {
+    const auto edit = [&](Policy& policy) {
         return add_named(policy.keys, "key", name, key);
     };
     const json::object answer{{"name", name}, {"key", text}, {"expires_at_ms", key.ends_ms}};

@@ -59,7 +59,7 @@ async::Task<Status> set_user(AwaitedCall* call, kv::SecurityDesk* desk) {
     const std::string name(call->arguments()[2]);
     const Arguments rules = call->arguments().subspan(3);
     KVSTORE_CO_TRY(const PasswordHashes hashes, co_await hash_passwords(desk, name, rules));
-    const kv::RulesEdit edit = [&](security::Policy& policy) {
+    const auto edit = [&](security::Policy& policy) {
         const auto [user, is_new] = policy.users.try_emplace(name);
         user->second.is_disabled = user->second.is_disabled || is_new;
         return apply_acl_rules(user->second, rules, hashes);
@@ -76,7 +76,7 @@ async::Task<Status> delete_users(AwaitedCall* call, kv::SecurityDesk* desk) {
         action.append(" ").append(name);
     }
     std::size_t count = 0;
-    const kv::RulesEdit edit = [&](security::Policy& policy) {
+    const auto edit = [&](security::Policy& policy) {
         count = 0;
         for (const ByteView name : names) {
             count += policy.users.erase(std::string(name));

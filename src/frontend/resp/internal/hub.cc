@@ -65,6 +65,7 @@ Hub::Hub(kv::Access& kv,
          metrics::Registry& registry,
          const Hub* home)
     : kv_(kv),
+      listening_(kv.add_listener(this)),
       budget_(budget),
       options_(std::move(options)),
       applies_at_once_(options_.durability == "memory"),
@@ -86,7 +87,6 @@ Hub::Hub(kv::Access& kv,
       connections_open_(registry.add_gauge("kvstore_resp_connections_open",
                                            "Connections of Redis clients now.")) {
     assembly_->hubs[env().cores.self().value()] = this;
-    kv_.add_listener(this);
     // A pipeline whose replies are read stays far below the budget.
     options_.waiting_bytes_max = std::min(options_.waiting_bytes_max, budget.bytes_max() / 8);
     for (int i = 0; i < 2; ++i) {
@@ -153,7 +153,7 @@ void Hub::remove(Session& session) {
 
 async::Task<void> Hub::stop() {
     is_stopping_ = true;
-    kv_.remove_listener(this);
+    kv_.remove_listener(listening_);
     notifications_.end_feeds();
     for_each_session([](Session& session) { session.close_when_idle(); });
     constexpr Duration kNap = std::chrono::milliseconds(1);

@@ -237,6 +237,7 @@ private:
     void note_idle();
 
     kv::Access& kv_;
+    const std::uint64_t listening_;  // to its rules
     env::ClientBudget& budget_;
     Options options_;
     const bool applies_at_once_;
