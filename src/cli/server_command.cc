@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/build_info.h"
+#include "base/hidden_keys.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "cli/output.h"
@@ -273,6 +274,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         return ExitCode::kConfigInvalid;
     }
     posix::make_new_files_private();
+    hides_damaged_keys() = true;
     posix::RuntimeOptions runtime_options;
     runtime_options.root_directory = config->data_dir;
     runtime_options.use_io_uring = config->io_uring;

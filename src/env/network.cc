@@ -37,7 +37,9 @@ std::string Address::to_string() const {
 }
 
 bool Address::is_loopback() const {
-    return host == "localhost" || host == "::1" || host.starts_with("127.");
+    // Not a name such as 127.0.0.1.example.org.
+    return host == "localhost" || host == "::1" ||
+           (host.starts_with("127.") && host.find_first_not_of("0123456789.") == std::string::npos);
 }
 
 }  // namespace kvstore::env

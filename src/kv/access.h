@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/erasure.h"
 #include "kv/interaction.h"
 #include "kv/kv.h"
 #include "kv/leases.h"
@@ -135,6 +136,9 @@ public:
     }
     async::Task<Status> persist_all() { return kv_.host().persist_all(); }
     async::Task<Status> compact_all() { return kv_.host().compact_all(); }
+    async::Task<Status> scrub_files(Position position) {
+        return kv::scrub_files(&kv_, std::move(position));
+    }
     void limit_memory(std::uint64_t bytes) { kv_.limit_memory(bytes); }
 
     // ---- keyspaces ----
@@ -231,6 +235,8 @@ public:
 
     // ---- over time (access_streams.cc) ----
 
+    // Needs `operate`, and `write` on the prefix.
+    async::Task<Result<Erased>> erase(CallContext context, KeyspaceHandle keyspace, Bytes prefix);
     async::Task<Result<Position>> take_snapshot(CallContext context,
                                                 KeyspaceHandle keyspace,
                                                 Bytes from,

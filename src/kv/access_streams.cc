@@ -82,6 +82,17 @@ async::Task<Result<Position>> Access::take_snapshot(CallContext context,
         &kv_, std::move(context), std::move(keyspace), std::move(from), std::move(to));
 }
 
+async::Task<Result<Erased>> Access::erase(CallContext context,
+                                          KeyspaceHandle keyspace,
+                                          Bytes prefix) {
+    const security::KeyRange range{.from = prefix, .to = prefix_end(prefix)};
+    KVSTORE_CO_TRY_OK(judge(context, *keyspace, Verb::kWrite, range));
+    KVSTORE_CO_TRY_OK(
+        check(context, Verb::kOperate, "an erasure in keyspace " + keyspace->info().name));
+    co_return co_await erase_range(
+        &kv_, std::move(context), std::move(keyspace), std::move(prefix), range.to);
+}
+
 async::Task<Result<std::unique_ptr<Watch>>> Access::open_watch(CallContext context,
                                                                KeyspaceHandle keyspace,
                                                                WatchRequest request,

@@ -21,10 +21,6 @@ metrics::Histogram* add_commit_latency(metrics::Registry* registry) {
                                     metrics::Unit::kNanoseconds);
 }
 
-Status stopping_status() {
-    return {Code::kUnavailable, "the server is stopping"};
-}
-
 }  // namespace
 
 NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)

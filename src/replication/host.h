@@ -246,6 +246,14 @@ public:
     virtual async::Task<Status> persist_all() = 0;
     // Also compacts the engines' files. Calls take turns, since each holds a blocking thread.
     virtual async::Task<Status> compact_all() = 0;
+    // Once the replica here has compacted its history up to `compacted`, gives up all history and
+    // writes the engine's files anew. Takes turns with compact_all(). Ok without a replica.
+    // Errors: kUnavailable, with what stays; as compact_all().
+    virtual async::Task<Status> scrub_shard(ShardId shard, Revision compacted) = 0;
+    // As HomeWal::begin_new_files() and has_old_files().
+    // Errors: kUnavailable: stopping. kConflict: a damaged log was kept for people.
+    virtual async::Task<Status> renew_log() = 0;
+    [[nodiscard]] virtual Result<bool> has_old_log() const = 0;
     // Fails every compact_all() with kUnavailable from now on, so that a stop need not wait for it.
     virtual void cancel_compactions() = 0;
 

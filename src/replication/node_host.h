@@ -55,6 +55,10 @@ struct Sleepers {
     }
 };
 
+[[nodiscard]] inline Status stopping_status() {
+    return {Code::kUnavailable, "the server is stopping"};
+}
+
 class NodeHost;
 
 // The hosts of the other cores, as the home core's sees them.
@@ -118,6 +122,9 @@ public:
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;
+    async::Task<Status> scrub_shard(ShardId shard, Revision compacted) override;
+    async::Task<Status> renew_log() override;
+    [[nodiscard]] Result<bool> has_old_log() const override;
     void cancel_compactions() override;
     [[nodiscard]] const Thresholds& thresholds() const override { return options_; }
     NodeClock& clock() override { return clock_; }
@@ -196,6 +203,10 @@ private:
     async::Task<void> settle_log();
     async::Task<Status> persist_every();
     async::Task<Status> compact_every();
+    async::Task<Status> scrub_replica(ShardId shard, Revision compacted);
+    Result<RaftGroup*> find_scrubbed(ShardId shard);
+    async::Task<Status> wait_until_forgotten(ShardId shard, Revision compacted);
+    async::Task<Status> drop_history_files(ShardId shard);
     void start_loops();
     async::Task<void> tick_loop();
     void tick();

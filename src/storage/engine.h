@@ -272,6 +272,9 @@ public:
     // Gives back space that deleted data holds.
     // Errors: kDiskFull, kCorruption, kIoError; kUnavailable: it was cancelled.
     virtual async::Task<Status> compact() = 0;
+    // As persist() and compact(), until no file holds a row that was erased or replaced before.
+    // Errors: those of both; kUnavailable also where a read keeps such rows for long.
+    virtual async::Task<Status> scrub() { return compact(); }
     // Ends a compact() under way soon. close() does so too.
     virtual void cancel_compaction() {}
 

@@ -48,6 +48,8 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kObserve, kGet, "/v1/status", false, &S::show_status},
         {kOperate, kPost, "/v1/admin/save", false, &S::save},
         {kOperate, kPost, "/v1/admin/compact", false, &S::compact},
+        {kKeys, kPost, "/v1/erase", false, &S::erase},
+        {kOperate, kPost, "/v1/erase/files", false, &S::scrub_files},
         {kObserve, kGet, "/metrics", false, &S::show_metrics},
         {kNothing, kGet, "/readyz", false, &S::show_readiness},
         {kNothing, kGet, "/", false, &S::show_readiness},

@@ -141,6 +141,8 @@ private:
     async::Task<http::Response> show_openapi(http::Request request);
     async::Task<http::Response> save(http::Request request);
     async::Task<http::Response> compact(http::Request request);
+    async::Task<http::Response> erase(http::Request request, kv::CallContext context);
+    async::Task<http::Response> scrub_files(http::Request request);
 
     async::Task<http::Response> show_caller(http::Request request, kv::CallContext context);
 

@@ -4,6 +4,7 @@
 
 #include "base/coding.h"
 #include "base/hash.h"
+#include "base/hidden_keys.h"
 #include "base/json_escape.h"
 #include "mvcc/internal/keys.h"
 
@@ -123,6 +124,9 @@ std::uint64_t entry_hash(std::uint64_t key_hash, ByteView head, ByteView value) 
 
 Status corruption(ByteView what, ByteView key) {
     std::string message(what);
+    if (hides_damaged_keys().load(std::memory_order_relaxed)) {
+        return {Code::kCorruption, message + " (a key that `kvstore verify-data` names)"};
+    }
     message += " \"";
     append_json_escaped(message, key.substr(0, kPrintedKeyBytesMax));
     message += key.size() > kPrintedKeyBytesMax ? "\"..." : "\"";

@@ -51,6 +51,10 @@ public:
     [[nodiscard]] Term start_term() const noexcept { return start_term_; }
     [[nodiscard]] std::size_t bytes() const noexcept { return bytes_; }
     [[nodiscard]] bool empty() const noexcept { return entries_.empty(); }
+    // Whether an entry up to `index` may stand in a file of kept entries.
+    [[nodiscard]] bool keeps_files_up_to(Index index) const {
+        return has_kept() && kept_->first_index() <= index;
+    }
     // Null outside the part in memory.
     [[nodiscard]] const raft::Entry* find(Index index) const;
 

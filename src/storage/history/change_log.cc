@@ -201,6 +201,11 @@ void ChangeLog::drop_settled_pieces() {
     }
 }
 
+bool ChangeLog::has_files_before(std::uint64_t number) const {
+    return may_have_strays_ || (!doomed_.empty() && doomed_.front()->number < number) ||
+           (!files_.empty() && files_.front()->number < number);
+}
+
 std::uint64_t ChangeLog::size_bytes() const {
     std::uint64_t bytes = 0;
     for (const FilePtr& file : files_) {

@@ -95,6 +95,9 @@ public:
     // Writes its files in smaller steps than the options say, down to the size of a span.
     void limit_memory(std::uint64_t bytes);
     [[nodiscard]] bool is_empty() const { return files_.empty(); }
+    // The number that the next file gets, and whether an earlier one may still be on the disk.
+    [[nodiscard]] std::uint64_t next_file() const { return next_file_; }
+    [[nodiscard]] bool has_files_before(std::uint64_t number) const;
     [[nodiscard]] std::uint64_t size_bytes() const;
     [[nodiscard]] std::uint64_t memory_bytes() const;
 

@@ -29,6 +29,7 @@ constexpr std::uint64_t kUnmergedMax = 24;
 constexpr int kPausesPerFile = 10;
 constexpr int kPausesMax = 250;
 constexpr Duration kPause = std::chrono::milliseconds(20);
+constexpr Duration kReadersPatience = std::chrono::seconds(30);
 
 // A database of one level is merged before RocksDB would, where that takes about a tenth of the
 // time: each file keeps a descriptor, and an idle shard would never free what was deleted.
@@ -120,7 +121,9 @@ public:
     async::Task<Status> add(Cut cut) override;
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
+    async::Task<Status> scrub() override;
     void cancel_compaction() override {
+        ++cancel_count_;
         if (compaction_) {
             compaction_->cancel();
         }
@@ -152,6 +155,8 @@ private:
     void start_purging();
     async::Task<void> purge_all();
     async::Task<Status> purge(std::uint8_t prefix);
+    // Suspends: until `is_over`, which runs on the pool.
+    async::Task<Status> wait_for_readers(Callback<bool()> is_over);
     [[nodiscard]] std::string next_name() { return std::to_string(++run_count_); }
 
     env::Env& env_;
@@ -165,6 +170,7 @@ private:
     std::uint64_t run_count_ = 0;
     std::uint64_t erased_count_ = 0;  // by cuts, since the last early merge
     std::uint64_t merge_wait_ = 0;    // in calls of tend()
+    std::uint64_t cancel_count_ = 0;
     bool is_purging_ = false;
     bool is_closing_ = false;
     Bytes key_;
@@ -418,7 +424,51 @@ async::Task<Status> RocksFiles::compact() {
     if (is_closing_ || !compaction_) {
         co_return is_closing_ ? engine_closing_status() : Status();
     }
-    co_return co_await compaction_->run();
+    co_return co_await compaction_->run(Rewrite::kWhatIsMerged);
+}
+
+async::Task<Status> RocksFiles::wait_for_readers(Callback<bool()> is_over) {
+    const std::uint64_t cancel_count = cancel_count_;
+    const MonotonicTime end = env_.clock.now() + kReadersPatience;
+    while (!is_closing_ && cancel_count == cancel_count_) {
+        start_purging();
+        bool has_ended = false;
+        Callback<void()> look = [&] {
+            has_ended = is_over();
+        };
+        co_await env_.disk.run_blocking(std::move(look));
+        if (has_ended && state_.dead.empty() && !is_closing_ && cancel_count == cancel_count_) {
+            co_return Status();
+        }
+        if (!is_purging_ && env_.clock.now() >= end) {
+            co_return Status(Code::kUnavailable, "a long read or a transfer still uses old rows");
+        }
+        co_await env_.clock.sleep(kPause);
+    }
+    co_return engine_closing_status();
+}
+
+// A merge keeps what a snapshot shows, and a file stays while an iterator has it.
+async::Task<Status> RocksFiles::scrub() {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside() || !compaction_) {
+        co_return is_closing_ ? engine_closing_status() : Status();
+    }
+    // First for dead prefixes, whose purge writes deletes.
+    Callback<bool()> at_once = [] {
+        return true;
+    };
+    KVSTORE_CO_TRY_OK(co_await wait_for_readers(std::move(at_once)));
+    Callback<bool()> sees_newest = [this, sequence = database_->raw().GetLatestSequenceNumber()] {
+        return !database_->has_snapshot_before(sequence);
+    };
+    KVSTORE_CO_TRY_OK(co_await wait_for_readers(std::move(sees_newest)));
+    KVSTORE_CO_TRY_OK(co_await compaction_->run(Rewrite::kEverything));
+    std::uint64_t below = 0;
+    Callback<bool()> has_no_old_tables = [this, &below] {
+        return !database_->has_dead_tables(&below);
+    };
+    co_return co_await wait_for_readers(std::move(has_no_old_tables));
 }
 
 EngineStatistics RocksFiles::statistics() const {

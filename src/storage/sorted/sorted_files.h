@@ -67,6 +67,7 @@ public:
     // As those of Engine.
     virtual async::Task<Status> verify() = 0;
     virtual async::Task<Status> compact() = 0;
+    virtual async::Task<Status> scrub() { return compact(); }
     virtual void cancel_compaction() {}
     virtual void tend() {}
     [[nodiscard]] virtual EngineStatistics statistics() const = 0;

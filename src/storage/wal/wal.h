@@ -182,6 +182,12 @@ public:
     [[nodiscard]] virtual std::optional<GroupId> find_laggard() = 0;
     [[nodiscard]] virtual WalStatistics statistics() const = 0;
 
+    // Goes on in a file that was never used. All earlier ones are removed as they are released,
+    // and none is used again. Errors: kDiskFull; kUnavailable: it has failed or is stopping.
+    virtual async::Task<Status> begin_new_files() = 0;
+    // Whether a file from before the last begin_new_files() is left.
+    [[nodiscard]] virtual bool has_old_files() const = 0;
+
     // ---- for the ports ----
 
     // As append(), for an entry that a port has accepted. It waits for room where there is none.

@@ -1,6 +1,8 @@
 #include "storage/sorted/internal/database.h"
 
 #include <algorithm>
+#include <charconv>
+#include <set>
 #include <functional>
 #include <utility>
 
@@ -323,17 +325,48 @@ Status Database::verify() {
     return report(db_->VerifyFileChecksums(options));
 }
 
-Status Database::compact(std::atomic<bool>* is_cancelled) {
+Status Database::compact(Rewrite rewrite, std::atomic<bool>* is_cancelled) {
     KVSTORE_TRY_OK(check());
     rocksdb::CompactRangeOptions options;
     options.exclusive_manual_compaction = false;
-    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+    options.bottommost_level_compaction = rewrite == Rewrite::kEverything ? rocksdb::BottommostLevelCompaction::kForce : rocksdb::BottommostLevelCompaction::kForceOptimized;
     options.canceled = is_cancelled;
     const rocksdb::Status compacted = db_->CompactRange(options, nullptr, nullptr);
     if (compacted.IsShutdownInProgress() || compacted.IsManualCompactionPaused()) {
         return {Code::kUnavailable, "the compaction was cancelled"};
     }
     return report(compacted);
+}
+
+bool Database::has_snapshot_before(rocksdb::SequenceNumber sequence) const {
+    std::uint64_t count = 0;
+    std::uint64_t oldest = 0;
+    return !db_->GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &count) ||
+           !db_->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest) ||
+           (count > 0 && oldest < sequence);
+}
+
+bool Database::has_dead_tables(std::uint64_t* below) const {
+    std::vector<rocksdb::LiveFileMetaData> live;
+    db_->GetLiveFilesMetaData(&live);
+    std::set<std::uint64_t> numbers;
+    for (const rocksdb::LiveFileMetaData& file : live) {
+        numbers.insert(file.file_number);
+    }
+    if (*below == 0 && !numbers.empty()) {
+        *below = *numbers.rbegin();
+    }
+    std::vector<std::string> names;
+    if (!options_.env->GetChildren(path_, &names).ok()) {
+        return true;
+    }
+    return std::ranges::any_of(names, [&](std::string_view name) {
+        std::uint64_t number = 0;
+        const char* const end = name.data() + name.size();
+        const char* const rest = std::from_chars(name.data(), end, number).ptr;
+        return std::string_view(rest, end) == ".sst" && number < *below &&
+               !numbers.contains(number);
+    });
 }
 
 void Database::begin_shutdown() {

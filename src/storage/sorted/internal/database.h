@@ -72,6 +72,9 @@ private:
     std::string directory_;
 };
 
+// Whether a compaction writes the lowest level again where a merge has only just written it.
+enum class Rewrite : std::uint8_t { kWhatIsMerged, kEverything };
+
 // Nothing is ever written to its memtable: rows come in whole files, through ingest().
 //
 // Lifetime  Every user is inside the gate of its owner.
@@ -120,8 +123,13 @@ public:
 
     // Errors: kCorruption, kIoError, kDiskFull.
     Status verify();
-    Status compact(std::atomic<bool>* is_cancelled);
+    Status compact(Rewrite rewrite, std::atomic<bool>* is_cancelled);
     Status close();
+
+    [[nodiscard]] bool has_snapshot_before(rocksdb::SequenceNumber sequence) const;
+    // Whether the folder has a table that is not in use and has a number below `*below`. Where that
+    // is 0, it is set to pass all tables in use.
+    [[nodiscard]] bool has_dead_tables(std::uint64_t* below) const;
 
     // Ends RocksDB's own waits, and does not wait itself. Only close() may follow.
     void begin_shutdown();

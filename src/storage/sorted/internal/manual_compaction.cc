@@ -7,11 +7,11 @@
 
 namespace kvstore::storage::sorted {
 
-async::Task<Status> ManualCompaction::run() {
+async::Task<Status> ManualCompaction::run(Rewrite rewrite) {
     is_cancelled_ = false;
     KVSTORE_CO_TRY_OK(co_await wait_for_call());
     is_call_cancelled_.store(false);
-    call_.spawn(call());
+    call_.spawn(call(rewrite));
     KVSTORE_CO_TRY_OK(co_await wait_for_call());
     co_return outcome_;
 }
@@ -28,9 +28,9 @@ async::Task<void> ManualCompaction::stop() {
     co_await call_.close();
 }
 
-async::Task<void> ManualCompaction::call() {
-    Callback<void()> compact = [this] {
-        outcome_ = database_.compact(&is_call_cancelled_);
+async::Task<void> ManualCompaction::call(Rewrite rewrite) {
+    Callback<void()> compact = [this, rewrite] {
+        outcome_ = database_.compact(rewrite, &is_call_cancelled_);
     };
     co_await env_.disk.run_blocking(std::move(compact));
 }

@@ -23,13 +23,13 @@ public:
 
     // Requires: no other run() is under way.
     // Errors:   kDiskFull, kCorruption, kIoError; kUnavailable: it was cancelled.
-    async::Task<Status> run();
+    async::Task<Status> run(Rewrite rewrite);
     void cancel();
     // Requires: run() has returned.
     async::Task<void> stop();
 
 private:
-    async::Task<void> call();
+    async::Task<void> call(Rewrite rewrite);
     async::Task<Status> wait_for_call();
 
     env::Env& env_;

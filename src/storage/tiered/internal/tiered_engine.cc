@@ -214,6 +214,28 @@ async::Task<Status> TieredEngine::compact() {
     co_return co_await files_->compact();
 }
 
+async::Task<Status> TieredEngine::scrub() {
+    constexpr Duration kBatchLook = std::chrono::milliseconds(5);
+    const async::GateGuard inside(gate_);
+    is_compaction_cancelled_ = false;
+    while (!gate_.is_closing() && !is_compaction_cancelled_ && tables_.batch_is_open()) {
+        co_await env_.clock.sleep(kBatchLook);
+    }
+    if (gate_.is_closing() || is_compaction_cancelled_) {
+        co_return engine_closing_status();
+    }
+    // Pieces of history that were given up are still rows, and only a change brings a cut.
+    history_.store();
+    if (const Status committed = commit(tables_.applied()); !lacks_room(committed)) {
+        KVSTORE_CO_TRY_OK(committed);
+    }
+    KVSTORE_CO_TRY_OK(co_await persist());
+    if (is_compaction_cancelled_) {
+        co_return engine_closing_status();
+    }
+    co_return files_ != nullptr ? co_await files_->scrub() : Status();
+}
+
 void TieredEngine::cancel_compaction() {
     is_compaction_cancelled_ = true;
     if (files_ != nullptr) {

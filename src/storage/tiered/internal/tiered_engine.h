@@ -71,6 +71,7 @@ public:
     [[nodiscard]] std::unique_ptr<SnapshotSource> snapshot_source() override;
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
+    async::Task<Status> scrub() override;
     void cancel_compaction() override;
     [[nodiscard]] EngineStatistics statistics() const override;
     [[nodiscard]] TableFill fill() const override;

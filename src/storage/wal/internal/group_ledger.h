@@ -60,6 +60,7 @@ public:
         return groups_;
     }
     [[nodiscard]] std::size_t segment_count() const { return segments_.size(); }
+    [[nodiscard]] std::uint64_t oldest_segment() const { return segments_.front().number; }
 
 private:
     struct Segment {

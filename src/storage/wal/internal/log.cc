@@ -342,7 +342,7 @@ async::Task<Status> Log::wait_for_room(std::size_t record_size) {
 // is not, this one grows: slower, but nobody waits for a whole segment to be prepared.
 async::Task<Result<Log::Room>> Log::make_room(std::size_t record_size) {
     const std::uint64_t size = round_up(record_size, current_.header.alignment);
-    if (current_.offset + size > current_.capacity && next_) {
+    if ((current_.offset + size > current_.capacity || is_in_old_file()) && next_) {
         auto moved = co_await move_on();
         if (!moved.ok() || *moved == Room::kDiskFull) {
             co_return moved;

@@ -77,6 +77,8 @@ public:
     [[nodiscard]] std::uint64_t gathering_write() const override { return filling_.id; }
     [[nodiscard]] std::uint64_t durable_write() const override { return durable_write_; }
     [[nodiscard]] WalStatistics statistics() const override;
+    async::Task<Status> begin_new_files() override;
+    [[nodiscard]] bool has_old_files() const override;
     Status append_accepted(WalClient& client, const LogEntry& entry) override;
     [[nodiscard]] std::uint64_t room() const override;
     void set_watcher(WalWatcher* watcher) override { watcher_ = watcher; }
@@ -167,6 +169,8 @@ private:
     async::Task<void> look_for_folder();
 
     // ---- segments ----
+    [[nodiscard]] bool is_in_old_file() const { return current_.header.number < pool_->first_new(); }
+    async::Task<Status> move_on_unasked();
     void prepare_ahead();
     async::Task<void> prepare_next();
     void note_disk_full(std::string_view reason);

@@ -18,6 +18,8 @@ constexpr Duration kQuietSpan = std::chrono::milliseconds(100);
 // How often a segment that found no space is tried again.
 constexpr Duration kSpaceRetrySpan = std::chrono::seconds(1);
 
+constexpr Duration kNewFileLook = std::chrono::milliseconds(5);
+
 // How often a log that is written looks whether its folder is still there.
 constexpr Duration kLookSpan = std::chrono::seconds(1);
 
@@ -124,7 +126,7 @@ async::Task<void> Log::write_quiet_mark() {
 // ---- segments ----
 
 void Log::prepare_ahead() {
-    const bool is_time = current_.offset >= current_.capacity / 4;
+    const bool is_time = current_.offset >= current_.capacity / 4 || is_in_old_file();
     if (!is_time || next_ || is_preparing_ || is_stopping_ || retry_timer_ != env::TimerId()) {
         return;
     }
@@ -138,7 +140,7 @@ async::Task<void> Log::prepare_next() {
     SegmentPool::Wanted wanted;
     wanted.number = current_.header.number + 1;
     wanted.first_sequence = end_.last.next();
-    wanted.size = std::min(options_.segment_bytes, current_.capacity * 2);
+    wanted.size = std::min(options_.segment_bytes, current_.capacity * (is_in_old_file() ? 1 : 2));
     auto prepared = co_await pool_->prepare(wanted);
     is_preparing_ = false;
     if (prepared.ok()) {
@@ -218,6 +220,59 @@ async::Task<void> Log::run_recycling() {
         retry_now();
     }
     gate_.leave();
+}
+
+// ---- new files ----
+
+async::Task<Status> Log::begin_new_files() {
+    const async::GateGuard inside(gate_);
+    // The next segment may be made of a free file already.
+    pool_->use_new_files_from(current_.header.number + 2);
+    while (is_in_old_file()) {
+        KVSTORE_CO_TRY_OK(check_open());
+        prepare_ahead();
+        if (is_disk_full_) {
+            co_return Status(Code::kDiskFull, "the disk has no space for a new file of the log");
+        }
+        if (next_ && !is_writing_) {
+            KVSTORE_CO_TRY_OK(co_await move_on_unasked());
+        } else {
+            co_await env_->clock.sleep(kNewFileLook);
+        }
+    }
+    co_return Status();
+}
+
+// As a record that finds its segment full would.
+async::Task<Status> Log::move_on_unasked() {
+    is_writing_ = true;
+    not_writing_.reset();
+    const Result<Room> moved = co_await move_on();
+    Status done = moved.status();
+    if (done.ok() && end_.durable < end_.last) {
+        done = co_await sync_current();
+    }
+    is_writing_ = false;
+    not_writing_.set();
+    if (!done.ok()) {
+        fail(done);
+        co_return done;
+    }
+    ends_with_mark_ = false;
+    if (failure_.ok()) {
+        if (has_gathered()) {
+            env_->scheduler.at_turn_end(*this, Phase::kSubmit);
+        }
+        recycle_released();
+        start_quiet_timer();
+    }
+    co_return *moved == Room::kThere
+        ? Status()
+        : Status(Code::kDiskFull, "the disk has no space for a new file of the log");
+}
+
+bool Log::has_old_files() const {
+    return ledger_.oldest_segment() < pool_->first_new() || is_recycling_ || !failure_.ok();
 }
 
 // ---- the folder ----

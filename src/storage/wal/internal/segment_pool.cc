@@ -85,7 +85,7 @@ async::Task<Status> SegmentPool::recycle(std::uint64_t number) {
     // it would put another file under its new name.
     const bool is_known =
         number == in_preparation_ || std::find(free_.begin(), free_.end(), number) != free_.end();
-    if (free_.size() >= options_.free_max || is_known) {
+    if (free_.size() >= options_.free_max || is_known || number < first_new_) {
         KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(used(number))));
         co_return co_await sync_names();
     }
@@ -100,6 +100,10 @@ async::Task<Status> SegmentPool::recycle(std::uint64_t number) {
     // Before the header is written anew: a crash must not bring the old name back over it. And
     // before the next segment goes: names must leave in order.
     KVSTORE_CO_TRY_OK(co_await sync_names());
+    if (number < first_new_) {  // since the renaming began
+        KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(freed(number))));
+        co_return co_await sync_names();
+    }
     free_.push_back(number);
     co_return Status();
 }
@@ -108,6 +112,10 @@ async::Task<Result<OpenSegment>> SegmentPool::prepare(Wanted wanted) {
     while (!free_.empty()) {
         const std::uint64_t free_number = free_.back();
         free_.pop_back();
+        if (free_number < first_new_) {
+            KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(freed(free_number))));
+            continue;
+        }
         in_preparation_ = free_number;
         auto made = co_await make_of_free(wanted, free_number);
         in_preparation_.reset();

@@ -62,6 +62,10 @@ public:
     // Takes an emptied segment back. Errors: kIoError.
     async::Task<Status> recycle(std::uint64_t number);
 
+    // The file of an earlier segment is not used again. Free ones go with the next prepare().
+    void use_new_files_from(std::uint64_t number) { first_new_ = number; }
+    [[nodiscard]] std::uint64_t first_new() const { return first_new_; }
+
     // Ends a preparation that is under way at its next step.
     void stop() { is_stopping_ = true; }
 
@@ -86,6 +90,7 @@ private:
     Options options_;
     std::vector<std::uint64_t> free_;
     std::optional<std::uint64_t> in_preparation_;  // the free file that becomes a segment now
+    std::uint64_t first_new_ = 0;
     bool is_stopping_ = false;
     std::uint64_t created_count_ = 0;
     std::uint64_t reused_count_ = 0;
