@@ -13,6 +13,7 @@ cmake ninja-build make ccache pkg-config git python3 curl procps
 libboost1.81-dev libboost-json1.81-dev liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
+libp11-kit-dev softhsm2
 libgtest-dev libgmock-dev libbenchmark-dev
 redis-server redis-tools python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace
 python3-grpcio python3-protobuf python3-websockets

@@ -1,1 +1,1 @@
-kvstore_module(crypto DEPS base EXTERNAL cjose jansson ssl crypto)
+kvstore_module(crypto DEPS base EXTERNAL cjose jansson pkcs11 ssl crypto)
