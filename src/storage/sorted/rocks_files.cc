@@ -8,6 +8,7 @@
 #include "async/sync.h"
 #include "base/assert.h"
 #include "storage/off_core.h"
+#include "storage/sealed/sealed_env.h"
 #include "storage/sorted/empty_view.h"
 #include "storage/sorted/internal/database.h"
 #include "storage/sorted/internal/manual_compaction.h"
@@ -525,6 +526,8 @@ async::Task<Result<std::unique_ptr<SortedFiles>>> open_rocks_files(env::Env* env
     KVSTORE_CO_TRY(const auto entries, co_await env->disk.list(directory));
     KVSTORE_CO_TRY(options.must_exist, has_database(directory, entries, options.must_exist));
     const bool opens_now = options.must_exist || !options.is_made_late;
+    options.keyring = find_keyring(env->disk);
+    options.directory = directory;
     auto files =
         std::make_unique<RocksFiles>(*env, env->disk.native_path(directory), std::move(options));
     if (opens_now) {

@@ -7,6 +7,7 @@
 
 #include "env/env.h"
 #include "storage/engines.h"
+#include "storage/sealed/keyring.h"
 #include "storage/sorted/sorted_files.h"
 
 namespace kvstore::storage::sorted {
@@ -21,6 +22,9 @@ struct RocksOptions {
     Compression compression = Compression::kLz4;
     std::uint64_t file_bytes = 0;
     std::shared_ptr<BlockCache> cache;
+    // Set by open_rocks_files(): what seals the files (null: nothing), and their folder on the disk.
+    Keyring* keyring = nullptr;
+    std::string directory{};
 };
 
 // Requires: env->disk has a native path, and the folder exists.

@@ -51,7 +51,8 @@ std::optional<std::uint64_t> parse_number(std::string_view digits) noexcept {
 std::array<char, kSegmentHeaderUsed> encode_segment_header(const SegmentHeader& header) noexcept {
     std::array<char, kSegmentHeaderUsed> bytes{};
     std::memcpy(bytes.data(), kMagic.data(), kMagic.size());
-    store_fixed(bytes.data() + kVersionAt, kSegmentVersion);
+    store_fixed(bytes.data() + kVersionAt,
+                header.is_sealed ? kSealedSegmentVersion : kSegmentVersion);
     store_fixed(bytes.data() + kAlignmentAt, header.alignment);
     store_fixed(bytes.data() + kNumberAt, header.number);
     store_fixed(bytes.data() + kSaltAt, header.salt);
@@ -72,13 +73,14 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
         return Status(Code::kCorruption, "the segment header fails its checksum");
     }
     const auto version = load_fixed<std::uint32_t>(bytes.data() + kVersionAt);
-    if (version != kSegmentVersion) {
+    if (version != kSegmentVersion && version != kSealedSegmentVersion) {
         return Status(Code::kCorruption,
                       "segment version " + std::to_string(version) +
-                          " was written by a newer kvstore; this one reads version " +
-                          std::to_string(kSegmentVersion));
+                          " was written by a newer kvstore; this one reads versions up to " +
+                          std::to_string(kSealedSegmentVersion));
     }
     SegmentHeader header;
+    header.is_sealed = version == kSealedSegmentVersion;
     header.alignment = load_fixed<std::uint32_t>(bytes.data() + kAlignmentAt);
     header.number = load_fixed<std::uint64_t>(bytes.data() + kNumberAt);
     header.salt = load_fixed<std::uint64_t>(bytes.data() + kSaltAt);

@@ -32,6 +32,7 @@ struct Scenario {
     // After the first crash another one, at so many changes into recovery.
     bool crashes_in_recovery = false;
     bool fails_writes = false;
+    bool is_sealed = false;
 };
 
 // Appends at random for some turns, with pauses of chance in between.
@@ -59,6 +60,9 @@ public:
         log_.options.durability = scenario.durability;
         log_.options.recycled_segments_max = 2;
         log_.options.sync_interval = kSyncInterval;
+        if (scenario.is_sealed) {
+            log_.epochs = {1};
+        }
     }
 
     // Sets `*was_late` when the work ended before the crash.
@@ -195,6 +199,12 @@ TEST(WalCrash, APowerCutAtAnyChangeLosesNothingAcknowledged) {
     for (std::uint64_t seed = 1; seed <= 4; ++seed) {
         expect_no_problem({.seed = seed});
     }
+}
+
+TEST(WalCrash, ASealedLogKeepsTheSamePromises) {
+    expect_no_problem({.stride = 2, .crashes_in_recovery = true, .is_sealed = true});
+    expect_no_problem({.durability = Durability::kInterval, .stride = 2, .is_sealed = true});
+    expect_no_problem({.stride = 3, .fails_writes = true, .is_sealed = true});
 }
 
 TEST(WalCrash, ASecondPowerCutDuringRecoveryLosesNothingEither) {

@@ -242,13 +242,13 @@ TEST(WalDamage, ASegmentOfANewerVersionIsRefusedByItsVersion) {
     ASSERT_TRUE(log.stop().ok());
     const auto header = encode_segment_header(SegmentHeader());
     Bytes newer(header.data(), header.size());
-    newer[8] = 2;
+    newer[8] = 3;
     store_fixed(newer.data() + 60, crc32c(ByteView(newer).substr(0, 60)));
     overwrite(log, "wal-0000000000000001", 0, newer);
 
     const Status refused = log.open();
     EXPECT_EQ(refused.code(), Code::kCorruption);
-    EXPECT_NE(refused.message().find("segment version 2 was written by a newer kvstore"),
+    EXPECT_NE(refused.message().find("segment version 3 was written by a newer kvstore"),
               std::string_view::npos);
 }
 

@@ -119,12 +119,15 @@ void DatabaseEvents::report(const Status& status) {
 
 Result<std::unique_ptr<Database>> Database::open(const std::string& path,
                                                  const RocksOptions& options) {
-    KVSTORE_TRY_OK(check_manifest(path));
     auto events = std::make_shared<DatabaseEvents>(path);
     auto database = std::make_unique<Database>(path, events);
+    database->env_ = options.keyring != nullptr
+                         ? std::make_unique<RocksEnv>(*options.keyring, options.directory)
+                         : std::make_unique<RocksEnv>();
+    KVSTORE_TRY_OK(check_manifest(database->env_.get(), path));
     rocksdb::DB* opened = nullptr;
     database->options_ = make_database_options(path, options, events);
-    database->options_.env = &database->env_;
+    database->options_.env = database->env_.get();
     const rocksdb::Status status = rocksdb::DB::Open(database->options_, path, &opened);
     database->db_.reset(opened);
     if (!status.ok()) {
@@ -371,7 +374,7 @@ bool Database::has_dead_tables(std::uint64_t* below) const {
 
 void Database::begin_shutdown() {
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/false);
-    env_.end_pauses();
+    env_->end_pauses();
 }
 
 Status Database::close() {

@@ -149,7 +149,7 @@ private:
 
     std::string path_;
     std::shared_ptr<DatabaseEvents> events_;
-    RocksEnv env_;
+    std::unique_ptr<RocksEnv> env_;
     rocksdb::Options options_;
     std::unique_ptr<rocksdb::DB> db_;
     rocksdb::ReadOptions cache_options_;

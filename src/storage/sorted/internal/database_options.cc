@@ -110,6 +110,9 @@ rocksdb::Options make_database_options(const std::string& directory,
     set_checks(made);
     set_levels(options, made);
     set_housekeeping(directory, made);
+    if (options.keyring != nullptr) {
+        made.max_manifest_file_size /= 16;  // each record takes a page
+    }
     return made;
 }
 

@@ -76,8 +76,7 @@ std::optional<std::size_t> find_damaged_header(ByteView block) {
 
 }  // namespace
 
-Status check_manifest(const std::string& directory) {
-    rocksdb::Env* const env = rocksdb::Env::Default();
+Status check_manifest(rocksdb::Env* env, const std::string& directory) {
     std::string name;
     if (!rocksdb::ReadFileToString(env, directory + "/CURRENT", &name).ok()) {
         return {};
@@ -85,8 +84,8 @@ Status check_manifest(const std::string& directory) {
     name = name.substr(0, name.find('\n'));
     const std::string path = directory + "/" + name;
     std::string manifest;
-    if (!rocksdb::ReadFileToString(env, path, &manifest).ok()) {
-        return {};
+    if (const rocksdb::Status read = rocksdb::ReadFileToString(env, path, &manifest); !read.ok()) {
+        return read.IsCorruption() ? Status(Code::kCorruption, read.ToString()) : Status();
     }
     if (const std::uint64_t end = load_manifest_end(directory, name); manifest.size() < end) {
         return {Code::kCorruption,

@@ -14,13 +14,15 @@
 #include <string>
 #include <string_view>
 
+#include <rocksdb/env.h>
+
 #include "base/status.h"
 
 namespace kvstore::storage::sorted {
 
 // Finds such a record or such a cut, and leaves missing files and checksums to RocksDB. Blocks.
 // Errors: kCorruption with file and offset.
-Status check_manifest(const std::string& directory);
+Status check_manifest(rocksdb::Env* env, const std::string& directory);
 
 // Notes that the first `size` bytes of the manifest `name` are durable, if the disk has room. Blocks.
 void note_manifest_end(const std::string& directory, std::string_view name, std::uint64_t size);

@@ -2,8 +2,11 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 
 #include <rocksdb/file_system.h>
+
+#include "storage/sorted/internal/sealed_file_system.h"
 
 namespace kvstore::storage::sorted {
 namespace {
@@ -35,6 +38,13 @@ public:
 }  // namespace
 
 RocksEnv::RocksEnv() : rocksdb::EnvWrapper(rocksdb::Env::Default()) {
+    file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem());
+}
+
+// Some calls of RocksDB go to the wrapped env instead of file_system_, so that one has to seal too.
+RocksEnv::RocksEnv(Keyring& keyring, std::string directory)
+    : rocksdb::EnvWrapper(rocksdb::NewCompositeEnv(
+          make_sealed_file_system(rocksdb::FileSystem::Default(), keyring, std::move(directory)))) {
     file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem());
 }
 

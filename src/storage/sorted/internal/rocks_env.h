@@ -7,8 +7,11 @@
 #pragma once
 
 #include <atomic>
+#include <string>
 
 #include <rocksdb/env.h>
+
+#include "storage/sealed/keyring.h"
 
 namespace kvstore::storage::sorted {
 
@@ -17,6 +20,8 @@ namespace kvstore::storage::sorted {
 class RocksEnv final : public rocksdb::EnvWrapper {
 public:
     RocksEnv();
+    // Seals the files of `directory`, a path below the data directory.
+    RocksEnv(Keyring& keyring, std::string directory);
 
     // While one exists, its thread removes no table. Tables that no manifest names go later.
     class KeptTables {

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "env/device_failure.h"
+#include "storage/wal/internal/record_cipher.h"
 
 namespace kvstore::storage {
 namespace {
@@ -341,7 +342,7 @@ async::Task<Status> Log::wait_for_room(std::size_t record_size) {
 // Goes to the next segment when this one has no room for the record and the next is ready. When it
 // is not, this one grows: slower, but nobody waits for a whole segment to be prepared.
 async::Task<Result<Log::Room>> Log::make_room(std::size_t record_size) {
-    const std::uint64_t size = round_up(record_size, current_.header.alignment);
+    const std::uint64_t size = current_.header.room_for(record_size);
     if ((current_.offset + size > current_.capacity || is_in_old_file()) && next_) {
         auto moved = co_await move_on();
         if (!moved.ok() || *moved == Room::kDiskFull) {
@@ -372,7 +373,7 @@ async::Task<Result<Log::Room>> Log::move_on() {
 // Gives the segment room for a record before a byte of it is written, so that a full disk is met
 // while the log is as it was. Not synced: what makes the record durable does so with the size.
 async::Task<Result<Log::Room>> Log::grow(OpenSegment* segment, std::size_t record_size) {
-    const std::uint64_t end = segment->offset + round_up(record_size, segment->header.alignment);
+    const std::uint64_t end = segment->offset + segment->header.room_for(record_size);
     if (end <= segment->capacity) {
         co_return Room::kThere;
     }
@@ -410,12 +411,8 @@ async::Task<Status> Log::write_record(RecordBuffer* buffer) {
     RecordHeader header;
     header.sequence = end_.last.next();
     header.durable = end_.durable;
-    header.length = static_cast<std::uint32_t>(buffer->payload_size());
     header.previous = end_.checksum;
-    const RecordPlace place{
-        .salt = current_.header.salt, .segment = current_.header.number, .offset = current_.offset};
-    const ByteView bytes = buffer->padded(current_.header.alignment);
-    seal_record(buffer->data(), header, place);
+    const ByteView bytes = finish_record(*buffer, header, current_.header, current_.offset);
 
     const bool is_durable = options_.durability == Durability::kAlways;
     const std::shared_ptr<env::File> file = current_.file;

@@ -8,6 +8,7 @@
 #include "storage/wal/internal/log.h"
 #include "storage/wal/internal/log_reader.h"
 #include "storage/wal/internal/log_replay.h"
+#include "storage/wal/internal/record_cipher.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::storage {
@@ -59,9 +60,8 @@ public:
 
     async::Task<Status> copy(std::deque<TailRecord> tail) {
         for (std::size_t i = 0; i < tail.size(); ++i) {
-            const TailRecord record = tail[i];
-            if (record.length > 0) {
-                KVSTORE_CO_TRY_OK(co_await copy_record(record));
+            if (tail[i].has_items) {
+                KVSTORE_CO_TRY_OK(co_await copy_record(tail[i]));
             }
         }
         // The first of them is what makes the segment part of the log: it goes last, so that a
@@ -87,13 +87,8 @@ private:
         RecordHeader header;
         header.sequence = end_->last.next();
         header.durable = end_->durable;
-        header.length = record.length;
         header.previous = end_->checksum;
-        const ByteView bytes = buffer.padded(to_->header.alignment);
-        seal_record(
-            buffer.data(),
-            header,
-            {.salt = to_->header.salt, .segment = to_->header.number, .offset = to_->offset});
+        const ByteView bytes = finish_record(buffer, header, to_->header, to_->offset);
         if (!is_first) {
             KVSTORE_CO_TRY_OK(co_await to_->file->write(to_->offset, bytes));
         }
@@ -116,8 +111,9 @@ private:
         if (!is_same_record(whole, record)) {
             co_return Status(Code::kIoError, "a record reads back differently from a moment ago");
         }
-        char* to = buffer->room(record.length);
-        buffer->grown(std::copy_n(whole.data() + kRecordHeaderSize, record.length, to));
+        Bytes opened;
+        KVSTORE_CO_TRY(const ByteView items, open_record(record.cipher.get(), whole, opened));
+        buffer->grown(std::copy_n(items.data(), items.size(), buffer->room(items.size())));
         co_return Status();
     }
 
@@ -193,7 +189,7 @@ SegmentPool::Options pool_options(const WalOptions& options) {
 
 bool has_items(const std::deque<TailRecord>& tail) {
     return std::any_of(
-        tail.begin(), tail.end(), [](const TailRecord& record) { return record.length > 0; });
+        tail.begin(), tail.end(), [](const TailRecord& record) { return record.has_items; });
 }
 
 }  // namespace

@@ -5,6 +5,8 @@
 
 #include "async/sync.h"
 #include "base/planted_bug.h"
+#include "storage/sealed/sealed_env.h"
+#include "storage/wal/internal/record_cipher.h"
 
 namespace kvstore::storage {
 namespace {
@@ -139,7 +141,7 @@ async::Task<Result<LogReader::Segment>> LogReader::look_at_segment(std::uint64_t
     for (int attempt = 0;; ++attempt) {
         auto read = co_await file->read(0, kSegmentHeaderSize);
         KVSTORE_CO_TRY(const Bytes bytes, std::move(read));
-        auto decoded = decode_segment_header(bytes);
+        auto decoded = open_segment_header(bytes, find_keyring(env_->disk));
         if (decoded.ok()) {
             segment.header = *decoded;
             break;
@@ -157,7 +159,11 @@ async::Task<Result<LogReader::Segment>> LogReader::look_at_segment(std::uint64_t
     KVSTORE_CO_TRY(const RecordScanner::Found found, std::move(looked));
     if (found == RecordScanner::Found::kRecord) {
         segment.first = scanner.header();
-        segment.opens_with_checkpoint = begins_with_checkpoint(scanner.payload());
+        const Result<ByteView> items = scanner.items();
+        if (!items.ok()) {
+            co_return damaged(number, scanner.offset(), items.status().message());
+        }
+        segment.opens_with_checkpoint = begins_with_checkpoint(*items);
     }
     co_return segment;
 }
@@ -232,7 +238,7 @@ async::Task<Result<LogReader::End>> LogReader::read_segment(std::size_t slot) {
     }
 }
 
-Status LogReader::take_record(const RecordScanner& scanner, std::uint64_t segment) {
+Status LogReader::take_record(RecordScanner& scanner, std::uint64_t segment) {
     const RecordHeader& header = scanner.header();
     const bool may_follow_anything = !has_records_;
     const bool in_order = may_follow_anything || header.sequence == content_.last.next() ||
@@ -249,7 +255,12 @@ Status LogReader::take_record(const RecordScanner& scanner, std::uint64_t segmen
     if (!is_chained) {
         return damaged(segment, scanner.offset(), "the record does not continue the one before it");
     }
-    const Status visited = visit_items(scanner.payload(), *visitor_);
+    const Result<ByteView> items = scanner.items();
+    if (!items.ok()) {
+        return damaged(segment, scanner.offset(), items.status().message());
+    }
+    visitor_->on_record(header, *items);
+    const Status visited = visit_items(*items, *visitor_);
     if (!visited.ok()) {
         return visited.code() == Code::kCorruption
                    ? damaged(segment, scanner.offset(), visited.message())
@@ -265,7 +276,9 @@ Status LogReader::take_record(const RecordScanner& scanner, std::uint64_t segmen
                              .sequence = header.sequence,
                              .length = header.length,
                              .checksum = header.checksum,
-                             .previous = header.previous});
+                             .previous = header.previous,
+                             .has_items = !items->empty(),
+                             .cipher = scanner.segment().cipher});
     while (!content_.tail.empty() && content_.tail.front().sequence <= header.durable) {
         content_.tail.pop_front();
     }

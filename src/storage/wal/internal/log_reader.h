@@ -29,6 +29,8 @@ struct TailRecord {
     std::uint32_t checksum = 0;
     // The checksum of the record before.
     std::uint32_t previous = 0;
+    bool has_items = false;
+    std::shared_ptr<crypto::Aead> cipher{};  // of its segment
 };
 
 // What a log was found to hold.
@@ -56,6 +58,8 @@ class LogVisitor : public RecordVisitor {
 public:
     // The records that follow are of this segment. `opens_with_checkpoint` is about its first.
     virtual void on_segment(std::uint64_t number, bool opens_with_checkpoint) = 0;
+    // Comes before the record's items.
+    virtual void on_record(const RecordHeader& /*header*/, ByteView /*items*/) {}
     // As WalVisitor::catch_up().
     virtual async::Task<void> catch_up() { co_return; }
 };
@@ -98,7 +102,7 @@ private:
     async::Task<Status> judge_end(std::size_t slot);
     async::Task<Status> measure_torn(std::size_t slot, std::uint64_t offset);
 
-    Status take_record(const RecordScanner& scanner, std::uint64_t segment);
+    Status take_record(RecordScanner& scanner, std::uint64_t segment);
     [[nodiscard]] Status check_numbers() const;
     [[nodiscard]] std::string path_of(std::uint64_t number) const;
     [[nodiscard]] Status damaged(std::uint64_t number,

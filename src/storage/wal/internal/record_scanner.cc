@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "base/planted_bug.h"
+#include "storage/wal/internal/record_cipher.h"
 
 namespace kvstore::storage {
 namespace {
@@ -37,8 +38,8 @@ RecordScanner::Found RecordScanner::look() {
     return Found::kRecord;
 }
 
-ByteView RecordScanner::payload() const {
-    return unread().substr(kRecordHeaderSize, header_.length);
+Result<ByteView> RecordScanner::items() {
+    return open_record(segment_.cipher.get(), unread().substr(0, header_.size()), opened_);
 }
 
 void RecordScanner::advance() {

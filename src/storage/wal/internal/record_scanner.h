@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "async/task.h"
 #include "base/bytes.h"
@@ -18,12 +19,13 @@ namespace kvstore::storage {
 class RecordScanner {
 public:
     enum class Found : std::uint8_t {
-        kRecord,    // header() and payload() show it
+        kRecord,    // header() and items() show it
         kNothing,   // no whole record at offset()
         kNeedMore,  // not decided before fill()
     };
 
-    RecordScanner(env::File* file, const SegmentHeader& segment) : file_(file), segment_(segment) {}
+    RecordScanner(env::File* file, SegmentHeader segment)
+        : file_(file), segment_(std::move(segment)) {}
 
     // Looks at what stands at offset(). Views last until fill() or reload().
     [[nodiscard]] Found look();
@@ -38,7 +40,9 @@ public:
 
     [[nodiscard]] std::uint64_t offset() const { return offset_; }
     [[nodiscard]] const RecordHeader& header() const { return header_; }
-    [[nodiscard]] ByteView payload() const;
+    // Lasts until the next call. Errors: kCorruption: the record was changed.
+    [[nodiscard]] Result<ByteView> items();
+    [[nodiscard]] const SegmentHeader& segment() const { return segment_; }
 
 private:
     [[nodiscard]] ByteView unread() const { return ByteView(buffer_).substr(used_); }
@@ -52,6 +56,7 @@ private:
     std::size_t needed_ = kRecordHeaderSize;
     bool at_end_ = false;
     RecordHeader header_;
+    Bytes opened_;  // the items of a sealed record
 };
 
 // Whether records with a higher sequence than `after` stand at or behind `from`, wherever the

@@ -8,7 +8,9 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
+#include "storage/sealed/sealed_env.h"
 #include "storage/wal/internal/record_buffer.h"
+#include "storage/wal/internal/record_cipher.h"
 
 namespace kvstore::storage {
 namespace {
@@ -28,19 +30,21 @@ SegmentName freed(std::uint64_t number) {
 }
 
 // One header sector, or a header and zeros after it.
-RecordBuffer header_piece(const SegmentHeader& header, std::size_t size) {
+RecordBuffer header_piece(ByteView front, std::size_t size) {
     RecordBuffer piece;
     static_cast<void>(piece.room(size));
     std::memset(piece.data(), 0, size);
-    const auto bytes = encode_segment_header(header);
-    std::memcpy(piece.data(), bytes.data(), bytes.size());
+    std::memcpy(piece.data(), front.data(), front.size());
     return piece;
 }
 
 }  // namespace
 
 SegmentPool::SegmentPool(env::Env* env, std::string directory, Options options)
-    : env_(env), directory_(std::move(directory)), options_(options) {}
+    : env_(env),
+      keyring_(find_keyring(env->disk)),
+      directory_(std::move(directory)),
+      options_(options) {}
 
 std::string SegmentPool::path_of(SegmentName name) const {
     return directory_ + "/" + segment_name(name);
@@ -109,10 +113,12 @@ async::Task<Status> SegmentPool::recycle(std::uint64_t number) {
 }
 
 async::Task<Result<OpenSegment>> SegmentPool::prepare(Wanted wanted) {
+    const Keyring::Change making(keyring_);
     while (!free_.empty()) {
         const std::uint64_t free_number = free_.back();
         free_.pop_back();
-        if (free_number < first_new_) {
+        // A rotation may have the file open from its last life, and would write that header back.
+        if (free_number < first_new_ || (keyring_ != nullptr && keyring_->is_watching())) {
             KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path_of(freed(free_number))));
             continue;
         }
@@ -161,14 +167,15 @@ SegmentHeader SegmentPool::header_for(const Wanted& wanted) {
 }
 
 async::Task<Result<OpenSegment>> SegmentPool::make_new(Wanted wanted) {
-    const SegmentHeader header = header_for(wanted);
+    SegmentHeader header = header_for(wanted);
+    const Bytes front = begin_segment_life(header, keyring_);
     const std::string path = path_of(fresh(wanted.number));
     KVSTORE_CO_TRY_OK(co_await env_->disk.remove(path));
     const env::OpenOptions options{.create = true,
                                    .direct = options_.alignment == kDirectAlignment};
     auto opened = co_await env_->disk.open(path, options);
     KVSTORE_CO_TRY(std::shared_ptr<env::File> file, std::move(opened));
-    KVSTORE_CO_TRY_OK(co_await write_zeros(file, header));
+    KVSTORE_CO_TRY_OK(co_await write_zeros(file, front, header.size));
     KVSTORE_CO_TRY_OK(co_await file->sync());
     KVSTORE_CO_TRY_OK(co_await give_name(fresh(wanted.number), wanted.number));
     created_count_ += 1;
@@ -176,17 +183,18 @@ async::Task<Result<OpenSegment>> SegmentPool::make_new(Wanted wanted) {
 }
 
 async::Task<Status> SegmentPool::write_zeros(std::shared_ptr<env::File> file,
-                                             SegmentHeader header) {
-    RecordBuffer piece = header_piece(header, kZeroPieceSize);
-    for (std::uint64_t offset = 0; offset < header.size; offset += kZeroPieceSize) {
+                                             Bytes front,
+                                             std::uint64_t end) {
+    RecordBuffer piece = header_piece(front, kZeroPieceSize);
+    for (std::uint64_t offset = 0; offset < end; offset += kZeroPieceSize) {
         if (is_stopping_) {
             co_return Status(Code::kUnavailable, "the log is stopping");
         }
-        const std::uint64_t size = std::min<std::uint64_t>(kZeroPieceSize, header.size - offset);
+        const std::uint64_t size = std::min<std::uint64_t>(kZeroPieceSize, end - offset);
         const ByteView bytes(piece.data(), size);
         KVSTORE_CO_TRY_OK(co_await file->write(offset, bytes));
         if (offset == 0) {
-            std::memset(piece.data(), 0, kSegmentHeaderUsed);
+            std::memset(piece.data(), 0, front.size());
         }
         // Commits go first.
         co_await async::yield(env_->scheduler);
@@ -229,8 +237,8 @@ async::Task<Result<OpenSegment>> SegmentPool::make_of_free(Wanted wanted,
     KVSTORE_CO_TRY(std::uint64_t size, std::move(measured));
     size = size / env::kSectorSize * env::kSectorSize;
     wanted.size = size;
-    const SegmentHeader header = header_for(wanted);
-    RecordBuffer piece = header_piece(header, kSegmentHeaderSize);
+    SegmentHeader header = header_for(wanted);
+    RecordBuffer piece = header_piece(begin_segment_life(header, keyring_), kSegmentHeaderSize);
     const ByteView bytes(piece.data(), kSegmentHeaderSize);
     // All of the file is synced: the header names its size, and it may have grown without a sync.
     KVSTORE_CO_TRY_OK(co_await file->write(0, bytes));

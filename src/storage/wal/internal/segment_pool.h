@@ -10,6 +10,7 @@
 #include "async/task.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "storage/sealed/keyring.h"
 #include "storage/wal/segment.h"
 
 namespace kvstore::storage {
@@ -78,7 +79,9 @@ private:
     async::Task<Result<OpenSegment>> make_new(Wanted wanted);
     async::Task<Result<OpenSegment>> make_of_free(Wanted wanted, std::uint64_t free_number);
     async::Task<Status> check_space(Wanted wanted);
-    async::Task<Status> write_zeros(std::shared_ptr<env::File> file, SegmentHeader header);
+    async::Task<Status> write_zeros(std::shared_ptr<env::File> file,
+                                    Bytes front,
+                                    std::uint64_t end);
     async::Task<Status> give_name(SegmentName from, std::uint64_t number);
     async::Task<Status> sync_names();
 
@@ -86,6 +89,7 @@ private:
     [[nodiscard]] std::string path_of(SegmentName name) const;
 
     env::Env* env_;
+    Keyring* keyring_;  // null: segments are plain
     std::string directory_;
     Options options_;
     std::vector<std::uint64_t> free_;

@@ -4,11 +4,13 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <gtest/gtest.h>
 
 #include "base/log.h"
 #include "sim/world.h"
+#include "storage/sealed/sealed_env.h"
 #include "storage/wal/testing/log_driver.h"
 #include "storage/wal/wal.h"
 
@@ -34,11 +36,28 @@ public:
     WalFixture(const WalFixture&) = delete;
     WalFixture& operator=(const WalFixture&) = delete;
 
+    // Of the host's present life; sealed when there are `epochs`.
+    env::Env& env() {
+        if (epochs.empty()) {
+            return host.env();
+        }
+        if (sealed == nullptr || sealed_life_ != host.life()) {
+            sealed = &host.own(std::make_unique<SealedEnv>(host.env()));
+            sealed_life_ = host.life();
+            for (const std::uint32_t epoch : epochs) {
+                sealed->keyring().add(KeyEpoch(epoch), key_of(epoch));
+            }
+        }
+        return sealed->env();
+    }
+    [[nodiscard]] static crypto::SecretKey key_of(std::uint32_t epoch) {
+        return crypto::SecretKey(Bytes(crypto::kSecretKeySize, static_cast<char>(epoch)));
+    }
+
     // Opens the log; `recovered` is then what it showed.
     Status open() {
         recovered = LogModel();
-        auto opened = world.try_block_on(
-            host, Wal::open(&host.env(), std::string(kDirectory), options, &recovered));
+        auto opened = world.try_block_on(host, Wal::open(&env(), directory, options, &recovered));
         if (!opened) {
             return {Code::kUnavailable, "the host went down"};
         }
@@ -82,15 +101,13 @@ public:
     // Runs the world until everything appended was written.
     void settle() { world.run_for(std::chrono::milliseconds(20)); }
 
-    Result<WalReport> verify() {
-        return world.block_on(host, verify_wal(&host.env(), std::string(kDirectory)));
-    }
+    Result<WalReport> verify() { return world.block_on(host, verify_wal(&env(), directory)); }
 
     [[nodiscard]] static std::string path(std::string_view name) {
         return std::string(kDirectory) + "/" + std::string(name);
     }
     [[nodiscard]] std::vector<std::string> files() {
-        auto listed = world.block_on(host, host.env().disk.list(std::string(kDirectory)));
+        auto listed = world.block_on(host, host.env().disk.list(directory));
         std::vector<std::string> names;
         if (listed.ok()) {
             for (const auto& entry : *listed) {
@@ -105,12 +122,16 @@ public:
 
     sim::World world;
     sim::Host& host;
+    std::string directory{kDirectory};
     WalOptions options;
+    std::vector<std::uint32_t> epochs;
+    SealedEnv* sealed = nullptr;  // set by env()
     LogModel recovered;
     std::unique_ptr<HomeWal> wal;
     std::unique_ptr<LogDriver> driver;
 
 private:
+    std::uint64_t sealed_life_ = 0;
     LogLevel log_level_before_ = log_level();
 };
 
