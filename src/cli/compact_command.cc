@@ -1,21 +1,23 @@
 #include "cli/compact_command.h"
 
+#include <array>
+
 #include "base/log.h"
 #include "cli/client_command.h"
+#include "cli/directory_runtime.h"
 #include "cli/embedded_node.h"
 #include "cli/output.h"
-#include "posix/runtime.h"
 
 namespace kvstore::cli {
 namespace {
 
-async::Task<Status> compact_offline(env::Env* env) {
+async::Task<Status> compact_offline(env::Env* env, server::Encryption* encryption) {
     // Starting a node would make a data directory of any empty folder.
     const auto id = co_await read_node_id(&env->disk);
     if (!id.ok()) {
         co_return id.status();
     }
-    const EmbeddedOptions options;
+    const EmbeddedOptions options{.encryption = encryption};
     auto started = co_await start_embedded_node(env, options);
     if (!started.ok()) {
         co_return started.status();
@@ -26,12 +28,15 @@ async::Task<Status> compact_offline(env::Env* env) {
     co_return compacted.ok() ? stopped : compacted;
 }
 
-ExitCode compact_directory(const std::string& directory) {
+ExitCode compact_directory(const std::string& directory, const std::string& key) {
     set_log_level(LogLevel::kError);
     posix::RuntimeOptions options;
     options.root_directory = directory;
-    posix::Runtime runtime(options);
-    const Status done = runtime.block_on(compact_offline(&runtime.env()));
+    DirectoryRuntime files(options);
+    Status done = files.use_key({.key = key});
+    if (done.ok()) {
+        done = files.runtime().block_on(compact_offline(&files.env(), files.encryption()));
+    }
     if (!done.ok()) {
         write_error("kvstore compact: " + directory + ": " + done.to_string() + "\n");
         return server_exit_code(done);
@@ -43,8 +48,10 @@ ExitCode compact_directory(const std::string& directory) {
 }  // namespace
 
 ExitCode run_compact(const std::vector<std::string>& arguments) {
-    const bool is_directory = arguments.size() == 1 && !arguments.front().starts_with('-');
-    return is_directory ? compact_directory(arguments.front())
+    constexpr std::array kOfflineFlags{kEncryptionKeyFlag};
+    const Result<Arguments> parsed = parse_arguments(kOfflineFlags, arguments);
+    const bool is_directory = parsed.ok() && parsed->words().size() == 1;
+    return is_directory ? compact_directory(parsed->words().front(), encryption_key_of(*parsed))
                         : run_client_command(compact_online_command(), arguments);
 }
 

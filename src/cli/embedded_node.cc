@@ -24,6 +24,7 @@ async::Task<Result<std::unique_ptr<server::Node>>> start_embedded_node(env::Env*
     config.grpc_addr.port = 0;
     config.resp_addr.port = 0;
     config.alone = true;
+    config.encryption = options.encryption;
     config.default_engine = options.engine;
     config.default_history = options.history;
     config.durability = options.durability;

@@ -19,6 +19,7 @@ struct EmbeddedOptions {
     replication::EngineKind engine = replication::EngineKind::kLsm;
     storage::Durability durability = storage::Durability::kAlways;
     Duration history = std::chrono::minutes(10);  // of a keyspace `default` that is made now
+    server::Encryption* encryption = nullptr;     // whose env the node is given
 };
 
 // Starts a node over the root folder of `env`, whichever node's data it is, with listeners on free

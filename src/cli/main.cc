@@ -15,6 +15,7 @@
 #include "cli/client_command.h"
 #include "cli/compact_command.h"
 #include "cli/demo_command.h"
+#include "cli/encryption_command.h"
 #include "cli/exit_code.h"
 #include "cli/output.h"
 #include "cli/recover_command.h"
@@ -174,6 +175,10 @@ constexpr auto kCommands = std::to_array<Command>({
      .aliases = "",
      .help = "go on with one node after most are lost",
      .run = run_recover},
+    {.name = "encryption",
+     .aliases = "",
+     .help = "encrypt a data directory, or rotate its key",
+     .run = run_encryption},
     {.name = "version",
      .aliases = " --version ",
      .help = "what this program is built on",

@@ -5,17 +5,18 @@
 
 #include "base/log.h"
 #include "cli/arguments.h"
+#include "cli/directory_runtime.h"
 #include "cli/output.h"
 #include "cli/text_table.h"
 #include "posix/machine.h"
 #include "posix/private_files.h"
-#include "posix/runtime.h"
 #include "server/recovery.h"
 
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 4> kRecoverFlags{{
+constexpr std::array<FlagSpec, 5> kRecoverFlags{{
+    kEncryptionKeyFlag,
     {.name = "yes", .value = "", .help = "recover; without it the command only shows its plan"},
     {.name = "second-cluster",
      .value = "",
@@ -67,13 +68,17 @@ std::string plan_text(const server::RecoverySurvey& survey) {
            "Then copy the directory, and run the command again with --yes.\n";
 }
 
-async::Task<Result<ExitCode>> recover_directory(env::Env* env, const Arguments* flags) {
+async::Task<Result<ExitCode>> recover_directory(DirectoryRuntime* files, const Arguments* flags) {
+    KVSTORE_CO_TRY_OK(files->use_key({.key = encryption_key_of(*flags)}));
+    env::Env* const env = &files->env();
     KVSTORE_CO_TRY_OK(posix::check_is_owner(env->disk.native_path("kvstore")));
     auto locked = co_await server::lock_data_directory(&env->disk);
     if (locked.status().code() == Code::kConflict) {
         co_return locked.status().with_context("stop the node first");
     }
     KVSTORE_CO_TRY(auto directory, std::move(locked));
+    KVSTORE_CO_TRY_OK(
+        co_await server::unlock_directory(files->encryption(), &env->disk, &directory));
     KVSTORE_CO_TRY(const auto survey, co_await server::survey_recovery(env, &directory));
     if (!survey.is_needed) {
         write_output("Node " + directory.node_id + " is a cluster of its own already.\n");
@@ -122,8 +127,8 @@ ExitCode run_recover(const std::vector<std::string>& arguments) {
     posix::raise_open_files_limit();
     posix::RuntimeOptions options;
     options.root_directory = parsed->words().front();
-    posix::Runtime runtime(options);
-    const Result<ExitCode> done = runtime.block_on(recover_directory(&runtime.env(), &*parsed));
+    DirectoryRuntime files(options);
+    const Result<ExitCode> done = files.runtime().block_on(recover_directory(&files, &*parsed));
     if (!done.ok()) {
         write_error("kvstore recover: " + options.root_directory + ": " +
                     std::string(done.status().message()) + "\n");

@@ -15,6 +15,7 @@
 #include "base/hidden_keys.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "cli/directory_runtime.h"
 #include "cli/output.h"
 #include "metrics/registry.h"
 #include "posix/host_names.h"
@@ -204,7 +205,8 @@ std::string banner(const server::Config& config, const server::Node& node) {
     text += "  node      " + node.data_directory().node_id + "\n";
     text += "  data      " + config.data_dir + " (durability " +
             std::string(server::durability_name(config.durability)) + ", default engine " +
-            std::string(server::engine_name(config.default_engine)) + ")\n";
+            std::string(server::engine_name(config.default_engine)) +
+            (config.encryption != nullptr ? ", encrypted)\n" : ")\n");
     text += "  http      http://" + addresses.http.to_string() + "\n";
     text += "  redis     " + addresses.resp.to_string() + "\n";
     text += "  grpc      " + addresses.grpc.to_string() + " (HTTP answers here too)\n";
@@ -255,7 +257,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         write_output(server_help());
         return ExitCode::kOk;
     }
-    const Result<server::Config> config = read_server_config(arguments);
+    Result<server::Config> config = read_server_config(arguments);
     if (!config.ok()) {
         write_error("kvstore server: " + std::string(config.status().message()) + "\n");
         return ExitCode::kConfigInvalid;
@@ -281,7 +283,12 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     runtime_options.cores = *cores;
     // Each core's shards may have a batch for an engine, or a read, under way.
     runtime_options.blocking_threads += runtime_options.cores - 1;
-    posix::Runtime runtime(runtime_options);
+    DirectoryRuntime directory(runtime_options);
+    if (const Status keyed = directory.use_key_of(*config); !keyed.ok()) {
+        write_error("kvstore server: " + std::string(keyed.message()) + "\n");
+        return ExitCode::kConfigInvalid;
+    }
+    posix::Runtime& runtime = directory.runtime();
     const auto stop = [&runtime] {
         runtime.stop();
     };
@@ -297,7 +304,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         return ExitCode::kError;
     }
     posix::release_start_reserve(config->data_dir);
-    auto started = runtime.block_on(server::Node::start(&runtime.env(), *config, stop));
+    auto started = runtime.block_on(server::Node::start(&directory.env(), *config, stop));
     if (!started.ok()) {
         writer.write("kvstore server: " + std::string(started.status().message()) + "\n");
         return server_exit_code(started.status());

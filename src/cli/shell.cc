@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "cli/client_command.h"
+#include "cli/directory_runtime.h"
 #include "cli/embedded_node.h"
 #include "cli/input.h"
 #include "cli/line_editor.h"
@@ -301,12 +302,12 @@ void greet(bool is_terminal, const std::string& where) {
     }
 }
 
-async::Task<ExitCode> run_plan(env::Env* env, ShellPlan plan) {
+async::Task<ExitCode> run_plan(env::Env* env, server::Encryption* encryption, ShellPlan plan) {
     std::unique_ptr<server::Node> node;
     const bool has_server = co_await is_server_there(env, plan.api);
     std::string where = "server";
     if (!has_server && plan.may_embed) {
-        const EmbeddedOptions options;
+        const EmbeddedOptions options{.encryption = encryption};
         auto started = co_await start_embedded_node(env, options);
         if (!started.ok()) {
             write_error("kv_store: " + plan.data_dir + ": " + started.status().to_string() + "\n");
@@ -335,6 +336,7 @@ async::Task<ExitCode> run_plan(env::Env* env, ShellPlan plan) {
 
 ExitCode run(const std::vector<std::string>& arguments, bool may_embed) {
     std::vector<FlagSpec> flags(kShellFlags.begin(), kShellFlags.end());
+    flags.push_back(kEncryptionKeyFlag);
     flags.insert(flags.end(), common_flags().begin(), common_flags().end());
     const auto parsed = parse_arguments(flags, arguments);
     const auto api = parsed.ok() ? read_api_options(*parsed) : parsed.status();
@@ -354,8 +356,13 @@ ExitCode run(const std::vector<std::string>& arguments, bool may_embed) {
                    .may_embed = may_embed && !parsed->has("endpoints")};
     posix::RuntimeOptions options;
     options.root_directory = plan.data_dir;
-    posix::Runtime runtime(options);
-    return runtime.block_on(run_plan(&runtime.env(), plan));
+    DirectoryRuntime files(options);
+    const Status keyed = files.use_key({.key = plan.may_embed ? encryption_key_of(*parsed) : ""});
+    if (!keyed.ok()) {
+        write_error("kv_store: " + std::string(keyed.message()) + "\n");
+        return ExitCode::kUsage;
+    }
+    return files.runtime().block_on(run_plan(&files.env(), files.encryption(), plan));
 }
 
 }  // namespace

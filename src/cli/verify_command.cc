@@ -8,11 +8,11 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "cli/arguments.h"
+#include "cli/directory_runtime.h"
 #include "cli/embedded_node.h"
 #include "cli/output.h"
 #include "cli/progress_bar.h"
 #include "mvcc/shard.h"
-#include "posix/runtime.h"
 #include "replication/shard_folder.h"
 #include "storage/engines.h"
 #include "storage/history/change_log.h"
@@ -20,7 +20,8 @@
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 2> kFlags{{
+constexpr std::array<FlagSpec, 3> kFlags{{
+    kEncryptionKeyFlag,
     {.name = "help", .value = "", .help = "this text"},
     {.name = "h", .value = "", .help = "this text"},
 }};
@@ -28,7 +29,7 @@ constexpr std::array<FlagSpec, 2> kFlags{{
 constexpr std::uint64_t kVerifyingBytes = 64U << 20U;
 
 constexpr std::string_view kUsage =
-    "Usage: kvstore verify-data DIR\n\n"
+    "Usage: kvstore verify-data DIR [--encryption-key KEY]\n\n"
     "Reads the log and every shard of a data directory that no server uses, and checks all\n"
     "checksums and every table against the others. Exit code 12: something is damaged.\n";
 
@@ -168,7 +169,7 @@ Status DataReport::status() const {
     return {};
 }
 
-async::Task<Result<DataReport>> verify_data(env::Env* env) {
+async::Task<Result<DataReport>> verify_data(env::Env* env, server::Encryption* encryption) {
     const auto id = co_await read_node_id(&env->disk);
     if (!id.ok()) {
         co_return id.status();
@@ -178,6 +179,7 @@ async::Task<Result<DataReport>> verify_data(env::Env* env) {
     if (!directory.ok()) {
         co_return directory.status();
     }
+    KVSTORE_CO_TRY_OK(co_await server::unlock_directory(encryption, &env->disk, &*directory));
     DataReport report;
     const auto wal = co_await storage::verify_wal(env, "wal");
     report.wal_status = wal.status();
@@ -210,8 +212,11 @@ ExitCode run_verify(const std::vector<std::string>& arguments) {
     const std::string& directory = parsed->words().front();
     posix::RuntimeOptions options;
     options.root_directory = directory;
-    posix::Runtime runtime(options);
-    const auto report = runtime.block_on(verify_data(&runtime.env()));
+    DirectoryRuntime files(options);
+    const Status keyed = files.use_key({.key = encryption_key_of(*parsed)});
+    const Result<DataReport> report =
+        keyed.ok() ? files.runtime().block_on(verify_data(&files.env(), files.encryption()))
+                   : keyed;
     if (!report.ok()) {
         write_error("kvstore verify-data: " + directory + ": " + report.status().to_string() +
                     "\n");

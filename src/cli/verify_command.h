@@ -9,6 +9,7 @@
 #include "cli/exit_code.h"
 #include "env/env.h"
 #include "replication/host.h"
+#include "server/encryption/encryption.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::cli {
@@ -34,8 +35,9 @@ struct DataReport {
 // Locks the data directory that is the root folder of `env` and checks the log and every shard.
 // Damage is in the report; what is behind it is still checked.
 // Errors: kNotFound: no data directory. kConflict: a server uses it. kCorruption: a shard's folder
-//         does not say what it is.
-async::Task<Result<DataReport>> verify_data(env::Env* env);
+//         does not say what it is. Those of server::unlock_directory().
+async::Task<Result<DataReport>> verify_data(env::Env* env,
+                                            server::Encryption* encryption = nullptr);
 
 ExitCode run_verify(const std::vector<std::string>& arguments);
 

@@ -556,6 +556,18 @@ const std::array kSettings{
             [](const C& c) {
                 return std::string(kPlacements[static_cast<std::size_t>(c.connection_placement)]);
             }},
+    Setting{"encryption.key",
+            "encrypts the data directory: file:PATH, pkcs11:... or vault:...",
+            [](C& c, T t) { return set_text(c.encryption_key, t); },
+            [](const C& c) {
+                return c.encryption_key;
+            }},
+    Setting{"encryption.previous_key",
+            "the key that --encryption-key replaces, for one start",
+            [](C& c, T t) { return set_text(c.encryption_previous_key, t); },
+            [](const C& c) {
+                return c.encryption_previous_key;
+            }},
     Setting{"io_uring",
             "use io_uring for files where the kernel allows it",
             [](C& c, T t) { return set_bool(c.io_uring, t); },

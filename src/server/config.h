@@ -26,6 +26,8 @@
 
 namespace kvstore::server {
 
+class Encryption;
+
 struct Config {
     std::string id = "node1";
     std::string data_dir = "./data";
@@ -94,6 +96,11 @@ struct Config {
     storage::Compression lsm_compression = storage::Compression::kLz4;
     std::uint64_t wal_segment_bytes = 64ULL << 20U;
     bool io_uring = true;
+
+    // For the program that makes the env, which then sets `encryption`; null: files are plain.
+    std::string encryption_key;
+    std::string encryption_previous_key;
+    Encryption* encryption = nullptr;
 
     // No setting: what the machine calls itself.
     std::vector<std::string> host_names;

@@ -61,6 +61,8 @@ constexpr Sample kSamples[] = {
     {"lsm.write_buffer_bytes", "4MiB", "4194304"},
     {"lsm.compression", "zstd", "zstd"},
     {"wal.segment_bytes", "1MiB", "1048576"},
+    {"encryption.key", "file:new", "file:new"},
+    {"encryption.previous_key", "file:old", "file:old"},
     {"io_uring", "off", "false"},
     {"log.level", "error", "error"},
     {"log.performance_interval", "0", "0s"},

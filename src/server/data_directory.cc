@@ -18,6 +18,8 @@ namespace {
 
 constexpr std::string_view kMarkerFile = "kvstore";
 constexpr std::string_view kLockFile = "LOCK";
+// Older programs must refuse an encrypted directory, also while its cluster is at their level.
+constexpr Level kEncryptionLevel{2};
 constexpr std::uint64_t kMarkerBytesMax = 64U << 10U;
 // Of a file that says no generation: an older program wrote it, after whatever stands in the copy
 // that it does not know of.
@@ -65,7 +67,9 @@ Result<DataDirectory> read_marker(std::string_view content) {
         return Status(Code::kCorruption, "its checksum does not match");
     }
     DataDirectory directory;
-    directory.level = Level(static_cast<std::uint32_t>(*version));
+    const auto level = parse_uint64(field(content, "level").value_or("")).value_or(*version);
+    directory.level = Level(static_cast<std::uint32_t>(std::min(level, *version)));
+    directory.is_encrypted = field(content, "encrypted").has_value();
     directory.node_id = field(content, "node").value_or("");
     directory.cluster_id = field(content, "cluster").value_or("");
     // Directories of the time before clusters are of the only node of one.
@@ -188,7 +192,12 @@ std::uint64_t cluster_id_of(std::string_view text) {
 async::Task<Status> save_identity(env::Disk* disk, DataDirectory* directory) {
     // Also when it fails: it may stand in one copy then.
     ++directory->generation;
-    std::string content = "kvstore-data " + std::to_string(directory->level.value()) + "\n";
+    const Level format =
+        directory->is_encrypted ? std::max(directory->level, kEncryptionLevel) : directory->level;
+    std::string content = "kvstore-data " + std::to_string(format.value()) + "\n";
+    if (directory->is_encrypted) {
+        content += "encrypted yes\nlevel " + std::to_string(directory->level.value()) + "\n";
+    }
     content += "node " + directory->node_id + "\n";
     content += "cluster " + directory->cluster_id + "\n";
     content += "number " + std::to_string(directory->number.value()) + "\n";

@@ -4,6 +4,7 @@
 //     kvstore   what this directory is: level, whose, of which cluster; text with a checksum.
 //               It stands twice (env/twin_file.h), as kvstore-copy too
 //     members   who else belongs to the cluster (members_file.h)
+//     keys      of an encrypted directory (encryption/keys_file.h)
 //     hold      why no server may start on it, if so (start_hold.h)
 //     wal/      shards/
 #pragma once
@@ -39,6 +40,7 @@ struct DataDirectory {
     Status repair{};
     // No program opens the directory that does not understand this level.
     Level level = kFirstLevel;
+    bool is_encrypted = false;
 };
 
 // What a directory that is made now gets.

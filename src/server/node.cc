@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "kv/keyspace_record.h"
 #include "server/advertised.h"
+#include "server/encryption/encryption.h"
 #include "server/members_file.h"
 #include "server/warden_start.h"
 
@@ -113,6 +114,9 @@ async::Task<Status> Node::open() {
         gate_.spawn(watch_leaders());
     }
     KVSTORE_CO_TRY(warden_, co_await start_warden(kv_.get(), &config_, http_listener_->local()));
+    if (config_.encryption != nullptr) {
+        config_.encryption->resume();
+    }
     make_front_ends();
     add_metrics();
     add_budget_metrics();
@@ -164,6 +168,8 @@ async::Task<Status> Node::open_storage() {
                  {{"reason", directory_.repair.to_string()}});
         co_await note_directory();
     }
+    // Before any other file is read.
+    KVSTORE_CO_TRY_OK(co_await unlock_directory(config_.encryption, &env_.disk, &directory_));
     if (config_.durability == storage::Durability::kMemory) {
         KVSTORE_CO_TRY_OK(co_await check_may_forget());
     }
@@ -284,6 +290,7 @@ void Node::make_front_ends() {
     facts.grpc_address = told.grpc.to_string();
     facts.resp_address = told.resp.to_string();
     facts.started = started_;
+    facts.encryption = config_.encryption;
     rest_ = std::make_unique<rest::RestService>(
         kv_->access(),
         registry_,
@@ -718,6 +725,9 @@ async::Task<Status> Node::stop() {
     co_await stop_front_ends();
     if (warden_) {
         co_await warden_->stop();
+    }
+    if (config_.encryption != nullptr) {
+        co_await config_.encryption->stop();
     }
     registrations_.clear();
     if (cluster_) {

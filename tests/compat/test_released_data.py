@@ -47,6 +47,23 @@ class ReleasedData(ClusterTestCase):
                     self.expect_whole(server, folder)
                     server.kill()
 
+    def test_what_it_left_is_encrypted_whole_and_closed_to_it(self) -> None:
+        key = self.folder / "key"
+        key.write_text("5a" * 32)
+        key.chmod(0o600)
+        for version in released.versions():
+            folder = self.opened(version, "single-killed")
+            flags = ("--encryption-key", f"file:{key}")
+            subprocess.run(
+                [BINARY, "encryption", "enable", folder / "data", *flags], env=clean_environment(),
+                capture_output=True, timeout=60, check=True,
+            )  # fmt: skip
+            server = self.server("--id", "n1", *flags, data_dir=folder / "data").start()
+            self.expect_whole(server, folder)
+            self.assertFalse(server.http("GET", "/v1/cluster/upgrade").json()["done"])
+            for name in ("kvstore", "kvstore-copy"):
+                self.assertTrue((folder / "data" / name).read_text().startswith("kvstore-data 2\n"))
+
     def test_its_log_gets_no_record_that_the_released_version_cannot_read(self) -> None:
         for version in released.versions():
             folder = self.opened(version, "single-stopped")

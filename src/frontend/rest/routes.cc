@@ -50,6 +50,8 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kOperate, kPost, "/v1/admin/compact", false, &S::compact},
         {kKeys, kPost, "/v1/erase", false, &S::erase},
         {kOperate, kPost, "/v1/erase/files", false, &S::scrub_files},
+        {kObserve, kGet, "/v1/encryption", false, &S::show_encryption},
+        {kSecure, kPost, "/v1/encryption/rotate", false, &S::rotate_key},
         {kObserve, kGet, "/metrics", false, &S::show_metrics},
         {kNothing, kGet, "/readyz", false, &S::show_readiness},
         {kNothing, kGet, "/", false, &S::show_readiness},

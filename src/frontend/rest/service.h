@@ -19,6 +19,7 @@
 namespace kvstore::rest {
 
 struct Etag;
+class KeyRotation;
 
 // One named check of readiness; ok, or why not.
 struct ReadyCheck {
@@ -38,6 +39,7 @@ struct NodeFacts {
     std::string grpc_address;
     std::string resp_address;
     MonotonicTime started;
+    KeyRotation* encryption = nullptr;  // null: the node's files are plain
 };
 
 // Lifetime  Owned by the node, above kv and below the HTTP server.
@@ -143,6 +145,8 @@ private:
     async::Task<http::Response> compact(http::Request request);
     async::Task<http::Response> erase(http::Request request, kv::CallContext context);
     async::Task<http::Response> scrub_files(http::Request request);
+    async::Task<http::Response> show_encryption(http::Request request);
+    async::Task<http::Response> rotate_key(http::Request request);
 
     async::Task<http::Response> show_caller(http::Request request, kv::CallContext context);
 

@@ -1,0 +1,34 @@
+#include "cli/directory_runtime.h"
+
+#include <cstdlib>
+
+#include "posix/key_file.h"
+
+namespace kvstore::cli {
+
+std::string encryption_key_of(const Arguments& arguments) {
+    const char* const variable = std::getenv("KVSTORE_ENCRYPTION_KEY");
+    return arguments.value(kEncryptionKeyFlag.name).value_or(variable != nullptr ? variable : "");
+}
+
+Status DirectoryRuntime::use_key(server::EncryptionOptions options) {
+    if (options.key.empty()) {
+        return options.previous_key.empty()
+                   ? Status()
+                   : Status(Code::kInvalidArgument,
+                            "--encryption-previous-key needs the new key in --encryption-key");
+    }
+    options.access.read_secret = posix::read_key_file;
+    KVSTORE_TRY(encryption_, server::Encryption::make(runtime_.env(), options));
+    return {};
+}
+
+Status DirectoryRuntime::use_key_of(server::Config& config) {
+    KVSTORE_TRY_OK(use_key({.key = config.encryption_key,
+                            .previous_key = config.encryption_previous_key,
+                            .waits = true}));
+    config.encryption = encryption();
+    return {};
+}
+
+}  // namespace kvstore::cli

@@ -1,0 +1,48 @@
+#include "posix/key_file.h"
+
+#include <cerrno>
+#include <system_error>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "posix/internal/posix_file.h"
+
+namespace kvstore::posix {
+namespace {
+
+constexpr off_t kKeyFileBytesMax = 16 << 10;
+
+Status unreadable_key_file(const std::string& path) {
+    const std::string why = std::generic_category().message(errno);
+    return {Code::kInvalidArgument, "cannot read " + path + ": " + why};
+}
+
+}  // namespace
+
+Result<Bytes> read_key_file(const std::string& path) {
+    const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    struct stat entry = {};
+    if (!file.is_open() || ::fstat(file.value(), &entry) != 0) {
+        return unreadable_key_file(path);
+    }
+    if (!S_ISREG(entry.st_mode) || entry.st_size > kKeyFileBytesMax) {
+        return Status(Code::kInvalidArgument, path + " is no regular file of at most 16 KiB");
+    }
+    // A group may read a file of root's: that is how a secret is mounted into a container.
+    const mode_t refused = S_IRWXO | (entry.st_uid == 0 && ::geteuid() != 0 ? S_IWGRP : S_IRWXG);
+    if ((entry.st_mode & refused) != 0) {
+        return Status(Code::kPermissionDenied,
+                      "other accounts may read or change " + path + "; run: chmod 600 " + path);
+    }
+    Bytes content(static_cast<std::size_t>(entry.st_size), '\0');
+    const ssize_t size = ::read(file.value(), content.data(), content.size());
+    if (size < 0) {
+        return unreadable_key_file(path);
+    }
+    content.resize(static_cast<std::size_t>(size));
+    return content;
+}
+
+}  // namespace kvstore::posix

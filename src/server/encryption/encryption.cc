@@ -1,0 +1,320 @@
+#include "server/encryption/encryption.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/log.h"
+#include "crypto/digest.h"
+#include "env/twin_file.h"
+
+namespace kvstore::server {
+namespace {
+
+constexpr const char* kKeysFileName = "keys";
+constexpr std::uint64_t kKeysFileBytesMax = 64U << 10U;
+
+constexpr Duration kKeyPauseMin = std::chrono::milliseconds(250);
+constexpr Duration kKeyPauseMax = std::chrono::seconds(10);
+constexpr Duration kRotationNap = std::chrono::milliseconds(100);
+
+Result<std::uint64_t> judge_keys_copy(ByteView content) {
+    KVSTORE_TRY(const KeysFile keys, decode_keys_file(content));
+    return keys.generation;
+}
+
+Result<std::unique_ptr<KeyService>> service_of_setting(env::Env& env,
+                                                       std::string_view setting,
+                                                       std::string_view text,
+                                                       KeyAccess access) {
+    Result<KeyLocator> locator = parse_key_locator(text);
+    if (!locator.ok()) {
+        return locator.status().with_context(setting);
+    }
+    auto service = make_key_service(env, *std::move(locator), access);
+    if (!service.ok()) {
+        return service.status().with_context(setting);
+    }
+    return service;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Encryption>> Encryption::make(env::Env& plain,
+                                                     const EncryptionOptions& options) {
+    auto made = std::make_unique<Encryption>(plain, options.waits);
+    KVSTORE_TRY(made->service_,
+                service_of_setting(plain, "--encryption-key", options.key, options.access));
+    if (!options.previous_key.empty()) {
+        auto previous = service_of_setting(
+            plain, "--encryption-previous-key", options.previous_key, options.access);
+        KVSTORE_TRY(made->previous_, std::move(previous));
+    }
+    return made;
+}
+
+Encryption::Encryption(env::Env& plain, bool waits)
+    : sealed_(plain), waits_(waits), gate_(plain.scheduler) {}
+
+// ---- the keys ----
+
+// A service that may wrap and not unwrap would lose all data at the next start.
+async::Task<Result<Bytes>> Encryption::wrap(crypto::SecretKey key) {
+    KVSTORE_CO_TRY(Bytes wrapped, co_await service_->wrap(key));
+    KVSTORE_CO_TRY(const Bytes again, co_await service_->unwrap(wrapped));
+    if (wrapped.size() > kWrappedKeyBytesMax || !crypto::is_same_secret(again, key.view())) {
+        co_return Status(Code::kInvalidArgument,
+                         "the key service does not give back the key that it was given");
+    }
+    co_return wrapped;
+}
+
+async::Task<Result<crypto::SecretKey>> Encryption::unwrap(Bytes* wrapped) {
+    Result<Bytes> bytes = co_await service_->unwrap(*wrapped);
+    const bool is_previous =
+        bytes.status().code() == Code::kUnauthenticated && previous_ != nullptr;
+    if (is_previous) {
+        bytes = co_await previous_->unwrap(*wrapped);
+    }
+    if (bytes.status().code() == Code::kUnauthenticated) {
+        co_return Status(Code::kInvalidArgument,
+                         "the data directory was not encrypted with this key: " +
+                             std::string(bytes.status().message()) +
+                             ". To change keys, name the old one with --encryption-previous-key");
+    }
+    KVSTORE_CO_TRY_OK(bytes.status());
+    if (bytes->size() != crypto::kSecretKeySize) {
+        co_return Status(Code::kInvalidArgument, "the key service answers with no key of 32 bytes");
+    }
+    const crypto::SecretKey key = crypto::SecretKey::take(*bytes);
+    if (is_previous) {
+        KVSTORE_CO_TRY(*wrapped, co_await wrap(key));
+    }
+    co_return key;
+}
+
+async::Task<Status> Encryption::save_keys(KeysFile keys, crypto::SecretKey last_key) {
+    // Also when it fails: it may stand in one copy then.
+    keys.generation = ++keys_.generation;
+    Bytes content = encode_keys_file(keys, store_, last_key);
+    KVSTORE_CO_TRY_OK(
+        co_await env::write_twin_file(&env().disk, kKeysFileName, std::move(content)));
+    keys_ = std::move(keys);
+    last_key_ = last_key;
+    co_return Status();
+}
+
+async::Task<Status> Encryption::create_keys(bool is_converting) {
+    const crypto::SecretKey key = sealed_.keyring().draw_key();
+    KVSTORE_CO_TRY(Bytes wrapped, co_await wrap(key));
+    KeysFile keys;
+    keys.is_converting = is_converting;
+    keys.epochs.push_back({.number = storage::KeyEpoch(1), .wrapped = std::move(wrapped)});
+    KVSTORE_CO_TRY_OK(co_await save_keys(std::move(keys), key));
+    sealed_.keyring().add(storage::KeyEpoch(1), key);
+    co_return Status();
+}
+
+async::Task<Result<bool>> Encryption::load_keys() {
+    env::Disk* const disk = &env().disk;
+    auto read =
+        co_await env::read_twin_file(disk, kKeysFileName, kKeysFileBytesMax, judge_keys_copy);
+    KVSTORE_CO_TRY(const std::optional<env::TwinFile> file, std::move(read));
+    if (!file) {
+        co_return false;
+    }
+    // Its writer may have been killed before its name was durable.
+    KVSTORE_CO_TRY_OK(co_await disk->sync_directory(""));
+    KVSTORE_CO_TRY(keys_, decode_keys_file(file->content));
+    KeysFile wrapped_now = keys_;
+    for (WrappedEpoch& epoch : wrapped_now.epochs) {
+        KVSTORE_CO_TRY(last_key_, co_await unwrap(&epoch.wrapped));
+        sealed_.keyring().add(epoch.number, *last_key_);
+    }
+    if (!crypto::is_same_secret(encode_keys_file(keys_, store_, *last_key_), file->content)) {
+        co_return Status(Code::kCorruption,
+                         "the file 'keys' was changed, or is that of another data directory");
+    }
+    if (encode_keys_file(wrapped_now, store_, *last_key_) != file->content) {
+        KVSTORE_CO_TRY_OK(co_await save_keys(std::move(wrapped_now), *last_key_));
+        log_info("the data directory has its new key, and needs the previous one no more");
+    } else if (!file->repair.ok()) {
+        // A copy that is older may be wrapped by a key that is about to be destroyed.
+        const Status saved = co_await save_keys(keys_, *last_key_);
+        log_warning(saved.ok() ? "the file 'keys' was written anew, in both copies"
+                               : "a copy of the file 'keys' is unusable, and cannot be written",
+                    {{"reason", (saved.ok() ? file->repair : saved).to_string()}});
+    }
+    co_return true;
+}
+
+// Older programs refuse the directory from here on. Both copies are written.
+async::Task<Status> Encryption::mark(DataDirectory* directory) {
+    directory->is_encrypted = true;
+    co_return co_await save_identity(&env().disk, directory);
+}
+
+// ---- starting ----
+
+// For a directory without the file `keys`.
+async::Task<Status> Encryption::check_is_plain(const DataDirectory* directory) {
+    KVSTORE_CO_TRY(const bool has_data, co_await storage::holds_sealable_files(&env().disk));
+    if (directory->is_encrypted && has_data) {
+        co_return Status(Code::kCorruption,
+                         "the data directory is encrypted and has lost the file 'keys' and its "
+                         "copy; nothing can be read without them. Put them back, or start with an "
+                         "empty directory and --join");
+    }
+    co_return Status();
+}
+
+async::Task<Status> Encryption::try_unlock(DataDirectory* directory) {
+    store_ = directory->store;
+    KVSTORE_CO_TRY(const bool has_keys, co_await load_keys());
+    if (!has_keys) {
+        KVSTORE_CO_TRY_OK(co_await check_is_plain(directory));
+        // Plain data are never taken over unasked: they might have been put in place of the real ones.
+        KVSTORE_CO_TRY(const bool has_data, co_await storage::holds_sealable_files(&env().disk));
+        if (has_data) {
+            co_return Status(Code::kInvalidArgument,
+                             "a key is given, but the data directory is not encrypted; encrypt it "
+                             "first: kvstore encryption enable DATA_DIR --encryption-key KEY");
+        }
+        KVSTORE_CO_TRY_OK(co_await create_keys(/*is_converting=*/false));
+    }
+    if (keys_.is_converting) {
+        co_return Status(Code::kInvalidArgument,
+                         "the data directory is encrypted only in part; run `kvstore encryption "
+                         "enable` on it again");
+    }
+    if (!directory->is_encrypted) {
+        co_return co_await mark(directory);
+    }
+    co_return Status();
+}
+
+async::Task<Status> Encryption::unlock(DataDirectory* directory) {
+    for (Duration pause = kKeyPauseMin;; pause = std::min(2 * pause, kKeyPauseMax)) {
+        const Status unlocked = co_await try_unlock(directory);
+        if (unlocked.code() != Code::kUnavailable || !waits_) {
+            co_return unlocked;
+        }
+        log_warning("the node waits for its key service", {{"reason", unlocked.message()}});
+        co_await env().clock.sleep(pause);
+    }
+}
+
+async::Task<Status> Encryption::enable(DataDirectory* directory) {
+    store_ = directory->store;
+    KVSTORE_CO_TRY(const bool has_keys, co_await load_keys());
+    if (!has_keys) {
+        KVSTORE_CO_TRY_OK(co_await check_is_plain(directory));
+        KVSTORE_CO_TRY_OK(co_await storage::check_can_be_sealed(&sealed_.plain()));
+        KVSTORE_CO_TRY_OK(co_await create_keys(/*is_converting=*/true));
+    }
+    KVSTORE_CO_TRY_OK(co_await mark(directory));
+    if (!keys_.is_converting) {
+        co_return Status();
+    }
+    KVSTORE_CO_TRY_OK(co_await storage::seal_directory(&sealed_));
+    KeysFile keys = keys_;
+    keys.is_converting = false;
+    co_return co_await save_keys(std::move(keys), *last_key_);
+}
+
+// ---- rotation ----
+
+async::Task<Status> Encryption::rotate() {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside()) {
+        co_return Status(Code::kUnavailable, "the node is stopping");
+    }
+    if (is_rotating_ || keys_.epochs.size() > 1) {
+        co_return Status(Code::kConflict,
+                         "a rotation is under way; `kvstore encryption status` shows it");
+    }
+    is_rotating_ = true;
+    progress_.file_count = 0;
+    const Status begun = co_await begin_epoch();
+    is_rotating_ = false;
+    resume();
+    co_return begun;
+}
+
+async::Task<Status> Encryption::begin_epoch() {
+    const crypto::SecretKey key = sealed_.keyring().draw_key();
+    Result<Bytes> wrapped = co_await wrap(key);
+    if (!wrapped.ok()) {
+        // A refusal is of the node, and says nothing about the caller.
+        co_return Status(Code::kUnavailable, std::string(wrapped.status().message()));
+    }
+    KeysFile keys = keys_;
+    const storage::KeyEpoch number = keys.epochs.back().number.next();
+    keys.epochs.push_back({.number = number, .wrapped = *std::move(wrapped)});
+    KVSTORE_CO_TRY_OK(co_await save_keys(std::move(keys), key));
+    sealed_.keyring().add(number, key);
+    co_return Status();
+}
+
+void Encryption::resume() {
+    if (keys_.epochs.size() > 1 && !std::exchange(is_rotating_, true)) {
+        gate_.spawn(finish_rotation());
+    }
+}
+
+async::Task<Status> Encryption::end_old_epoch() {
+    KVSTORE_CO_TRY_OK(co_await storage::rewrap_directory(&sealed_, &progress_));
+    const storage::KeyEpoch old = keys_.epochs.front().number;
+    KeysFile keys = keys_;
+    keys.epochs.erase(keys.epochs.begin());
+    KVSTORE_CO_TRY_OK(co_await save_keys(std::move(keys), *last_key_));
+    sealed_.keyring().forget(old);
+    log_info("the key is rotated, and the old one destroyed",
+             {{"epoch", keys_.epochs.back().number.value()}, {"files", progress_.file_count}});
+    co_return Status();
+}
+
+async::Task<void> Encryption::finish_rotation() {
+    for (Duration pause = kKeyPauseMin; !gate_.is_closing();
+         pause = std::min(2 * pause, kKeyPauseMax)) {
+        trouble_ = co_await end_old_epoch();
+        if (trouble_.ok() || gate_.is_closing()) {
+            break;
+        }
+        log_warning("the rotation of the key cannot end yet", {{"reason", trouble_.to_string()}});
+        for (Duration slept{}; slept < pause && !gate_.is_closing(); slept += kRotationNap) {
+            co_await env().clock.sleep(kRotationNap);
+        }
+    }
+    is_rotating_ = false;
+}
+
+async::Task<void> Encryption::stop() {
+    progress_.is_cancelled = true;
+    co_await gate_.close();
+}
+
+rest::EncryptionStatus Encryption::status() const {
+    return {.epoch = keys_.epochs.back().number.value(),
+            .is_rotating = keys_.epochs.size() > 1,
+            .rewrapped_count = progress_.file_count,
+            .trouble = trouble_};
+}
+
+async::Task<Status> unlock_directory(Encryption* encryption,
+                                     env::Disk* disk,
+                                     DataDirectory* directory) {
+    if (encryption != nullptr) {
+        co_return co_await encryption->unlock(directory);
+    }
+    // A crash may have come between the keys and the mark.
+    KVSTORE_CO_TRY(const bool has_keys, co_await disk->exists(env::twin_name(kKeysFileName)));
+    if (!directory->is_encrypted && !has_keys) {
+        co_return Status();
+    }
+    co_return Status(Code::kInvalidArgument,
+                     "the data directory is encrypted; name its key with --encryption-key or "
+                     "KVSTORE_ENCRYPTION_KEY");
+}
+
+}  // namespace kvstore::server

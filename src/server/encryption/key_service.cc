@@ -1,0 +1,267 @@
+#include "server/encryption/key_service.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include <yaml-cpp/yaml.h>
+
+#include "base/coding.h"
+#include "base/parse.h"
+#include "crypto/aead.h"
+#include "crypto/kdf.h"
+#include "crypto/pkcs11.h"
+#include "http/client.h"
+
+namespace kvstore::server {
+namespace {
+
+constexpr std::size_t kWrapSaltSize = 32;
+constexpr Duration kVaultPatience = std::chrono::seconds(5);
+constexpr std::size_t kVaultAnswerBytesMax = 16U << 10U;
+
+Bytes draw_entropy(env::Entropy& entropy, std::size_t size) {
+    Bytes bytes;
+    while (bytes.size() < size) {
+        put_fixed(bytes, entropy.next());
+    }
+    bytes.resize(size);
+    return bytes;
+}
+
+async::Task<Result<Bytes>> make_off_core(env::Disk* disk, Callback<Result<Bytes>()> make) {
+    Result<Bytes> made = Bytes();
+    Callback<void()> work = [&made, &make] {
+        made = make();
+    };
+    co_await disk->run_blocking(std::move(work));
+    co_return made;
+}
+
+// Without the end of its line.
+async::Task<Result<Bytes>> load_secret(env::Disk* disk, KeyAccess access, std::string path) {
+    Callback<Result<Bytes>()> read = [&access, &path] {
+        return access.read_secret(path);
+    };
+    KVSTORE_CO_TRY(Bytes secret, co_await make_off_core(disk, std::move(read)));
+    secret.erase(secret.find_last_not_of("\r\n") + 1);
+    if (secret.empty()) {
+        co_return Status(Code::kInvalidArgument, path + " is empty");
+    }
+    co_return secret;
+}
+
+// Wrapped: a salt, and the key sealed under what HKDF makes of the file's key and that salt.
+class FileKeyService final : public KeyService {
+public:
+    FileKeyService(env::Env& env, FileKeyPlace place, KeyAccess access)
+        : env_(env), place_(std::move(place)), access_(access) {}
+
+    async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
+        Bytes wrapped = draw_entropy(env_.entropy, kWrapSaltSize);
+        KVSTORE_CO_TRY(const crypto::SecretKey wrapping, co_await load_wrapping_key(wrapped));
+        wrapped.resize(kWrappedSize);
+        crypto::Aead(wrapping).seal(crypto::Nonce(), {}, key.view(), &wrapped[kWrapSaltSize]);
+        co_return wrapped;
+    }
+
+    async::Task<Result<Bytes>> unwrap(Bytes wrapped) override {
+        auto loaded = co_await load_wrapping_key(wrapped.substr(0, kWrapSaltSize));
+        KVSTORE_CO_TRY(const crypto::SecretKey wrapping, std::move(loaded));
+        Bytes key(crypto::kSecretKeySize, '\0');
+        if (wrapped.size() != kWrappedSize ||
+            !crypto::Aead(wrapping).open(
+                crypto::Nonce(), {}, ByteView(wrapped).substr(kWrapSaltSize), key.data())) {
+            co_return Status(Code::kUnauthenticated, place_.path + " holds another key");
+        }
+        co_return key;
+    }
+
+private:
+    static constexpr std::size_t kWrappedSize =
+        kWrapSaltSize + crypto::kSecretKeySize + crypto::kTagSize;
+
+    async::Task<Result<crypto::SecretKey>> load_wrapping_key(Bytes salt) {
+        KVSTORE_CO_TRY(const Bytes digits, co_await load_secret(&env_.disk, access_, place_.path));
+        if (digits.size() != 2 * crypto::kSecretKeySize ||
+            digits.find_first_not_of("0123456789abcdefABCDEF") != Bytes::npos) {
+            co_return Status(Code::kInvalidArgument,
+                             place_.path +
+                                 " holds no key of 64 hexadecimal digits; a new one is made by: "
+                                 "openssl rand -hex 32");
+        }
+        Bytes key(crypto::kSecretKeySize, '\0');
+        for (std::size_t at = 0; at < key.size(); ++at) {
+            std::uint8_t byte = 0;
+            std::from_chars(digits.data() + (2 * at), digits.data() + (2 * at) + 2, byte, 16);
+            key[at] = static_cast<char>(byte);
+        }
+        co_return crypto::derive_key(crypto::SecretKey::take(key),
+                                     {.salt = salt, .purpose = "kvstore epoch key"});
+    }
+
+    env::Env& env_;
+    FileKeyPlace place_;
+    KeyAccess access_;
+};
+
+class TokenKeyService final : public KeyService {
+public:
+    TokenKeyService(env::Env& env, TokenKeyPlace place, KeyAccess access)
+        : env_(env), place_(std::move(place)), access_(access) {}
+
+    async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
+        KVSTORE_CO_TRY(const crypto::TokenKey token, co_await load_token_key());
+        crypto::Nonce nonce{};
+        draw_entropy(env_.entropy, nonce.size()).copy(nonce.data(), nonce.size());
+        Callback<Result<Bytes>()> seal = [&token, &nonce, &key] {
+            return crypto::seal_with_token(token, nonce, key.view());
+        };
+        co_return co_await make_off_core(&env_.disk, std::move(seal));
+    }
+
+    async::Task<Result<Bytes>> unwrap(Bytes wrapped) override {
+        KVSTORE_CO_TRY(const crypto::TokenKey token, co_await load_token_key());
+        Callback<Result<Bytes>()> open = [&token, &wrapped] {
+            return crypto::open_with_token(token, wrapped);
+        };
+        co_return co_await make_off_core(&env_.disk, std::move(open));
+    }
+
+private:
+    async::Task<Result<crypto::TokenKey>> load_token_key() {
+        KVSTORE_CO_TRY(Bytes pin, co_await load_secret(&env_.disk, access_, place_.pin_file));
+        co_return crypto::TokenKey{.module_path = place_.module_path,
+                                   .token = place_.token,
+                                   .object = place_.object,
+                                   .pin = std::move(pin)};
+    }
+
+    env::Env& env_;
+    TokenKeyPlace place_;
+    KeyAccess access_;
+};
+
+bool is_visible_ascii(std::string_view text) {
+    return std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+// JSON is YAML.
+std::optional<std::string> find_vault_datum(const Bytes& answer, const std::string& name) {
+    try {
+        const YAML::Node whole = YAML::Load(answer);
+        return whole["data"][name].as<std::string>();
+    } catch (const YAML::Exception&) {
+        return std::nullopt;
+    }
+}
+
+// Wrapped: the ciphertext of Vault's transit engine, as text.
+class VaultKeyService final : public KeyService {
+public:
+    VaultKeyService(env::Env& env, VaultKeyPlace place, KeyAccess access)
+        : env_{.scheduler = env.scheduler,
+               .clock = env.clock,
+               .disk = env.disk,
+               .network = place.uses_tls ? *access.tls : env.network,
+               .entropy = env.entropy,
+               .cores = env.cores},
+          place_(std::move(place)),
+          access_(access) {}
+
+    async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
+        co_return co_await call(kEncrypt, base64_encode(key.view()));
+    }
+
+    async::Task<Result<Bytes>> unwrap(Bytes wrapped) override {
+        if (!wrapped.starts_with("vault:") || !is_visible_ascii(wrapped) ||
+            wrapped.find_first_of("\"\\") != Bytes::npos) {
+            co_return Status(Code::kUnauthenticated, "it was not wrapped by Vault");
+        }
+        KVSTORE_CO_TRY(const Bytes text, co_await call(kDecrypt, std::move(wrapped)));
+        co_return base64_decode(text).value_or(Bytes());
+    }
+
+private:
+    struct Operation {
+        const char* name;
+        const char* sent;
+        const char* answered;
+        Code when_refused;
+    };
+    static constexpr Operation kEncrypt{.name = "encrypt",
+                                        .sent = "plaintext",
+                                        .answered = "ciphertext",
+                                        .when_refused = Code::kInvalidArgument};
+    static constexpr Operation kDecrypt{.name = "decrypt",
+                                        .sent = "ciphertext",
+                                        .answered = "plaintext",
+                                        .when_refused = Code::kUnauthenticated};
+
+    // No message repeats Vault's answer, which may repeat the request.
+    async::Task<Result<Bytes>> call(Operation operation, std::string text) {
+        KVSTORE_CO_TRY(Bytes token, co_await load_secret(&env_.disk, access_, place_.token_file));
+        if (!is_visible_ascii(token)) {
+            co_return Status(Code::kInvalidArgument,
+                             place_.token_file + " must hold a token of Vault and nothing else");
+        }
+        const std::string path = place_.mount + "/" + operation.name + "/" + place_.name;
+        http::ClientRequest request{.method = http::Method::kPost, .target = "/v1/" + path};
+        request.headers.emplace_back("X-Vault-Token", std::move(token));
+        request.headers.emplace_back("X-Vault-Request", "true");
+        request.headers.emplace_back("Content-Type", "application/json");
+        request.body = "{\"" + std::string(operation.sent) + "\":\"" + text + "\"}";
+        http::Client client(env_, place_.address, {.body_bytes_max = kVaultAnswerBytesMax});
+        const auto deadline = async::Deadline::after(env_.clock.now(), kVaultPatience);
+        const auto answer = co_await client.request(std::move(request), deadline);
+        const std::string vault = "Vault at " + place_.address.to_string();
+        if (!answer.ok()) {
+            co_return Status(Code::kUnavailable,
+                             vault + " does not answer: " + std::string(answer.status().message()));
+        }
+        const unsigned status = answer->status;
+        const std::string told = vault + " answers " + std::to_string(status) + " to " + path;
+        if (status >= 500 || status == 429 || status == 412) {
+            co_return Status(Code::kUnavailable, told + "; it may be sealed or busy");
+        }
+        if (status == 401 || status == 403) {
+            co_return Status(Code::kPermissionDenied,
+                             told + "; the token has ended, or may not update that path");
+        }
+        auto datum = find_vault_datum(answer->body, operation.answered);
+        if (status != 200 || !datum) {
+            co_return Status(status == 400 ? operation.when_refused : Code::kInvalidArgument,
+                             told + ", without a " + operation.answered);
+        }
+        co_return *std::move(datum);
+    }
+
+    env::Env env_;
+    VaultKeyPlace place_;
+    KeyAccess access_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
+                                                     KeyLocator locator,
+                                                     KeyAccess access) {
+    using Made = std::unique_ptr<KeyService>;
+    if (auto* const file = std::get_if<FileKeyPlace>(&locator)) {
+        return Made(std::make_unique<FileKeyService>(env, std::move(*file), access));
+    }
+    if (auto* const token = std::get_if<TokenKeyPlace>(&locator)) {
+        return Made(std::make_unique<TokenKeyService>(env, std::move(*token), access));
+    }
+    auto& vault = std::get<VaultKeyPlace>(locator);
+    if (vault.uses_tls && access.tls == nullptr) {
+        return Status(Code::kInvalidArgument,
+                      "Vault cannot be reached over https; run Vault Proxy on this machine, and "
+                      "write addr=http://127.0.0.1:PORT");
+    }
+    return Made(std::make_unique<VaultKeyService>(env, std::move(vault), access));
+}
+
+}  // namespace kvstore::server

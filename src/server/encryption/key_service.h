@@ -1,0 +1,43 @@
+// The external key of a node, which wraps the keys of its epochs.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "async/task.h"
+#include "base/bytes.h"
+#include "base/status.h"
+#include "crypto/secret_key.h"
+#include "env/env.h"
+#include "server/encryption/key_locator.h"
+
+namespace kvstore::server {
+
+// How key services reach the world outside the data directory.
+struct KeyAccess {
+    // Reads a file that only its owner may read. May block.
+    Result<Bytes> (*read_secret)(const std::string& path) = nullptr;
+    // Its connect() speaks TLS and checks the server. Null: https is refused.
+    env::Network* tls = nullptr;
+};
+
+// Files with secrets are read anew for each call, so a token may be renewed meanwhile.
+//
+// Runs on   One core, one call at a time.
+// Errors    Of both calls. kUnavailable: the service is down, and may come back.
+//           kPermissionDenied, kInvalidArgument: a person has to repair something.
+class KeyService {
+public:
+    virtual ~KeyService() = default;
+
+    virtual async::Task<Result<Bytes>> wrap(crypto::SecretKey key) = 0;
+    // Errors: also kUnauthenticated: another key has wrapped it.
+    virtual async::Task<Result<Bytes>> unwrap(Bytes wrapped) = 0;
+};
+
+// Errors: kInvalidArgument: it needs TLS, and `access` has none.
+Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
+                                                     KeyLocator locator,
+                                                     KeyAccess access);
+
+}  // namespace kvstore::server
