@@ -98,6 +98,7 @@ public:
                                                   const PutOptions& options) const;
     [[nodiscard]] Target key_target(ByteView key) const;
     [[nodiscard]] Target target(std::string path) const;
+    [[nodiscard]] env::Env& env() const { return env_; }
     [[nodiscard]] const ApiOptions& options() const { return options_; }
     [[nodiscard]] std::string endpoints_text() const;
     [[nodiscard]] bool is_connected() const {

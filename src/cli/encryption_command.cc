@@ -88,20 +88,11 @@ std::string encryption_text(const boost::json::object& status) {
     return text + (trouble.empty() ? "" : "; it tries again after: " + trouble) + "\n";
 }
 
-// Waits until the rotation has ended or is in trouble.
 async::Task<Result<ExitCode>> ask_about_encryption(ClientSession* session, env::Address node) {
-    constexpr Duration kLookPause = std::chrono::milliseconds(50);
     const bool rotates = session->word(0) == "rotate";
     ApiClient api = client_of_node(*session, node);
-    const http::ClientRequest look{.target = "/v1/encryption"};
-    const http::ClientRequest rotate{.method = http::Method::kPost,
-                                     .target = "/v1/encryption/rotate"};
-    const http::ClientRequest* const first = rotates ? &rotate : &look;
-    KVSTORE_CO_TRY(boost::json::object status, co_await api.call_json(*first));
-    while (rotates && truth_of(status, "rotating") && !status.contains("trouble")) {
-        co_await session->env.clock.sleep(kLookPause);
-        KVSTORE_CO_TRY(status, co_await api.call_json(look));
-    }
+    JsonAnswer asked = rotates ? rotate_node_key(&api) : api.call_json({.target = "/v1/encryption"});
+    KVSTORE_CO_TRY(const boost::json::object status, co_await std::move(asked));
     const bool has_ended = !truth_of(status, "rotating");
     const char* const more = rotates && has_ended ? "The old key is destroyed.\n" : "";
     print_answer(*session, status, encryption_text(status) + more);
@@ -137,6 +128,19 @@ constexpr ClientCommand kEncryptionCommand{
     .timeout = std::chrono::seconds(15)};
 
 }  // namespace
+
+async::Task<Result<boost::json::object>> rotate_node_key(ApiClient* node) {
+    constexpr Duration kLookPause = std::chrono::milliseconds(50);
+    const http::ClientRequest look{.target = "/v1/encryption"};
+    const http::ClientRequest rotate{.method = http::Method::kPost,
+                                     .target = "/v1/encryption/rotate"};
+    KVSTORE_CO_TRY(boost::json::object status, co_await node->call_json(rotate));
+    while (truth_of(status, "rotating") && !status.contains("trouble")) {
+        co_await node->env().clock.sleep(kLookPause);
+        KVSTORE_CO_TRY(status, co_await node->call_json(look));
+    }
+    co_return status;
+}
 
 ExitCode run_encryption(const std::vector<std::string>& arguments) {
     if (!arguments.empty() && arguments.front() == "enable") {

@@ -205,7 +205,6 @@ Bytes Warden::seen_key(NodeId node) {
 }
 
 async::Task<Status> Warden::keep_once() {
-    env::Disk& plain = options_.plain_disk != nullptr ? *options_.plain_disk : kv_.env().disk;
     const std::shared_ptr<const security::Policy> policy = policy_;
     if (saved_ != policy) {
         KVSTORE_CO_TRY_OK(co_await security::write_policy_file(&kv_.env().disk, policy.get()));
@@ -215,7 +214,7 @@ async::Task<Status> Warden::keep_once() {
         Bytes key = security::draw_api_key(kv_.env().entropy);
         Bytes text = options_.owner_address.to_string() + "\n" + key + "\n";
         KVSTORE_CO_TRY_OK(co_await env::write_file_atomically(
-            &plain, std::string(kOwnerKeyFile), std::move(text)));
+            &kv_.env().disk, std::string(kOwnerKeyFile), std::move(text)));
         owner_key_ = std::move(key);
     }
     if (acknowledged_ != policy->version && is_confirmed() && !is_provisional_) {

@@ -26,7 +26,6 @@ struct WardenOptions {
     security::TokenOptions tokens{};
     security::Policy saved{};         // from the data directory
     env::Address owner_address{};     // where a program on this machine finds the HTTP port
-    env::Disk* plain_disk = nullptr;  // for files that other programs read; null: the env's
     // Asked before logins become required. Errors: kConflict. Empty: nothing stands in the way.
     Callback<async::Task<Status>()> may_require{};
 };

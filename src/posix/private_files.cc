@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -27,6 +28,10 @@ Status take_from_others(const std::string& path) {
 }
 
 }  // namespace
+
+void make_memory_private() {
+    (void)::prctl(PR_SET_DUMPABLE, 0UL, 0UL, 0UL, 0UL);  // NOLINT(cppcoreguidelines-pro-type-vararg)
+}
 
 void make_new_files_private() {
     (void)::umask(kOthers);

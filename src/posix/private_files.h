@@ -11,6 +11,9 @@ namespace kvstore::posix {
 // that makes it would allow others.
 void make_new_files_private();
 
+// The process leaves no core dump from now on, and only root can read its memory or trace it.
+void make_memory_private();
+
 // Takes the folder `path`, and what is in it, from other accounts. Links are not followed.
 // Errors: kIoError: others may still open the file that the message names; the rest is done.
 [[nodiscard]] Status make_private(const std::string& path);

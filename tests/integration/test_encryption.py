@@ -9,6 +9,7 @@ import pathlib
 import shutil
 import subprocess
 import threading
+import time
 import unittest
 from typing import Any
 from unittest import mock
@@ -178,6 +179,31 @@ class Files(EncryptionCase):
         self.assertIn("is encrypted", self.recover(third, "--yes", expect=ERROR))
         self.recover(third, "--yes", "--encryption-key", self.key)
         self.expect_filled(third.start())
+
+    def test_a_member_that_was_put_back_from_an_older_copy_is_noticed(self) -> None:
+        nodes = self.cluster(3, "--encryption-key", self.key)
+        last = nodes[2]
+        last.terminate()
+        shutil.copytree(last.data_dir, self.folder / "older")
+        last.start()
+        for _ in range(100):
+            self.eventually(lambda: last.http("PUT", "/v1/keys/a", {"value": "1"}).status < 300)
+        time.sleep(5)  # two looks
+        last.kill()
+        self.assertNotIn("older copy", last.start().log())
+        self.wait_healthy(*nodes)
+
+        last.kill()
+        shutil.rmtree(last.data_dir)
+        (self.folder / "older").rename(last.data_dir)
+        last.spawn()
+        self.eventually((last.data_dir / "hold").exists)
+        self.assertIn("older copy", last.log())
+        self.assertEqual(nodes[0].http("GET", "/v1/keys/a").status, 200)
+        last.kill()
+        (last.data_dir / "hold").unlink()
+        last.start()
+        self.wait_healthy(*nodes)
 
     def test_rotations_under_writes_lose_nothing_and_destroy_the_old_key(self) -> None:
         node = self.started(*FLAGS, "--encryption-key", self.key)

@@ -125,6 +125,8 @@ class HttpApi(ServerTestCase):
         self.call("PUT", "/v1/audit/keyspaces/default", {"level": "writes"}, admin)
         self.call("GET", "/v1/audit?user=admin&after=1", None, admin)
         self.call("GET", "/v1/audit/verify", None, admin)
+        erased = self.call("POST", "/v1/erase", {"prefix": "a"}, admin).json()
+        self.call("POST", "/v1/erase/files", {"position": erased["position"]}, admin)
         self.call("GET", "/v1/encryption", None, admin)
         self.call("POST", "/v1/encryption/rotate", None, admin, status=400)
 

@@ -1,0 +1,41 @@
+#include "server/encryption/set_back_watch.h"
+
+#include <utility>
+
+#include "kv/keyspace_record.h"
+
+namespace kvstore::server {
+
+async::Task<bool> SetBackWatch::look() {
+    if (!has_compared_) {
+        const Result<kv::LogMark> noted = co_await kv::read_log_mark(&kv_);
+        if (!noted.ok()) {
+            co_return false;
+        }
+        has_compared_ = true;
+        if (noted->cluster == mark_.cluster && noted->store == mark_.store &&
+            noted->sequence > mark_.sequence) {
+            co_return true;
+        }
+    }
+    if (is_mark_due_) {
+        const Status written = co_await accept();
+        is_mark_due_ = !written.ok();
+    }
+    // Not the system shard, or each mark would call for the next.
+    std::uint64_t applied = 0;
+    for (const replication::ShardStatistics& shard : kv_.host().statistics()) {
+        applied += shard.description.id == kv::kSystemShard ? 0 : shard.applied.value();
+    }
+    if (std::exchange(applied_, applied) != applied) {
+        mark_.sequence = kv_.host().wal_statistics().last_sequence;
+        is_mark_due_ = true;
+    }
+    co_return false;
+}
+
+async::Task<Status> SetBackWatch::accept() {
+    return kv::write_log_mark(&kv_, mark_);
+}
+
+}  // namespace kvstore::server

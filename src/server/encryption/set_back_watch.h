@@ -1,0 +1,37 @@
+// Notices a data directory that was put back from an older copy.
+//
+// Such a copy is whole, so only other nodes can tell. While its shards are written, a node tells
+// the system shard how far its log has come. After a start it compares.
+#pragma once
+
+#include <cstdint>
+
+#include "async/task.h"
+#include "kv/log_mark.h"
+
+namespace kvstore::server {
+
+// Lifetime  Owned by the node's task that calls look(); `kv` outlives it.
+// Runs on   The home core.
+class SetBackWatch {
+public:
+    // `opened` has the end of the log as this start found it. A log that was lost begins anew, and
+    // its replicas are fenced already.
+    SetBackWatch(kv::Kv& kv, kv::LogMark opened, bool was_log_lost)
+        : kv_(kv), mark_(opened), has_compared_(was_log_lost) {}
+
+    // Every few seconds: what it notes is the end at the call before, which is durable by now.
+    // Returns: true, once: the log is shorter than it was.
+    async::Task<bool> look();
+    // Makes the cluster take the log as it is now, so that the next start finds nothing.
+    async::Task<Status> accept();
+
+private:
+    kv::Kv& kv_;
+    kv::LogMark mark_;
+    bool has_compared_;
+    std::uint64_t applied_ = 0;  // the sum over the users' shards, when `mark_` was taken
+    bool is_mark_due_ = true;
+};
+
+}  // namespace kvstore::server
