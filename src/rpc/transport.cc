@@ -15,6 +15,7 @@
 #include "rpc/internal/peer.h"
 #include "rpc/internal/session.h"
 #include "rpc/internal/stream_writer.h"
+#include "rpc/link_control.h"
 
 namespace kvstore::rpc {
 
@@ -57,7 +58,7 @@ Status no_such_peer(NodeId peer) {
     return {Code::kUnavailable, "no address of node " + std::to_string(peer.value()) + " is known"};
 }
 
-class NodeTransport final : public Transport {
+class NodeTransport final : public Transport, public LinkControl {
 public:
     NodeTransport(env::Env& env, Options options, AdmitPeer admit)
         : hub_(env, std::move(options), std::move(admit)), sessions_(hub_) {
@@ -206,7 +207,44 @@ public:
         co_await hub_.gate.close();
     }
 
+    void set_proof_check(CheckProof check) override { hub_.check_proof = std::move(check); }
+    void serve_only_with_tls(Topic topic) override { hub_.tls_topics.push_back(topic); }
+
+    std::vector<LinkFacts> links() const override {
+        std::vector<LinkFacts> all;
+        for (const auto& [number, link] : hub_.links) {
+            if (link->is_open() && link->has_begun()) {
+                all.push_back(facts_of(*link));
+            }
+        }
+        return all;
+    }
+
+    void renew_link(NodeId peer) override {
+        if (Peer* known = find_peer(peer); known != nullptr) {
+            known->renew();
+        }
+    }
+
+    void end_links(Callback<bool(const LinkFacts& link)> is_meant, const Status& why) override {
+        // A link leaves the map in a later step than its close().
+        for (const auto& [number, link] : hub_.links) {
+            if (link->is_open() && link->has_begun() && is_meant(facts_of(*link))) {
+                link->close(why);
+            }
+        }
+    }
+
 private:
+    [[nodiscard]] LinkFacts facts_of(const Link& link) const {
+        const Peer* known = find_peer(link.peer());
+        return {.peer = link.peer(),
+                .opened_at = link.opened_at(),
+                .is_tls = link.tls() != nullptr,
+                .is_outgoing = link.role() == Link::Role::kConnected,
+                .is_current = known != nullptr && known->sends_on(link)};
+    }
+
     [[nodiscard]] Peer* find_peer(NodeId peer) const {
         const auto at = peers_.find(peer);
         return at == peers_.end() ? nullptr : at->second.get();
@@ -234,6 +272,10 @@ private:
 };
 
 }  // namespace
+
+LinkControl& link_control(Transport& transport) {
+    return dynamic_cast<NodeTransport&>(transport);
+}
 
 std::unique_ptr<Transport> Transport::make(env::Env& env, Options options, AdmitPeer admit) {
     return std::make_unique<NodeTransport>(env, std::move(options), std::move(admit));

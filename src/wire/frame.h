@@ -53,6 +53,7 @@ enum class ConnectionUse : std::uint16_t {
     kPeer = 1,     // messages and calls of one node; a node has one of these
     kOneCall = 2,  // a call to whoever listens
     kStream = 3,
+    kSuccessor = 4,  // takes the place of kPeer, once a kStreamEnd has come on that one
 };
 
 struct FrameHeader {

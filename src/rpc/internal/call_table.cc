@@ -166,6 +166,11 @@ MonotonicTime CallTable::next_check() const {
     return MonotonicTime::max();
 }
 
+bool CallTable::has_call_below(std::uint64_t id) const {
+    return std::ranges::any_of(
+        slots_, [id](const Slot& slot) { return slot.sink != nullptr && slot.id < id; });
+}
+
 std::uint64_t CallTable::next_id() const {
     return (count_ + 1) << kSlotBits;
 }

@@ -39,6 +39,8 @@ public:
     // Takes a call out. Null when it is not there (any more).
     CallSink* take(std::uint64_t id);
     [[nodiscard]] bool contains(std::uint64_t id) const;
+    // Whether a call is there whose number is below `id`. Looks at every slot.
+    [[nodiscard]] bool has_call_below(std::uint64_t id) const;
     // Takes out every call, in the order in which they came.
     [[nodiscard]] std::vector<Call> take_all();
     // Takes out those whose deadlines have passed, in the order in which they came.

@@ -116,7 +116,10 @@ void say_hello(Hub& hub, Link& link, const Destination& to) {
 
 }  // namespace
 
-Status judge_hello(Hub& hub, const wire::Hello& hello, NodeId expected) {
+Status judge_hello(Hub& hub, const Link& link, const wire::Hello& hello, NodeId expected) {
+    if (hub.check_proof) {
+        KVSTORE_TRY_OK(hub.check_proof(hello, link.tls()));
+    }
     KVSTORE_TRY_OK(wire::agree_on_version(hub.options.self, hello).status());
     warn_of_stranger(hub, hello);
     KVSTORE_TRY_OK(judge_identity(hub.options.self, hello, expected));
@@ -170,7 +173,7 @@ async::Task<Result<std::shared_ptr<Link>>> dial(Hub* hub,
         }
         co_return Status(code, std::string(why.message()));
     }
-    const Status verdict = judge_hello(*hub, *theirs, to.node);
+    const Status verdict = judge_hello(*hub, *link, *theirs, to.node);
     if (!verdict.ok()) {
         refuse(*hub, *link, verdict);
         co_return Status(verdict.code(), std::string(verdict.with_context(where).message()));

@@ -16,8 +16,8 @@
 namespace kvstore::rpc::internal {
 
 // Whether this node talks to who says `hello`. `expected` is who should: 0 anybody.
-// Errors: with words for the operator of either node; AdmitPeer's.
-Status judge_hello(Hub& hub, const wire::Hello& hello, NodeId expected);
+// Errors: with words for the operator of either node; those of CheckProof and AdmitPeer.
+Status judge_hello(Hub& hub, const Link& link, const wire::Hello& hello, NodeId expected);
 
 // Tells the other end why not, counts it, and ends the connection.
 void refuse(Hub& hub, Link& link, const Status& why);

@@ -10,6 +10,7 @@
 #include "async/sync.h"
 #include "env/env.h"
 #include "rpc/internal/rate_limit.h"
+#include "rpc/link_control.h"
 #include "rpc/metrics.h"
 #include "rpc/transport.h"
 
@@ -78,6 +79,8 @@ struct Hub {
     env::Env& env;
     Options options;
     AdmitPeer admit;
+    CheckProof check_proof;  // empty: every hello is believed
+    std::vector<Topic> tls_topics;
     Instruments instruments;
     async::Gate gate;
     RateLimit stream_rate;

@@ -21,6 +21,7 @@ constexpr std::size_t kLifeBytesMin = 4096;
 constexpr std::size_t kBlockSize = 64U << 10U;
 // An empty output buffer above this size is given back.
 constexpr std::size_t kOutputKeepMax = 1U << 20U;
+constexpr ByteView kTlsHandshakeStart = "\x16\x03\x01";
 
 }  // namespace
 
@@ -70,6 +71,7 @@ bool Link::attach(Connection& connection) {
     }
     connection_ = &connection;
     address_ = connection.peer();
+    opened_at_ = hub_.now();
     is_open_ = true;
     number_ = ++hub_.last_link;
     hub_.links.emplace(number_, this);
@@ -226,6 +228,11 @@ void Link::read_frames() {
 bool Link::read_frame() {
     const ByteView input = connection_->input();
     const auto header = wire::read_frame_header(input, payload_max_);
+    if (!header.ok() && !has_begun_ && input.starts_with(kTlsHandshakeStart)) {
+        // No damage: a peer that has a certificate tries TLS first.
+        close(Status(Code::kUnavailable, "the peer speaks TLS, and this node has no certificate"));
+        return false;
+    }
     if (!header.ok()) {
         end_damaged(header.status().message());
         return false;

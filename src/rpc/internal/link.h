@@ -81,6 +81,13 @@ public:
     // The handshake is over: lifts its limits, and begins to watch for silence.
     void begin(NodeId peer);
     [[nodiscard]] NodeId peer() const { return peer_; }
+    [[nodiscard]] bool has_begun() const { return has_begun_; }
+    [[nodiscard]] Role role() const { return role_; }
+    [[nodiscard]] MonotonicTime opened_at() const { return opened_at_; }
+    // Null: it is plain, or has ended.
+    [[nodiscard]] const env::TlsPeer* tls() const {
+        return connection_ != nullptr ? connection_->tls() : nullptr;
+    }
 
     // Appends a frame that leaves with this turn. Nothing happens when it is not open.
     void send(wire::FrameKind kind, std::uint16_t topic, std::uint64_t call, ByteView payload);
@@ -138,6 +145,7 @@ private:
     std::uint64_t number_ = 0;               // among the core's links, while open
     env::Connection* connection_ = nullptr;  // null before attach() and after the end
     env::Address address_;
+    MonotonicTime opened_at_;
     LinkUser* user_ = nullptr;
     OutputPace pace_ = OutputPace::kBelowHighWater;
     bool is_open_ = false;

@@ -125,6 +125,7 @@ void Peer::retry_later(const Status& why) {
 void Peer::on_link_down(const Status& why) {
     round_trip_ = link_->round_trip();
     link_.reset();
+    retired_.end();
     drop_open_frames();
     hub_.tell_peer_state(id_, /*is_connected=*/false);
     // A peer that accepts and ends connections at once is left alone as one that refuses them.
@@ -186,6 +187,83 @@ void Peer::shut_down(const Status& why) {
     }
     Bytes().swap(waiting_);
     fail_calls(why);
+}
+
+// ---- renewing ----
+
+void Peer::renew() {
+    if (state_ == State::kConnected && !is_renewing_ && !retired_.is_open()) {
+        is_renewing_ = true;
+        hub_.gate.spawn(attempt_renewal(shared_from_this()));
+    }
+}
+
+async::Task<void> Peer::attempt_renewal(std::shared_ptr<Peer> self) {
+    const std::shared_ptr<Link> old = self->link_;
+    Destination to;
+    to.address = self->address_;
+    to.node = self->id_;
+    to.use = wire::ConnectionUse::kSuccessor;
+    auto outcome = co_await dial(&self->hub_, std::move(to), async::Deadline::never());
+    self->is_renewing_ = false;
+    if (!outcome.ok()) {
+        co_return;
+    }
+    if (old == nullptr || self->link_ != old ||
+        (old->tls() != nullptr && (*outcome)->tls() == nullptr)) {
+        (*outcome)->close(Status());
+        co_return;
+    }
+    self->before_flush();
+    self->on_handed_over();
+    self->link_ = *std::move(outcome);
+    self->link_->set_user(self.get());
+    self->retired_.begin(old);
+}
+
+void Peer::Retired::begin(std::shared_ptr<Link> link) {
+    link_ = std::move(link);
+    link_->set_user(this);
+    link_->send(FrameKind::kStreamEnd, 0, 0, {});
+    calls_below_ = peer_.calls_.next_id();
+    is_read_ = false;
+    end_when_done();
+}
+
+void Peer::Retired::end() {
+    timer_.cancel();
+    if (const std::shared_ptr<Link> link = std::exchange(link_, nullptr)) {
+        link->set_user(nullptr);
+        link->close(Status());
+    }
+}
+
+// It looks now and then, since a call also ends by its deadline.
+void Peer::Retired::end_when_done() {
+    constexpr Duration kLookInterval = std::chrono::milliseconds(20);
+    if (is_read_ && !peer_.calls_.has_call_below(calls_below_)) {
+        end();
+    } else {
+        timer_.start(peer_.hub_.now() + kLookInterval, [this] { end_when_done(); });
+    }
+}
+
+void Peer::Retired::on_frame(const wire::FrameHeader& header, ByteView payload) {
+    if (header.kind == FrameKind::kStreamEnd) {
+        is_read_ = true;
+    } else {
+        peer_.take_answer(*link_, header, payload);
+    }
+}
+
+// The two count as one connection: where something of this one may be lost, both have ended.
+void Peer::Retired::on_link_down(const Status& why) {
+    timer_.cancel();
+    link_.reset();
+    if (!is_read_ || peer_.calls_.has_call_below(calls_below_)) {
+        const std::shared_ptr<Link> successor = peer_.link_;
+        successor->close(why);
+    }
 }
 
 // ---- messages ----
@@ -343,17 +421,21 @@ void Peer::fail_calls(const Status& why) {
 }
 
 void Peer::on_frame(const wire::FrameHeader& header, ByteView payload) {
+    take_answer(*link_, header, payload);
+}
+
+void Peer::take_answer(Link& link, const wire::FrameHeader& header, ByteView payload) {
     Status error;
     if (header.kind == FrameKind::kAnswer) {
         if (CallSink* sink = calls_.take(header.call); sink != nullptr) {
-            sink->on_answer(link_->kept(payload));
+            sink->on_answer(link.kept(payload));
         }
     } else if (header.kind == FrameKind::kErrorAnswer && wire::decode_status(payload, error).ok()) {
         if (CallSink* sink = calls_.take(header.call); sink != nullptr) {
             sink->on_failed(error);
         }
     } else {
-        link_->end_damaged("a frame that is no answer");
+        link.end_damaged("a frame that is no answer");
     }
 }
 

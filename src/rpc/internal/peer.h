@@ -12,6 +12,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "env/network.h"
+#include "env/timer.h"
 #include "rpc/internal/call_table.h"
 #include "rpc/internal/hub.h"
 #include "rpc/internal/link.h"
@@ -46,6 +47,10 @@ public:
     // The peer has refused this node on a connection of its own.
     void note_refusal(const Status& why);
 
+    // As LinkControl::renew_link().
+    void renew();
+    [[nodiscard]] bool sends_on(const Link& link) const { return link_.get() == &link; }
+
 private:
     // kIdle: nothing was to be said yet. kWaiting: until the next attempt.
     enum class State : std::uint8_t { kIdle, kConnecting, kConnected, kWaiting, kShutDown };
@@ -55,6 +60,30 @@ private:
         Topic topic = 0;
         Bytes bytes{};
     };
+
+    // The connection before a renewal, until the calls that left on it are answered.
+    class Retired final : public LinkUser {
+    public:
+        explicit Retired(Peer& peer) : peer_(peer), timer_(peer.hub_.env.clock) {}
+
+        void begin(std::shared_ptr<Link> link);
+        void end();
+        [[nodiscard]] bool is_open() const { return link_ != nullptr; }
+
+    private:
+        void on_frame(const wire::FrameHeader& header, ByteView payload) override;
+        void on_link_down(const Status& why) override;
+        void end_when_done();
+
+        Peer& peer_;
+        std::shared_ptr<Link> link_;
+        std::uint64_t calls_below_ = 0;
+        bool is_read_ = false;  // the peer has confirmed its last frame
+        env::Timer timer_;
+    };
+
+    void take_answer(Link& link, const wire::FrameHeader& header, ByteView payload);
+    static async::Task<void> attempt_renewal(std::shared_ptr<Peer> self);
 
     void on_frame(const wire::FrameHeader& header, ByteView payload) override;
     void on_link_down(const Status& why) override;
@@ -92,6 +121,9 @@ private:
     Status last_failure_;
     Status refusal_;
     Duration round_trip_{};
+
+    bool is_renewing_ = false;
+    Retired retired_{*this};
 
     std::vector<OpenFrame> open_frames_;
     CallTable calls_;

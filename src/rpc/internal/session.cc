@@ -22,7 +22,11 @@ void Session::on_frame(const wire::FrameHeader& header, ByteView payload) {
         return;
     }
     const bool is_peer = use_ == ConnectionUse::kPeer;
-    if (header.kind == FrameKind::kMessages && is_peer) {
+    if (is_retired_) {
+        link_->end_damaged("a frame behind the last one");
+    } else if (header.kind == FrameKind::kStreamEnd && is_peer && node_ != NodeId()) {
+        on_last_frame();
+    } else if (header.kind == FrameKind::kMessages && is_peer) {
         on_messages(header, payload);
     } else if (header.kind == FrameKind::kCall && use_ != ConnectionUse::kStream) {
         on_call(header, payload);
@@ -36,14 +40,22 @@ void Session::on_frame(const wire::FrameHeader& header, ByteView payload) {
 }
 
 void Session::on_hello(const wire::FrameHeader& header, ByteView payload) {
-    const auto use = static_cast<ConnectionUse>(header.topic);
+    auto use = static_cast<ConnectionUse>(header.topic);
     const auto hello = wire::decode_hello(payload);
     if (header.kind != FrameKind::kHello || !hello.ok() || use < ConnectionUse::kPeer ||
-        use > ConnectionUse::kStream) {
+        use > ConnectionUse::kSuccessor) {
         link_->end_damaged("no hello");
         return;
     }
-    Status verdict = judge_hello(hub_, *hello, NodeId());
+    Status verdict = judge_hello(hub_, *link_, *hello, NodeId());
+    if (use == ConnectionUse::kSuccessor) {
+        const std::shared_ptr<Session> current = sessions_.find(hello->node, ConnectionUse::kPeer);
+        if (current == nullptr || current->incarnation() != hello->incarnation) {
+            use = ConnectionUse::kPeer;
+        } else if (const auto stale = sessions_.find(hello->node, use); stale && verdict.ok()) {
+            stale->link().close(Status());
+        }
+    }
     if (verdict.ok() && use == ConnectionUse::kPeer && hello->node != NodeId()) {
         verdict = sessions_.admit(hello->node, hello->incarnation);
     }
@@ -62,6 +74,25 @@ void Session::on_hello(const wire::FrameHeader& header, ByteView payload) {
     wire::encode_hello(mine, answer);
     link_->begin(node_);
     link_->send(FrameKind::kHello, 0, 0, answer);
+    if (use_ == ConnectionUse::kSuccessor) {
+        await_turn();
+    }
+}
+
+// Its frames must not overtake those that are still on their way on the connection before it.
+void Session::await_turn() {
+    link_->pause();
+    link_->set_deadline(hub_.now() + hub_.options.silence_max, "its turn did not come in time");
+}
+
+void Session::on_last_frame() {
+    is_retired_ = true;
+    link_->send(FrameKind::kStreamEnd, 0, 0, {});
+    if (const auto next = sessions_.find(node_, ConnectionUse::kSuccessor)) {
+        next->use_ = ConnectionUse::kPeer;
+        next->link_->set_deadline(MonotonicTime::max(), {});
+        next->link_->resume();
+    }
 }
 
 void Session::on_refusal(ByteView payload) {
@@ -90,6 +121,8 @@ void Session::on_call(const wire::FrameHeader& header, ByteView payload) {
         send_error(header.call,
                    Status(Code::kUnimplemented,
                           "this node serves no calls on topic " + std::to_string(header.topic)));
+    } else if (link_->tls() == nullptr && std::ranges::count(hub_.tls_topics, header.topic) > 0) {
+        send_error(header.call, Status(Code::kUnauthenticated, "this call needs TLS"));
     } else if (calls_open_ > hub_.options.calls_max) {
         send_error(header.call, Status(Code::kOverloaded, "too many calls are open"));
     } else {
@@ -159,7 +192,13 @@ void Session::on_stream_begin(const wire::FrameHeader& header, ByteView payload)
     sessions_.forget(*this);
 }
 
-void Session::on_link_down(const Status& /*why*/) {
+void Session::on_link_down(const Status& why) {
+    // Frames may be lost, so those behind them must not be used.
+    if (use_ == ConnectionUse::kPeer && !is_retired_) {
+        if (const auto next = sessions_.find(node_, ConnectionUse::kSuccessor)) {
+            next->link_->close(why);
+        }
+    }
     hub_.bulk_until.erase(node_);
     sessions_.forget(*this);
 }
@@ -179,20 +218,23 @@ std::unique_ptr<env::ConnectionHandler> Sessions::accept(env::Connection& connec
 }
 
 Status Sessions::admit(NodeId node, std::uint64_t incarnation) {
-    const auto same = std::find_if(sessions_.begin(), sessions_.end(), [node](const auto& other) {
-        return other->node() == node && other->use() == ConnectionUse::kPeer;
-    });
-    if (same == sessions_.end()) {
+    const std::shared_ptr<Session> replaced = find(node, ConnectionUse::kPeer);
+    if (replaced == nullptr) {
         return {};
     }
-    if ((*same)->incarnation() > incarnation) {
+    if (replaced->incarnation() > incarnation) {
         return {Code::kConflict,
                 "a later start of node " + std::to_string(node.value()) + " is connected already"};
     }
-    // Forgotten while it closes.
-    std::shared_ptr<Session> replaced = *same;
     replaced->link().close(Status(Code::kUnavailable, "a newer connection has taken its place"));
     return {};
+}
+
+std::shared_ptr<Session> Sessions::find(NodeId node, ConnectionUse use) const {
+    const auto found = std::ranges::find_if(sessions_, [node, use](const auto& other) {
+        return other->node() == node && other->use() == use && !other->is_retired();
+    });
+    return node != NodeId() && found != sessions_.end() ? *found : nullptr;
 }
 
 void Sessions::forget(const Session& session) {

@@ -36,6 +36,8 @@ public:
     [[nodiscard]] Link& link() { return *link_; }
     [[nodiscard]] NodeId node() const { return node_; }
     [[nodiscard]] wire::ConnectionUse use() const { return use_; }
+    // It has a successor, and only answers the calls that it has.
+    [[nodiscard]] bool is_retired() const { return is_retired_; }
     [[nodiscard]] std::uint64_t incarnation() const { return incarnation_; }
 
 private:
@@ -45,6 +47,8 @@ private:
     void send_error(std::uint64_t call, const Status& why) override;
 
     void on_hello(const wire::FrameHeader& header, ByteView payload);
+    void await_turn();
+    void on_last_frame();
     void on_refusal(ByteView payload);
     void on_messages(const wire::FrameHeader& header, ByteView payload);
     void on_call(const wire::FrameHeader& header, ByteView payload);
@@ -55,6 +59,7 @@ private:
     Sessions& sessions_;
     std::shared_ptr<Link> link_;
     bool has_begun_ = false;
+    bool is_retired_ = false;
     NodeId node_;
     std::uint64_t incarnation_ = 0;
     wire::ConnectionUse use_ = wire::ConnectionUse::kPeer;
@@ -73,6 +78,8 @@ public:
     // Makes the session the one of its node for messages and calls, and ends the one before.
     // Errors: kConflict: there is one of a later life of the node.
     Status admit(NodeId node, std::uint64_t incarnation);
+    // The one of this use that is not retired; null: there is none.
+    [[nodiscard]] std::shared_ptr<Session> find(NodeId node, wire::ConnectionUse use) const;
     void forget(const Session& session);
 
 private:
