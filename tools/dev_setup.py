@@ -9,7 +9,7 @@ from dev_common import Failure, run, say
 
 PACKAGES = """
 clang-19 clang-tidy-19 clang-format-19 lld-19 libclang-rt-19-dev llvm-19
-cmake ninja-build make ccache pkg-config git python3 curl procps
+cmake ninja-build make ccache pkg-config git python3 curl procps openssl
 libboost1.81-dev libboost-json1.81-dev liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto

@@ -179,6 +179,8 @@ Result<std::vector<env::Address>> parse_endpoints(std::string_view text) {
         }
         if (part.starts_with("http://")) {
             part.remove_prefix(7);
+        } else if (part.starts_with("https://")) {
+            part.remove_prefix(8);
         }
         if (part.empty()) {
             continue;

@@ -16,6 +16,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "crypto/tls.h"
 #include "env/env.h"
 #include "frontend/grpc/client.h"
 #include "http/client.h"
@@ -32,6 +33,9 @@ struct ApiOptions {
     bool prefers_grpc = false;
     std::string authorization{};  // the header of every request; empty: none
     std::string context{};        // the saved one that is in use; empty: none
+    std::string context_ca{};     // the authority that it trusts; empty: none
+    // For the env of the client (security::TlsEnv); null: the endpoints are plain.
+    std::shared_ptr<const crypto::TlsContext> tls{};
 };
 
 // A target with its query, each part percent-encoded as it is added.
@@ -140,7 +144,7 @@ void set_bytes(boost::json::object& to, std::string_view name, ByteView bytes);
 // What an answer other than success means.
 [[nodiscard]] Status status_of_answer(const http::Response& answer);
 
-// "a:8080,b:8080"; blanks around commas are ignored. Errors: kInvalidArgument.
+// "a:8080,b:8080"; blanks around commas, http:// and https:// are ignored. Errors: kInvalidArgument.
 Result<std::vector<env::Address>> parse_endpoints(std::string_view text);
 
 }  // namespace kvstore::cli

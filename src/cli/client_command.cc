@@ -8,17 +8,22 @@
 #include "base/parse.h"
 #include "cli/login.h"
 #include "cli/output.h"
+#include "cli/tls_files.h"
 #include "posix/runtime.h"
+#include "security/tls_env.h"
 
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 13> kCommonFlags{{
+constexpr std::array<FlagSpec, 16> kCommonFlags{{
     {.name = "endpoints",
      .value = "A,B",
      .help = "HTTP addresses of servers [127.0.0.1:8080] (KVSTORE_ENDPOINTS)"},
-    {.name = "url", .value = "URL", .help = "the same: http://host:port"},
+    {.name = "url", .value = "URL", .help = "the same: http://host:port or https://host:port"},
     {.name = "u", .value = "URL", .help = "the same"},
+    kCacertFlag,
+    kCertFlag,
+    kCertKeyFlag,
     {.name = "keyspace", .value = "NAME", .help = "the keyspace [default] (KVSTORE_KEYSPACE)"},
     {.name = "user",
      .value = "NAME",
@@ -77,6 +82,10 @@ std::string_view repair_of(const ClientSession& session, const Status& why) {
                    ? "\n  --consistency eventual reads what this node holds"
                    : "\n  `kvstore endpoint health` tells which nodes are missing, and what to do";
     }
+    if (why.message().find("its certificate is refused") != std::string_view::npos) {
+        return "\n  --cacert names the authority of the nodes, and the endpoint must be a name or "
+               "address that stands in the node's certificate";
+    }
     switch (why.code()) {
         case Code::kUnavailable:
             return why.effect() == Effect::kNone ? "\n  nothing was changed" : "";
@@ -123,6 +132,7 @@ Result<ApiOptions> read_without_login(const Arguments& arguments) {
         return parsed.status().with_context("--endpoints");
     }
     options.endpoints = *std::move(parsed);
+    KVSTORE_TRY(options.tls, read_client_tls(arguments, endpoints));
     options.keyspace = setting(arguments, "keyspace", "KVSTORE_KEYSPACE", "default");
     options.consistency = arguments.value("consistency").value_or("");
     if (const auto text = arguments.value("command-timeout")) {
@@ -217,9 +227,10 @@ ExitCode run_client_command(const ClientCommand& command,
         command.prefers_grpc && protocol == "auto" && *format != OutputFormat::kJson;
     set_log_level(LogLevel::kError);
     posix::Runtime runtime(posix::RuntimeOptions{});
+    const security::TlsEnv world(runtime.env(), options->tls);
     ClientSession session{.runtime = runtime,
-                          .env = runtime.env(),
-                          .api = ApiClient(runtime.env(), *std::move(options)),
+                          .env = world.env(),
+                          .api = ApiClient(world.env(), *std::move(options)),
                           .arguments = *std::move(parsed),
                           .format = *format,
                           .command = command.name};

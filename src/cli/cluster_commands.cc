@@ -13,6 +13,7 @@
 
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "cli/cert_command.h"
 #include "cli/client_command.h"
 #include "cli/output.h"
 #include "cli/shown_text.h"
@@ -376,6 +377,9 @@ async::Task<ExitCode> run_node(ClientSession* session) {
     if (verb == "status") {
         return has_name ? show_member(session) : list_members(session);
     }
+    if (verb == "invite" && has_name) {
+        return invite_node(session);
+    }
     constexpr std::array<std::string_view, 4> kVerbs{
         "drain", "undrain", "decommission", "recommission"};
     if (has_name && std::ranges::find(kVerbs, verb) != kVerbs.end()) {
@@ -386,7 +390,8 @@ async::Task<ExitCode> run_node(ClientSession* session) {
         return run_change(session, std::move(change));
     }
     return end_with_usage(
-        "kvstore node: use status [NODE], drain NODE, undrain NODE, decommission NODE or "
+        "kvstore node: use status [NODE], invite NAME, drain NODE, undrain NODE, decommission NODE "
+        "or "
         "recommission NODE\n");
 }
 
@@ -741,11 +746,12 @@ const ClientCommand& node_command() {
     static constexpr ClientCommand kCommand{
         .name = "node",
         .usage =
-            "status [NODE] | drain NODE | undrain NODE | decommission NODE | recommission "
-            "NODE  [flags]",
+            "status [NODE] | invite NAME | drain NODE | undrain NODE | decommission NODE | "
+            "recommission NODE  [flags]",
         .help =
             "Shows nodes; has one lead nothing (before a restart), or give everything away\n"
-            "and leave; and takes either back. NODE is a name or a number.",
+            "and leave; and takes either back. NODE is a name or a number. invite prints\n"
+            "the command with which a new node joins a secured cluster.",
         .flags = kNodeFlags,
         .words_min = 1,
         .words_max = 2,

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/parse.h"
+#include "cli/cert_command.h"
 #include "cli/client_command.h"
 #include "cli/compact_command.h"
 #include "cli/demo_command.h"
@@ -147,6 +148,10 @@ constexpr auto kCommands = std::to_array<Command>({
      .aliases = "",
      .help = "show or verify the audit log",
      .run = run_client<audit_command>},
+    {.name = "cert",
+     .aliases = "",
+     .help = "make, list or rotate TLS certificates",
+     .run = run_client<cert_command>},
     {.name = "save",
      .aliases = "",
      .help = "make everything durable without the log",

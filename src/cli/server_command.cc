@@ -16,7 +16,9 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "cli/directory_runtime.h"
+#include "cli/hang_up.h"
 #include "cli/output.h"
+#include "cli/tls_files.h"
 #include "metrics/registry.h"
 #include "posix/host_names.h"
 #include "posix/log_writer.h"
@@ -248,6 +250,7 @@ Result<server::Config> read_server_config(const std::vector<std::string>& argume
         ::access((config.data_dir + "/" + std::string(security::kSecuredFile)).c_str(), F_OK) == 0;
     server::settle_hosts(config);
     KVSTORE_TRY_OK(server::check_config(config));
+    KVSTORE_TRY_OK(prepare_server_tls(config));
     return config;
 }
 
@@ -303,6 +306,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         writer.write("kvstore server: " + handled.to_string() + "\n");
         return ExitCode::kError;
     }
+    HangUp::ignore_until_ready(config->tls);
     posix::release_start_reserve(config->data_dir);
     auto started = runtime.block_on(server::Node::start(&directory.env(), *config, stop));
     if (!started.ok()) {
@@ -317,10 +321,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     posix::keep_start_reserve(config->data_dir);
     handled = on_stop_signals(runtime, stop);
     KVSTORE_ASSERT(handled.ok());
-    // A closed terminal stops the node too, unless it runs under nohup.
-    if (std::signal(SIGHUP, SIG_IGN) != SIG_IGN) {
-        static_cast<void>(runtime.on_signal(SIGHUP, stop));
-    }
+    HangUp hang_up(runtime, config->tls, node->tls());
     const metrics::Registration dropped_lines = node->registry().add_counter_callback(
         "kvstore_log_lines_dropped_total",
         "Lines of the log that were not written, since nothing took them.",
@@ -332,6 +333,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     log_info("stopping");
     // A second signal does not wait.
     (void)on_stop_signals(runtime, [] { std::_Exit(1); });
+    runtime.block_on(hang_up.stop());
     const Status stopped = runtime.block_on(node->stop());
     if (!stopped.ok()) {
         writer.write("kvstore server: " + stopped.to_string() + "\n");

@@ -18,6 +18,7 @@
 #include "cli/output.h"
 #include "cli/progress_bar.h"
 #include "posix/runtime.h"
+#include "security/tls_env.h"
 
 namespace kvstore::cli {
 namespace {
@@ -353,7 +354,7 @@ ExitCode run(const std::vector<std::string>& arguments, bool may_embed) {
     set_log_level(LogLevel::kError);
     ShellPlan plan{.api = *api,
                    .data_dir = parsed->value("data-dir").value_or("./kv_store_data"),
-                   .may_embed = may_embed && !parsed->has("endpoints")};
+                   .may_embed = may_embed && !parsed->has("endpoints") && api->tls == nullptr};
     posix::RuntimeOptions options;
     options.root_directory = plan.data_dir;
     DirectoryRuntime files(options);
@@ -362,7 +363,8 @@ ExitCode run(const std::vector<std::string>& arguments, bool may_embed) {
         write_error("kv_store: " + std::string(keyed.message()) + "\n");
         return ExitCode::kUsage;
     }
-    return files.runtime().block_on(run_plan(&files.env(), files.encryption(), plan));
+    const security::TlsEnv world(files.env(), plan.api.tls);
+    return files.runtime().block_on(run_plan(&world.env(), files.encryption(), plan));
 }
 
 }  // namespace

@@ -17,12 +17,14 @@
 #include "cli/output.h"
 #include "cli/progress_bar.h"
 #include "cli/stress_load.h"
+#include "cli/tls_files.h"
 #include "posix/runtime.h"
+#include "security/tls_env.h"
 
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 19> kFlags{{
+constexpr std::array<FlagSpec, 22> kFlags{{
     {.name = "workload",
      .value = "read-heavy|write-heavy|mixed",
      .help = "90, 10 or 50 % reads [mixed]"},
@@ -42,6 +44,9 @@ constexpr std::array<FlagSpec, 19> kFlags{{
      .value = "HOST:PORT",
      .help = "its address [127.0.0.1:6379, :9090 or :8080]"},
     {.name = "resp-addr", .value = "HOST:PORT", .help = "the same as --protocol resp --endpoints"},
+    kCacertFlag,
+    kCertFlag,
+    kCertKeyFlag,
     {.name = "embedded", .value = "", .help = "in this process (default)"},
     {.name = "engine", .value = "memory|lsm", .help = "embedded: [memory]"},
     {.name = "history", .value = "TIME", .help = "embedded: how long old versions are kept [0]"},
@@ -263,10 +268,12 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
     set_log_level(LogLevel::kError);
     const auto embedded = read_embedded(arguments);
     const auto server = read_server(arguments, plan);
-    if (!embedded.ok() || !server.ok()) {
-        const Status why = embedded.ok() ? server.status() : embedded.status();
-        write_error("kvstore stress: " + std::string(why.message()) + "\n");
-        return ExitCode::kUsage;
+    const auto tls = read_client_tls(arguments, arguments.value("endpoints").value_or(""));
+    for (const Status& why : {embedded.status(), server.status(), tls.status()}) {
+        if (!why.ok()) {
+            write_error("kvstore stress: " + std::string(why.message()) + "\n");
+            return ExitCode::kUsage;
+        }
     }
     const bool is_embedded = !server->has_value();
     std::string folder;
@@ -288,6 +295,7 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
         options.root_directory = is_embedded ? folder : ".";
         options.cores = static_cast<std::uint32_t>(plan.core_count);
         posix::Runtime runtime(options);
+        const security::TlsEnv world(runtime.env(), *tls);
         // What was measured so far is still reported.
         (void)runtime.on_signal(SIGINT, [&runtime, &runs] {
             for (std::uint32_t core = 0; core < runs.size(); ++core) {
@@ -295,7 +303,7 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
             }
         });
         status = runtime.block_on(is_embedded ? stress_embedded(&runtime.env(), *embedded, &runs)
-                                              : stress_server(&runtime.env(), **server, &runs));
+                                              : stress_server(&world.env(), **server, &runs));
     }
     if (is_embedded) {
         std::error_code error;

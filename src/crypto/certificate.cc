@@ -126,9 +126,10 @@ Result<Bytes> pem_text_of(ByteView file, std::string_view tool) {
         return unusable("the file is empty");
     }
     if (file.front() == kDerSequence && file.find("-----BEGIN") == ByteView::npos) {
-        return unusable("the file is binary (DER or PKCS#12), and PEM is needed; convert it with "
-                        "`openssl " +
-                        std::string(tool) + " -inform der -in FILE`, or `openssl pkcs12`");
+        return unusable(
+            "the file is binary (DER or PKCS#12), and PEM is needed; convert it with "
+            "`openssl " +
+            std::string(tool) + " -inform der -in FILE`, or `openssl pkcs12`");
     }
     return to_plain_text(file).value_or(Bytes());
 }
@@ -164,7 +165,8 @@ std::vector<std::pair<int, std::string>> extensions_of(const CertificateOrder& o
     const bool is_authority = order.kind == CertificateKind::kAuthority;
     std::vector<std::pair<int, std::string>> extensions{
         {NID_basic_constraints, is_authority ? "critical,CA:TRUE" : "critical,CA:FALSE"},
-        {NID_key_usage, is_authority ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature"},
+        {NID_key_usage,
+         is_authority ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature"},
         {NID_subject_key_identifier, "hash"},
         {NID_authority_key_identifier, "keyid"}};
     if (order.kind == CertificateKind::kUser) {
@@ -185,22 +187,21 @@ bool fill_certificate(X509* made, const CertificateOrder& order, EVP_PKEY* key, 
     constexpr int kSerialBits = 127;
     const Held<BIGNUM, BN_free> serial(BN_new());
     const std::uint64_t begins_ms = order.now_ms - std::min(order.now_ms, kBackdatingMs);
-    bool is_filled =
-        X509_set_version(made, X509_VERSION_3) == 1 &&
-        BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
-        BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(made)) != nullptr &&
-        X509_NAME_add_entry_by_NID(X509_get_subject_name(made),
-                                   NID_commonName,
-                                   MBSTRING_UTF8,
-                                   const_octets(order.name),
-                                   static_cast<int>(order.name.size()),
-                                   -1,
-                                   0) == 1 &&
-        X509_set_issuer_name(made, X509_get_subject_name(issuer)) == 1 &&
-        ASN1_TIME_set(X509_getm_notBefore(made), seconds_of(begins_ms)) != nullptr &&
-        ASN1_TIME_set(X509_getm_notAfter(made), seconds_of(order.now_ms + order.lifetime_ms)) !=
-            nullptr &&
-        X509_set_pubkey(made, key) == 1;
+    bool is_filled = X509_set_version(made, X509_VERSION_3) == 1 &&
+                     BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+                     BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(made)) != nullptr &&
+                     X509_NAME_add_entry_by_NID(X509_get_subject_name(made),
+                                                NID_commonName,
+                                                MBSTRING_UTF8,
+                                                const_octets(order.name),
+                                                static_cast<int>(order.name.size()),
+                                                -1,
+                                                0) == 1 &&
+                     X509_set_issuer_name(made, X509_get_subject_name(issuer)) == 1 &&
+                     ASN1_TIME_set(X509_getm_notBefore(made), seconds_of(begins_ms)) != nullptr &&
+                     ASN1_TIME_set(X509_getm_notAfter(made),
+                                   seconds_of(order.now_ms + order.lifetime_ms)) != nullptr &&
+                     X509_set_pubkey(made, key) == 1;
     X509V3_CTX context = {};
     X509V3_set_ctx(&context, issuer, made, nullptr, nullptr, 0);
     for (const auto& [id, value] : extensions_of(order)) {

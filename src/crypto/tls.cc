@@ -60,7 +60,8 @@ int write_to_wire(BIO* bio, const char* from, std::size_t size, std::size_t* cou
 
 const BIO_METHOD* byte_method() {
     static const BIO_METHOD* const kMethod = [] {
-        BIO_METHOD* const method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "bytes");
+        BIO_METHOD* const method =
+            BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "bytes");
         BIO_meth_set_read_ex(method, read_received);
         BIO_meth_set_write_ex(method, write_to_wire);
         // NOLINTNEXTLINE(google-runtime-int): OpenSSL's signature
@@ -125,10 +126,9 @@ int choose_protocol(SSL* ssl,
 bool show_identity(SSL_CTX* context, const Identity& identity) {
     const auto chain = internal::parse_certificates(identity.certificates);
     const internal::HeldKey key = internal::parse_private_key(identity.key);
-    bool is_taken = !chain.empty() && key != nullptr &&
-                    SSL_CTX_use_certificate(context, chain[0].get()) == 1 &&
-                    SSL_CTX_use_PrivateKey(context, key.get()) == 1 &&
-                    SSL_CTX_check_private_key(context) == 1;
+    bool is_taken =
+        !chain.empty() && key != nullptr && SSL_CTX_use_certificate(context, chain[0].get()) == 1 &&
+        SSL_CTX_use_PrivateKey(context, key.get()) == 1 && SSL_CTX_check_private_key(context) == 1;
     for (std::size_t i = 1; is_taken && i < chain.size(); ++i) {
         is_taken = SSL_CTX_add1_chain_cert(context, chain[i].get()) == 1;
     }
@@ -222,7 +222,8 @@ TlsStream::TlsStream(const TlsContext& context, const Options& options)
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl, bio, bio);
     SSL_set_ex_data(ssl, 0, state_.get());
-    X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl), static_cast<std::time_t>(options.now_ms / 1000));
+    X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl),
+                               static_cast<std::time_t>(options.now_ms / 1000));
     if (!options.host) {
         SSL_set_accept_state(ssl);
         return;

@@ -105,14 +105,16 @@ TEST_F(TlsStreams, TellWhoseCertificateTheClientShowed) {
 
 TEST_F(TlsStreams, CheckTheHostThatWasCalled) {
     EXPECT_TRUE(TlsPair(*client_, *server_, "127.0.0.1").client.stream.is_established());
-    EXPECT_THAT(TlsPair(*client_, *server_, "n2").client.outcome.to_string(), HasSubstr("mismatch"));
+    EXPECT_THAT(TlsPair(*client_, *server_, "n2").client.outcome.to_string(),
+                HasSubstr("mismatch"));
     EXPECT_THAT(TlsPair(*client_, *server_, "127.0.0.2").client.outcome.to_string(),
                 HasSubstr("mismatch"));
 }
 
 TEST_F(TlsStreams, RefuseClientsWithExpiredForeignOrNodeCertificates) {
     const auto refusal = [this](const Identity& shown, std::uint64_t now_ms) {
-        const TlsPair pair(*authority_.context(Counterpart::kServer, shown), *server_, "n1", now_ms);
+        const TlsPair pair(
+            *authority_.context(Counterpart::kServer, shown), *server_, "n1", now_ms);
         EXPECT_FALSE(pair.server.stream.is_established());
         EXPECT_EQ(pair.client.outcome.code(), Code::kUnauthenticated);
         return pair.server.outcome.to_string();
@@ -127,7 +129,8 @@ TEST_F(TlsStreams, RefuseClientsWithExpiredForeignOrNodeCertificates) {
 TEST_F(TlsStreams, TakeOnlyNodesForNodes) {
     const auto peer = authority_.context(Counterpart::kNode, node_);
 
-    EXPECT_EQ(TlsPair(*peer, *peer, "anywhere").server.stream.peer_certificate().value().node, "n1");
+    EXPECT_EQ(TlsPair(*peer, *peer, "anywhere").server.stream.peer_certificate().value().node,
+              "n1");
     EXPECT_THAT(
         TlsPair(*authority_.context(Counterpart::kServer, ada_), *peer).server.outcome.to_string(),
         HasSubstr("not a node's"));

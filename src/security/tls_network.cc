@@ -60,16 +60,18 @@ void TlsNetwork::end_handshakes() {
 Result<std::unique_ptr<env::Listener>> TlsNetwork::listen(const env::Address& address,
                                                           env::AcceptHandler accept) {
     const std::uint64_t port = ++last_port_;
-    auto accept_raw = [this, port, shared = std::make_shared<env::AcceptHandler>(std::move(accept))](
-                          env::Connection& raw) {
-        if (context_ == nullptr) {
-            return (*shared)(raw);
-        }
-        auto opening = std::make_shared<internal::Opening>(lobby_, context_);
-        opening->await_peer(
-            raw, port, Alpn::kNone, [shared](env::Connection& ready) { return (*shared)(ready); });
-        return internal::Opening::make_handler(std::move(opening));
-    };
+    auto accept_raw =
+        [this, port, shared = std::make_shared<env::AcceptHandler>(std::move(accept))](
+            env::Connection& raw) {
+            if (context_ == nullptr) {
+                return (*shared)(raw);
+            }
+            auto opening = std::make_shared<internal::Opening>(lobby_, context_);
+            opening->await_peer(raw, port, Alpn::kNone, [shared](env::Connection& ready) {
+                return (*shared)(ready);
+            });
+            return internal::Opening::make_handler(std::move(opening));
+        };
     KVSTORE_TRY(auto listener, inner_.network.listen(address, std::move(accept_raw)));
     return std::unique_ptr<env::Listener>(
         std::make_unique<TlsListener>(std::move(listener), lobby_, port));
@@ -120,7 +122,8 @@ async::Task<Result<env::Connection*>> TlsNetwork::connect_with_tls(
         if (env::Connection* const connection = opening->hand_over(std::move(handler))) {
             co_return connection;
         }
-        co_return Status(Code::kUnavailable, address.to_string() + " closed the connection at once");
+        co_return Status(Code::kUnavailable,
+                         address.to_string() + " closed the connection at once");
     }
     const bool has_hung_up = shaken.code() == Code::kUnavailable && !opening->has_heard_peer();
     if (has_hung_up && may_be_plain_ && may_be_plain_()) {

@@ -60,8 +60,10 @@ ClusterNode::~ClusterNode() = default;
 async::Task<Result<std::unique_ptr<ClusterNode>>> ClusterNode::open(env::Env* env,
                                                                     const Config* config,
                                                                     DataDirectory* data,
+                                                                    NodeTls* tls,
                                                                     metrics::Registry* registry) {
     auto node = std::make_unique<ClusterNode>(*env, *config, *data);
+    node->tls_ = tls;
     if (data->number == NodeId()) {
         KVSTORE_CO_TRY_OK(co_await node->settle_identity());
     }
@@ -91,25 +93,6 @@ cluster::NodeFacts ClusterNode::facts() const {
     facts.zone = config_.zone;
     facts.protocol_version = kNewestLevel.value();
     return facts;
-}
-
-std::unique_ptr<rpc::Transport> ClusterNode::make_transport(metrics::Registry* registry) {
-    rpc::Options options;
-    options.self.cluster = cluster_id_of(data_.cluster_id);
-    options.self.node = data_.number;
-    options.self.store = data_.store;
-    options.self.incarnation = to_unix_ms(env_.clock.wall_now());
-    options.self.name = config_.id;
-    options.self.address = advertised().to_string();
-    options.stream_bytes_per_second = config_.state_rate;
-    // The longest command that the log of a node takes while it is alone, and what shares its
-    // frame: who joins may be sent it.
-    constexpr std::size_t kLongestMessage = 192U << 20U;
-    options.frame_bytes_max = kLongestMessage;
-    options.peer_output_max = kLongestMessage;
-    options.registry = registry;
-    return rpc::Transport::make(
-        env_, std::move(options), [this](const wire::Hello& hello) { return judge(hello); });
 }
 
 async::Task<Status> ClusterNode::settle_identity() {

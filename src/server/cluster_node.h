@@ -26,6 +26,7 @@
 #include "rpc/transport.h"
 #include "server/config.h"
 #include "server/data_directory.h"
+#include "server/node_tls.h"
 #include "server/peer_addresses.h"
 
 namespace kvstore::server {
@@ -43,6 +44,7 @@ public:
     static async::Task<Result<std::unique_ptr<ClusterNode>>> open(env::Env* env,
                                                                   const Config* config,
                                                                   DataDirectory* data,
+                                                                  NodeTls* tls,
                                                                   metrics::Registry* registry);
     ClusterNode(env::Env& env, const Config& config, DataDirectory& data);
     ClusterNode(const ClusterNode&) = delete;
@@ -120,6 +122,7 @@ private:
     env::Env& env_;
     const Config& config_;
     DataDirectory& data_;
+    NodeTls* tls_ = nullptr;
     std::vector<cluster::Founder>
         founders_;  // with their stores; none once the cluster has records
     cluster::Directory directory_;

@@ -644,6 +644,7 @@ std::span<const Setting> settings() {
     static const std::vector<Setting> kAll = [] {
         std::vector<Setting> all(kSettings.begin(), kSettings.end());
         std::ranges::copy(security_settings(), std::back_inserter(all));
+        std::ranges::copy(tls_settings(), std::back_inserter(all));
         return all;
     }();
     return kAll;

@@ -22,6 +22,7 @@
 #include "replication/host.h"
 #include "security/settings.h"
 #include "server/balance.h"
+#include "server/tls_settings.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::server {
@@ -57,6 +58,7 @@ struct Config {
     std::string token_keys;     // a file or a URL
     // No setting: reads a small file outside the data directory, and may block. Null: there are none.
     Result<std::string> (*read_file)(const std::string& path) = nullptr;
+    TlsSettings tls;
 
     // For the program that makes the env; a node uses the cores that it finds there. Nullopt: as
     // many as the process may use CPUs.
@@ -127,6 +129,8 @@ struct Setting {
 };
 
 [[nodiscard]] std::span<const Setting> settings();
+// Those of TlsSettings, which are the last of settings().
+[[nodiscard]] std::span<const Setting> tls_settings();
 // Null when there is none of this name.
 [[nodiscard]] const Setting* find_setting(std::string_view name);
 

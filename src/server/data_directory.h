@@ -5,6 +5,7 @@
 //               It stands twice (env/twin_file.h), as kvstore-copy too
 //     members   who else belongs to the cluster (members_file.h)
 //     keys      of an encrypted directory (encryption/keys_file.h)
+//     tls       the keys of the cluster's certificate authorities (node_tls.h)
 //     hold      why no server may start on it, if so (start_hold.h)
 //     wal/      shards/
 #pragma once

@@ -8,8 +8,9 @@
 
 namespace kvstore::server {
 
-FrontCores::FrontCores(env::Env& env, HomeFrontEnds home, Placement placement)
+FrontCores::FrontCores(env::Env& env, const NodeTls& tls, HomeFrontEnds home, Placement placement)
     : env_(env),
+      tls_(tls),
       home_(std::move(home)),
       cores_(env.cores.count()),
       balance_(env.cores.count(), placement),
@@ -68,8 +69,11 @@ std::unique_ptr<env::ConnectionHandler> FrontCores::accept(Protocol protocol,
 std::unique_ptr<env::ConnectionHandler> FrontCores::accept_on(env::CoreId core,
                                                               Protocol protocol,
                                                               env::Connection& connection) const {
-    return protocol == Protocol::kHttp ? http_of(core).accept(connection)
-                                       : resp_of(core).accept(connection);
+    const auto accept_ready = [this, core, protocol](env::Connection& ready) {
+        return protocol == Protocol::kHttp ? http_of(core).accept(ready)
+                                           : resp_of(core).accept(ready);
+    };
+    return tls_.accept(core, connection, alpn_of(protocol), accept_ready);
 }
 
 // ---- connections that move ----

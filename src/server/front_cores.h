@@ -15,16 +15,22 @@
 #include "metrics/registry.h"
 #include "server/balance.h"
 #include "server/node_core.h"
+#include "server/node_tls.h"
 
 namespace kvstore::server {
 
 enum class Protocol : std::uint8_t { kHttp, kResp };
 
+[[nodiscard]] inline security::TlsNetwork::Alpn alpn_of(Protocol protocol) {
+    using Alpn = security::TlsNetwork::Alpn;
+    return protocol == Protocol::kHttp ? Alpn::kHttp : Alpn::kNone;
+}
+
 // Lifetime  stop() before destruction, and before the Kv stops.
 // Runs on   The home core.
 class FrontCores {
 public:
-    FrontCores(env::Env& env, HomeFrontEnds home, Placement placement);
+    FrontCores(env::Env& env, const NodeTls& tls, HomeFrontEnds home, Placement placement);
     FrontCores(const FrontCores&) = delete;
     FrontCores& operator=(const FrontCores&) = delete;
 
@@ -56,6 +62,7 @@ private:
     [[nodiscard]] async::Task<void> stop_here(env::Env* env) const;
 
     env::Env& env_;
+    const NodeTls& tls_;
     const HomeFrontEnds home_;
     std::vector<std::unique_ptr<NodeCore>> cores_;  // by core; null for home
     Balance balance_;

@@ -74,9 +74,10 @@ std::size_t client_bytes_of(const Config& config) {
 }  // namespace
 
 Node::Node(StartKey /*key*/, env::Env& env, Config config)
-    : env_(env),
+    : tls_(env),
+      env_(tls_.env()),
       config_(std::move(config)),
-      budget_(env, client_bytes_of(config_)),
+      budget_(env_, client_bytes_of(config_)),
       door_(env.clock),
       gate_(env.scheduler),
       started_(env.clock.now()) {}
@@ -107,6 +108,9 @@ async::Task<Status> Node::open() {
         facts.grpc_address = told.grpc.to_string();
         facts.resp_address = told.resp.to_string();
         cluster_->start(*host_, *kv_, std::move(facts));
+    }
+    start_certificates();
+    if (cluster_ != nullptr) {
         door_.set_doing("it waits until the cluster can be seen");
         co_await cluster_->wait_founded();
         co_await ask_leaders_of_fenced();
@@ -177,11 +181,12 @@ async::Task<Status> Node::open_storage() {
     options.self = directory_.number;
     options.directory_level = directory_.level;
     options.reply_bytes_max = budget_.bytes_max();
+    KVSTORE_CO_TRY_OK(co_await tls_.open(&config_, &registry_));
     // Health is answered from here on, however long others are waited for.
     KVSTORE_CO_TRY_OK(listen());
     if (!is_alone()) {
         door_.set_doing("it waits for the other nodes of its cluster");
-        auto joined = co_await ClusterNode::open(&env_, &config_, &directory_, &registry_);
+        auto joined = co_await ClusterNode::open(&env_, &config_, &directory_, &tls_, &registry_);
         KVSTORE_CO_TRY(cluster_, std::move(joined));
         options.self = cluster_->self();
         options.transport = &cluster_->transport();
@@ -279,6 +284,18 @@ async::Task<Status> Node::rise_alone(Level level) {
     co_return saved;
 }
 
+void Node::start_certificates() {
+    certificates_ = std::make_unique<CertificateKeeper>(CertificateKeeper::Parts{
+        .env = env_,
+        .tls = tls_,
+        .store = kv_->metadata(),
+        .self = directory_.number,
+        .name = config_.id,
+        .directory = cluster_ != nullptr ? &cluster_->directory() : nullptr,
+        .transport = cluster_ != nullptr ? &cluster_->transport() : nullptr});
+    certificates_->start();
+}
+
 void Node::make_front_ends() {
     rest::NodeFacts facts;
     facts.node_id = directory_.node_id;
@@ -332,7 +349,8 @@ async::Task<void> Node::start_other_cores() {
                        .registry = registry_,
                        .guard = page_guard(),
                        .http_options = http_options(config_)};
-    auto cores = std::make_unique<FrontCores>(env_, std::move(home), config_.connection_placement);
+    auto cores =
+        std::make_unique<FrontCores>(env_, tls_, std::move(home), config_.connection_placement);
     const auto options = [this](env::Env& env) {
         return resp_options(env);
     };
@@ -345,11 +363,14 @@ std::unique_ptr<env::ConnectionHandler> Node::accept(Protocol protocol,
     if (cores_ != nullptr) {
         return cores_->accept(protocol, connection);
     }
-    if (protocol == Protocol::kHttp) {
-        return http_->accept(connection);
-    }
-    // A node that waits for its cluster turns Redis clients away.
-    return resp_ != nullptr ? resp_->accept(connection) : nullptr;
+    const auto accept_ready = [this, protocol](env::Connection& ready) {
+        if (protocol == Protocol::kHttp) {
+            return http_->accept(ready);
+        }
+        // A node that waits for its cluster turns Redis clients away.
+        return resp_ != nullptr ? resp_->accept(ready) : nullptr;
+    };
+    return tls_.accept(env::kHomeCore, connection, alpn_of(protocol), accept_ready);
 }
 
 rest::PageGuard Node::page_guard() const {
@@ -377,9 +398,9 @@ Status Node::listen() {
     const auto accept_http = [this](env::Connection& connection) {
         return accept(Protocol::kHttp, connection);
     };
-    KVSTORE_TRY(http_listener_, env_.network.listen(config_.http_addr, accept_http));
+    KVSTORE_TRY(http_listener_, tls_.plain_network().listen(config_.http_addr, accept_http));
     // Both ports speak both protocols.
-    KVSTORE_TRY(grpc_listener_, env_.network.listen(config_.grpc_addr, accept_http));
+    KVSTORE_TRY(grpc_listener_, tls_.plain_network().listen(config_.grpc_addr, accept_http));
     return {};
 }
 
@@ -388,7 +409,7 @@ Status Node::listen_for_redis() {
     const auto accept_resp = [this](env::Connection& connection) {
         return accept(Protocol::kResp, connection);
     };
-    KVSTORE_TRY(resp_listener_, env_.network.listen(config_.resp_addr, accept_resp));
+    KVSTORE_TRY(resp_listener_, tls_.plain_network().listen(config_.resp_addr, accept_resp));
     return {};
 }
 
@@ -721,6 +742,7 @@ async::Task<Status> Node::stop() {
     http_listener_.reset();
     grpc_listener_.reset();
     resp_listener_.reset();
+    co_await tls_.stop();
     co_await gate_.close();
     co_await stop_front_ends();
     if (warden_) {
@@ -728,6 +750,9 @@ async::Task<Status> Node::stop() {
     }
     if (config_.encryption != nullptr) {
         co_await config_.encryption->stop();
+    }
+    if (certificates_) {
+        co_await certificates_->stop();
     }
     registrations_.clear();
     if (cluster_) {

@@ -21,12 +21,14 @@
 #include "kv/warden.h"
 #include "metrics/registry.h"
 #include "replication/host.h"
+#include "server/certificate_keeper.h"
 #include "server/cluster_node.h"
 #include "server/config.h"
 #include "server/data_directory.h"
 #include "server/front_cores.h"
 #include "server/front_door.h"
 #include "server/leader_watch.h"
+#include "server/node_tls.h"
 
 namespace kvstore::server {
 
@@ -63,6 +65,7 @@ public:
     [[nodiscard]] kv::Kv& kv() { return *kv_; }
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] kv::Kv& kv(env::CoreId core) { return kv_->of(core); }
+    [[nodiscard]] NodeTls& tls() { return tls_; }
     [[nodiscard]] metrics::Registry& registry() { return registry_; }
 
     // Says that it stops, for a moment where somebody watches /readyz; then stops listening,
@@ -82,6 +85,7 @@ private:
     kv::Administration& administration();
     // Marks the data directory of a node that is alone with a level.
     async::Task<Status> rise_alone(Level level);
+    void start_certificates();
     void make_front_ends();
     async::Task<void> start_other_cores();
     // For the front end on the core of `env`.
@@ -104,16 +108,18 @@ private:
     async::Task<void> ask_leaders_of_fenced();
     [[nodiscard]] std::string name_of(NodeId node);
 
-    env::Env& env_;
+    metrics::Registry registry_;
+    NodeTls tls_;
+    env::Env& env_;  // of tls_
     Config config_;
     Callback<void()> on_shutdown_;
-    metrics::Registry registry_;
     DataDirectory directory_;
     std::unique_ptr<ClusterNode> cluster_;  // null: alone
     std::unique_ptr<replication::Host> host_;
     std::unique_ptr<kv::Kv> kv_;
     std::unique_ptr<kv::Warden> warden_;
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
+    std::unique_ptr<CertificateKeeper> certificates_;
     env::SharedBudget budget_;
     FrontDoor door_;
     LeaderWatch leaders_;

@@ -22,6 +22,9 @@ constexpr auto kClientVariables = std::to_array<std::string_view>({"KVSTORE_ENDP
                                                                    "KVSTORE_PASSWORD_FILE",
                                                                    "KVSTORE_API_KEY",
                                                                    "KVSTORE_API_KEY_FILE",
+                                                                   "KVSTORE_CACERT",
+                                                                   "KVSTORE_CERT",
+                                                                   "KVSTORE_CERT_KEY",
                                                                    "KVSTORE_CONTEXT"});
 
 std::string letters_of(std::string_view variable) {

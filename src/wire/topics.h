@@ -13,6 +13,8 @@ inline constexpr std::uint16_t kClusterTopic = 4;   // calls to the cluster: joi
 inline constexpr std::uint16_t kMeetingTopic = 5;   // nodes that found a cluster together
 inline constexpr std::uint16_t kLifeSignTopic = 6;  // signs of life while groups sleep
 // 7 is for quorum keyspaces.
-inline constexpr std::uint16_t kClockTopic = 8;  // calls: what a node's wall clock shows
+inline constexpr std::uint16_t kClockTopic = 8;           // calls: what a node's wall clock shows
+inline constexpr std::uint16_t kCertificateTopic = 10;    // calls: reports, first certificates
+inline constexpr std::uint16_t kAuthorityKeysTopic = 11;  // calls, with TLS alone: private keys
 
 }  // namespace kvstore::wire

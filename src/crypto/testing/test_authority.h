@@ -28,7 +28,8 @@ public:
 
     // Valid for a day. A node is also the host of its name.
     [[nodiscard]] Identity make(CertificateKind kind, const std::string& name) const {
-        CertificateOrder order{.kind = kind, .name = name, .now_ms = now_ms_, .lifetime_ms = kDayMs};
+        CertificateOrder order{
+            .kind = kind, .name = name, .now_ms = now_ms_, .lifetime_ms = kDayMs};
         if (kind == CertificateKind::kNode) {
             order.hosts = {name, "127.0.0.1"};
         }

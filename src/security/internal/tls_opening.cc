@@ -139,7 +139,8 @@ public:
             opening_->next_->on_closed(raw, reason);
             opening_->next_.reset();
         } else {
-            opening_->give_up({Code::kUnavailable, "the connection ended within the TLS handshake"});
+            opening_->give_up(
+                {Code::kUnavailable, "the connection ended within the TLS handshake"});
         }
     }
 

@@ -1,0 +1,35 @@
+// What SIGHUP does to a server.
+#pragma once
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "posix/runtime.h"
+#include "server/node_tls.h"
+#include "server/tls_settings.h"
+
+namespace kvstore::cli {
+
+// A server with files for TLS reads them again. Any other stops, as when its terminal is closed,
+// unless it runs under nohup.
+//
+// Lifetime  stop() before the node stops. The runtime runs no turn after its destruction.
+class HangUp {
+public:
+    // A tool that renews certificates may send the signal while the server starts.
+    static void ignore_until_ready(const server::TlsSettings& settings);
+
+    HangUp(posix::Runtime& runtime, const server::TlsSettings& settings, server::NodeTls& tls);
+
+    async::Task<void> stop() { return gate_.close(); }
+
+private:
+    async::Task<void> reload();
+
+    env::Env& env_;
+    const server::TlsSettings& settings_;
+    server::NodeTls& tls_;
+    async::Gate gate_;
+    bool is_asked_ = false;
+};
+
+}  // namespace kvstore::cli

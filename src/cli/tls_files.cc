@@ -1,0 +1,164 @@
+#include "cli/tls_files.h"
+
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <ctime>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "crypto/fips.h"
+#include "security/tls_records.h"
+#include "server/node_tls.h"
+
+namespace kvstore::cli {
+namespace {
+
+// A bundle of all public authorities takes a fifth of it.
+constexpr std::size_t kPemFileBytesMax = 1U << 20U;
+
+Status wrong_tls_file(std::string message) {
+    return {Code::kInvalidArgument, std::move(message)};
+}
+
+Result<Bytes> load_pem_file(const std::string& path) {
+    if (path.find("-----BEGIN") != std::string::npos) {
+        return wrong_tls_file("give the name of a file, not its content");
+    }
+    Bytes content(kPemFileBytesMax + 1, '\0');
+    std::FILE* const file = std::fopen(path.c_str(), "rb");
+    int error = file == nullptr ? errno : 0;
+    if (file != nullptr) {
+        content.resize(std::fread(content.data(), 1, content.size(), file));
+        error = std::ferror(file) != 0 ? errno : 0;
+        static_cast<void>(std::fclose(file));
+    }
+    if (error != 0) {
+        return wrong_tls_file("cannot read " + path + ": " +
+                              std::generic_category().message(error));
+    }
+    if (content.size() > kPemFileBytesMax) {
+        return wrong_tls_file(path + " has more than 1 MiB; is it the right file?");
+    }
+    return content;
+}
+
+// Its group may read it: that is how Debian and Kubernetes give a key to a service.
+Result<Bytes> load_secret_file(const std::string& path) {
+    namespace fs = std::filesystem;
+    KVSTORE_TRY(Bytes content, load_pem_file(path));
+    std::error_code error;
+    const fs::file_status status = fs::status(path, error);
+    if (fs::is_regular_file(status) &&
+        (status.permissions() & (fs::perms::others_read | fs::perms::others_write)) !=
+            fs::perms::none) {
+        return wrong_tls_file(path + " is open to every account on this machine; run `chmod 600 " +
+                              path + "`");
+    }
+    return content;
+}
+
+Result<std::string> load_certificate_file(const std::string& path) {
+    KVSTORE_TRY(const Bytes content, load_pem_file(path));
+    auto pem = crypto::read_certificates(content);
+    return pem.ok() ? pem : pem.status().with_context(path);
+}
+
+// Nothing where `path` is empty.
+Result<std::string> load_authorities(const std::string& path, std::string_view setting) {
+    auto pem = path.empty() ? std::string() : load_certificate_file(path);
+    return pem.ok() ? pem : pem.status().with_context(setting);
+}
+
+std::string tls_option(const Arguments& arguments, const FlagSpec& flag, const char* variable) {
+    const char* const given = std::getenv(variable);
+    return arguments.value(flag.name).value_or(given != nullptr ? given : "");
+}
+
+Status load_join_token(std::string& token) {
+    if (token.starts_with('@')) {
+        KVSTORE_TRY(token, load_secret_file(token.substr(1)));
+        token.erase(token.find_last_not_of(" \r\n") + 1);
+        if (token.empty()) {
+            return wrong_tls_file("the file is empty");
+        }
+    }
+    return token.empty() ? Status() : security::decode_join_token(token).status();
+}
+
+}  // namespace
+
+Result<crypto::Identity> load_identity(const std::string& certificate, const std::string& key) {
+    crypto::Identity identity;
+    KVSTORE_TRY(identity.certificates, load_certificate_file(certificate));
+    KVSTORE_TRY(const Bytes content, load_secret_file(key));
+    auto pem = crypto::read_private_key(content);
+    KVSTORE_TRY_OK(pem.status().with_context(key));
+    identity.key = *std::move(pem);
+    KVSTORE_TRY_OK(crypto::check_key_matches(identity).with_context(certificate + " and " + key));
+    return identity;
+}
+
+Result<server::OperatorCertificates> load_operator_certificates(
+    const server::TlsSettings& settings) {
+    if (settings.cert.empty() != settings.key.empty()) {
+        return wrong_tls_file("tls.cert and tls.key belong together; give both, or neither");
+    }
+    server::OperatorCertificates loaded;
+    if (!settings.cert.empty()) {
+        auto identity = load_identity(settings.cert, settings.key);
+        KVSTORE_TRY_OK(identity.status().with_context("tls.cert, tls.key"));
+        loaded.identity = *std::move(identity);
+    }
+    KVSTORE_TRY(loaded.node_authorities, load_authorities(settings.ca, "tls.ca"));
+    KVSTORE_TRY(loaded.client_authorities, load_authorities(settings.client_ca, "tls.client_ca"));
+    if (settings.client_ca.empty()) {
+        loaded.client_authorities = loaded.node_authorities;
+    }
+    return loaded;
+}
+
+Status prepare_server_tls(server::Config& config) {
+    if (config.tls.requires_fips) {
+        KVSTORE_TRY_OK(crypto::require_fips().with_context("tls.fips is required"));
+    }
+    KVSTORE_TRY_OK(load_join_token(config.tls.join_token).with_context("join_token"));
+    KVSTORE_TRY(config.tls.loaded, load_operator_certificates(config.tls));
+    const auto now_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+    return server::check_operator_certificates(config.tls.loaded, config, now_ms);
+}
+
+Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(const Arguments& arguments,
+                                                                  std::string_view endpoints) {
+    const std::string authorities = tls_option(arguments, kCacertFlag, "KVSTORE_CACERT");
+    const std::string certificate = tls_option(arguments, kCertFlag, "KVSTORE_CERT");
+    std::string key = tls_option(arguments, kCertKeyFlag, "KVSTORE_CERT_KEY");
+    const bool says_tls = endpoints.find("https://") != std::string_view::npos;
+    const bool says_plain = endpoints.find("http://") != std::string_view::npos;
+    if (says_plain &&
+        (says_tls || arguments.has(kCacertFlag.name) || arguments.has(kCertFlag.name))) {
+        return wrong_tls_file("an endpoint with http:// is plain; write https:// for all of them");
+    }
+    if (says_plain || (!says_tls && authorities.empty() && certificate.empty() && key.empty())) {
+        return std::shared_ptr<const crypto::TlsContext>();
+    }
+    crypto::TlsContext::Options options;
+    options.counterpart = crypto::Counterpart::kServer;
+    KVSTORE_TRY(options.authorities, load_authorities(authorities, "--cacert"));
+    if (certificate.empty() && !key.empty()) {
+        return wrong_tls_file("--cert-key needs --cert");
+    }
+    if (!certificate.empty()) {
+        if (key.empty()) {
+            std::filesystem::path beside(certificate);
+            key = certificate.ends_with(".crt") ? beside.replace_extension(".key") : beside;
+        }
+        auto identity = load_identity(certificate, key);
+        KVSTORE_TRY_OK(identity.status().with_context("--cert, --cert-key"));
+        options.identity = *std::move(identity);
+    }
+    return crypto::TlsContext::make(options);
+}
+
+}  // namespace kvstore::cli

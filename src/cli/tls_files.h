@@ -1,0 +1,41 @@
+// Certificates and keys in files that users name.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "cli/arguments.h"
+#include "crypto/certificate.h"
+#include "crypto/tls.h"
+#include "server/config.h"
+
+namespace kvstore::cli {
+
+inline constexpr FlagSpec kCacertFlag{
+    .name = "cacert",
+    .value = "FILE",
+    .help = "use TLS, and trust this authority [those of the system] (KVSTORE_CACERT)"};
+inline constexpr FlagSpec kCertFlag{
+    .name = "cert", .value = "FILE", .help = "log in with this certificate (KVSTORE_CERT)"};
+inline constexpr FlagSpec kCertKeyFlag{
+    .name = "cert-key", .value = "FILE", .help = "its key [X.key for X.crt] (KVSTORE_CERT_KEY)"};
+
+// Errors of all: kInvalidArgument, with the file and what to do.
+
+// Refuses a key that every account may read.
+Result<crypto::Identity> load_identity(const std::string& certificate, const std::string& key);
+
+// Blocks on the files.
+Result<server::OperatorCertificates> load_operator_certificates(
+    const server::TlsSettings& settings);
+// Turns FIPS on where it is required, and reads and checks the files of `config` into it.
+Status prepare_server_tls(server::Config& config);
+
+// By the three flags, their variables, and the schemes in the list `endpoints`.
+// Returns: null for plain connections.
+Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(const Arguments& arguments,
+                                                                  std::string_view endpoints);
+
+}  // namespace kvstore::cli

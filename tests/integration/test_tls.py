@@ -1,0 +1,223 @@
+"""TLS with other projects' clients, and the operator's own certificates."""
+
+import pathlib
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import time
+import unittest
+from typing import Any
+
+import grpc  # type: ignore[import]
+import redis  # type: ignore[import]
+from cluster_support import ClusterTestCase, free_ports, metric
+from grpc_support import Grpc
+from support import BINARY, CONFIG_INVALID, Server, clean_environment, encode_command
+
+EXPIRY = 'kvstore_tls_certificate_expiry_timestamp_seconds{certificate="node"}'
+
+
+class TlsTestCase(ClusterTestCase):
+    """Commands run in the test's folder, where certificates are below certs/."""
+
+    def run_tool(self, *words: Any, expect: int | None = 0, given: str = "", **variables: str) -> str:
+        """`expect` None: any failure. Returns: what it printed."""
+        ended = subprocess.run(
+            [str(word) for word in words], cwd=self.folder, env=clean_environment() | variables,
+            input=given, capture_output=True, text=True, errors="replace", timeout=60, check=False,
+        )  # fmt: skip
+        said = ended.stdout + ended.stderr
+        if expect is None:
+            self.assertNotEqual(ended.returncode, 0, said)
+        else:
+            self.assertEqual(ended.returncode, expect, said)
+        return ended.stdout if expect == 0 else said
+
+    def kvstore(self, *words: Any, **options: Any) -> str:
+        return self.run_tool(BINARY, *words, **options)
+
+    def file(self, name: str) -> str:
+        return str(self.folder / "certs" / name)
+
+    def context(self, user: str | None = None, ca: str = "ca.crt") -> ssl.SSLContext:
+        context = ssl.create_default_context(cafile=self.file(ca))
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        if user:
+            context.load_cert_chain(self.file(f"{user}.crt"), self.file(f"{user}.key"))
+        return context
+
+    def connect(self, port: int, user: str | None = None, ca: str = "ca.crt") -> ssl.SSLSocket:
+        plain = socket.create_connection(("127.0.0.1", port), timeout=20)
+        self.addCleanup(plain.close)
+        secure = self.context(user, ca).wrap_socket(plain, server_hostname="localhost")
+        self.addCleanup(secure.close)
+        return secure
+
+    def ping(self, secure: ssl.SSLSocket) -> bytes:
+        secure.sendall(encode_command("PING"))
+        return secure.recv(100)
+
+    def redis_py(self, node: Server, user: str | None = None) -> Any:
+        files = {"ssl_certfile": self.file(f"{user}.crt"), "ssl_keyfile": self.file(f"{user}.key")} if user else {}
+        client = redis.Redis("127.0.0.1", node.resp_port, ssl=True, ssl_ca_certs=self.file("ca.crt"),
+                             ssl_check_hostname=True, socket_timeout=20, **files)  # fmt: skip
+        self.addCleanup(client.connection_pool.disconnect)
+        return client
+
+
+class OwnCertificates(TlsTestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.kvstore("cert", "create-ca")
+        self.kvstore("cert", "create-node", "node1")
+        self.kvstore("cert", "create-client", "ada")
+
+    def flags(self, name: str = "node1") -> list[str]:
+        return ["--tls-cert", self.file(f"{name}.crt"), "--tls-key", self.file(f"{name}.key"),
+                "--tls-ca", self.file("ca.crt")]  # fmt: skip
+
+    def test_every_client_speaks_tls_and_plain_on_the_same_port(self) -> None:
+        node = self.started(*self.flags())
+        ca = ["--cacert", self.file("ca.crt")]
+        url = f"https://localhost:{node.http_port}"
+
+        self.assertEqual(self.run_tool("redis-cli", "--tls", *ca, "-p", node.resp_port, "SET", "k", "v"), "OK\n")
+        self.assertEqual(self.run_tool("redis-cli", "-p", node.resp_port, "GET", "k"), "v\n")
+        self.assertEqual(self.redis_py(node).get("k"), b"v")
+        for flag, version in (("--http1.1", "1.1"), ("--http2", "2")):
+            said = self.run_tool("curl", "-sS", "--noproxy", "*", flag, *ca, "-w", " %{http_version}", f"{url}/livez")
+            self.assertEqual(said.split(), ["ok", version])
+        self.assertEqual(node.http("GET", "/livez").status, 200)
+        client = Grpc(node.grpc_port)
+        client.channel.close()
+        trust = grpc.ssl_channel_credentials(pathlib.Path(self.file("ca.crt")).read_bytes())
+        with grpc.secure_channel(f"127.0.0.1:{node.grpc_port}", trust, [("grpc.enable_http_proxy", 0)]) as client.channel:
+            self.assertIn('"v"', str(client.Get(key=b"k")))
+        shake = ["openssl", "s_client", "-connect", f"127.0.0.1:{node.grpc_port}", "-CAfile", self.file("ca.crt")]
+        said = self.run_tool(*shake, "-alpn", "h2", "-verify_return_error")
+        self.assertIn("ALPN protocol: h2", said)
+        self.assertIn("TLSv1.3", said)
+        self.assertIn("protocol version", self.run_tool(*shake, "-tls1_2", expect=None))
+
+    def test_the_command_line_checks_the_authority_and_the_host(self) -> None:
+        self.kvstore("cert", "create-node", "n2", "--hosts", "localhost")
+        node = self.started("--id", "n2", *self.flags("n2"))
+        url = f"https://localhost:{node.http_port}"
+
+        self.kvstore("put", "k", "v", "--url", url, "--cacert", "certs/ca.crt")
+        variables = {"KVSTORE_CACERT": "certs/ca.crt", "KVSTORE_ENDPOINTS": f"localhost:{node.http_port}"}
+        self.assertEqual(self.kvstore("get", "k", **variables).strip(), "v")
+        self.assertIn("v", self.kvstore("shell", given="GET k\n", **variables))
+        self.kvstore("stress", "--protocol", "resp", "--endpoints", f"localhost:{node.resp_port}", "--keys", 10,
+                     "--operations", 200, "--clients", 2, "--cores", 2, **variables)  # fmt: skip
+        self.assertIn("--cacert", self.kvstore("get", "k", "--url", url, expect=5))
+        by_address = url.replace("localhost", "127.0.0.1")
+        self.assertIn("mismatch", self.kvstore("get", "k", "--url", by_address, expect=5, **variables))
+        self.assertIn("exists already", self.kvstore("cert", "create-ca", expect=None))
+
+    def test_bad_client_certificates_are_refused(self) -> None:
+        self.kvstore("cert", "create-client", "expired", "--expires", "1s")
+        expired_at = time.monotonic() + 1.1
+        self.kvstore("cert", "create-ca", "--dir", "other")
+        self.kvstore("cert", "create-client", "foreign", "--dir", "other")
+        for name in ("foreign.crt", "foreign.key"):
+            shutil.copy(self.folder / "other" / name, self.file(name))
+        self.run_tool("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                      "-subj", "/CN=ada", "-keyout", self.file("own.key"), "-out", self.file("own.crt"))  # fmt: skip
+        node = self.started(*self.flags())
+        time.sleep(max(0.0, expired_at - time.monotonic()))
+
+        # Whether the user exists is not a matter of TLS: any reply will do.
+        self.assertTrue(self.ping(self.connect(node.resp_port, "ada")).endswith(b"\r\n"))
+        for user, alert in (("expired", "EXPIRED"), ("foreign", "UNKNOWN_CA"), ("own", "UNKNOWN_CA"),
+                            ("node1", "UNSUPPORTED_CERTIFICATE")):  # fmt: skip
+            with self.subTest(user), self.assertRaisesRegex(ssl.SSLError, alert):
+                self.connect(node.resp_port, user).recv(1)
+        self.assertIn("certificate has expired", node.log())
+
+    def test_connections_keep_their_data_while_they_move_and_back_up(self) -> None:
+        node = self.started(*self.flags(), "--cores", "2", "--connection-placement", "shuffle")
+        client = self.redis_py(node)
+        value = bytes(range(256)) * 4096
+        client.set("big", value)
+        moves = metric(node, "kvstore_core_connections_moved_total")
+        others = [self.connect(node.resp_port) for _ in range(8)]
+        self.eventually(lambda: all(self.ping(other) == b"+PONG\r\n" for other in others)
+                        and metric(node, "kvstore_core_connections_moved_total") > moves + 4)  # fmt: skip
+
+        # All requests and the end of the input come before the first reply is read.
+        others[0].sendall(encode_command("GET", "big") * 12)
+        socket.socket.shutdown(others[0], socket.SHUT_WR)
+        with others[0].makefile("rb") as replies:
+            self.assertTrue(replies.read() == (b"$%d\r\n%b\r\n" % (len(value), value)) * 12)
+        self.assertEqual(node.terminate(), 0)
+
+    def test_sighup_takes_new_files_and_keeps_connections_and_good_certificates(self) -> None:
+        node = self.started(*self.flags())
+        old, ends = self.connect(node.resp_port), metric(node, EXPIRY)
+        self.assertAlmostEqual(ends, time.time() + 90 * 86400, delta=600)
+        for name in ("node1.crt", "node1.key"):
+            pathlib.Path(self.file(name)).unlink()
+
+        node.process.send_signal(signal.SIGHUP)
+        self.eventually(lambda: "the old certificates stay" in node.log())
+        self.assertEqual(self.connect(node.resp_port).getpeercert(), old.getpeercert())
+        self.kvstore("cert", "create-node", "node1", "--expires", "10d")
+        node.process.send_signal(signal.SIGHUP)
+        self.eventually(lambda: metric(node, EXPIRY) < ends)
+
+        self.assertNotEqual(self.connect(node.resp_port).getpeercert(), old.getpeercert())
+        self.assertEqual(self.ping(old), b"+PONG\r\n")
+
+    def test_wrong_files_stop_the_start_with_words(self) -> None:
+        self.run_tool("openssl", "x509", "-in", self.file("node1.crt"), "-outform", "der", "-out", self.file("der"))
+        self.run_tool("openssl", "pkey", "-in", self.file("node1.key"), "-aes256", "-passout", "pass:secret",
+                      "-out", self.file("locked"))  # fmt: skip
+        pathlib.Path(shutil.copy(self.file("node1.key"), self.file("open"))).chmod(0o644)
+        self.kvstore("cert", "create-ca", "--dir", "other")
+        for flags, words in (
+            (["--tls-cert", self.file("der")], "-inform der"),
+            (["--tls-key", self.file("locked")], "encrypted with a password"),
+            (["--tls-key", self.file("ada.key")], "does not match"),
+            (["--tls-key", self.file("open")], "chmod 600"),
+            (["--tls-key", ""], "give both"),
+            (["--tls-ca", self.file("missing")], "No such file"),
+            (["--tls-ca", str(self.folder / "other/ca.crt")], "would be refused"),
+            (["--id", "n7"], "is that of node node1"),
+            ([*self.flags("ada"), "--join", "127.0.0.1:1"], "kvstore://node/node1"),
+            (["--join-token", "kvjoin-cut"], "cut off"),
+        ):
+            with self.subTest(words):
+                self.assertNotIn("BEGIN", self.assert_refuses_to_start(self.server(*self.flags(), *flags),
+                                                                      CONFIG_INVALID, words))  # fmt: skip
+
+    def test_fips_is_not_pretended(self) -> None:
+        said = self.kvstore("server", "--tls-fips", "required", expect=CONFIG_INVALID,
+                            OPENSSL_MODULES=str(self.folder), OPENSSL_CONF="/dev/null")  # fmt: skip
+        self.assertIn("no working FIPS provider", said)
+
+    def test_nodes_meet_with_tls_and_turn_others_away(self) -> None:
+        ports = free_ports(2)
+        listed = ",".join(f"n{i + 1}=127.0.0.1:{port}" for i, port in enumerate(ports))
+        nodes = []
+        for i, port in enumerate(ports):
+            self.kvstore("cert", "create-node", f"n{i + 1}")
+            nodes.append(self.node(f"n{i + 1}", "--initial-cluster", listed, *self.flags(f"n{i + 1}"),
+                                   "--tls-peers", "required", port=port))  # fmt: skip
+            nodes[-1].spawn()
+        for node in nodes:
+            node.wait_ready()
+        self.cli(nodes[0], "put", "k", "v")
+        self.assertEqual(self.cli(nodes[1], "get", "k").strip(), "v")
+
+        plain = self.node("n3", "--join", nodes[0].peer_address)
+        plain.spawn()
+        self.eventually(lambda: "takes nodes only with TLS" in plain.log())
+        with self.assertRaisesRegex(ssl.SSLError, "UNSUPPORTED_CERTIFICATE"):
+            self.connect(ports[0], "ada").recv(1)
+
+
+if __name__ == "__main__":
+    unittest.main()
