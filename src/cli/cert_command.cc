@@ -12,7 +12,9 @@
 
 #include "base/clean_text.h"
 #include "base/parse.h"
+#include "cli/login.h"
 #include "cli/output.h"
+#include "cli/security_calls.h"
 #include "cli/text_table.h"
 #include "cli/tls_files.h"
 #include "crypto/certificate.h"
@@ -25,12 +27,13 @@ namespace {
 using crypto::CertificateKind;
 using CertPath = std::filesystem::path;
 
-constexpr std::array<FlagSpec, 5> kCertCommandFlags{{
+constexpr std::array<FlagSpec, 6> kCertCommandFlags{{
     {.name = "dir", .value = "FOLDER", .help = "create-*: where the files are [certs]"},
     {.name = "hosts", .value = "A,B", .help = "create-node: names and addresses that clients call"},
     {.name = "expires", .value = "TIME", .help = "create-*: after [90d; create-ca: 3650d]"},
     {.name = "ca", .value = "", .help = "rotate: make a new authority too"},
     {.name = "finish", .value = "", .help = "rotate: stop trusting the old authority"},
+    kDataDirFlag,
 }};
 
 Status wrong_cert_request(std::string message) {
@@ -162,7 +165,7 @@ async::Task<Status> create_certificate(ClientSession* session, CertificateKind k
     if (kind == CertificateKind::kUser && !is_there(folder / "ca.key")) {
         boost::json::object body;
         body["name"] = name;
-        body["expires_seconds"] = order.lifetime_ms / 1000;
+        body["expires"] = std::to_string(order.lifetime_ms) + "ms";
         KVSTORE_CO_TRY(made, co_await sign_online(session, "clients", &body));
     } else {
         KVSTORE_CO_TRY(made.identity, sign_offline(order, folder));
@@ -217,6 +220,10 @@ async::Task<Status> show_certificates(ClientSession* session) {
     }
     KVSTORE_CO_TRY(const boost::json::object status,
                    co_await session->api.call_json(std::move(request)));
+    const ApiOptions& options = session->api.options();
+    if (session->word(0) == "rotate" && options.tls != nullptr && !options.context_ca.empty()) {
+        KVSTORE_CO_TRY_OK(save_context_ca(options.context, cert_field(status, "ca")));
+    }
     if (session->word(0) != "ca") {
         write_output(session->format == OutputFormat::kJson ? boost::json::serialize(status) + "\n"
                                                             : certificates_text(status));
@@ -232,12 +239,31 @@ async::Task<Status> show_certificates(ClientSession* session) {
     co_return Status();
 }
 
+// The word is a fingerprint, or a file with the certificate.
+async::Task<ExitCode> run_revoke(ClientSession* session, http::Method method) {
+    std::string fingerprint = session->word(1);
+    if (fingerprint.find_first_not_of("0123456789abcdefABCDEF:") != std::string::npos) {
+        const Result<std::string> pem = load_certificate_file(fingerprint);
+        if (!pem.ok()) {
+            co_return report_failure(*session, pem.status());
+        }
+        fingerprint = crypto::describe_certificates(*pem).at(0).fingerprint;
+    }
+    JsonAnswer change = ask_desk(session, method, "/v1/security/revoked/" + fingerprint);
+    const std::string done = method == http::Method::kPut ? "revoked" : "accepted again";
+    co_return co_await run_change(session, std::move(change), done);
+}
+
 async::Task<ExitCode> run_cert(ClientSession* session) {
     const std::string verb = session->word(0);
     const bool has_name = session->arguments.words().size() == 2;
     if (session->arguments.has("ca") && (verb != "rotate" || session->arguments.has("finish"))) {
         co_return report_usage(*session,
                                "--ca is for `rotate` alone; --cacert names the authority to trust");
+    }
+    if ((verb == "revoke" || verb == "unrevoke") && has_name) {
+        co_return co_await run_revoke(
+            session, verb == "revoke" ? http::Method::kPut : http::Method::kDelete);
     }
     Status done;
     if (verb == "create-ca" && !has_name) {
@@ -261,7 +287,8 @@ const ClientCommand& cert_command() {
     static constexpr ClientCommand kCommand{
         .name = "cert",
         .usage =
-            "list | ca | create-client NAME | rotate [--ca | --finish] | create-ca | create-node "
+            "list | ca | create-client NAME | revoke FILE|SHA256 | unrevoke FILE|SHA256 | rotate "
+            "[--ca | --finish] | create-ca | create-node "
             "NAME  [flags]",
         .help =
             "list, ca and rotate are about the certificates that the cluster makes. create-ca and\n"
@@ -271,7 +298,8 @@ const ClientCommand& cert_command() {
         .flags = kCertCommandFlags,
         .words_min = 1,
         .words_max = 2,
-        .run = run_cert};
+        .run = run_cert,
+        .timeout = kRulesTimeout};
     return kCommand;
 }
 

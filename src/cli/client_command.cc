@@ -86,6 +86,10 @@ std::string_view repair_of(const ClientSession& session, const Status& why) {
         return "\n  --cacert names the authority of the nodes, and the endpoint must be a name or "
                "address that stands in the node's certificate";
     }
+    if (why.message().find("no TLS with") != std::string_view::npos &&
+        !session.api.options().context_ca.empty()) {
+        return "\n  the saved context asks for TLS; --context none does without it";
+    }
     switch (why.code()) {
         case Code::kUnavailable:
             return why.effect() == Effect::kNone ? "\n  nothing was changed" : "";
@@ -122,17 +126,26 @@ Result<OutputFormat> read_output_format(const Arguments& arguments) {
 
 namespace {
 
+std::string given_endpoints(const Arguments& arguments) {
+    const std::string url = arguments.value("url").value_or(arguments.value("u").value_or(""));
+    return url.empty() ? setting(arguments, "endpoints", "KVSTORE_ENDPOINTS", "127.0.0.1:8080")
+                       : url;
+}
+
+Status read_login_and_tls(const Arguments& arguments, UserFlag user_flag, ApiOptions& options) {
+    KVSTORE_TRY_OK(read_login(arguments, user_flag, options));
+    KVSTORE_TRY(options.tls,
+                read_client_tls(arguments, given_endpoints(arguments), options.context_ca));
+    return {};
+}
+
 Result<ApiOptions> read_without_login(const Arguments& arguments) {
     ApiOptions options;
-    const std::string url = arguments.value("url").value_or(arguments.value("u").value_or(""));
-    const std::string endpoints =
-        url.empty() ? setting(arguments, "endpoints", "KVSTORE_ENDPOINTS", "127.0.0.1:8080") : url;
-    auto parsed = parse_endpoints(endpoints);
+    auto parsed = parse_endpoints(given_endpoints(arguments));
     if (!parsed.ok()) {
         return parsed.status().with_context("--endpoints");
     }
     options.endpoints = *std::move(parsed);
-    KVSTORE_TRY(options.tls, read_client_tls(arguments, endpoints));
     options.keyspace = setting(arguments, "keyspace", "KVSTORE_KEYSPACE", "default");
     options.consistency = arguments.value("consistency").value_or("");
     if (const auto text = arguments.value("command-timeout")) {
@@ -153,7 +166,7 @@ Result<ApiOptions> options_of(const ClientCommand& command, const Arguments& arg
     const auto data_dir = arguments.value("data-dir");
     const UserFlag user_flag = command.has_own_user_flag ? UserFlag::kOwn : UserFlag::kLogin;
     KVSTORE_TRY_OK(data_dir ? read_owner_login(*data_dir, options)
-                            : read_login(arguments, user_flag, options));
+                            : read_login_and_tls(arguments, user_flag, options));
     return options;
 }
 
@@ -161,7 +174,7 @@ Result<ApiOptions> options_of(const ClientCommand& command, const Arguments& arg
 
 Result<ApiOptions> read_api_options(const Arguments& arguments) {
     KVSTORE_TRY(ApiOptions options, read_without_login(arguments));
-    KVSTORE_TRY_OK(read_login(arguments, UserFlag::kLogin, options));
+    KVSTORE_TRY_OK(read_login_and_tls(arguments, UserFlag::kLogin, options));
     return options;
 }
 

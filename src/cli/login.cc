@@ -184,12 +184,27 @@ Result<std::string> save_context(const SavedContext& context) {
     if (!file.good() || error) {
         return Status(Code::kIoError, path.string() + " cannot be written");
     }
+    if (!context.ca.empty()) {
+        std::ofstream(context_ca_path(context.name)) << context.ca;
+    }
     return path.string();
+}
+
+std::string context_ca_path(const std::string& name) {
+    return contexts_folder() / (name + ".crt");
+}
+
+Status save_context_ca(const std::string& name, const std::string& ca) {
+    KVSTORE_TRY(const fs::path path, context_path(name));
+    KVSTORE_TRY(SavedContext context, read_context(path));
+    context.ca = ca;
+    return save_context(context).status();
 }
 
 Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options) {
     KVSTORE_TRY(const std::optional<SavedContext> context, choose_context(arguments, options));
     options.context = context ? context->name : "";
+    options.context_ca = context ? context->ca : "";
     const auto named = user_flag == UserFlag::kLogin ? arguments.value("user") : std::nullopt;
     const auto key_file =
         named ? std::nullopt : flag_or(arguments, "api-key-file", "KVSTORE_API_KEY_FILE");
@@ -203,7 +218,7 @@ Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& op
     } else if (user) {
         KVSTORE_TRY(const std::string password, password_of(arguments, *user));
         options.authorization = basic_header(*user, password);
-    } else if (context) {
+    } else if (context && !flag_or(arguments, "cert", "KVSTORE_CERT")) {
         options.authorization = basic_header(context->user, context->password);
     }
     return {};

@@ -23,6 +23,10 @@ struct SavedContext {
 
 // Returns: the path. Errors: kInvalidArgument: the name; kIoError.
 Result<std::string> save_context(const SavedContext& context);
+// Where a copy of its `ca` lies, for other programs.
+[[nodiscard]] std::string context_ca_path(const std::string& name);
+// Errors: as save_context().
+Status save_context_ca(const std::string& name, const std::string& ca);
 
 // What --user means to a command.
 enum class UserFlag : std::uint8_t { kLogin, kOwn };

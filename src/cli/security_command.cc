@@ -67,7 +67,20 @@ async::Task<Result<std::vector<NodeAnswer>>> ask_every_node(ClientSession* sessi
 
 // ---- security ----
 
-// Returns: the end of the line that shows the password.
+json::object tls_of(const json::object& answer) {
+    const json::value* const tls = answer.if_contains("tls");
+    return tls != nullptr && tls->is_object() ? tls->as_object() : json::object();
+}
+
+std::string tls_text(const json::object& answer) {
+    const json::object tls = tls_of(answer);
+    return "  certificates  " + std::to_string(number_of(tls, "certificates")) + " of " +
+           std::to_string(items_of(tls, "nodes").size()) + " nodes\n  peers         TLS on " +
+           std::to_string(number_of(tls, "tls_links")) + " of " +
+           std::to_string(number_of(tls, "links")) + " links\n";
+}
+
+// Returns: the end of the line that shows the password, and a line about the authority.
 std::string keep_login(ClientSession& session,
                        const json::object& enabled,
                        const json::object& members) {
@@ -81,12 +94,22 @@ std::string keep_login(ClientSession& session,
             context.endpoints.push_back(*address);
         }
     }
+    // The operator's own certificates need not name the endpoints.
+    if (number_of(tls_of(enabled), "generation") > 0) {
+        context.ca = bytes_of(tls_of(enabled), "ca").value_or("");
+    }
+    const std::string authority = "\n  authority     for --cacert of other clients: ";
+    const std::string unsaved = context.ca.empty() ? "" : authority + "`kvstore cert ca` prints it";
     if (context.name == "none") {
-        return "(shown once)";
+        return "(shown once)" + unsaved;
     }
     const Result<std::string> path = save_context(context);
-    return path.ok() ? "(shown once; saved as context \"" + context.name + "\" in " + *path + ")"
-                     : "(shown once, and NOT saved: " + std::string(path.status().message()) + ")";
+    if (!path.ok()) {
+        return "(shown once, and NOT saved: " + std::string(path.status().message()) + ")" +
+               unsaved;
+    }
+    return "(shown once; saved as context \"" + context.name + "\" in " + *path + ")" +
+           (context.ca.empty() ? "" : authority + context_ca_path(context.name));
 }
 
 async::Task<ExitCode> run_enable(ClientSession* session) {
@@ -100,7 +123,7 @@ async::Task<ExitCode> run_enable(ClientSession* session) {
                                      ? enabled.status().with_context("security is enabled already")
                                      : enabled.status());
     }
-    std::string text = "  rules         " + spread_text(*enabled) + "\n";
+    std::string text = "  rules         " + spread_text(*enabled) + "\n" + tls_text(*enabled);
     text += "  user          " + shown_member(*enabled, "user") + " / " +
             shown_member(*enabled, "password") + "  " +
             keep_login(*session, *enabled, members.ok() ? *members : json::object()) + "\n";
@@ -169,7 +192,7 @@ async::Task<ExitCode> run_security_status(ClientSession* session) {
     if (shown_member(status, "stage") != "open") {
         text += "  rules         on " + std::to_string(current) + " of " +
                 std::to_string(nodes.size()) + " nodes\n";
-        text += stragglers_text(*answers);
+        text += tls_text(status) + stragglers_text(*answers);
     }
     json::array& clients = status["clients"].emplace_array();
     for (const auto& [node, answer] : *answers) {

@@ -59,12 +59,6 @@ Result<Bytes> load_secret_file(const std::string& path) {
     return content;
 }
 
-Result<std::string> load_certificate_file(const std::string& path) {
-    KVSTORE_TRY(const Bytes content, load_pem_file(path));
-    auto pem = crypto::read_certificates(content);
-    return pem.ok() ? pem : pem.status().with_context(path);
-}
-
 // Nothing where `path` is empty.
 Result<std::string> load_authorities(const std::string& path, std::string_view setting) {
     auto pem = path.empty() ? std::string() : load_certificate_file(path);
@@ -88,6 +82,12 @@ Status load_join_token(std::string& token) {
 }
 
 }  // namespace
+
+Result<std::string> load_certificate_file(const std::string& path) {
+    KVSTORE_TRY(const Bytes content, load_pem_file(path));
+    auto pem = crypto::read_certificates(content);
+    return pem.ok() ? pem : pem.status().with_context(path);
+}
 
 Result<crypto::Identity> load_identity(const std::string& certificate, const std::string& key) {
     crypto::Identity identity;
@@ -129,8 +129,8 @@ Status prepare_server_tls(server::Config& config) {
     return server::check_operator_certificates(config.tls.loaded, config, now_ms);
 }
 
-Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(const Arguments& arguments,
-                                                                  std::string_view endpoints) {
+Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(
+    const Arguments& arguments, std::string_view endpoints, const std::string& saved_authorities) {
     const std::string authorities = tls_option(arguments, kCacertFlag, "KVSTORE_CACERT");
     const std::string certificate = tls_option(arguments, kCertFlag, "KVSTORE_CERT");
     std::string key = tls_option(arguments, kCertKeyFlag, "KVSTORE_CERT_KEY");
@@ -140,12 +140,16 @@ Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(const Argument
         (says_tls || arguments.has(kCacertFlag.name) || arguments.has(kCertFlag.name))) {
         return wrong_tls_file("an endpoint with http:// is plain; write https:// for all of them");
     }
-    if (says_plain || (!says_tls && authorities.empty() && certificate.empty() && key.empty())) {
+    if (says_plain || (!says_tls && saved_authorities.empty() && authorities.empty() &&
+                       certificate.empty() && key.empty())) {
         return std::shared_ptr<const crypto::TlsContext>();
     }
     crypto::TlsContext::Options options;
     options.counterpart = crypto::Counterpart::kServer;
     KVSTORE_TRY(options.authorities, load_authorities(authorities, "--cacert"));
+    if (authorities.empty()) {
+        options.authorities = saved_authorities;
+    }
     if (certificate.empty() && !key.empty()) {
         return wrong_tls_file("--cert-key needs --cert");
     }

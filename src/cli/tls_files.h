@@ -27,6 +27,8 @@ inline constexpr FlagSpec kCertKeyFlag{
 // Refuses a key that every account may read.
 Result<crypto::Identity> load_identity(const std::string& certificate, const std::string& key);
 
+Result<std::string> load_certificate_file(const std::string& path);
+
 // Blocks on the files.
 Result<server::OperatorCertificates> load_operator_certificates(
     const server::TlsSettings& settings);
@@ -34,8 +36,11 @@ Result<server::OperatorCertificates> load_operator_certificates(
 Status prepare_server_tls(server::Config& config);
 
 // By the three flags, their variables, and the schemes in the list `endpoints`.
+// `saved_authorities` are those of a context, and stand in for --cacert.
 // Returns: null for plain connections.
-Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(const Arguments& arguments,
-                                                                  std::string_view endpoints);
+Result<std::shared_ptr<const crypto::TlsContext>> read_client_tls(
+    const Arguments& arguments,
+    std::string_view endpoints,
+    const std::string& saved_authorities = {});
 
 }  // namespace kvstore::cli

@@ -32,6 +32,7 @@ struct TlsStatus {
     // The authorities that the node which answers trusts, as PEM. Clients need the first.
     std::string node_authorities;
     std::string client_authorities;
+    std::string peer_addresses;    // of the members, as --join takes them
     std::uint64_t generation = 0;  // of the cluster's authorities; 0: it has none
     bool is_rotating = false;      // an old authority is still trusted
 

@@ -257,6 +257,11 @@ async::Task<security::TlsStatus> CertificateKeeper::status() {
              .report = std::nullopt,
              .holds_keys = holder && holder->holds.size() == crypto::kDigestSize});
     }
+    for (const cluster::NodeRecord& node : view->metadata.nodes) {
+        if (cluster::is_member(node.state)) {
+            status.peer_addresses += (status.peer_addresses.empty() ? "" : ",") + node.peer_address;
+        }
+    }
     status.node_authorities = parts_.tls.node_authorities();
     status.client_authorities = parts_.tls.client_authorities();
     status.generation = parts_.tls.memory().authorities.generation;

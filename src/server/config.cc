@@ -597,6 +597,11 @@ bool overlap(const env::Address& a, const env::Address& b) {
            (is_any_interface(a) || is_any_interface(b) || machine(a.host) == machine(b.host));
 }
 
+// An invited node checks its cluster once it has joined (warden_start.h).
+bool may_be_public(const Config& config) {
+    return config.insecure || config.is_secured || !config.tls.join_token.empty();
+}
+
 std::string with_dashes(std::string_view name) {
     std::string text(name);
     std::ranges::replace_if(text, [](char c) { return c == '.' || c == '_'; }, '-');
@@ -672,8 +677,8 @@ void settle_hosts(Config& config) {
     for (env::Address* const address :
          {&config.http_addr, &config.grpc_addr, &config.resp_addr, &config.peer_addr}) {
         // Without a host, a listener takes every interface, of IPv4 and IPv6.
-        const bool may_stay = (config.insecure || config.is_secured) &&
-                              (address != &config.peer_addr || !joins_this_machine);
+        const bool may_stay =
+            may_be_public(config) && (address != &config.peer_addr || !joins_this_machine);
         if (address->host.empty() && !may_stay) {
             address->host = "127.0.0.1";
         }
@@ -698,7 +703,7 @@ Status check_config(const Config& config) {
                                listeners[i].address.to_string() + "; give each its own port");
             }
         }
-        if (!config.insecure && !config.is_secured && !listeners[i].address.is_loopback()) {
+        if (!may_be_public(config) && !listeners[i].address.is_loopback()) {
             return invalid(std::string(listeners[i].name) + " is " +
                            listeners[i].address.to_string() +
                            ", which other machines can reach, and there is neither TLS nor "

@@ -129,7 +129,7 @@ struct Setting {
 };
 
 [[nodiscard]] std::span<const Setting> settings();
-// Those of TlsSettings, which are the last of settings().
+// Those of TlsSettings.
 [[nodiscard]] std::span<const Setting> tls_settings();
 // Null when there is none of this name.
 [[nodiscard]] const Setting* find_setting(std::string_view name);

@@ -117,7 +117,9 @@ async::Task<Status> Node::open() {
         look_at_leaders();
         gate_.spawn(watch_leaders());
     }
-    KVSTORE_CO_TRY(warden_, co_await start_warden(kv_.get(), &config_, http_listener_->local()));
+    KVSTORE_CO_TRY(
+        warden_,
+        co_await start_warden(kv_.get(), &config_, http_listener_->local(), certificates_.get()));
     if (config_.encryption != nullptr) {
         config_.encryption->resume();
     }
@@ -308,6 +310,7 @@ void Node::make_front_ends() {
     facts.resp_address = told.resp.to_string();
     facts.started = started_;
     facts.encryption = config_.encryption;
+    facts.certificates = certificates_.get();
     rest_ = std::make_unique<rest::RestService>(
         kv_->access(),
         registry_,

@@ -6,6 +6,7 @@
 
 #include "http/client.h"
 #include "security/policy_file.h"
+#include "security/tls_env.h"
 #include "server/advertised.h"
 #include "server/security_settings.h"
 
@@ -34,11 +35,43 @@ async::Task<Result<Bytes>> fetch_token_keys(env::Env* env, const Config* config)
     co_return std::move(answer.body);
 }
 
+// For an issuer behind https, which the authorities of the operating system vouch for.
+Result<std::shared_ptr<security::TlsEnv>> make_issuer_env(env::Env& env, const Config& config) {
+    KVSTORE_TRY(const KeysPlace place, parse_keys_place(config.token_keys));
+    std::shared_ptr<const crypto::TlsContext> context;
+    if (place.has_tls) {
+        KVSTORE_TRY(context,
+                    crypto::TlsContext::make({.counterpart = crypto::Counterpart::kServer}));
+    }
+    return std::make_shared<security::TlsEnv>(env, context);
+}
+
+async::Task<Status> check_links_have_tls(env::Env* env, security::CertificateOffice* certificates) {
+    const auto deadline = async::Deadline::after(env->clock.now(), std::chrono::seconds(3));
+    const security::TlsStatus status = co_await certificates->settled_status(deadline);
+    co_return status.check_may_require();
+}
+
+// A join token stands in for --insecure only where the cluster is closed to nameless clients.
+Status check_invited_node(const Config& config, security::Stage stage) {
+    const bool is_local = config.http_addr.is_loopback() && config.grpc_addr.is_loopback() &&
+                          config.resp_addr.is_loopback();
+    if (is_local || config.insecure || config.is_secured || stage == security::Stage::kRequired) {
+        return {};
+    }
+    return {Code::kInvalidArgument,
+            "this node has joined, but other machines can reach it and its cluster still serves "
+            "clients without a name; start it again with --insecure, or after `kvstore security "
+            "require`"};
+}
+
 }  // namespace
 
-async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(kv::Kv* kv,
-                                                              const Config* config,
-                                                              env::Address http) {
+async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(
+    kv::Kv* kv,
+    const Config* config,
+    env::Address http,
+    security::CertificateOffice* certificates) {
     const std::string repair = "; put the file `policy` of a backup or of another node there";
     Result<security::Policy> saved = co_await security::read_policy_file(&kv->env().disk);
     if (!saved.ok()) {
@@ -53,12 +86,21 @@ async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(kv::Kv* kv,
                              .port = http.port};
     if (!config->tokens.issuer.empty()) {
         options.tokens.rules = config->tokens;
-        options.tokens.fetch_keys = [env = &kv->env(), config] {
-            return fetch_token_keys(env, config);
+        KVSTORE_CO_TRY(const auto world, make_issuer_env(kv->env(), *config));
+        options.tokens.fetch_keys = [world, config] {
+            return fetch_token_keys(&world->env(), config);
         };
     }
+    options.may_require = [env = &kv->env(), certificates] {
+        return check_links_have_tls(env, certificates);
+    };
     auto warden = std::make_unique<kv::Warden>(*kv, std::move(options));
     co_await warden->start();
+    if (Status checked = check_invited_node(*config, warden->stage()); !checked.ok()) {
+        warden->begin_stop();
+        co_await warden->stop();
+        co_return checked;
+    }
     co_return warden;
 }
 

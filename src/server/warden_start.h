@@ -5,14 +5,15 @@
 
 #include "async/task.h"
 #include "kv/warden.h"
+#include "security/certificate_office.h"
 #include "server/config.h"
 
 namespace kvstore::server {
 
-// `config` outlives the Warden. `http` is where the node listens.
+// `config` and `certificates` outlive the Warden. `http` is where the node listens.
 // Errors: kCorruption: the saved rules are damaged or gone, so that the node might open; kIoError.
-async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(kv::Kv* kv,
-                                                              const Config* config,
-                                                              env::Address http);
+//         kInvalidArgument: an invited node has public addresses, and logins are not required.
+async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(
+    kv::Kv* kv, const Config* config, env::Address http, security::CertificateOffice* certificates);
 
 }  // namespace kvstore::server

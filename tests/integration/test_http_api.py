@@ -17,6 +17,11 @@ from support import Answer, Http, ServerTestCase, key_path
 RAW = {"Content-Type": "application/octet-stream"}
 BINARY = b"\xff\x00\xfe"
 BINARY_TEXT = base64.b64encode(BINARY).decode()
+PUBLIC_KEY = """-----BEGIN PUBLIC KEY-----
+MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEyn/1s8IT03VC+pQiVcpCrCo7GH+o
+AxQMyZW44sEZwM35LXN7kLXO0OeACSbs5GnOT21vn1UUZeaCadZ+wnFJpw==
+-----END PUBLIC KEY-----
+"""
 
 
 @unittest.skipIf(Contract is None, "python3-yaml is not installed; ./dev setup installs it")
@@ -122,6 +127,10 @@ class HttpApi(ServerTestCase):
             ("DELETE", "/keys/a", None), ("PUT", "/revoked/" + "ab" * 32, None), ("DELETE", "/revoked/" + "AB" * 32, None),
         ):  # fmt: skip
             self.call(method, "/v1/security" + path, body, admin)
+        self.call("GET", "/v1/certificates", None, admin)
+        self.call("POST", "/v1/certificates/rotate", {"step": "nodes"}, admin)
+        for path in ("clients", "invitations"):
+            self.call("POST", f"/v1/certificates/{path}", {"name": "a", "public_key": PUBLIC_KEY}, admin)
         self.call("PUT", "/v1/audit/keyspaces/default", {"level": "writes"}, admin)
         self.call("GET", "/v1/audit?user=admin&after=1", None, admin)
         self.call("GET", "/v1/audit/verify", None, admin)

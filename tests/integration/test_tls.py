@@ -1,5 +1,6 @@
 """TLS with other projects' clients, and the operator's own certificates."""
 
+import os
 import pathlib
 import shutil
 import signal
@@ -8,6 +9,7 @@ import ssl
 import subprocess
 import time
 import unittest
+import unittest.mock
 from typing import Any
 
 import grpc  # type: ignore[import]
@@ -25,7 +27,7 @@ class TlsTestCase(ClusterTestCase):
     def run_tool(self, *words: Any, expect: int | None = 0, given: str = "", **variables: str) -> str:
         """`expect` None: any failure. Returns: what it printed."""
         ended = subprocess.run(
-            [str(word) for word in words], cwd=self.folder, env=clean_environment() | variables,
+            [str(word) for word in words], cwd=self.folder, env=clean_environment() | {"XDG_CONFIG_HOME": str(self.folder)} | variables,
             input=given, capture_output=True, text=True, errors="replace", timeout=60, check=False,
         )  # fmt: skip
         said = ended.stdout + ended.stderr
@@ -55,9 +57,12 @@ class TlsTestCase(ClusterTestCase):
         self.addCleanup(secure.close)
         return secure
 
+    def ask(self, secure: ssl.SSLSocket, *words: str) -> bytes:
+        secure.sendall(encode_command(*words))
+        return secure.recv(1000)
+
     def ping(self, secure: ssl.SSLSocket) -> bytes:
-        secure.sendall(encode_command("PING"))
-        return secure.recv(100)
+        return self.ask(secure, "PING")
 
     def redis_py(self, node: Server, user: str | None = None) -> Any:
         files = {"ssl_certfile": self.file(f"{user}.crt"), "ssl_keyfile": self.file(f"{user}.key")} if user else {}
@@ -192,6 +197,28 @@ class OwnCertificates(TlsTestCase):
             with self.subTest(words):
                 self.assertNotIn("BEGIN", self.assert_refuses_to_start(self.server(*self.flags(), *flags),
                                                                       CONFIG_INVALID, words))  # fmt: skip
+
+    def test_keys_for_tokens_are_fetched_only_from_an_issuer_that_the_system_trusts(self) -> None:
+        secure = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        secure.load_cert_chain(self.file("node1.crt"), self.file("node1.key"))
+        with socket.create_server(("127.0.0.1", 0)) as issuer:
+            issuer.settimeout(20)
+            node = self.server("--security-jwt-issuer", "i", "--security-jwt-audience", "a", "--security-jwt-jwks",
+                               f"https://127.0.0.1:{issuer.getsockname()[1]}/keys")  # fmt: skip
+
+            def fetch(trusted: str) -> bytes:
+                with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=trusted):
+                    node.start()
+                node.http("POST", "/v1/security/enable")
+                with node.redis() as client:
+                    client.send_raw(encode_command("AUTH", "eyJ.a.b"))
+                    with issuer.accept()[0] as plain, secure.wrap_socket(plain, server_side=True) as asked:
+                        return asked.recv(9)
+
+            with self.assertRaisesRegex(ssl.SSLError, "UNKNOWN_CA"):
+                fetch(self.file("ada.crt"))
+            node.kill()
+            self.assertEqual(fetch(self.file("ca.crt")), b"GET /keys")
 
     def test_fips_is_not_pretended(self) -> None:
         said = self.kvstore("server", "--tls-fips", "required", expect=CONFIG_INVALID,

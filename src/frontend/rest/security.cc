@@ -77,7 +77,11 @@ Result<std::uint64_t> span_ms_member(const json::object& body, std::string_view 
 DeskReply show_security(DeskCall* call) {
     KVSTORE_CO_TRY(const kv::SecurityStatus status, co_await call->desk.status());
     KVSTORE_CO_TRY(const auto policy, co_await call->desk.policy());
-    co_return security_body(status, *policy);
+    json::object body = security_body(status, *policy);
+    if (status.stage.stage != security::Stage::kOpen) {
+        co_await add_certificates(call, &body, Settling::kNotAwaited);
+    }
+    co_return body;
 }
 
 DeskReply enable_security(DeskCall* call) {
@@ -89,7 +93,10 @@ DeskReply enable_security(DeskCall* call) {
         return security::enable(policy, secret, hash);
     };
     const json::object body{{"user", security::kFirstUser}, {"password", password}};
-    co_return co_await change_rules(call, "security enable", edit, body);
+    KVSTORE_CO_TRY(json::object enabled,
+                   co_await change_rules(call, "security enable", edit, body));
+    co_await add_certificates(call, &enabled, Settling::kAwaited);
+    co_return enabled;
 }
 
 DeskReply require_security(DeskCall* call) {

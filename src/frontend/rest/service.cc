@@ -280,7 +280,12 @@ async::Task<http::Response> RestService::answer_route(const Route* route,
     } else if (const auto* const judged = std::get_if<DataAnswer>(&route->answer)) {
         response = co_await (this->**judged)(std::move(request), std::move(context));
     } else {
-        DeskCall call{.env = kv_.env(), .desk = kv_.desk(std::move(context)), .request = request};
+        DeskCall call{.env = kv_.env(),
+                      .desk = kv_.desk(context),
+                      .request = request,
+                      .access = kv_,
+                      .context = context,
+                      .certificates = facts_.certificates};
         response =
             co_await answer_at_desk(std::get<Route::DeskAnswer>(route->answer), std::move(call));
     }

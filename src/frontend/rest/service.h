@@ -15,6 +15,7 @@
 #include "kv/access.h"
 #include "kv/administration.h"
 #include "metrics/registry.h"
+#include "security/certificate_office.h"
 
 namespace kvstore::rest {
 
@@ -40,6 +41,7 @@ struct NodeFacts {
     std::string resp_address;
     MonotonicTime started;
     KeyRotation* encryption = nullptr;  // null: the node's files are plain
+    security::CertificateOffice* certificates = nullptr;
 };
 
 // Lifetime  Owned by the node, above kv and below the HTTP server.

@@ -1,4 +1,4 @@
-// /v1/security and /v1/audit. The desk judges the caller of each.
+// /v1/security and /v1/audit, whose callers the desk judges, and /v1/certificates.
 #pragma once
 
 #include <string_view>
@@ -8,6 +8,7 @@
 #include "async/task.h"
 #include "http/message.h"
 #include "kv/access.h"
+#include "security/certificate_office.h"
 
 namespace kvstore::rest {
 
@@ -22,6 +23,10 @@ struct DeskCall {
     env::Env& env;
     kv::SecurityDesk desk;
     const http::Request& request;
+    // For the routes of certificates, which are no rules.
+    kv::Access& access;
+    kv::CallContext context;
+    security::CertificateOffice* certificates;  // null: the node has none
 };
 // The body of a 200.
 using DeskReply = async::Task<Result<boost::json::object>>;
@@ -44,6 +49,15 @@ DeskReply change_revoked(DeskCall* call);
 DeskReply show_audit(DeskCall* call);
 DeskReply verify_audit(DeskCall* call);
 DeskReply set_audited(DeskCall* call);
+
+// ---- certificates.cc ----
+enum class Settling : std::uint8_t { kNotAwaited, kAwaited };
+// Adds the member `tls`; kAwaited: once the nodes have changed over, or after five seconds.
+async::Task<void> add_certificates(DeskCall* call, boost::json::object* body, Settling settling);
+DeskReply list_certificates(DeskCall* call);
+DeskReply sign_client_certificate(DeskCall* call);
+DeskReply sign_invitation(DeskCall* call);
+DeskReply rotate_certificates(DeskCall* call);
 
 // ---- users.cc ----
 DeskReply list_users(DeskCall* call);
