@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "posix/key_file.h"
+#include "posix/private_files.h"
 
 namespace kvstore::cli {
 
@@ -18,7 +19,13 @@ Status DirectoryRuntime::use_key(server::EncryptionOptions options) {
                    : Status(Code::kInvalidArgument,
                             "--encryption-previous-key needs the new key in --encryption-key");
     }
+    posix::make_memory_private();  // a core dump would hold the keys
     options.access.read_secret = posix::read_key_file;
+    if ((options.key + options.previous_key).find("https://") != std::string::npos) {
+        KVSTORE_TRY(const auto context,
+                    crypto::TlsContext::make({.counterpart = crypto::Counterpart::kServer}));
+        options.access.tls = &vault_env_.emplace(runtime_.env(), context).env().network;
+    }
     KVSTORE_TRY(encryption_, server::Encryption::make(runtime_.env(), options));
     return {};
 }

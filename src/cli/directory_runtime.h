@@ -2,11 +2,13 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/status.h"
 #include "cli/arguments.h"
 #include "posix/runtime.h"
+#include "security/tls_env.h"
 #include "server/config.h"
 #include "server/encryption/encryption.h"
 
@@ -38,6 +40,7 @@ private:
     // First, so that its envs outlive what is left on the cores.
     std::unique_ptr<server::Encryption> encryption_;
     posix::Runtime runtime_;
+    std::optional<security::TlsEnv> vault_env_;  // for a Vault behind https
 };
 
 }  // namespace kvstore::cli

@@ -91,7 +91,8 @@ std::string encryption_text(const boost::json::object& status) {
 async::Task<Result<ExitCode>> ask_about_encryption(ClientSession* session, env::Address node) {
     const bool rotates = session->word(0) == "rotate";
     ApiClient api = client_of_node(*session, node);
-    JsonAnswer asked = rotates ? rotate_node_key(&api) : api.call_json({.target = "/v1/encryption"});
+    JsonAnswer asked =
+        rotates ? rotate_node_key(&api) : api.call_json({.target = "/v1/encryption"});
     KVSTORE_CO_TRY(const boost::json::object status, co_await std::move(asked));
     const bool has_ended = !truth_of(status, "rotating");
     const char* const more = rotates && has_ended ? "The old key is destroyed.\n" : "";

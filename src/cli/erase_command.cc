@@ -29,9 +29,9 @@ async::Task<Result<bool>> erase_on_node(ApiClient* node, std::string position) {
     }
     const Result<json::object> rotated = co_await rotate_node_key(node);
     if (!rotated.ok() || truth_of(*rotated, "rotating")) {
-        const Status why =
-            rotated.ok() ? Status(Code::kUnavailable, shown_member(*rotated, "trouble"))
-                         : rotated.status();
+        const Status why = rotated.ok()
+                               ? Status(Code::kUnavailable, shown_member(*rotated, "trouble"))
+                               : rotated.status();
         co_return why.with_context("its files are written anew, but its key is not rotated");
     }
     co_return true;
@@ -103,13 +103,14 @@ async::Task<ExitCode> run_erase(ClientSession* session) {
     }
     const Result<ExitCode> asked = co_await erase_on_nodes(session, &*told);
     const ExitCode code = asked.ok() ? *asked : report_failure(*session, asked.status());
-    print_answer(*session,
-                 *told,
-                 "  remains   names of a few keys in the engines' lists of files, until each node "
-                 "restarts\n"
-                 "            answers to requests with an id of the last 5 minutes, until you erase "
-                 "again after that\n"
-                 "            exports, copies of data directories, and disks of removed nodes\n");
+    print_answer(
+        *session,
+        *told,
+        "  remains   names of a few keys in the engines' lists of files, until each node "
+        "restarts\n"
+        "            answers to requests with an id of the last 5 minutes, until you erase "
+        "again after that\n"
+        "            exports, copies of data directories, and disks of removed nodes\n");
     if (code != ExitCode::kOk) {
         write_error("The erasure is not complete. Remove the cause, and run the command again.\n");
     }

@@ -218,6 +218,39 @@ std::string banner(const server::Config& config, const server::Node& node) {
     return text;
 }
 
+ExitCode serve_until_stopped(posix::Runtime& runtime,
+                             const server::Config& config,
+                             server::Node& node,
+                             posix::LogWriter& writer) {
+    // Only behind the start is it certain that the folder is a data directory.
+    if (const Status taken = posix::make_private(config.data_dir); !taken.ok()) {
+        log_warning("other accounts may read data of this node", {{"reason", taken.message()}});
+    }
+    posix::keep_start_reserve(config.data_dir);
+    const Status handled = on_stop_signals(runtime, [&runtime] { runtime.stop(); });
+    KVSTORE_ASSERT(handled.ok());
+    HangUp hang_up(runtime, config.tls, node.tls());
+    const metrics::Registration dropped_lines = node.registry().add_counter_callback(
+        "kvstore_log_lines_dropped_total",
+        "Lines of the log that were not written, since nothing took them.",
+        {},
+        [&writer] { return static_cast<double>(writer.dropped_count()); });
+    writer.write(banner(config, node));
+    runtime.run();
+
+    log_info("stopping");
+    // A second signal does not wait.
+    (void)on_stop_signals(runtime, [] { std::_Exit(1); });
+    runtime.block_on(hang_up.stop());
+    const Status stopped = runtime.block_on(node.stop());
+    if (!stopped.ok()) {
+        writer.write("kvstore server: " + stopped.to_string() + "\n");
+        return server_exit_code(stopped);
+    }
+    log_info("stopped");
+    return ExitCode::kOk;
+}
+
 }  // namespace
 
 Result<server::Config> read_server_config(const std::vector<std::string>& arguments) {
@@ -297,7 +330,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     };
     // A start may wait for other nodes without end. Nothing was promised yet, so it ends as a crash
     // does, and is harmless as one.
-    Status handled = on_stop_signals(runtime, [&writer] {
+    const Status handled = on_stop_signals(runtime, [&writer] {
         log_info("stopped before it was ready");
         writer.flush();
         std::_Exit(0);
@@ -314,33 +347,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         return server_exit_code(started.status());
     }
     const std::unique_ptr<server::Node> node = *std::move(started);
-    // Only behind the start is it certain that the folder is a data directory.
-    if (const Status taken = posix::make_private(config->data_dir); !taken.ok()) {
-        log_warning("other accounts may read data of this node", {{"reason", taken.message()}});
-    }
-    posix::keep_start_reserve(config->data_dir);
-    handled = on_stop_signals(runtime, stop);
-    KVSTORE_ASSERT(handled.ok());
-    HangUp hang_up(runtime, config->tls, node->tls());
-    const metrics::Registration dropped_lines = node->registry().add_counter_callback(
-        "kvstore_log_lines_dropped_total",
-        "Lines of the log that were not written, since nothing took them.",
-        {},
-        [&writer] { return static_cast<double>(writer.dropped_count()); });
-    writer.write(banner(*config, *node));
-    runtime.run();
-
-    log_info("stopping");
-    // A second signal does not wait.
-    (void)on_stop_signals(runtime, [] { std::_Exit(1); });
-    runtime.block_on(hang_up.stop());
-    const Status stopped = runtime.block_on(node->stop());
-    if (!stopped.ok()) {
-        writer.write("kvstore server: " + stopped.to_string() + "\n");
-        return server_exit_code(stopped);
-    }
-    log_info("stopped");
-    return ExitCode::kOk;
+    return serve_until_stopped(runtime, *config, *node, writer);
 }
 
 std::string server_help() {

@@ -24,8 +24,8 @@ inline constexpr std::string_view kOwnerKeyFile = "admin.key";
 struct WardenOptions {
     security::Settings settings{};
     security::TokenOptions tokens{};
-    security::Policy saved{};         // from the data directory
-    env::Address owner_address{};     // where a program on this machine finds the HTTP port
+    security::Policy saved{};      // from the data directory
+    env::Address owner_address{};  // where a program on this machine finds the HTTP port
     // Asked before logins become required. Errors: kConflict. Empty: nothing stands in the way.
     Callback<async::Task<Status>()> may_require{};
 };

@@ -30,7 +30,8 @@ Status take_from_others(const std::string& path) {
 }  // namespace
 
 void make_memory_private() {
-    (void)::prctl(PR_SET_DUMPABLE, 0UL, 0UL, 0UL, 0UL);  // NOLINT(cppcoreguidelines-pro-type-vararg)
+    (void)::prctl(
+        PR_SET_DUMPABLE, 0UL, 0UL, 0UL, 0UL);  // NOLINT(cppcoreguidelines-pro-type-vararg)
 }
 
 void make_new_files_private() {

@@ -291,12 +291,22 @@ async::Task<void> ClusterNode::look_for_other_history() {
         "To go on with its own, stop all nodes and run `kvstore recover` on its data directory";
     log_error("this node takes no part: its cluster has another history", {{"why", why}});
     kv_->exclude({Code::kUnavailable, why});
-    const Status held = co_await place_hold(&env_.disk, why);
+    static_cast<void>(co_await hold(why));
+    exclude(why);
+}
+
+void ClusterNode::exclude(const std::string& why) {
+    kv_->exclude({Code::kUnavailable, why});
+    exclusion_ = Status(Code::kConflict, why);
+}
+
+async::Task<Status> ClusterNode::hold(std::string why) {
+    const Status held = co_await place_hold(&env_.disk, std::move(why));
     if (!held.ok()) {
         log_error("the data directory could not be put on hold; copy it before the next start",
                   {{"reason", held.to_string()}});
     }
-    exclusion_ = Status(Code::kConflict, why);
+    co_return held;
 }
 
 // ---- what it knew ----

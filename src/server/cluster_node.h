@@ -76,6 +76,10 @@ public:
 
     // Why this node must not take part any more; ok while nobody says so.
     [[nodiscard]] Status standing() const;
+    // Keeps later starts from using the data directory. Errors, which it logs: of the disk.
+    async::Task<Status> hold(std::string why);
+    // This process serves no client from now on.
+    void exclude(const std::string& why);
 
     // Hands the leadership of its shards to others, as far as they take it in a moment.
     async::Task<void> give_leaders_away();

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <map>
 #include <utility>
 
 #include "base/assert.h"
@@ -16,8 +15,6 @@
 
 namespace kvstore::server {
 namespace {
-
-using ShardCounts = std::map<ShardId, std::uint64_t>;
 
 replication::HostOptions host_options(const Config& config, metrics::Registry& registry) {
     replication::HostOptions options;
@@ -110,6 +107,9 @@ async::Task<Status> Node::open() {
         cluster_->start(*host_, *kv_, std::move(facts));
     }
     start_certificates();
+    if (set_back_) {
+        gate_.spawn(watch_for_set_back());
+    }
     if (cluster_ != nullptr) {
         door_.set_doing("it waits until the cluster can be seen");
         co_await cluster_->wait_founded();
@@ -203,6 +203,14 @@ async::Task<Status> Node::open_storage() {
     door_.set_doing("it reads its data");
     auto host = co_await replication::Host::open(&env_, std::move(options));
     KVSTORE_CO_TRY(host_, std::move(host));
+    co_return co_await open_store();
+}
+
+async::Task<Status> Node::open_store() {
+    const kv::LogMark opened{.cluster = cluster_id_of(directory_.cluster_id),
+                             .store = directory_.store,
+                             .sequence = host_->wal_statistics().last_sequence};
+    const bool was_log_lost = host_->has_lost_log();
     kv::Kv::Options store_options = kv_options(config_);
     store_options.cluster.self = directory_.number;
     store_options.cluster_id = cluster_id_of(directory_.cluster_id);
@@ -218,6 +226,9 @@ async::Task<Status> Node::open_storage() {
     }
     auto kv = co_await kv::Kv::open(&env_, host_.get(), std::move(store_options));
     KVSTORE_CO_TRY(kv_, std::move(kv));
+    if (cluster_ != nullptr && config_.encryption != nullptr) {
+        set_back_.emplace(*kv_, opened, was_log_lost);
+    }
     if (cluster_ == nullptr && !directory_.has_begun) {
         directory_.has_begun = true;
         co_await note_directory();
@@ -540,177 +551,30 @@ async::Task<void> Node::watch_leaders() {
     }
 }
 
-void Node::add_metrics() {
-    const BuildInfo& build = build_info();
-    registry_
-        .add_gauge("kvstore_build_info",
-                   "1; the labels say what was built.",
-                   {{"version", std::string(build.version)},
-                    {"commit", std::string(build.git_commit)},
-                    {"compiler", std::string(build.compiler)}})
-        .set(1);
-    const auto wal_counter = [this](std::string_view name,
-                                    std::string_view help,
-                                    std::uint64_t storage::WalStatistics::* field) {
-        registrations_.push_back(registry_.add_counter_callback(name, help, {}, [this, field] {
-            return static_cast<double>(host_->wal_statistics().*field);
-        }));
-    };
-    wal_counter("kvstore_wal_records_total",
-                "Group commits written to the log.",
-                &storage::WalStatistics::record_count);
-    wal_counter("kvstore_wal_bytes_written_total",
-                "Bytes written to the log.",
-                &storage::WalStatistics::bytes_written);
-    wal_counter("kvstore_wal_syncs_total",
-                "Times the log was made durable.",
-                &storage::WalStatistics::sync_count);
-    registrations_.push_back(registry_.add_gauge_callback(
-        "kvstore_http_connections_open", "Connections of HTTP clients now.", {}, [this] {
-            return static_cast<double>(http_->totals().connections.value());
-        }));
-    registrations_.push_back(registry_.add_counter_callback(
-        "kvstore_http_refused_total",
-        "Requests and connections that were malformed, too large, too slow or too many.",
-        {},
-        [this] { return static_cast<double>(http_->totals().refused_count); }));
-    registrations_.push_back(
-        registry_.add_counter_callback("kvstore_raft_leader_elections_total",
-                                       "Elections that a replica of this node won.",
-                                       {},
-                                       [this] {
-                                           double won = 0;
-                                           for (const auto& shard : host_->statistics()) {
-                                               won += static_cast<double>(shard.elections_won);
-                                           }
-                                           return won;
-                                       }));
-    registrations_.push_back(registry_.add_gauge_callback(
-        "kvstore_shards_without_leader",
-        "Shards with a replica here that no leader serves: their voters cannot be reached.",
-        {},
-        [this] { return static_cast<double>(leaders_.without_leader()); }));
-    registrations_.push_back(registry_.add_gauge_callback(
-        "kvstore_storage_compaction_duration_seconds",
-        "Time spent compacting the engines' files since the start.",
-        {},
-        [this] {
-            double seconds = 0;
-            for (const replication::ShardStatistics& shard : host_->statistics()) {
-                seconds += static_cast<double>(shard.engine.compaction_nanoseconds) / 1e9;
-            }
-            return seconds;
-        }));
-    registrations_.push_back(
-        registry_.add_gauge_callback("kvstore_storage_keys", "Keys in all keyspaces.", {}, [this] {
-            double keys = 0;
-            for (const kv::KeyspaceInfo& info : kv_->keyspaces()) {
-                for (const kv::ShardHandle& shard : kv_->find_keyspace(info.name)->shards()) {
-                    keys += static_cast<double>(shard->group().facts().key_count);
-                }
-            }
-            return keys;
-        }));
-}
-
-void Node::add_budget_metrics() {
-    registry_
-        .add_gauge("kvstore_client_memory_limit_bytes",
-                   "The memory that requests and replies may hold together.")
-        .set(static_cast<std::int64_t>(budget_.bytes_max()));
-    registrations_.push_back(
-        registry_.add_gauge_callback("kvstore_client_memory_bytes",
-                                     "The memory that requests and replies hold now.",
-                                     {},
-                                     [this] { return static_cast<double>(budget_.measure()); }));
-    registrations_.push_back(registry_.add_counter_callback(
-        "kvstore_client_memory_evictions_total",
-        "Connections that were closed because the memory for clients was full.",
-        {},
-        [this] { return static_cast<double>(budget_.eviction_count()); }));
-    registrations_.push_back(registry_.add_counter_callback(
-        "kvstore_client_memory_refusals_total",
-        "Requests that were refused because the memory for clients had no room for them.",
-        {},
-        [this] { return static_cast<double>(budget_.refusal_count()); }));
-}
-
-void Node::add_engine_metrics() {
-    const auto sum_of = [this](std::uint64_t storage::EngineStatistics::* field) {
-        return [this, field] {
-            double sum = 0;
-            for (const replication::ShardStatistics& shard : host_->statistics()) {
-                sum += static_cast<double>(shard.engine.*field);
-            }
-            return sum;
-        };
-    };
-    registry_
-        .add_gauge("kvstore_storage_memory_budget_bytes",
-                   "The memory above which rows are evicted.")
-        .set(static_cast<std::int64_t>(engine_memory_bytes(config_)));
-    registrations_.push_back(
-        registry_.add_gauge_callback("kvstore_storage_memory_bytes",
-                                     "The memory that the engines hold now.",
-                                     {},
-                                     sum_of(&storage::EngineStatistics::memory_bytes)));
-    registrations_.push_back(
-        registry_.add_gauge_callback("kvstore_storage_history_bytes",
-                                     "The size of the files of history.",
-                                     {},
-                                     sum_of(&storage::EngineStatistics::history_bytes)));
-    // The counts of engines that have gone stay in the total.
-    auto cold_reads = [this, total = std::uint64_t{0}, seen = ShardCounts()]() mutable {
-        ShardCounts counts;
-        for (const replication::ShardStatistics& shard : host_->statistics()) {
-            const std::uint64_t now = counts[shard.description.id] = shard.engine.load_count;
-            const std::uint64_t before = seen[shard.description.id];
-            total += now >= before ? now - before : now;
-        }
-        seen = std::move(counts);
-        return static_cast<double>(total);
-    };
-    registrations_.push_back(registry_.add_counter_callback("kvstore_storage_cold_reads_total",
-                                                            "Keys that were looked up on the disk.",
-                                                            {},
-                                                            std::move(cold_reads)));
-}
-
-void Node::add_core_metrics() {
-    for (std::uint32_t core = 0; core < env_.cores.count(); ++core) {
-        registrations_.push_back(registry_.add_counter_callback(
-            "kvstore_core_busy_seconds_total",
-            "Time that a core has spent at work.",
-            {{"core", std::to_string(core)}},
-            [this, core] {
-                return std::chrono::duration<double>(env_.cores.busy_time(env::CoreId(core)))
-                    .count();
-            }));
-    }
-}
-
-// "Monitor the performance via logs": a line now and then, when there was something to tell.
-async::Task<void> Node::performance_loop() {
+async::Task<void> Node::watch_for_set_back() {
     constexpr Duration kNap = std::chrono::milliseconds(100);
-    std::uint64_t entries_before = 0;
-    MonotonicTime before = env_.clock.now();
-    while (!is_closing_) {
+    constexpr int kNapsBetweenLooks = 20;
+    for (int nap = 0; !is_closing_; ++nap) {
+        bool is_set_back = false;
+        if (nap % kNapsBetweenLooks == 0) {
+            is_set_back = co_await set_back_->look();
+        }
+        if (is_set_back) {
+            const std::string why =
+                "the data directory is an older copy: its log is shorter than the cluster has "
+                "noted, so it may have forgotten votes and writes. Start the node with an empty "
+                "data directory and --join. If all nodes were restored from copies, remove the "
+                "file `hold` and start it again";
+            log_error("this node takes no part", {{"why", why}});
+            const Status held = co_await cluster_->hold(why);
+            if (held.ok()) {
+                static_cast<void>(co_await set_back_->accept());
+            }
+            cluster_->exclude(why);
+            host_->retire({Code::kUnavailable, why});
+            co_return;
+        }
         co_await env_.clock.sleep(kNap);
-        const Duration span = env_.clock.now() - before;
-        if (span < config_.performance_log_interval) {
-            continue;
-        }
-        const storage::WalStatistics wal = host_->wal_statistics();
-        const std::uint64_t entries = wal.entry_count - entries_before;
-        if (entries > 0) {
-            const double seconds = std::chrono::duration<double>(span).count();
-            log_info("performance",
-                     {{"writes_per_second", static_cast<double>(entries) / seconds},
-                      {"log_bytes", wal.bytes_written},
-                      {"log_syncs", wal.sync_count}});
-        }
-        entries_before = wal.entry_count;
-        before = env_.clock.now();
     }
 }
 

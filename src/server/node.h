@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,7 @@
 #include "server/cluster_node.h"
 #include "server/config.h"
 #include "server/data_directory.h"
+#include "server/encryption/set_back_watch.h"
 #include "server/front_cores.h"
 #include "server/front_door.h"
 #include "server/leader_watch.h"
@@ -79,6 +81,7 @@ private:
     // Where others are told to find this node.
     [[nodiscard]] NodeAddresses advertised() const;
     async::Task<Status> open_storage();
+    async::Task<Status> open_store();
     // Errors: kInvalidArgument: the data directory is that of a member of a cluster.
     async::Task<Status> check_may_forget();
     async::Task<void> note_directory();
@@ -104,6 +107,7 @@ private:
     Status clock_status();
     async::Task<void> performance_loop();
     async::Task<void> watch_leaders();
+    async::Task<void> watch_for_set_back();
     void look_at_leaders();
     async::Task<void> ask_leaders_of_fenced();
     [[nodiscard]] std::string name_of(NodeId node);
@@ -117,6 +121,7 @@ private:
     std::unique_ptr<ClusterNode> cluster_;  // null: alone
     std::unique_ptr<replication::Host> host_;
     std::unique_ptr<kv::Kv> kv_;
+    std::optional<SetBackWatch> set_back_;  // of an encrypted member
     std::unique_ptr<kv::Warden> warden_;
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
     std::unique_ptr<CertificateKeeper> certificates_;

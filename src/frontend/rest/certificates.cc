@@ -92,9 +92,9 @@ async::Task<void> add_certificates(DeskCall* call, json::object* body, Settling 
     if (call->certificates == nullptr) {
         co_return;
     }
-    const async::Deadline deadline = settling == Settling::kAwaited
-                                         ? certificate_deadline(*call)
-                                         : async::Deadline::after(call->env.clock.now(), Duration());
+    const async::Deadline deadline =
+        settling == Settling::kAwaited ? certificate_deadline(*call)
+                                       : async::Deadline::after(call->env.clock.now(), Duration());
     const security::TlsStatus status = co_await call->certificates->settled_status(deadline);
     (*body)["tls"] = certificates_body(status);
 }

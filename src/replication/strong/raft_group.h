@@ -223,7 +223,9 @@ public:
     async::Task<Status> sweep(std::size_t count_max);
     // Lets the log go up to what the engine has made durable.
     void release_log();
-    [[nodiscard]] bool keeps_entry_files(Index up_to) const { return log_.keeps_files_up_to(up_to); }
+    [[nodiscard]] bool keeps_entry_files(Index up_to) const {
+        return log_.keeps_files_up_to(up_to);
+    }
     // Errors: kOverloaded: it leads, and no majority has stored its entries for seconds. On
     //         kUnavailable, a node that forwards would look for another leader.
     [[nodiscard]] Status check_commits() const {

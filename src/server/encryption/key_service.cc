@@ -257,9 +257,7 @@ Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
     }
     auto& vault = std::get<VaultKeyPlace>(locator);
     if (vault.uses_tls && access.tls == nullptr) {
-        return Status(Code::kInvalidArgument,
-                      "Vault cannot be reached over https; run Vault Proxy on this machine, and "
-                      "write addr=http://127.0.0.1:PORT");
+        return Status(Code::kInvalidArgument, "this program cannot reach Vault over https");
     }
     return Made(std::make_unique<VaultKeyService>(env, std::move(vault), access));
 }

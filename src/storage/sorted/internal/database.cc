@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <charconv>
-#include <set>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include <rocksdb/convenience.h>
@@ -332,7 +332,9 @@ Status Database::compact(Rewrite rewrite, std::atomic<bool>* is_cancelled) {
     KVSTORE_TRY_OK(check());
     rocksdb::CompactRangeOptions options;
     options.exclusive_manual_compaction = false;
-    options.bottommost_level_compaction = rewrite == Rewrite::kEverything ? rocksdb::BottommostLevelCompaction::kForce : rocksdb::BottommostLevelCompaction::kForceOptimized;
+    options.bottommost_level_compaction = rewrite == Rewrite::kEverything
+                                              ? rocksdb::BottommostLevelCompaction::kForce
+                                              : rocksdb::BottommostLevelCompaction::kForceOptimized;
     options.canceled = is_cancelled;
     const rocksdb::Status compacted = db_->CompactRange(options, nullptr, nullptr);
     if (compacted.IsShutdownInProgress() || compacted.IsManualCompactionPaused()) {

@@ -169,7 +169,9 @@ private:
     async::Task<void> look_for_folder();
 
     // ---- segments ----
-    [[nodiscard]] bool is_in_old_file() const { return current_.header.number < pool_->first_new(); }
+    [[nodiscard]] bool is_in_old_file() const {
+        return current_.header.number < pool_->first_new();
+    }
     async::Task<Status> move_on_unasked();
     void prepare_ahead();
     async::Task<void> prepare_next();
