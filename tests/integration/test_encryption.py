@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import shutil
+import ssl
 import subprocess
 import threading
 import time
@@ -346,12 +347,38 @@ class Keys(EncryptionCase):
         self.secret("pin", "0815")
         self.expect_refused(token, ERROR, "refuses the PIN")
 
-    def test_a_start_waits_for_vault_and_a_running_node_does_without(self) -> None:
+    def vault(self, tls: ssl.SSLContext | None = None) -> Any:
         vault: Any = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Transit)
         vault.is_sealed, vault.kept = False, {}
+        if tls:
+            vault.socket = tls.wrap_socket(vault.socket, server_side=True)
         threading.Thread(target=vault.serve_forever, args=(0.05,)).start()
         self.addCleanup(vault.server_close)
         self.addCleanup(vault.shutdown)
+        return vault
+
+    def test_vault_behind_https_must_be_trusted(self) -> None:
+        certificate, private = self.folder / "vault.crt", self.folder / "vault.key"
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+             "/CN=vault", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", private, "-out", certificate],
+            capture_output=True, check=True,
+        )  # fmt: skip
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, private)
+        vault = self.vault(tls)
+        key = f"vault:transit/kv?addr=https://127.0.0.1:{vault.server_port}&token-file={self.secret('t', 'hvs.right')}"
+        node = self.server("--encryption-key", key)
+        node.spawn()
+        self.eventually(lambda: "certificate" in node.log())
+        node.kill()
+        self.assertEqual(vault.kept, {})
+        with mock.patch.dict(os.environ, SSL_CERT_FILE=str(certificate)):
+            self.stopped_with_a_key(key)
+            self.started_with_the_key("--encryption-key", key)
+
+    def test_a_start_waits_for_vault_and_a_running_node_does_without(self) -> None:
+        vault = self.vault()
         token = self.secret("token", "hvs.right\n")
         key = f"vault:transit/kv?addr=http://127.0.0.1:{vault.server_port}&token-file={token}"
         self.stopped_with_a_key(key)
