@@ -27,7 +27,8 @@ class TlsTestCase(ClusterTestCase):
     def run_tool(self, *words: Any, expect: int | None = 0, given: str = "", **variables: str) -> str:
         """`expect` None: any failure. Returns: what it printed."""
         ended = subprocess.run(
-            [str(word) for word in words], cwd=self.folder, env=clean_environment() | {"XDG_CONFIG_HOME": str(self.folder)} | variables,
+            [str(word) for word in words], cwd=self.folder,
+            env=clean_environment() | {"XDG_CONFIG_HOME": str(self.folder)} | variables,
             input=given, capture_output=True, text=True, errors="replace", timeout=60, check=False,
         )  # fmt: skip
         said = ended.stdout + ended.stderr
@@ -98,7 +99,8 @@ class OwnCertificates(TlsTestCase):
         client = Grpc(node.grpc_port)
         client.channel.close()
         trust = grpc.ssl_channel_credentials(pathlib.Path(self.file("ca.crt")).read_bytes())
-        with grpc.secure_channel(f"127.0.0.1:{node.grpc_port}", trust, [("grpc.enable_http_proxy", 0)]) as client.channel:
+        options = [("grpc.enable_http_proxy", 0)]
+        with grpc.secure_channel(f"127.0.0.1:{node.grpc_port}", trust, options) as client.channel:
             self.assertIn('"v"', str(client.Get(key=b"k")))
         shake = ["openssl", "s_client", "-connect", f"127.0.0.1:{node.grpc_port}", "-CAfile", self.file("ca.crt")]
         said = self.run_tool(*shake, "-alpn", "h2", "-verify_return_error")
@@ -195,8 +197,8 @@ class OwnCertificates(TlsTestCase):
             (["--join-token", "kvjoin-cut"], "cut off"),
         ):
             with self.subTest(words):
-                self.assertNotIn("BEGIN", self.assert_refuses_to_start(self.server(*self.flags(), *flags),
-                                                                      CONFIG_INVALID, words))  # fmt: skip
+                said = self.assert_refuses_to_start(self.server(*self.flags(), *flags), CONFIG_INVALID, words)
+                self.assertNotIn("BEGIN", said)
 
     def test_keys_for_tokens_are_fetched_only_from_an_issuer_that_the_system_trusts(self) -> None:
         secure = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

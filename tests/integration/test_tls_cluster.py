@@ -11,7 +11,7 @@ from typing import Any
 
 import test_tls
 from cluster_support import metric
-from support import CONFIG_INVALID, Server
+from support import ERROR, Server
 
 
 class ClusterCertificates(test_tls.TlsTestCase):
@@ -110,7 +110,7 @@ class ClusterCertificates(test_tls.TlsTestCase):
         (self.folder / "token").touch(0o600)
         (self.folder / "token").write_text(invited["join_token"] + "\n")
         flags = ["--join", invited["join"], "--join-token", f"@{self.folder}/token"]
-        self.assert_refuses_to_start(self.node("n5", *flags), CONFIG_INVALID, "not for node 'n5'")
+        self.assert_refuses_to_start(self.node("n5", *flags), ERROR, "not for node 'n5'")
         nodes.append(self.node("n4", *flags, "--resp-addr", "0.0.0.0:0").start())
         self.eventually(lambda: [self.listed(nodes[0])[part] for part in ("certificates", "tls_links")] == [4, 12])
 
@@ -127,7 +127,7 @@ class ClusterCertificates(test_tls.TlsTestCase):
         self.assertIn("security enable", self.admin(node, "cert", "ca", expect=None))
         self.assertEqual(metric(node, test_tls.EXPIRY), 0)
 
-        self.assertIn("1 of 1 nodes", self.admin(node, "security", "enable"))
+        self.assertIn("1 of 1 nodes", self.admin(node, "security", "enable", "--save-as", "alone"))
         self.admin(node, "cert", "create-client", "admin")
         nameless = self.kvstore("cert", "create-client", "admin", "--dir", "other", "--context", "none",
                                 "--endpoints", f"127.0.0.1:{node.http_port}", expect=5)  # fmt: skip
@@ -138,7 +138,7 @@ class ClusterCertificates(test_tls.TlsTestCase):
         self.kvstore("put", "k", "v", "--url", f"https://localhost:{node.http_port}", "--context", "none",
                      "--cacert", "certs/ca.crt", "--cert", "certs/admin.crt")  # fmt: skip
         self.assertEqual(self.redis_py(node, "admin").get("k"), b"v")
-        self.admin(node, "cert", "revoke", "certs/admin.crt")
+        self.admin(node, "cert", "revoke", "certs/admin.crt", "--context", "alone")
         self.assertIn(b"revoked", self.ask(self.connect(node.resp_port, "admin"), "GET", "k"))
 
 
