@@ -27,6 +27,8 @@ public:
 
     // Tells how much memory the service holds for this client now.
     virtual void hold(std::size_t bytes) = 0;
+    // As hold(), for memory that does not come free by waiting. Large messages do not wait for it.
+    virtual void keep(std::size_t bytes) { hold(bytes); }
 
 protected:
     ~Outlet() = default;

@@ -33,13 +33,13 @@ ShardHandle shard_of_request(const Keyspace& keyspace, const CallContext& contex
 
 async::Task<Result<Finding>> confirm_in(Inner* inner,
                                         ShardHandle shard,
-                                        Revision revision,
+                                        Inquiry glance,
                                         std::size_t count,
                                         Callback<Inquiry()> make,
                                         async::Deadline deadline) {
     if (count > kConfirmedAtOnceMax) {
-        KVSTORE_CO_TRY(Finding look, co_await inner->inquire(shard, Inquiry(), deadline));
-        if (look.revision == revision && !look.has_write_locks) {
+        KVSTORE_CO_TRY(Finding look, co_await inner->inquire(shard, glance, deadline));
+        if (!look.holds || (look.revision == glance.revision && !look.has_write_locks)) {
             co_return look;
         }
     }
@@ -74,7 +74,7 @@ async::Task<Status> Interaction::confirm(const CallContext* context) {
     for (const auto& entry : seen_) {
         const Seen& seen = entry.second;
         Callback<Inquiry()> make = [&seen] {
-            Inquiry inquiry{.revision = seen.revision};
+            Inquiry inquiry{.revision = seen.revision, .ending = seen.ending.keys()};
             for (const auto& [key, revision] : seen.keys) {
                 inquiry.keys.push_back(key);
             }
@@ -84,8 +84,9 @@ async::Task<Status> Interaction::confirm(const CallContext* context) {
             return inquiry;
         };
         const std::size_t count = seen.keys.size() + seen.ranges.size();
+        Inquiry glance{.revision = seen.revision, .ending = seen.ending.keys()};
         asked.push_back(confirm_in(
-            &inner, seen.shard, seen.revision, count, std::move(make), context->deadline));
+            &inner, seen.shard, std::move(glance), count, std::move(make), context->deadline));
     }
     const auto findings = co_await all_of(&inner.env().scheduler, std::move(asked));
     auto finding = findings.begin();
@@ -124,6 +125,8 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Interaction::read(
             const auto [known, is_new] = seen.keys.try_emplace(look.keys[i], revision);
             KVSTORE_CO_TRY_OK(is_new ? count(look.keys[i].size()) : Status());
             KVSTORE_CO_TRY_OK(known->second == revision ? Status() : read_has_changed());
+            seen.ending.add(look.keys[i],
+                            look.records[i] ? look.records[i]->record.expires_at_ms : 0);
         }
     }
     Inner::Records found = take_records(looks, unwritten.size());
@@ -172,7 +175,9 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
     page.has_more = range.to != to;
     page.next = page.has_more ? range.to : Bytes();
     txn::RangeSum sum;
+    Seen& seen = seen_in(shard, page.revision);
     for (const mvcc::ScanRow& row : page.rows) {
+        seen.ending.add(row.key, row.record.expires_at_ms);
         sum.add(row.key, row.record.mod_revision);
         scanned_bytes_ += std::max(row.key.size(), kBytesMax / kScannedRowsMax);
     }
@@ -184,7 +189,7 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
     range.sum = sum.value();
     KVSTORE_CO_TRY_OK(count(range.from.size() + range.to.size()));
     show_own_writes(range, page);
-    seen_in(shard, page.revision).ranges.push_back(std::move(range));
+    seen.ranges.push_back(std::move(range));
     co_return page;
 }
 

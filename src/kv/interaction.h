@@ -9,6 +9,7 @@
 
 #include "async/task.h"
 #include "base/bytes.h"
+#include "kv/ending_keys.h"
 #include "kv/kv.h"
 
 namespace kvstore::kv {
@@ -62,6 +63,7 @@ private:
         Revision revision;
         std::map<Bytes, Revision> keys;
         std::vector<Range> ranges;
+        EndingKeys ending;
     };
 
     Status count(std::size_t bytes);

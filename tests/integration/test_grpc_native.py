@@ -1,6 +1,7 @@
 """Transactions over shards, request ids, watches and leases, through the official Python client."""
 
 import concurrent.futures
+import itertools
 import time
 import unittest
 from typing import Any
@@ -67,6 +68,41 @@ class Transactions(Native):
         revisions = [self.client.Get(call=PARTS, key=key).record.revision for key in (b"a", b"z")]
         self.assertEqual([each.revision for each in reply.outcomes[:2]], revisions)
         self.assertEqual(reply.outcomes[2].record.revision, revisions[1])
+
+    def test_many_clients_that_name_hot_keys_in_any_order_all_commit(self) -> None:
+        orders = list(itertools.permutations([b"a", b"k", b"z"])) * 8
+        with concurrent.futures.ThreadPoolExecutor(len(orders)) as pool:
+            list(pool.map(lambda keys: self.execute(*map(add, keys)), orders))
+        self.assertEqual(self.values(b"a", b"k", b"z"), [b"48"] * 3)
+
+    def test_an_interaction_does_not_see_a_key_and_what_followed_its_end(self) -> None:
+        for key in (b"a1", b"a2", b"a3"):
+            self.client.Put(call=PARTS, key=key, ttl_ms=200)
+            stream = self.interaction()
+            if not stream.ask(read={"keys": [key]}).records:
+                continue
+            while self.client.Get(call=PARTS, key=key).HasField("record"):
+                pass
+            self.client.Put(call=PARTS, key=b"z")
+            with self.assertRaises(grpc.RpcError) as caught:
+                stream.ask(read={"keys": [b"z"]})
+            self.assertEqual(caught.exception.code(), Code.ABORTED)
+
+    def test_large_interactions_on_one_channel_do_not_wait_for_each_other(self) -> None:
+        streams = [self.interaction(), self.interaction()]
+        for number in range(18):
+            for name, stream in enumerate(streams):
+                stream.send(write={"operations": [put(b"a%d-%d" % (name, number), bytes(1 << 20))]})
+                stream.ask(read={"keys": [b"z"]})
+        self.assertEqual([stream.ask(commit={}).committed for stream in streams], [True, True])
+
+    def test_a_read_of_a_missing_key_is_not_upset_by_the_deletion_of_another(self) -> None:
+        self.client.Put(call=PARTS, key=b"a1")
+        stream = self.interaction()
+        stream.ask(read={"keys": [b"a2"]})
+        self.client.Delete(call=PARTS, key=b"a1")
+        stream.ask(read={"keys": [b"z"]})
+        self.assertTrue(stream.ask(commit={}).committed)
 
     def test_transfers_keep_the_sum_for_every_kind_of_reader(self) -> None:
         keys = [b"a", b"b", b"k", b"z"]

@@ -217,6 +217,7 @@ void H2Connection::recount(const StreamSizes& before, const StreamSizes& now) {
     sizes_.output += now.output - before.output;
     sizes_.admitted += now.admitted - before.admitted;
     sizes_.held += now.held - before.held;
+    sizes_.kept += now.kept - before.kept;
 }
 
 void H2Connection::note_work(std::size_t work) {
@@ -273,7 +274,7 @@ void H2Connection::send() {
 
 bool H2Connection::admit_large() {
     bool has_admitted = false;
-    while (!large_.empty() && sizes_.admitted + sizes_.held < kLargeBytesMax) {
+    while (!large_.empty() && sizes_.admitted + sizes_.held - sizes_.kept < kLargeBytesMax) {
         find_stream(large_.extract(large_.begin()).value())->admit();
         has_admitted = true;
     }

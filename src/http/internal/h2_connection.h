@@ -30,6 +30,7 @@ struct StreamSizes {
     std::size_t output = 0;    // what was written and not sent
     std::size_t admitted = 0;  // of a large message that is arriving
     std::size_t held = 0;      // by the service
+    std::size_t kept = 0;      // of these, for as long as the client likes
 };
 
 // Streams begin in the order of their numbers. They wait while the client has many replies to take,

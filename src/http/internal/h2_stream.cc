@@ -140,7 +140,8 @@ void H2Stream::recount() {
             is_closed_ ? 0 : kStreamOverhead + head_bytes_ + input_.memory_bytes() + feed_bytes_,
         .output = output_.memory_bytes(),
         .admitted = prefix ? prefix->size : 0,
-        .held = held_bytes_ + inflating_bytes_};
+        .held = held_bytes_ + inflating_bytes_,
+        .kept = std::min(kept_bytes_, held_bytes_)};
     connection_.recount(std::exchange(sizes_, now), now);
 }
 

@@ -70,6 +70,10 @@ private:
     async::Task<Status> pause(Duration span) override;
     void nudge() override;
     void hold(std::size_t bytes) override;
+    void keep(std::size_t bytes) override {
+        kept_bytes_ = bytes;
+        hold(bytes);
+    }
 
     void note_call_headers(MonotonicTime now);
     void look_at_message();
@@ -109,6 +113,7 @@ private:
 
     StreamSizes sizes_;  // as the connection knows them
     std::size_t held_bytes_ = 0;
+    std::size_t kept_bytes_ = 0;
     std::size_t feed_bytes_ = 0;  // held by a feed, which ends with the stream
     std::size_t inflating_bytes_ = 0;
     std::array<async::OneShot<bool>*, 2> waiters_{};  // a reader and a writer

@@ -97,16 +97,16 @@ public:
 private:
     [[nodiscard]] ShardId deciding() { return cut_.parts().front().shard->id(); }
 
-    [[nodiscard]] mvcc::Control control_of(mvcc::Step step, const Tries& tries) {
+    [[nodiscard]] mvcc::Control control_of(mvcc::Step step, Tries& tries) {
         mvcc::Control control = ticket_.control(step);
-        control.tries = tries.count();
+        control.tries = tries.seniority();
         control.deciding = deciding();
         control.patience_ms = tries.patience_ms(mvcc::Ledger::kPatienceMs);
         return control;
     }
 
     // Returns: false after a surprise.
-    async::Task<Result<bool>> prepare(const Tries* tries) {
+    async::Task<Result<bool>> prepare(Tries* tries) {
         std::vector<Cut::Part>& parts = cut_.parts();
         std::vector<Pending> pending;
         for (std::size_t i = first_prepared_; i < parts.size(); ++i) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/planted_bug.h"
+#include "kv/ending_keys.h"
 #include "kv/internal/all_of.h"
 #include "kv/internal/hold.h"
 #include "kv/internal/read_place.h"
@@ -76,8 +77,12 @@ async::Task<Result<bool>> still_stand(Inner* inner,
                                       async::Deadline deadline) {
     std::vector<async::Task<Result<Finding>>> asked;
     for (const ShardLook& look : *looks) {
-        asked.push_back(
-            inner->inquire(look.shard, {.revision = look.revision, .keys = look.keys}, deadline));
+        EndingKeys ending;
+        for (std::size_t i = 0; i < look.keys.size(); ++i) {
+            ending.add(look.keys[i], look.records[i] ? look.records[i]->record.expires_at_ms : 0);
+        }
+        Inquiry inquiry{.revision = look.revision, .keys = look.keys, .ending = ending.keys()};
+        asked.push_back(inner->inquire(look.shard, std::move(inquiry), deadline));
     }
     const auto findings = co_await all_of(&inner->env().scheduler, std::move(asked));
     bool all_stand = true;

@@ -31,8 +31,28 @@ async::Task<Result<bool>> is_key_unchanged(ShardHandle shard, const Bytes* key, 
         : !shard->group().ledger()->deletions.may_have_gone_after(*key, since);
 }
 
+async::Task<Result<bool>> is_key_alive(ShardHandle shard, const Bytes* key) {
+    mvcc::Record record;
+    const std::uint64_t now_ms = shard->group().now_ms();
+    const storage::Lookup found = shard->group().find(*key, now_ms, &record);
+    if (found != storage::Lookup::kMustWait) {
+        co_return found == storage::Lookup::kFound;
+    }
+    Bytes stored;
+    auto loading = co_await shard->group().load(*key, now_ms, &stored);
+    KVSTORE_CO_TRY_OK(check_is_here(*shard));
+    KVSTORE_CO_TRY(const replication::LoadedRecord loaded, std::move(loading));
+    co_return loaded.record.has_value();
+}
+
 // Rows that are unchanged after the locks were looked at were so then too.
 async::Task<Result<bool>> is_unchanged(ShardHandle shard, const Inquiry* inquiry) {
+    for (const Bytes& key : inquiry->ending) {
+        KVSTORE_CO_TRY(const bool is_alive, co_await is_key_alive(shard, &key));
+        if (!is_alive) {
+            co_return false;
+        }
+    }
     std::vector<txn::Claim> claims = read_claims(inquiry->keys);
     for (const Inquiry::Range& range : inquiry->ranges) {
         claims.push_back({.key = range.from, .end = range.to, .is_range = true});

@@ -19,7 +19,7 @@ namespace kvstore::kv {
 struct Inquiry {
     enum class Kind : std::uint8_t {
         // Whether `keys` are as at `revision`, `ranges` have their sums, and none is locked for
-        // writing. Without any it only tells how the shard stands.
+        // writing, and `ending` have not run out. Without any it only tells how the shard stands.
         kUnchanged = 1,
         kDecision = 2,    // whether `transaction` is committed here, and its mark
         kLease = 3,       // whether this is the home of `lease` and it is alive, and its facts
@@ -40,6 +40,7 @@ struct Inquiry {
     Bytes from{};
     std::vector<Bytes> keys{};
     std::vector<Range> ranges{};
+    std::vector<Bytes> ending{};
 };
 
 struct Finding {

@@ -35,6 +35,7 @@ Bytes encode_inquiry(const Inquiry& inquiry) {
         put_length_prefixed(bytes, range.to);
         put_varint(bytes, range.sum);
     }
+    put_key_list(bytes, inquiry.ending);
     return bytes;
 }
 
@@ -53,6 +54,7 @@ Result<Inquiry> decode_inquiry(ByteView bytes) {
         range.to = from.length_prefixed();
         range.sum = from.varint();
     });
+    take_list(from, [&] { inquiry.ending.emplace_back(from.length_prefixed()); });
     if (!from.at_end() || inquiry.kind < Inquiry::Kind::kUnchanged ||
         inquiry.kind > Inquiry::Kind::kChanges) {
         return Status(Code::kCorruption, "an unreadable question of another node");

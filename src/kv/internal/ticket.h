@@ -45,6 +45,21 @@ public:
         : inner_(inner), began_(inner.env().clock.now()), deadline_(deadline) {}
 
     [[nodiscard]] std::uint32_t count() const { return count_; }
+    // For txn::Rank: the same for all tries, and higher the earlier the first one was.
+    [[nodiscard]] std::uint32_t seniority() {
+        constexpr unsigned kTimeBits = 24;
+        constexpr unsigned kTieBits = 8;
+        const std::uint64_t now_ms = inner_.kv().now_ms();
+        if (first_ms_ == 0) {
+            first_ms_ = now_ms;
+            tie_ = inner_.last_number % (1U << kTieBits);
+        }
+        // Those that began before the time wrapped around stay in front.
+        const bool has_wrapped = now_ms >> kTimeBits != first_ms_ >> kTimeBits;
+        const std::uint64_t time = has_wrapped ? 0 : first_ms_ % (1U << kTimeBits);
+        const std::uint64_t place = std::max<std::uint64_t>((time << kTieBits) | tie_, 1);
+        return static_cast<std::uint32_t>(UINT32_MAX - place);  // the highest is for holds
+    }
     // How long a leader is to leave the locks of the next try alone. A call that is slow gets longer.
     [[nodiscard]] std::uint32_t patience_ms(std::uint32_t least_ms) const {
         const Duration spent = std::min(inner_.env().clock.now() - began_, kPatience);
@@ -74,6 +89,8 @@ private:
     MonotonicTime began_;
     async::Deadline deadline_;
     std::uint32_t count_ = 0;
+    std::uint64_t first_ms_ = 0;
+    std::uint64_t tie_ = 0;
 };
 
 }  // namespace kvstore::kv

@@ -109,6 +109,15 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
         std::ranges::max(holders) > rank_of(command)) {
         return Turn::kGiveUp;
     }
+    // Or the one that ranks highest would wait out its patience behind others that cannot win.
+    if (is_of_transaction(command) && !waiting_.empty()) {
+        for (const txn::Id rival : all_waiting_.claims.find_in_the_way(claims)) {
+            const mvcc::Command& other = waiting_.at(rival.number).command;
+            if (is_of_transaction(other) && rank_of(other) > rank_of(command)) {
+                return Turn::kGiveUp;
+            }
+        }
+    }
     const bool is_unknown = unknown_until_ != Index() && !claims.empty();
     const bool is_behind = ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims);
     const bool waits = !holders.empty() || is_unknown ||

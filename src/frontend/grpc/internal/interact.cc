@@ -39,7 +39,7 @@ public:
                 KVSTORE_CO_TRY_OK(taken);
             }
             const std::size_t held_bytes = interaction_.memory_bytes();
-            exchange_.hold(held_bytes);
+            exchange_.keep(held_bytes);
             KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
             KVSTORE_CO_TRY(const std::size_t bytes,
                            co_await read_request(&exchange_, step, &held_bytes));

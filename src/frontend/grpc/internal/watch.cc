@@ -120,7 +120,7 @@ private:
                 co_return Status();
             }
             KVSTORE_CO_TRY_OK(take(std::move(request), bytes));
-            exchange_.hold(held_bytes_);
+            exchange_.keep(held_bytes_);
         }
     }
 
@@ -195,7 +195,7 @@ private:
         const std::size_t bytes = kWatchMemory * entry->watch->position().places.size();
         KVSTORE_CO_TRY_OK(exchange_.head().make_room(bytes));
         charge(*entry, bytes);
-        exchange_.hold(held_bytes_);
+        exchange_.keep(held_bytes_);
         v1::WatchResponse reply;
         reply.set_started(true);
         send_with_position(*entry, entry->watch->position(), reply);
@@ -230,7 +230,7 @@ private:
         }
         exchange_.write(reply.SerializeAsString());
         held_bytes_ -= entry.memory_bytes;
-        exchange_.hold(held_bytes_);
+        exchange_.keep(held_bytes_);
         watches_.erase(entry.number);
         exchange_.nudge();
     }

@@ -1,0 +1,41 @@
+// Of the keys that a reader has seen in a shard, those that run out first. That changes no revision,
+// so a reader who wants one moment has to ask for them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+
+namespace kvstore::kv {
+
+class EndingKeys {
+public:
+    void add(ByteView key, std::uint64_t ends_ms) {
+        // More than one, since readers are shown ends as dates, which move a little.
+        constexpr std::size_t kCountMax = 8;
+        if (ends_ms != 0 && (keys_.size() < kCountMax || ends_ms < keys_.rbegin()->first)) {
+            keys_.emplace(ends_ms, key);
+        }
+        if (keys_.size() > kCountMax) {
+            keys_.erase(std::prev(keys_.end()));
+        }
+    }
+    [[nodiscard]] std::vector<Bytes> keys() const {
+        std::vector<Bytes> keys;
+        keys.reserve(keys_.size());
+        for (const auto& [ends_ms, key] : keys_) {
+            keys.push_back(key);
+        }
+        return keys;
+    }
+
+private:
+    std::set<std::pair<std::uint64_t, Bytes>> keys_;
+};
+
+}  // namespace kvstore::kv
