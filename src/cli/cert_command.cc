@@ -247,7 +247,13 @@ async::Task<ExitCode> run_revoke(ClientSession* session, http::Method method) {
         if (!pem.ok()) {
             co_return report_failure(*session, pem.status());
         }
-        fingerprint = crypto::describe_certificates(*pem).at(0).fingerprint;
+        const crypto::CertificateFacts facts = crypto::describe_certificates(*pem).at(0);
+        if (facts.is_authority || facts.has_node_uri) {
+            co_return report_usage(*session,
+                                   "only a user's certificate can be revoked; against a node's or "
+                                   "an authority's, run `cert rotate --ca` or change tls.ca");
+        }
+        fingerprint = facts.fingerprint;
     }
     JsonAnswer change = ask_desk(session, method, "/v1/security/revoked/" + fingerprint);
     const std::string done = method == http::Method::kPut ? "revoked" : "accepted again";

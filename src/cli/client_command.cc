@@ -136,6 +136,11 @@ Status read_login_and_tls(const Arguments& arguments, UserFlag user_flag, ApiOpt
     KVSTORE_TRY_OK(read_login(arguments, user_flag, options));
     KVSTORE_TRY(options.tls,
                 read_client_tls(arguments, given_endpoints(arguments), options.context_ca));
+    if (options.tls == nullptr && !options.context_ca.empty() && !options.authorization.empty()) {
+        return invalid("the saved context '" + options.context +
+                       "' is for TLS, and its login is not sent without; write https://, or give "
+                       "--context none");
+    }
     return {};
 }
 

@@ -285,7 +285,9 @@ TEST_F(VerifyCommand, HasAJudgeForTransactionsRequestsWatchesAndLeases) {
          "leases, line 1: a is gone before"}};
     for (const JudgedFile& file : files) {
         const Ended good = run(text_of(file, file.lines.size() - 1));
-        EXPECT_EQ(good.code, ExitCode::kOk) << good.errors << good.output;
+        // These two have their only read in the last line.
+        const bool is_unread = file.judge == "pairs" || file.judge == "leases";
+        EXPECT_EQ(good.code, is_unread ? ExitCode::kUndecided : ExitCode::kOk) << good.output;
         EXPECT_THAT(good.output, HasSubstr(file.judge));
         const Ended bad = run(text_of(file, file.lines.size()));
         EXPECT_EQ(bad.code, ExitCode::kError) << bad.errors;

@@ -218,6 +218,8 @@ Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& op
     } else if (user) {
         KVSTORE_TRY(const std::string password, password_of(arguments, *user));
         options.authorization = basic_header(*user, password);
+    } else if (arguments.has("password-file")) {
+        return no_login("--password-file needs --user");
     } else if (context && !flag_or(arguments, "cert", "KVSTORE_CERT")) {
         options.authorization = basic_header(context->user, context->password);
     }

@@ -14,7 +14,7 @@ namespace kvstore::cli {
 JsonAnswer ask_desk(ClientSession* session,
                     http::Method method,
                     std::string path,
-                    boost::json::object body) {
+                    const boost::json::object& body) {
     const bool has_body = method != http::Method::kGet && method != http::Method::kDelete;
     return session->api.call_json({.method = method,
                                    .target = std::move(path),

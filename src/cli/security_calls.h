@@ -24,7 +24,7 @@ using JsonAnswer = async::Task<Result<boost::json::object>>;
 JsonAnswer ask_desk(ClientSession* session,
                     http::Method method,
                     std::string path,
-                    boost::json::object body = {});
+                    const boost::json::object& body = {});
 // A client with the session's login, for one node.
 [[nodiscard]] ApiClient client_of_node(const ClientSession& session, const env::Address& node);
 

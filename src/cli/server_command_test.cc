@@ -101,11 +101,24 @@ std::string sample_of(const server::Setting& setting) {
     if (setting.name == "initial_cluster") {
         return "node1=a:1";
     }
+    if (setting.name == "security.plain_clients") {
+        return "allow";
+    }
+    if (setting.name.starts_with("audit.")) {
+        return setting.name == "audit.keys"         ? "plain"
+               : setting.name == "audit.on_failure" ? "refuse"
+                                                    : "33554432";
+    }
     return "sample";
 }
 
 TEST_F(ServerCommandLine, TakesEveryFlagWithOneDashOrTwoAndWithBlankOrEquals) {
     for (const server::Setting& setting : server::settings()) {
+        // These need files or each other; config_test.cc and test_tls.py set them.
+        if (setting.name.starts_with("tls.") || setting.name.starts_with("security.jwt.") ||
+            setting.name == "join_token") {
+            continue;
+        }
         const std::string flag = setting.flag();
         const std::string value = sample_of(setting);
         ASSERT_NE(setting.show(server::Config()), value) << flag;

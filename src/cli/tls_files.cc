@@ -73,7 +73,8 @@ std::string tls_option(const Arguments& arguments, const FlagSpec& flag, const c
 Status load_join_token(std::string& token) {
     if (token.starts_with('@')) {
         KVSTORE_TRY(token, load_secret_file(token.substr(1)));
-        token.erase(token.find_last_not_of(" \r\n") + 1);
+        // Blanks, byte-order marks, and what UTF-16 adds.
+        std::erase_if(token, [](char c) { return c <= ' ' || c > '~'; });
         if (token.empty()) {
             return wrong_tls_file("the file is empty");
         }

@@ -40,6 +40,12 @@ json::object scope_of(const Arguments& arguments) {
     return scope;
 }
 
+// As from a variable that was not set. It would grant every key.
+bool has_empty_prefix(const ClientSession& session) {
+    return session.arguments.value("prefix") == "";
+}
+constexpr const char* kEmptyPrefixWords = "--prefix is empty; leave it out to mean every key";
+
 json::array assignments_of(const Arguments& arguments) {
     json::array assignments;
     for (const json::value& role : listed_words(arguments.value("role").value_or(""))) {
@@ -137,6 +143,9 @@ async::Task<ExitCode> set_password(ClientSession* session, bool is_new) {
 }
 
 async::Task<ExitCode> run_user(ClientSession* session) {
+    if (has_empty_prefix(*session)) {
+        return refuse_usage(session, kEmptyPrefixWords);
+    }
     const Arguments& arguments = session->arguments;
     const std::string& verb = session->word(0);
     const bool has_name = arguments.words().size() == 2;
@@ -190,6 +199,9 @@ std::vector<std::string> role_row(const json::object& role) {
 }
 
 async::Task<ExitCode> run_role(ClientSession* session) {
+    if (has_empty_prefix(*session)) {
+        return refuse_usage(session, kEmptyPrefixWords);
+    }
     const std::vector<std::string>& words = session->arguments.words();
     json::object body;
     if (words.size() == 1 && words[0] == "list") {
@@ -222,6 +234,9 @@ std::vector<std::string> api_key_row(const json::object& key) {
 }
 
 async::Task<ExitCode> run_key(ClientSession* session) {
+    if (has_empty_prefix(*session)) {
+        return refuse_usage(session, kEmptyPrefixWords);
+    }
     const std::vector<std::string>& words = session->arguments.words();
     json::object body;
     if (words.size() == 1 && words[0] == "list") {

@@ -262,7 +262,8 @@ CertificateFacts facts_of(X509* certificate) {
     }
     std::array<unsigned char, EVP_MAX_MD_SIZE> digest = {};
     unsigned size = 0;
-    X509_digest(certificate, EVP_sha256(), digest.data(), &size);
+    // Not of the whole: its holder can write an ECDSA signature in a second way.
+    X509_pubkey_digest(certificate, EVP_sha256(), digest.data(), &size);
     constexpr std::string_view kDigits = "0123456789abcdef";
     for (unsigned i = 0; i < size; ++i) {
         facts.fingerprint += kDigits[digest[i] / 16U];

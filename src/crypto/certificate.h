@@ -29,7 +29,7 @@ struct Identity {
 struct CertificateFacts {
     std::string name;         // the common name; empty: none, several, or with control characters
     std::string node;         // the name in its node URI; empty: none, or several
-    std::string fingerprint;  // SHA-256, in lower-case hex
+    std::string fingerprint;  // SHA-256 of its public key, in lower-case hex
     std::uint64_t begins_ms = 0;
     std::uint64_t ends_ms = 0;
     bool has_node_uri = false;

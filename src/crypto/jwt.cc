@@ -14,6 +14,14 @@
 namespace kvstore::crypto {
 namespace {
 
+bool is_json_object(const json_t* value) {
+    return json_is_object(value);
+}
+
+bool is_json_number(const json_t* value) {
+    return json_is_number(value);
+}
+
 using TokenJson = std::unique_ptr<json_t, decltype([](json_t* json) { json_decref(json); })>;
 using Jwk =
     std::unique_ptr<cjose_jwk_t, decltype([](cjose_jwk_t* key) { cjose_jwk_release(key); })>;
@@ -88,13 +96,13 @@ Result<TokenClaims> read_claims(const json_t* claims,
     if (std::ranges::count(texts_in(json_object_get(claims, "aud")), rules.audience) == 0) {
         return bad_token("is for another audience than security.jwt.audience");
     }
-    if (!json_is_number(end) || subject.empty() || subject.size() > kSubjectBytesMax) {
+    if (!is_json_number(end) || subject.empty() || subject.size() > kSubjectBytesMax) {
         return bad_token("needs 'exp', and a 'sub' of 1 to 256 bytes");
     }
     if (json_number_value(end) + kLeeway <= now) {
         return bad_token("has expired by this node's clock");
     }
-    if (begin != nullptr && (!json_is_number(begin) || json_number_value(begin) - kLeeway > now)) {
+    if (begin != nullptr && (!is_json_number(begin) || json_number_value(begin) - kLeeway > now)) {
         return bad_token("is not valid yet by this node's clock");
     }
     const double ends = std::min(json_number_value(end) + kLeeway, kFarFuture);
@@ -176,7 +184,7 @@ Result<TokenClaims> TokenKeys::verify(std::string_view token,
     const TokenJson header = json_of(base64_decode(token.substr(0, first)).value_or(""));
     const TokenJson claims =
         json_of(base64_decode(token.substr(first + 1, second - first - 1)).value_or(""));
-    if (!json_is_object(header.get()) || !json_is_object(claims.get())) {
+    if (!is_json_object(header.get()) || !is_json_object(claims.get())) {
         return bad_token("is malformed");
     }
     KVSTORE_TRY_OK(check_token_header(header.get(), rules));

@@ -253,7 +253,7 @@ Status TlsStream::receive(ByteView received, Bytes& plain, Bytes& wire) {
 
 // Each read gives a whole record, so nothing stays behind in OpenSSL but the beginning of the next.
 Status TlsStream::read_records(Bytes& plain) {
-    std::array<char, kTlsRecordBytesMax> record;
+    std::array<char, kTlsRecordBytesMax> record;  // NOLINT(cppcoreguidelines-pro-type-member-init)
     while (!state_->received.empty() && !has_peer_ended_) {
         std::size_t size = 0;
         if (SSL_read_ex(state_->ssl.get(), record.data(), record.size(), &size) == 1) {

@@ -108,6 +108,32 @@ async::Task<Result<std::unique_ptr<Watch>>> Access::open_watch(CallContext conte
 
 // ---- leases ----
 
+namespace {
+
+// Also true of a lease without keys.
+async::Task<Result<bool>> has_key_of_lease(Kv* kv,
+                                           const CallContext* context,
+                                           KeyspaceHandle keyspace,
+                                           const security::KeySet* granted,
+                                           LeaseId lease) {
+    std::vector<Bytes> starts(1);
+    for (const security::KeyRange& gap : granted->gaps()) {
+        if (!gap.to.empty()) {
+            starts.push_back(gap.to);
+        }
+    }
+    for (const Bytes& from : starts) {
+        KVSTORE_CO_TRY(const std::vector<Bytes> keys,
+                       co_await list_leased_keys(kv, *context, keyspace, lease, from));
+        if (keys.empty() || granted->contains(keys.front())) {
+            co_return !keys.empty() || from.empty();
+        }
+    }
+    co_return false;
+}
+
+}  // namespace
+
 // Looks only into the gaps between the caller's ranges, so it costs the same for any number of keys.
 async::Task<Status> Access::judge_leases(CallContext context,
                                          KeyspaceHandle keyspace,
@@ -136,7 +162,7 @@ async::Task<Status> Access::judge_leases(CallContext context,
     co_return Status();
 }
 
-// A key of one user on the lease of another would keep that one from keeping or revoking it.
+// A key of one user on the lease of another would keep that one from revoking it.
 async::Task<Status> Access::judge_with_leases(const CallContext* context,
                                               KeyspaceHandle keyspace,
                                               const mvcc::Command* command) {
@@ -166,8 +192,17 @@ async::Task<Result<std::vector<std::uint64_t>>> Access::keep_leases(CallContext 
                                                                     KeyspaceHandle keyspace,
                                                                     std::vector<LeaseId> leases) {
     if (!may_all(context, Verb::kWrite, keyspace->info().name)) {
-        std::set<LeaseId> each(leases.begin(), leases.end());
-        KVSTORE_CO_TRY_OK(co_await judge_leases(context, keyspace, Verb::kWrite, std::move(each)));
+        KVSTORE_CO_TRY_OK(judge_any(context, keyspace->info().name, Verb::kWrite));
+        const std::set<LeaseId> each(leases.begin(), leases.end());
+        for (const LeaseId lease : each) {
+            // One key is enough: a copy of it, which another user may make, has its lease too.
+            KVSTORE_CO_TRY(const auto* const rights, rights_in(context, keyspace->info().name));
+            const security::KeySet writable = rights->of(Verb::kWrite);
+            KVSTORE_CO_TRY(const bool may_keep,
+                           co_await has_key_of_lease(&kv_, &context, keyspace, &writable, lease));
+            const Lack lack{.verb = Verb::kWrite, .key = {}};
+            KVSTORE_CO_TRY_OK(may_keep ? Status() : deny(context, keyspace->info().name, lack));
+        }
     }
     co_return co_await kv::keep_leases(
         &kv_, std::move(context), std::move(keyspace), std::move(leases));

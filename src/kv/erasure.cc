@@ -54,6 +54,13 @@ async::Task<Result<Erased>> erase_range(
             co_return forgotten.with_unknown_effect();
         }
     }
+    // Any other shard may have kept the answer to a transaction that read the range.
+    std::vector<Position::Place>& places = taken->places;
+    for (const ShardHandle& shard : keyspace->shards()) {
+        if (std::ranges::find(places, shard->id(), &Position::Place::shard) == places.end()) {
+            places.push_back({.shard = shard->id(), .revision = Revision()});
+        }
+    }
     co_return Erased{.key_count = count, .position = *std::move(taken)};
 }
 

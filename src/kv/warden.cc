@@ -53,7 +53,7 @@ async::Task<void> Warden::stop() {
     co_await gate_.close();
     if (is_running_) {
         co_await env::wait_for_all_cores(&kv_.env());
-        static_cast<void>(co_await auditor_.flush());
+        static_cast<void>(co_await auditor_.anchor());
     }
 }
 
@@ -92,7 +92,8 @@ void Warden::publish() {
     const security::Settings& settings = options_.settings;
     auto rules = std::make_shared<security::Rules>();
     rules->policy = policy_;
-    rules->stage = is_unreadable_ ? security::Stage::kRequired : policy_->stage.at(wall_ms());
+    // A try ends only once the cluster has said that nobody confirmed it.
+    rules->stage = is_unreadable_ ? security::Stage::kRequired : policy_->stage.at(confirmed_ms_);
     rules->confirmed_until = confirmed_until_;
     rules->allows_plain = settings.allows_plain;
     rules->salt = rules_->salt;
@@ -158,6 +159,7 @@ async::Task<Status> Warden::refresh() {
 // The rules were the newest when the read began, so their age counts from then.
 async::Task<Status> Warden::confirm() {
     const MonotonicTime begun = kv_.env().clock.now();
+    const std::uint64_t begun_ms = wall_ms();
     KVSTORE_CO_TRY(const std::optional<Bytes> stored,
                    co_await read_system_key(&kv_, Bytes(security::kVersionKey)));
     const std::uint64_t version = stored ? security::version_of_row(*stored) : 0;
@@ -177,6 +179,7 @@ async::Task<Status> Warden::confirm() {
     const Duration age_max = options_.settings.policy_max_age;
     const bool never_ages = age_max == Duration::zero() || members().size() == 1;
     confirmed_until_ = never_ages ? MonotonicTime::max() : begun + age_max;
+    confirmed_ms_ = begun_ms;
     publish();
     co_return Status();
 }
@@ -242,6 +245,16 @@ async::Task<void> Warden::keep_loop() {
 
 void Warden::note(security::AuditEvent event) {
     constexpr std::size_t kHashBytes = 12;
+    // A flood of logins must not push older lines out of the log.
+    if (event.event == "login") {
+        if (std::exchange(login_second_, event.at_ms / 1000) != event.at_ms / 1000) {
+            logged_in_.clear();
+        }
+        const std::string who = event.user + '\n' + event.address + '\n' + event.action;
+        if (!logged_in_.insert(who + std::string(event.protocol)).second) {
+            return;
+        }
+    }
     if (options_.settings.audit_hashes_keys && !event.key.empty()) {
         event.key =
             policy_->secret.empty()

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -98,9 +99,12 @@ private:
     std::shared_ptr<const security::Policy> policy_;
     std::shared_ptr<const security::Rules> rules_ = std::make_shared<const security::Rules>();
     MonotonicTime confirmed_until_{};
-    bool was_confirmed_ = false;  // when `rules_` were shown
-    bool is_provisional_ = true;  // no confirmation has come in this run
-    bool is_unreadable_ = false;  // the system shard has rules that this node cannot read
+    std::uint64_t confirmed_ms_ = 0;  // the date at which the last confirmation began
+    std::uint64_t login_second_ = 0;
+    std::set<std::string> logged_in_;  // in that second
+    bool was_confirmed_ = false;       // when `rules_` were shown
+    bool is_provisional_ = true;       // no confirmation has come in this run
+    bool is_unreadable_ = false;       // the system shard has rules that this node cannot read
     std::shared_ptr<const security::Policy> saved_;
     std::uint64_t acknowledged_ = 0;  // the version
     Bytes owner_key_;                 // empty: its file is not written yet

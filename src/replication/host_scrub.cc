@@ -35,7 +35,9 @@ async::Task<Status> NodeHost::scrub_replica(ShardId shard, Revision compacted) {
         co_return Status();
     }
     KVSTORE_CO_TRY_OK(co_await wait_until_forgotten(shard, compacted));
-    KVSTORE_CO_TRY_OK(co_await drop_history_files(shard));
+    if (compacted != Revision()) {  // else it keeps its history
+        KVSTORE_CO_TRY_OK(co_await drop_history_files(shard));
+    }
     KVSTORE_CO_TRY_OK(co_await persist_shard(shard));
     KVSTORE_CO_TRY(RaftGroup* const group, find_scrubbed(shard));
     co_return co_await group->engine().scrub();  // outside its gate, as in compact_every()

@@ -160,7 +160,11 @@ async::Task<Result<AuditPage>> AuditLog::read(AuditQuery query) {
     for (std::size_t at = 0, end = 0; (end = text.find('\n', at)) != Bytes::npos; at = end + 1) {
         const ByteView line = ByteView(text).substr(at, end - at);
         const std::uint64_t number = number_of_audit_line(line);
-        if (number > query.after && number <= last && is_audit_line_of(line, query.user)) {
+        if (number <= query.after || number > last) {
+            continue;
+        }
+        query.after = number;  // a line that was appended with an earlier number is in no chain
+        if (is_audit_line_of(line, query.user)) {
             page.lines.emplace_back(line);
         }
     }
@@ -175,7 +179,9 @@ async::Task<Status> AuditLog::verify(AuditAnchor anchor) {
                          std::to_string(anchor.end.count) + " lines");
     }
     // Files go by themselves only when the log is full.
-    if (!has_trimmed_ && anchor.first != 0 && first() > anchor.first && size() < bytes_max_ / 2) {
+    const bool is_full = size() + (2 * std::min(kAuditFileBytes, bytes_max_ / 4)) >= bytes_max_;
+    if (!has_trimmed_ && anchor.first != 0 && first() > anchor.first &&
+        (!is_full || first() > anchor.end.count)) {
         co_return breach("the lines " + std::to_string(anchor.first) + " to " +
                          std::to_string(first() - 1) + " are missing");
     }

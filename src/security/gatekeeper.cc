@@ -101,7 +101,8 @@ const Rights* Gatekeeper::judge(Caller& caller) {
 
 void Gatekeeper::note_straggler(const Origin& origin, const Proof& proof, std::uint64_t now_ms) {
     const bool is_fine = proof.kind != Proof::Kind::kNone && (origin.tls || rules_->allows_plain);
-    if (is_fine || proof.kind == Proof::Kind::kOwner || proof.kind == Proof::Kind::kRelay) {
+    if (is_fine || origin.host.empty() || proof.kind == Proof::Kind::kOwner ||
+        proof.kind == Proof::Kind::kRelay) {
         return;
     }
     stragglers_[{.host = origin.host,
@@ -135,7 +136,9 @@ CallerHandle Gatekeeper::recall(const Arrival& arrival) {
 }
 
 CallerHandle Gatekeeper::remember(const Arrival& arrival, Proof proof) {
-    keep(digest_of(rules_->salt, *arrival.credentials), proof);
+    if (proof.kind != Proof::Kind::kOwner) {  // which depends on the address
+        keep(digest_of(rules_->salt, *arrival.credentials), proof);
+    }
     return std::make_shared<Caller>(Caller{.origin = arrival.origin, .proof = std::move(proof)});
 }
 

@@ -85,12 +85,24 @@ Status check_entry(const Policy& /*policy*/, const std::vector<Grant>& grants) {
     return check_count(grants.size(), kGrantsMax, "grants");
 }
 
+// A disabled user shuts out the tokens with its name as their subject, which an issuer spells.
+template <typename T>
+bool bars_subject(std::string_view name, const T& entry) {
+    constexpr std::size_t kSubjectBytesMax = 256;
+    if constexpr (std::is_same_v<T, User>) {
+        return entry.is_disabled && entry.passwords.empty() && !name.empty() &&
+               name.size() <= kSubjectBytesMax &&
+               std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; });
+    }
+    return false;
+}
+
 template <typename T>
 Status check_entries(const Policy& policy,
                      const Policy::Named<T>& entries,
                      const std::string& kind) {
     for (const auto& [name, entry] : entries) {
-        if (!is_spelled_with(name, "._-@")) {
+        if (!is_spelled_with(name, "._-@") && !bars_subject(name, entry)) {
             return bad_rule(shown_name(name) + " is no name for a " + kind +
                             "; write 1 to 128 of a-z A-Z 0-9 . _ - @");
         }

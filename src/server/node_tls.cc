@@ -209,6 +209,16 @@ void NodeTls::add_metrics(metrics::Registry& registry) {
 
 Status NodeTls::reload(OperatorCertificates certificates) {
     KVSTORE_TRY_OK(check_operator_certificates(certificates, *config_, now_ms()));
+    // The first member of a cluster has no flag that tells of peers.
+    const auto is_for_peers = [](const OperatorCertificates& files) {
+        const auto shown = crypto::describe_certificates(files.identity.certificates);
+        return !shown.empty() && shown[0].has_node_uri && !files.node_authorities.empty();
+    };
+    if (is_for_peers(config_->tls.loaded) && !is_for_peers(certificates)) {
+        return wrong_tls_setting("the new tls.cert lacks the URI " +
+                                 std::string(crypto::kNodeUriPrefix) + config_->id +
+                                 ", by which other nodes know this one");
+    }
     std::swap(operator_, certificates);
     Status installed = install();
     if (!installed.ok()) {

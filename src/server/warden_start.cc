@@ -72,7 +72,10 @@ async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(
     const Config* config,
     env::Address http,
     security::CertificateOffice* certificates) {
-    const std::string repair = "; put the file `policy` of a backup or of another node there";
+    const std::string repair =
+        config->encryption != nullptr
+            ? "; start the node with an empty data directory and `kvstore node invite`"
+            : "; put the file `policy` of a backup or of another node there";
     Result<security::Policy> saved = co_await security::read_policy_file(&kv->env().disk);
     if (!saved.ok()) {
         co_return Status(saved.status().code(), std::string(saved.status().message()) + repair);

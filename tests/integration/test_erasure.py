@@ -114,6 +114,13 @@ class Erasure(SecurityTestCase):
         self.assertIn("its key rotated", self.erase(node))
         self.assertEqual(node.http("GET", "/v1/encryption").json()["epoch"], before + 1)
 
+        saved = key.read_text()
+        key.write_text(os.urandom(32).hex())
+        self.assertIn("put the old one back", self.erase(node, expect=4))
+        node.kill()
+        key.write_text(saved + " \r\n", encoding="utf-16")
+        node.start()
+
     def test_it_needs_both_rights_and_a_prefix(self) -> None:
         node = self.secured()
         self.admin(node, "PUT", "/v1/keys/user:42:a", {"value": "1"}, expect=201)

@@ -139,6 +139,12 @@ Status apply_password(security::User& user, ByteView rule, const PasswordHashes&
     } else if (const auto found = hashes.find(rule.substr(1)); found != hashes.end()) {
         named = found->second;
     }
+    // GETUSER shows the hash of a record that has a salt.
+    if (const auto known =
+            std::ranges::find(user.passwords, named.hash, &crypto::PasswordHash::hash);
+        known != user.passwords.end()) {
+        named = *known;
+    }
     const std::size_t removed = std::erase_if(
         user.passwords, [&named](const auto& each) { return each.hash == named.hash; });
     if (rule.starts_with('<') || rule.starts_with('!')) {

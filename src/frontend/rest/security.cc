@@ -134,13 +134,13 @@ DeskReply relax_security(DeskCall* call) {
 }
 
 DeskReply change_revoked(DeskCall* call) {
-    KVSTORE_CO_TRY(Bytes given, rest_of_path(call->request, kRevokedPrefix));
-    std::erase(given, ':');
+    KVSTORE_CO_TRY(const Bytes given, rest_of_path(call->request, kRevokedPrefix));
     const Bytes digest = security::parse_hex_text(given).value_or("");
     if (digest.size() != crypto::kDigestSize) {
-        co_return Status(Code::kInvalidArgument,
-                         "a fingerprint is 64 hexadecimal digits, as `openssl x509 -fingerprint "
-                         "-sha256` prints them");
+        co_return Status(
+            Code::kInvalidArgument,
+            "give the 64 hexadecimal digits that the audit log has for the certificate, "
+            "or its file to `kvstore cert revoke`; openssl's fingerprint is another");
     }
     const std::string fingerprint = security::hex_text(digest);
     const bool revokes = call->request.method == http::Method::kPut;

@@ -5,9 +5,11 @@
 
 #include "base/coding.h"
 #include "base/hash.h"
+#include "crypto/digest.h"
 #include "kv/internal/collector.h"
 #include "mvcc/ledger/requests.h"
 #include "mvcc/outcome_codec.h"
+#include "security/caller.h"
 
 namespace kvstore::kv {
 namespace {
@@ -43,9 +45,17 @@ std::uint64_t fingerprint_of(const mvcc::Command& command) {
 }
 
 void add_request(const CallContext& context, mvcc::Command& command) {
-    if (context.request.is_set()) {
-        command.control = {.request = context.request, .fingerprint = fingerprint_of(command)};
+    if (!context.request.is_set()) {
+        return;
     }
+    std::uint64_t fingerprint = fingerprint_of(command);
+    // A repeat is given the first outcome, so one user must not be able to match another's.
+    if (Bytes named = context.caller ? context.caller->proof.label() : ""; !named.empty()) {
+        put_big_endian64(named, fingerprint);
+        const Bytes digest = crypto::sha256(named);
+        fingerprint = Decoder(digest).big_endian64();
+    }
+    command.control = {.request = context.request, .fingerprint = fingerprint};
 }
 
 Bytes encode_note(const CommandOutcome& others, const std::vector<std::size_t>& deciding_places) {

@@ -40,12 +40,16 @@ async::Task<Result<Bytes>> make_off_core(env::Disk* disk, Callback<Result<Bytes>
     co_return made;
 }
 
-// Without the end of its line.
+// Without a byte-order mark and ends of lines.
 async::Task<Result<Bytes>> load_secret(env::Disk* disk, KeyAccess access, std::string path) {
     Callback<Result<Bytes>()> read = [&access, &path] {
         return access.read_secret(path);
     };
     KVSTORE_CO_TRY(Bytes secret, co_await make_off_core(disk, std::move(read)));
+    if (secret.starts_with("\xEF\xBB\xBF")) {
+        secret.erase(0, 3);
+    }
+    secret.erase(0, secret.find_first_not_of("\r\n"));
     secret.erase(secret.find_last_not_of("\r\n") + 1);
     if (secret.empty()) {
         co_return Status(Code::kInvalidArgument, path + " is empty");
@@ -84,13 +88,18 @@ private:
         kWrapSaltSize + crypto::kSecretKeySize + crypto::kTagSize;
 
     async::Task<Result<crypto::SecretKey>> load_wrapping_key(Bytes salt) {
-        KVSTORE_CO_TRY(const Bytes digits, co_await load_secret(&env_.disk, access_, place_.path));
+        KVSTORE_CO_TRY(Bytes digits, co_await load_secret(&env_.disk, access_, place_.path));
+        // Blanks, and what UTF-16 adds.
+        std::erase_if(digits, [](char c) {
+            return ByteView(" \t\r\n\xFE\xFF\0", 7).find(c) != ByteView::npos;
+        });
         if (digits.size() != 2 * crypto::kSecretKeySize ||
             digits.find_first_not_of("0123456789abcdefABCDEF") != Bytes::npos) {
             co_return Status(Code::kInvalidArgument,
                              place_.path +
-                                 " holds no key of 64 hexadecimal digits; a new one is made by: "
-                                 "openssl rand -hex 32");
+                                 " holds no key of 64 hexadecimal digits. If data are encrypted "
+                                 "with it, put your copy back. "
+                                 "For a new directory, make one by: openssl rand -hex 32");
         }
         Bytes key(crypto::kSecretKeySize, '\0');
         for (std::size_t at = 0; at < key.size(); ++at) {
