@@ -88,7 +88,7 @@ std::string sample_of(const server::Setting& setting) {
         return "7s";
     }
     if (!value.empty() && value.find_first_not_of("0123456789") == std::string::npos) {
-        return setting.name.ends_with("_bytes_max") || setting.name.ends_with("_bytes")
+        return setting.name.ends_with("bytes_max") || setting.name.ends_with("_bytes")
                    ? (setting.name == "limits.key_bytes_max" ? "777" : "17777777")
                    : "777";
     }
@@ -104,10 +104,11 @@ std::string sample_of(const server::Setting& setting) {
     if (setting.name == "security.plain_clients") {
         return "allow";
     }
-    if (setting.name.starts_with("audit.")) {
-        return setting.name == "audit.keys"         ? "plain"
-               : setting.name == "audit.on_failure" ? "refuse"
-                                                    : "33554432";
+    if (setting.name == "audit.keys") {
+        return "plain";
+    }
+    if (setting.name == "audit.on_failure") {
+        return "refuse";
     }
     return "sample";
 }

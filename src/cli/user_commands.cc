@@ -103,8 +103,7 @@ async::Task<ExitCode> change_named(ClientSession* session,
     } else {
         path += "/" + http::percent_encode(session->word(1));
     }
-    return run_change(
-        session, ask_desk(session, method, std::move(path), std::move(body)), std::move(done));
+    return run_change(session, ask_desk(session, method, std::move(path), body), std::move(done));
 }
 
 // ---- user ----

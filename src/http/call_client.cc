@@ -325,10 +325,10 @@ async::Task<Result<CallAnswer>> CallClient::call(CallRequest request) {
                               {"content-type", "application/grpc"},
                               {"te", "trailers"}};
     if (has_deadline) {
-        fields.push_back({"grpc-timeout", timeout});
+        fields.emplace_back("grpc-timeout", timeout);
     }
     if (!authorization_.empty()) {
-        fields.push_back({"authorization", authorization_});
+        fields.emplace_back("authorization", authorization_);
     }
     Bytes body;
     if (request.message) {

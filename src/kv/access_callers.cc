@@ -293,7 +293,7 @@ void Access::note_refusal(const security::Caller* caller, security::AuditEvent e
         refusals_since_ = env().clock.now();
         const std::uint64_t count = std::exchange(refusal_count_, 0);
         if (count > kEachSecondMax) {
-            note(nullptr,
+            note(/*caller=*/nullptr,
                  {.event = "lost", .action = std::to_string(count - kEachSecondMax) + " refusals"});
         }
     }

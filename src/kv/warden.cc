@@ -79,12 +79,12 @@ void Warden::follow(const cluster::SystemRows& rows) {
 
 void Warden::adopt(const cluster::SystemRows& rows) {
     Result<security::Policy> policy = security::Policy::of_rows(rows.rows);
-    if (!policy.ok()) {
+    is_unreadable_ = !policy.ok();
+    if (is_unreadable_) {
         log_error("the access rules cannot be read", {{"reason", policy.status().message()}});
     } else if (policy->version != 0 && *policy != *policy_) {
         policy_ = std::make_shared<const security::Policy>(*std::move(policy));
     }
-    is_unreadable_ = !policy.ok();
     publish();
 }
 

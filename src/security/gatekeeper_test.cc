@@ -31,7 +31,8 @@ protected:
     }
     static CallerHandle holder_of(std::string user, std::uint64_t ends_ms = 0) {
         return Gatekeeper::admit(
-            {.tls = env::TlsPeer{
+            {.host = "10.0.0.7",
+             .tls = env::TlsPeer{
                  .user = std::move(user), .node = "", .fingerprint = "f", .ends_ms = ends_ms}});
     }
     Code verdict(const CallerHandle& caller) {
@@ -51,7 +52,7 @@ TEST_F(Gatekeeping, ClientsWithoutANameOrAUserGoOnUntilLoginsAreRequired) {
     show(Stage::kEnabled);
     EXPECT_TRUE(keeper_.find_rights(nullptr)->has(Verb::kOperate));
     EXPECT_FALSE(keeper_.find_rights(stranger.get())->has(Verb::kSecure));
-    EXPECT_EQ(keeper_.stragglers().size(), 2U);
+    EXPECT_EQ(keeper_.stragglers().size(), 1U) << "a call of the node itself is no client";
     show(Stage::kRequired);
     EXPECT_EQ(verdict(nullptr), Code::kUnauthenticated);
     EXPECT_EQ(verdict(stranger), Code::kUnauthenticated);

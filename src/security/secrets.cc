@@ -45,7 +45,8 @@ std::optional<Bytes> parse_hex_text(std::string_view text) {
     Bytes bytes;
     for (; text.size() >= 2; text.remove_prefix(2)) {
         unsigned char byte = 0;
-        if (std::from_chars(text.data(), text.data() + 2, byte, 16).ptr != text.data() + 2) {
+        const char* const digits = &text.front();
+        if (std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2) {
             return std::nullopt;
         }
         bytes += static_cast<char>(byte);

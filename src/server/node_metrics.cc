@@ -12,17 +12,21 @@ namespace {
 
 using ShardCounts = std::map<ShardId, std::uint64_t>;
 
-}  // namespace
-
-void Node::add_metrics() {
+void add_build_metric(metrics::Registry& registry) {
     const BuildInfo& build = build_info();
-    registry_
+    registry
         .add_gauge("kvstore_build_info",
                    "1; the labels say what was built.",
                    {{"version", std::string(build.version)},
                     {"commit", std::string(build.git_commit)},
                     {"compiler", std::string(build.compiler)}})
         .set(1);
+}
+
+}  // namespace
+
+void Node::add_metrics() {
+    add_build_metric(registry_);
     const auto wal_counter = [this](std::string_view name,
                                     std::string_view help,
                                     std::uint64_t storage::WalStatistics::* field) {

@@ -297,6 +297,7 @@ async::Task<http::Response> RestService::answer_route(const Route* route,
     co_return response;
 }
 
+// NOLINTNEXTLINE(readability-convert-member-functions-to-static): a row of the table of routes
 async::Task<http::Response> RestService::show_caller(http::Request request,
                                                      kv::CallContext context) {
     const std::string user = context.caller != nullptr ? context.caller->proof.label() : "";

@@ -233,7 +233,7 @@ void Peer::Retired::begin(std::shared_ptr<Link> link) {
 void Peer::Retired::end() {
     timer_.cancel();
     if (const std::shared_ptr<Link> link = std::exchange(link_, nullptr)) {
-        link->set_user(nullptr);
+        link->set_user(/*user=*/nullptr);
         link->close(Status());
     }
 }

@@ -149,7 +149,7 @@ async::Task<Result<bool>> Encryption::load_keys() {
 }
 
 // Older programs refuse the directory from here on. Both copies are written.
-async::Task<Status> Encryption::mark(DataDirectory* directory) {
+async::Task<Status> Encryption::mark(DataDirectory* directory) const {
     directory->is_encrypted = true;
     co_return co_await save_identity(&env().disk, directory);
 }
@@ -157,7 +157,7 @@ async::Task<Status> Encryption::mark(DataDirectory* directory) {
 // ---- starting ----
 
 // For a directory without the file `keys`.
-async::Task<Status> Encryption::check_is_plain(const DataDirectory* directory) {
+async::Task<Status> Encryption::check_is_plain(const DataDirectory* directory) const {
     KVSTORE_CO_TRY(const bool has_data, co_await storage::holds_sealable_files(&env().disk));
     if (directory->is_encrypted && has_data) {
         co_return Status(Code::kCorruption,

@@ -63,12 +63,12 @@ public:
     async::Task<void> stop();
 
 private:
-    async::Task<Status> check_is_plain(const DataDirectory* directory);
+    async::Task<Status> check_is_plain(const DataDirectory* directory) const;
     async::Task<Status> create_keys(bool is_converting);
     // Returns: false if there is no file `keys`.
     async::Task<Result<bool>> load_keys();
     async::Task<Status> save_keys(KeysFile keys, crypto::SecretKey last_key);
-    async::Task<Status> mark(DataDirectory* directory);
+    async::Task<Status> mark(DataDirectory* directory) const;
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key);
     // Wraps it anew where it was the previous key's.
     async::Task<Result<crypto::SecretKey>> unwrap(Bytes* wrapped);

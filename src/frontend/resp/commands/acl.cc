@@ -181,7 +181,7 @@ mvcc::Command plan_of(AwaitedCall& call, TransactionStep& step) {
                      *call.session(),
                      *step.spec,
                      arguments,
-                     ReplyWriter(step.reply, Protocol::kResp2, nullptr));
+                     ReplyWriter(step.reply, Protocol::kResp2, /*errors=*/nullptr));
         planned.use_step(&step);
         step.spec->handler(planned);
     }

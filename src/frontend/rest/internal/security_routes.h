@@ -26,7 +26,7 @@ struct DeskCall {
     // For the routes of certificates, which are no rules.
     kv::Access& access;
     kv::CallContext context;
-    security::CertificateOffice* certificates;  // null: the node has none
+    security::CertificateOffice* certificates = nullptr;  // null: the node has none
 };
 // The body of a 200.
 using DeskReply = async::Task<Result<boost::json::object>>;

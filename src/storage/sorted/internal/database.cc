@@ -365,7 +365,7 @@ bool Database::has_dead_tables(std::uint64_t* below) const {
     if (!options_.env->GetChildren(path_, &names).ok()) {
         return true;
     }
-    return std::ranges::any_of(names, [&](std::string_view name) {
+    return std::ranges::any_of(names, [&](const std::string& name) {
         std::uint64_t number = 0;
         const char* const end = name.data() + name.size();
         const char* const rest = std::from_chars(name.data(), end, number).ptr;
