@@ -132,6 +132,7 @@ public:
     void tend() override {
         start_purging();
         merge_if_due(/*tends=*/1);
+        look_for_merged_files();
     }
     [[nodiscard]] EngineStatistics statistics() const override;
     void begin_closing() override {
@@ -151,6 +152,8 @@ private:
     async::Task<void> wait_for_merges();
     void merge_if_due(std::uint64_t tends);
     async::Task<void> merge();
+    void look_for_merged_files();
+    async::Task<void> remove_merged_files();
     [[nodiscard]] std::optional<StoredState> state_after(const Cut& cut) const;
     [[nodiscard]] std::optional<std::uint8_t> find_purgeable();
     void start_purging();
@@ -172,6 +175,8 @@ private:
     std::uint64_t erased_count_ = 0;  // by cuts, since the last early merge
     std::uint64_t merge_wait_ = 0;    // in calls of tend()
     std::uint64_t cancel_count_ = 0;
+    std::uint64_t merge_count_ = 0;  // as of the last tend()
+    int looks_left_ = 0;
     bool is_purging_ = false;
     bool is_closing_ = false;
     Bytes key_;
@@ -340,6 +345,30 @@ async::Task<void> RocksFiles::merge() {
         return database_->merge_soon();
     };
     static_cast<void>(co_await run_off_core(&env_.disk, std::move(work)));
+}
+
+// Where a read or an ingestion had the inputs of a merge at its end, RocksDB leaves them until its
+// next merge. An idle shard has none.
+void RocksFiles::look_for_merged_files() {
+    if (database_ == nullptr || is_closing_ || !check().ok()) {
+        return;
+    }
+    const std::uint64_t count = database_->events().compaction_count;
+    looks_left_ = std::exchange(merge_count_, count) != count ? 2 : looks_left_;
+    if (looks_left_ > 0) {
+        --looks_left_;
+        gate_.spawn(remove_merged_files());
+    }
+}
+
+// RocksDB counts these calls, so files that it keeps after a failure stay.
+async::Task<void> RocksFiles::remove_merged_files() {
+    Callback<void()> work = [this] {
+        if (database_->raw().DisableFileDeletions().ok()) {
+            database_->raw().EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+        }
+    };
+    co_await env_.disk.run_blocking(std::move(work));
 }
 
 // ---- dead prefixes ----
