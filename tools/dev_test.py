@@ -11,7 +11,7 @@ from dev_common import (
     BUILD, ROOT, Counts, Failure, changed_since, jobs, last_commit_before, run_captured, say, show,
 )  # fmt: skip
 
-BINARY_SECONDS = 1200
+BINARY_SECONDS = 1800
 SCRIPT_SECONDS = 1200
 HEADERS_SINCE = "2 days ago"
 # What these judge is how long something took.

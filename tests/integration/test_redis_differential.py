@@ -131,6 +131,7 @@ UNLIKE = {
 # What no session asks.
 NOT_ASKED = {
     "exec": "asked with MULTI",
+    "acl": "test_security.py has it",
     "swapdb": "refused: databases are keyspaces with settings of their own",
     "quit": "test_redis_oracle.py has it, with other ends of connections",
     "msetnx between MULTI and EXEC": "refused: conditions are those of the whole transaction",
