@@ -56,7 +56,11 @@ class SharedState(SecurityTestCase):
         self.assertEqual(nameless(), 401)
         for node in nodes[:2]:
             node.resume()
-        self.eventually(lambda: nameless() == 404)
+        end = time.monotonic() + 30
+        while nameless() != 404:
+            if time.monotonic() > end:
+                self.fail(f"{nameless()}: " + "\n".join(node.log() for node in nodes))
+            time.sleep(0.1)
 
 
 if __name__ == "__main__":
