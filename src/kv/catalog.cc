@@ -66,6 +66,15 @@ Status check_split_points(const std::vector<Bytes>& split_at, const Limits& limi
     return {};
 }
 
+bool is_outage(const Status& outcome) {
+    return outcome.code() == Code::kUnavailable || outcome.code() == Code::kDeadlineExceeded;
+}
+
+template <typename T>
+bool is_outage(const Result<T>& outcome) {
+    return is_outage(outcome.status());
+}
+
 MetadataChange add_row(Bytes key, Bytes value) {
     return {.key = std::move(key), .value = std::move(value), .expected = std::nullopt};
 }
@@ -177,15 +186,22 @@ async::Task<Status> Kv::Catalog::found(std::vector<NodeRecord> nodes, std::vecto
         changes.push_back(add_row(cluster::shard_key(shard.id), cluster::encode_shard(shard)));
     }
     changes.push_back(add_row(Bytes(cluster::kClusterKey), cluster::encode_cluster(record)));
-    KVSTORE_CO_TRY_OK(co_await store_->write(std::move(changes), patience()));
+    KVSTORE_CO_TRY_OK(co_await write_records(std::move(changes)));
     co_return co_await refresh();
 }
 
 async::Task<Status> Kv::Catalog::refresh(async::Deadline deadline) {
     deadline.at = std::min(deadline.at, patience().at);
     auto read = co_await store_->read(deadline);
+    miss_count_ += is_outage(read) ? 1U : 0U;
     KVSTORE_CO_TRY(cluster::SystemRows rows, std::move(read));
     co_return kv_.directory().update(std::move(rows));
+}
+
+async::Task<Status> Kv::Catalog::write_records(std::vector<MetadataChange> changes) {
+    const Status written = co_await store_->write(std::move(changes), patience());
+    miss_count_ += is_outage(written) ? 1U : 0U;
+    co_return written;
 }
 
 // Errors: kCorruption: there are data, and no keyspaces.
@@ -253,19 +269,6 @@ std::vector<KeyspaceInfo> Kv::Catalog::list() const {
 
 // ---- changes, one at a time ----
 
-namespace {
-
-bool is_outage(const Status& outcome) {
-    return outcome.code() == Code::kUnavailable || outcome.code() == Code::kDeadlineExceeded;
-}
-
-template <typename T>
-bool is_outage(const Result<T>& outcome) {
-    return is_outage(outcome.status());
-}
-
-}  // namespace
-
 template <typename T>
 async::Task<T> Kv::Catalog::in_turn(async::Task<T> change, async::Deadline deadline) {
     const Inside inside(gate_);
@@ -274,12 +277,13 @@ async::Task<T> Kv::Catalog::in_turn(async::Task<T> change, async::Deadline deadl
     co_await changes_.acquire();
     T outcome = Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
     // Or each change in the queue would wait for a majority by itself, and hold up a stop.
-    if (outage_count_ != outages) {
+    if (outage_count_ != outages || is_stopping_) {
         outcome = Status(Code::kUnavailable,
                          "the records of keyspaces cannot be changed now; nothing was done");
     } else if (!deadline.has_passed(kv_.env_.clock.now())) {
+        const std::uint64_t misses = miss_count_;
         outcome = co_await std::move(change);
-        outage_count_ += is_outage(outcome) ? 1U : 0U;
+        outage_count_ += is_outage(outcome) && miss_count_ != misses ? 1U : 0U;
     }
     changes_.release();
     co_return outcome;
@@ -417,7 +421,7 @@ async::Task<Result<ShardId>> Kv::Catalog::take_shard_ids(std::size_t count) {
     changes[0].expected = view().rows.find(cluster::kClusterKey);
     record.next_shard_id = ShardId(taken.value() + count);
     changes[0].value = cluster::encode_cluster(record);
-    KVSTORE_CO_TRY_OK(co_await store_->write(std::move(changes), patience()));
+    KVSTORE_CO_TRY_OK(co_await write_records(std::move(changes)));
     co_return taken;
 }
 
@@ -443,7 +447,7 @@ async::Task<Status> Kv::Catalog::create_once(KeyspaceInfo info, std::vector<Byte
     // Durable before the records refer to them.
     Status done = co_await make_here(std::move(only_here));
     if (done.ok()) {
-        done = co_await store_->write(std::move(changes), patience());
+        done = co_await write_records(std::move(changes));
     }
     if (!done.ok() && done.effect() == Effect::kNone) {
         // Known to have done nothing: the shards go again. Otherwise the records decide.
@@ -518,7 +522,7 @@ async::Task<Result<KeyspaceInfo>> Kv::Catalog::change_once(std::string name,
                            .value = cluster::encode_shard(changed),
                            .expected = cluster::encode_shard(shard)});
     }
-    const Status written = co_await store_->write(std::move(changes), patience());
+    const Status written = co_await write_records(std::move(changes));
     if (!written.ok()) {
         co_return change.history ? written.with_unknown_effect() : written;
     }

@@ -100,6 +100,7 @@ private:
     async::Task<std::vector<cluster::ShardRecord>> shards_being_founded();
 
     // ---- changes ----
+    async::Task<Status> write_records(std::vector<cluster::MetadataChange> changes);
     // Carries `change` out when those before it are done.
     template <typename T>
     async::Task<T> in_turn(async::Task<T> change, async::Deadline deadline);
@@ -137,6 +138,7 @@ private:
     async::Semaphore changes_;
     async::Semaphore reconciling_;
     std::vector<ShardId> making_;     // that have no record yet
+    std::uint64_t miss_count_ = 0;    // of reads and writes that could not reach the records
     std::uint64_t outage_count_ = 0;  // of changes that could not reach the records
     bool is_stopping_ = false;
     async::Gate gate_;

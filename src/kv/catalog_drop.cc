@@ -120,7 +120,7 @@ async::Task<Status> Kv::Catalog::drop_alone(std::string name, ShardId begun) {
             open = co_await close_shards(known);
             is_closing_done = true;
         }
-        dropped = co_await store_->write(std::move(changes), patience());
+        dropped = co_await write_records(std::move(changes));
     }
     if (!dropped.ok()) {
         co_return kv_.is_alone() ? dropped : dropped.with_unknown_effect();

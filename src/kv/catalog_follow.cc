@@ -349,7 +349,7 @@ async::Task<void> Kv::Catalog::end_founding() {
         record.epoch = kFounded;
         changes[0].value = cluster::encode_shard(record);
         // What is missed is done at the next look.
-        (void)co_await store_->write(std::move(changes), patience());
+        (void)co_await write_records(std::move(changes));
     }
 }
 

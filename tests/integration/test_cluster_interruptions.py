@@ -1,7 +1,9 @@
 """A disk that turns read-only, and nodes that stop while a shard's state is being sent."""
 
+import concurrent.futures
 import contextlib
 import random
+import time
 import unittest
 
 from chaos_disks import Disk, NotHere, run
@@ -38,7 +40,9 @@ class ReadOnlyDisk(ClusterTestCase):
 
         self.assertEqual(answer.status, 503, answer.data)
         # If a write in the background failed first, the node refuses this one without trying it.
-        if b"Read-only file system" in answer.data:
+        if b"the log has failed" in answer.data:
+            self.assertEqual(answer.json()["effect"], "none")
+        elif b"Read-only file system" in answer.data:
             self.assertEqual(answer.json()["effect"], "unknown")
 
     def test_redis_does_not_answer_with_a_denied_permission(self):
@@ -46,6 +50,26 @@ class ReadOnlyDisk(ClusterTestCase):
             client("SET", "k", "1")
 
         self.assertNotIn("NOPERM", str(caught.exception))
+
+
+class KeyspaceThatIsDown(ClusterTestCase):
+    def test_its_change_does_not_fail_those_that_wait_behind_it(self):
+        nodes = self.cluster(3)
+        self.wait_healthy(*nodes)
+        self.wait_replicas(*nodes)
+        self.cli(nodes[0], "keyspace", "create", "single", "--replication-factor", "1")
+        holder = self.eventually(lambda: next((n for n in nodes if voters(n, "single")), None))
+        holder.kill()
+        node = next(one for one in nodes if one is not holder)
+        self.eventually(lambda: node.http("POST", "/v1/keyspaces", {"name": "first"}).status in (201, 409))
+
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            stuck = pool.submit(node.http, "PATCH", "/v1/keyspaces/single", {"history": "1m"})
+            time.sleep(1)
+            behind = node.http("POST", "/v1/keyspaces", {"name": "second"})
+
+        self.assertIn(stuck.result().status, (503, 504), stuck.result().data)
+        self.assertNotIn(b"cannot be changed now", behind.data)
 
 
 class StateUnderWay(ClusterTestCase):
