@@ -216,7 +216,7 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
         std::erase_if(claims, [](const txn::Claim& claim) { return !claim.is_write; });
     }
     PartHead head{.deciding = control.deciding,
-                  .tries = control.tries,
+                  .seniority = control.seniority,
                   .due_ms = writer_.now_ms() + control.patience_ms};
     std::deque<Bytes> expiring;
     if (control.deciding != ShardId() && state_.expiring_key_count > 0) {

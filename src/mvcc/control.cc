@@ -1,7 +1,7 @@
 // Layout of a control; integers are varints:
 //
 //     step, expects_held
-//     with a step:     id (16 bytes), tries, open_from, deciding, patience_ms, mark, settled
+//     with a step:     id (16 bytes), seniority, open_from, deciding, patience_ms, mark, settled
 //     request (16 bytes; zero: none)
 //     with a request:  fingerprint (8 bytes), note
 #include "mvcc/control.h"
@@ -15,7 +15,7 @@ void encode_control(const Control& control, Bytes& to) {
     put_varint(to, control.expects_held ? 1 : 0);
     if (control.step != Step::kNone) {
         txn::put_id(to, control.id);
-        put_varint(to, control.tries);
+        put_varint(to, control.seniority);
         put_varint(to, control.open_from);
         put_varint(to, control.deciding.value());
         put_varint(to, control.patience_ms);
@@ -36,7 +36,7 @@ bool decode_control(Decoder& from, Control& control) {
     control = {.step = static_cast<Step>(step), .expects_held = expects_held != 0};
     if (control.step != Step::kNone) {
         control.id = txn::take_id(from);
-        control.tries = static_cast<std::uint32_t>(from.varint());
+        control.seniority = static_cast<std::uint32_t>(from.varint());
         control.open_from = from.varint();
         control.deciding = ShardId(from.varint());
         control.patience_ms = static_cast<std::uint32_t>(from.varint());

@@ -36,8 +36,8 @@ enum class Step : std::uint8_t {
 // Views its bytes.
 struct Control {
     Step step = Step::kNone;
-    bool expects_held = true;  // of the conditions, and so which list is run
-    std::uint32_t tries = 0;
+    bool expects_held = true;     // of the conditions, and so which list is run
+    std::uint32_t seniority = 0;  // of its txn::Rank
     txn::Id id{};
     std::uint64_t open_from = 0;  // the coordinator has ended all lower numbers
     // A prepare without one is a hold: it only reads, and its leader ends it after `patience_ms`.

@@ -16,10 +16,10 @@ struct Id {
     friend auto operator<=>(const Id&, const Id&) = default;
 };
 
-// The higher one waits for a lock, and the lower one gives up. So waits form no circle, and a
-// transaction that keeps losing rises until it wins.
+// The higher one waits for a lock, and the lower one gives up. So waits form no circle. A
+// transaction keeps its seniority over its tries, so it wins once the older ones are done.
 struct Rank {
-    std::uint32_t tries = 0;
+    std::uint32_t seniority = 0;
     Id id;
 
     friend auto operator<=>(const Rank&, const Rank&) = default;

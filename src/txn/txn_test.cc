@@ -63,8 +63,8 @@ TEST(LockTable, NamesTheHoldersThatTheDefinitionDoes) {
 }
 
 TEST(Rank, RisesWithTriesWhateverTheId) {
-    EXPECT_GT((Rank{.tries = 1, .id = {.coordinator = 1}}),
-              (Rank{.tries = 0, .id = {.coordinator = 9}}));
+    EXPECT_GT((Rank{.seniority = 1, .id = {.coordinator = 1}}),
+              (Rank{.seniority = 0, .id = {.coordinator = 9}}));
 }
 
 TEST(Mark, IsReadAsItWasWrittenAndNotWhenCutShort) {

@@ -99,7 +99,7 @@ private:
 
     [[nodiscard]] mvcc::Control control_of(mvcc::Step step, Tries& tries) {
         mvcc::Control control = ticket_.control(step);
-        control.tries = tries.seniority();
+        control.seniority = tries.seniority();
         control.deciding = deciding();
         control.patience_ms = tries.patience_ms(mvcc::Ledger::kPatienceMs);
         return control;

@@ -36,7 +36,7 @@ Hold::~Hold() {
 
 void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
     mvcc::Control control = ticket_.control(mvcc::Step::kPrepare);
-    control.tries = std::numeric_limits<std::uint32_t>::max();
+    control.seniority = std::numeric_limits<std::uint32_t>::max();
     control.patience_ms = patience_ms_;
     Bytes end;
     std::vector<txn::Claim> held(claims.begin(), claims.end());

@@ -15,41 +15,35 @@ constexpr Duration kChangeWait = std::chrono::milliseconds(500);
 constexpr std::size_t kChangePageBytes = 256U << 10U;
 constexpr std::size_t kLeasedKeysPageBytes = 2U << 20U;
 
-async::Task<Result<bool>> is_key_unchanged(ShardHandle shard, const Bytes* key, Revision since) {
+// Nullopt: the key is absent at `now_ms`.
+async::Task<Result<std::optional<Revision>>> load_revision(ShardHandle shard,
+                                                           const Bytes* key,
+                                                           std::uint64_t now_ms) {
     mvcc::Record record;
-    storage::Lookup found = shard->group().find(*key, /*now_ms=*/0, &record);
-    if (found == storage::Lookup::kMustWait) {
-        Bytes stored;
-        auto loading = co_await shard->group().load(*key, /*now_ms=*/0, &stored);
-        KVSTORE_CO_TRY_OK(check_is_here(*shard));
-        KVSTORE_CO_TRY(const replication::LoadedRecord loaded, std::move(loading));
-        found = loaded.record ? storage::Lookup::kFound : storage::Lookup::kAbsent;
-        record = loaded.record.value_or(record);
-    }
-    co_return found == storage::Lookup::kFound
-        ? record.mod_revision <= since
-        : !shard->group().ledger()->deletions.may_have_gone_after(*key, since);
-}
-
-async::Task<Result<bool>> is_key_alive(ShardHandle shard, const Bytes* key) {
-    mvcc::Record record;
-    const std::uint64_t now_ms = shard->group().now_ms();
     const storage::Lookup found = shard->group().find(*key, now_ms, &record);
     if (found != storage::Lookup::kMustWait) {
-        co_return found == storage::Lookup::kFound;
+        co_return found == storage::Lookup::kFound ? std::optional(record.mod_revision)
+                                                   : std::nullopt;
     }
     Bytes stored;
     auto loading = co_await shard->group().load(*key, now_ms, &stored);
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
     KVSTORE_CO_TRY(const replication::LoadedRecord loaded, std::move(loading));
-    co_return loaded.record.has_value();
+    co_return loaded.record ? std::optional(loaded.record->mod_revision) : std::nullopt;
+}
+
+async::Task<Result<bool>> is_key_unchanged(ShardHandle shard, const Bytes* key, Revision since) {
+    KVSTORE_CO_TRY(const auto revision, co_await load_revision(shard, key, /*now_ms=*/0));
+    co_return revision ? *revision <= since
+                       : !shard->group().ledger()->deletions.may_have_gone_after(*key, since);
 }
 
 // Rows that are unchanged after the locks were looked at were so then too.
 async::Task<Result<bool>> is_unchanged(ShardHandle shard, const Inquiry* inquiry) {
     for (const Bytes& key : inquiry->ending) {
-        KVSTORE_CO_TRY(const bool is_alive, co_await is_key_alive(shard, &key));
-        if (!is_alive) {
+        KVSTORE_CO_TRY(const auto alive,
+                       co_await load_revision(shard, &key, shard->group().now_ms()));
+        if (!alive) {
             co_return false;
         }
     }

@@ -25,7 +25,7 @@ Bytes encode_part(PartHead head,
                   std::span<const KeptWrite> writes) {
     Bytes bytes;
     put_varint(bytes, head.deciding.value());
-    put_varint(bytes, head.tries);
+    put_varint(bytes, head.seniority);
     put_varint(bytes, head.due_ms);
     put_varint(bytes, head.lapses_ms);
     put_varint(bytes, claims.size());
@@ -47,7 +47,7 @@ Bytes encode_part(PartHead head,
 bool decode_part(PreparedPart& part) {
     Decoder from(part.bytes);
     part.head.deciding = ShardId(from.varint());
-    part.head.tries = static_cast<std::uint32_t>(from.varint());
+    part.head.seniority = static_cast<std::uint32_t>(from.varint());
     part.head.due_ms = from.varint();
     part.head.lapses_ms = from.varint();
     for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {

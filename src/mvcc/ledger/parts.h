@@ -26,9 +26,9 @@ struct KeptWrite {
 };
 
 struct PartHead {
-    ShardId deciding;  // 0: a hold
-    std::uint32_t tries = 0;
-    std::uint64_t due_ms = 0;  // from then on its leader looks after it
+    ShardId deciding;             // 0: a hold
+    std::uint32_t seniority = 0;  // of its txn::Rank
+    std::uint64_t due_ms = 0;     // from then on its leader looks after it
     // When the first of the records that it has seen expires; 0: none does. Nobody may see that
     // happen before the part is ended, or the transaction could commit on what was shown as gone.
     std::uint64_t lapses_ms = 0;

@@ -25,7 +25,7 @@ bool is_of_transaction(const mvcc::Command& command) {
 
 txn::Rank rank_of(const mvcc::Command& command) {
     const mvcc::Control control = command.control.value_or(mvcc::Control());
-    return {.tries = control.tries, .id = control.id};
+    return {.seniority = control.seniority, .id = control.id};
 }
 
 }  // namespace
@@ -91,7 +91,7 @@ std::vector<txn::Rank> LockQueue::find_holders(const std::vector<txn::Claim>& cl
     std::vector<txn::Rank> holders;
     const mvcc::Parts& parts = owner_.parts();
     for (const txn::Id id : parts.locks().find_in_the_way(claims)) {
-        holders.push_back({.tries = parts.find(id)->head.tries, .id = id});
+        holders.push_back({.seniority = parts.find(id)->head.seniority, .id = id});
     }
     for (const txn::Id id : preparing_.find_in_the_way(claims)) {
         holders.push_back(preparing_ranks_.at(id));
