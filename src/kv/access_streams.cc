@@ -195,7 +195,7 @@ async::Task<Result<std::vector<std::uint64_t>>> Access::keep_leases(CallContext 
         KVSTORE_CO_TRY_OK(judge_any(context, keyspace->info().name, Verb::kWrite));
         const std::set<LeaseId> each(leases.begin(), leases.end());
         for (const LeaseId lease : each) {
-            // One key is enough: a copy of it, which another user may make, has its lease too.
+            // One key is enough, or a user who renames one could make the lease run out.
             KVSTORE_CO_TRY(const auto* const rights, rights_in(context, keyspace->info().name));
             const security::KeySet writable = rights->of(Verb::kWrite);
             KVSTORE_CO_TRY(const bool may_keep,

@@ -91,8 +91,9 @@ Status Applier::move(const Operation& operation) {
     record.value = source.record.value;
     record.kind = source.record.kind;
     record.expires_at_ms = source.record.expires_at_ms;
-    record.lease = source.record.lease;
     const bool is_move = operation.kind == OperationKind::kMove;
+    // Or a client that may only read a key would get a share in its lease.
+    record.lease = is_move || !is_lease(source.record.lease) ? source.record.lease : 0;
     writer_.put(to, found_, record, is_move ? Change::Cause::kMovedTo : Change::Cause::kCopiedTo);
     if (is_move) {
         writer_.erase(from, source, Change::Kind::kDelete, Change::Cause::kMovedFrom);

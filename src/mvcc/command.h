@@ -39,7 +39,7 @@ enum class OperationKind : std::uint8_t {
     kExpire = 11,     // deletes `key` if its mod_revision is condition.revision and it has expired
     kCompact = 12,    // forgets history at and below revision `delta`
     kConfigure = 13,  // keep history for `delta` ms from now on (0: none); see kClosingHistoryMs
-    kCopy = 14,       // as kMove, but the record of `key` stays
+    kCopy = 14,       // as kMove, but the record of `key` stays, and the copy has no lease
     // From now on the shard takes what level `delta` brings. Proposed only once every node that can
     // have a replica understands that level. A lower one changes nothing.
     kRaiseLevel = 15,

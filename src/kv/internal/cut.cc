@@ -92,7 +92,7 @@ void Cut::add_move(const mvcc::Operation& move, std::size_t place) {
         return;
     }
     const mvcc::Record& record = guess.source->record;
-    const bool has_lease = mvcc::is_lease(record.lease);
+    const bool has_lease = mvcc::is_lease(record.lease) && move.kind == mvcc::OperationKind::kMove;
     add({.kind = mvcc::OperationKind::kPut,
          .expiry_mode =
              record.expires_at_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear,
