@@ -190,6 +190,10 @@ async::Task<Status> Node::open_storage() {
         door_.set_doing("it waits for the other nodes of its cluster");
         auto joined = co_await ClusterNode::open(&env_, &config_, &directory_, &tls_, &registry_);
         KVSTORE_CO_TRY(cluster_, std::move(joined));
+        if (cluster_->has_others()) {
+            KVSTORE_CO_TRY_OK(check_operator_certificates(
+                config_.tls.loaded, config_, to_unix_ms(env_.clock.wall_now()), Peers::kKnown));
+        }
         options.self = cluster_->self();
         options.transport = &cluster_->transport();
         options.has_others = cluster_->has_others();

@@ -77,7 +77,8 @@ Result<std::shared_ptr<const crypto::TlsContext>> make_node_context(crypto::Coun
 
 Status check_operator_certificates(const OperatorCertificates& certificates,
                                    const Config& config,
-                                   std::uint64_t now_ms) {
+                                   std::uint64_t now_ms,
+                                   Peers peers) {
     const crypto::Identity& identity = certificates.identity;
     const auto shown = crypto::describe_certificates(identity.certificates);
     if (shown.empty()) {
@@ -94,8 +95,9 @@ Status check_operator_certificates(const OperatorCertificates& certificates,
     KVSTORE_TRY_OK(check_dates(shown[0], now_ms).with_context(cert));
     KVSTORE_TRY_OK(
         make_node_context(crypto::Counterpart::kUser, identity, "").status().with_context(cert));
-    const bool has_peers = !config.join.empty() || !config.peers.empty() ||
-                           !config.initial_cluster.empty() || config.tls.requires_peer_tls;
+    const bool has_peers = peers == Peers::kKnown || !config.join.empty() ||
+                           !config.peers.empty() || !config.initial_cluster.empty() ||
+                           config.tls.requires_peer_tls;
     if (!has_peers && (!shown[0].has_node_uri || certificates.node_authorities.empty())) {
         return {};  // it is for clients alone
     }

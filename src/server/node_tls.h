@@ -29,11 +29,15 @@ namespace kvstore::server {
 inline constexpr std::uint64_t kHourMs = 3'600'000;
 inline constexpr std::uint64_t kNodeCertificateMs = kHourMs * 24 * 90;
 
+// The first member of a cluster has no flag that tells of peers.
+enum class Peers : std::uint8_t { kByFlags, kKnown };
+
 // Checks the operator's certificates as a whole, for the node of `config`.
 // Errors: kInvalidArgument, with the setting and what to do.
 Status check_operator_certificates(const OperatorCertificates& certificates,
                                    const Config& config,
-                                   std::uint64_t now_ms);
+                                   std::uint64_t now_ms,
+                                   Peers peers = Peers::kByFlags);
 
 // Lifetime  Owned by the node, and outlives all else in it. stop() before destruction.
 // Runs on   The home core, but where said.

@@ -14,6 +14,7 @@
 #include "crypto/kdf.h"
 #include "crypto/pkcs11.h"
 #include "http/client.h"
+#include "security/secrets.h"
 
 namespace kvstore::server {
 namespace {
@@ -21,15 +22,6 @@ namespace {
 constexpr std::size_t kWrapSaltSize = 32;
 constexpr Duration kVaultPatience = std::chrono::seconds(5);
 constexpr std::size_t kVaultAnswerBytesMax = 16U << 10U;
-
-Bytes draw_entropy(env::Entropy& entropy, std::size_t size) {
-    Bytes bytes;
-    while (bytes.size() < size) {
-        put_fixed(bytes, entropy.next());
-    }
-    bytes.resize(size);
-    return bytes;
-}
 
 async::Task<Result<Bytes>> make_off_core(env::Disk* disk, Callback<Result<Bytes>()> make) {
     Result<Bytes> made = Bytes();
@@ -64,7 +56,7 @@ public:
         : env_(env), place_(std::move(place)), access_(access) {}
 
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
-        Bytes wrapped = draw_entropy(env_.entropy, kWrapSaltSize);
+        Bytes wrapped = security::draw_bytes(env_.entropy, kWrapSaltSize);
         KVSTORE_CO_TRY(const crypto::SecretKey wrapping, co_await load_wrapping_key(wrapped));
         wrapped.resize(kWrappedSize);
         crypto::Aead(wrapping).seal(crypto::Nonce(), {}, key.view(), &wrapped[kWrapSaltSize]);
@@ -124,7 +116,7 @@ public:
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
         KVSTORE_CO_TRY(const crypto::TokenKey token, co_await load_token_key());
         crypto::Nonce nonce{};
-        draw_entropy(env_.entropy, nonce.size()).copy(nonce.data(), nonce.size());
+        security::draw_bytes(env_.entropy, nonce.size()).copy(nonce.data(), nonce.size());
         Callback<Result<Bytes>()> seal = [&token, &nonce, &key] {
             return crypto::seal_with_token(token, nonce, key.view());
         };

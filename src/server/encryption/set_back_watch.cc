@@ -28,7 +28,7 @@ async::Task<bool> SetBackWatch::look() {
         applied += shard.description.id == kv::kSystemShard ? 0 : shard.applied.value();
     }
     if (std::exchange(applied_, applied) != applied) {
-        mark_.sequence = kv_.host().wal_statistics().last_sequence;
+        mark_.sequence = kv_.host().wal_statistics().synced_sequence;
         is_mark_due_ = true;
     }
     co_return false;

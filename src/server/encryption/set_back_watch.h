@@ -20,7 +20,7 @@ public:
     SetBackWatch(kv::Kv& kv, kv::LogMark opened, bool was_log_lost)
         : kv_(kv), mark_(opened), has_compared_(was_log_lost) {}
 
-    // Every few seconds: what it notes is the end at the call before, which is durable by now.
+    // Every few seconds: it notes how far the log was synced at the call before.
     // Returns: true, once: the log is shorter than it was.
     async::Task<bool> look();
     // Makes the cluster take the log as it is now, so that the next start finds nothing.

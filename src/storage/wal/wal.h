@@ -97,6 +97,7 @@ struct WalStatistics {
     std::uint64_t sync_count = 0;
     std::uint64_t segment_count = 0;
     Sequence last_sequence;
+    Sequence synced_sequence;
 };
 
 // How many groups one log takes.

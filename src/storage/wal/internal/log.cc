@@ -255,6 +255,7 @@ WalStatistics Log::statistics() const {
     WalStatistics statistics = statistics_;
     statistics.segment_count = ledger_.segment_count() + (next_ ? 1 : 0);
     statistics.last_sequence = end_.last;
+    statistics.synced_sequence = end_.durable;
     return statistics;
 }
 
