@@ -10,6 +10,7 @@
 #include <openssl/err.h>
 
 #include "base/parse.h"
+#include "crypto/digest.h"
 
 namespace kvstore::crypto {
 namespace {
@@ -134,12 +135,21 @@ bool is_signed_by(std::string_view token, const cjose_jwk_t* key) {
     return is_signed;
 }
 
+Bytes digest_of_key(const json_t* key) {
+    Bytes numbers;
+    for (const char* const name : {"n", "e", "x", "y"}) {
+        numbers.append(text_in(key, name)).push_back('.');
+    }
+    return sha256(numbers);
+}
+
 }  // namespace
 
 struct TokenKeys::Key {
     std::string id;
     std::string algorithm;  // empty: any of its type
     bool is_rsa = false;
+    Bytes digest;
     Jwk jwk;
 };
 
@@ -162,6 +172,7 @@ Result<TokenKeys> TokenKeys::parse(std::string_view text) {
                 std::make_shared<Key>(Key{.id = std::string(text_in(key, "kid")),
                                           .algorithm = std::string(text_in(key, "alg")),
                                           .is_rsa = text_in(key, "kty") == "RSA",
+                                          .digest = digest_of_key(key),
                                           .jwk = std::move(jwk)}));
         }
     }
@@ -171,6 +182,10 @@ Result<TokenKeys> TokenKeys::parse(std::string_view text) {
             R"(it is no {"keys":[...]} in UTF-8 with an EC key, or an RSA key of 2,048 bits or more)");
     }
     return keys;
+}
+
+bool TokenKeys::has_signer(ByteView signer) const {
+    return std::ranges::any_of(keys_, [signer](const auto& key) { return key->digest == signer; });
 }
 
 Result<TokenClaims> TokenKeys::verify(std::string_view token,
@@ -199,7 +214,9 @@ Result<TokenClaims> TokenKeys::verify(std::string_view token,
         const bool suits = key->is_rsa != algorithm.starts_with("ES") &&
                            (key->algorithm.empty() || key->algorithm == algorithm);
         if (suits && is_signed_by(token, key->jwk.get())) {
-            return read_claims(claims.get(), rules, now_ms);
+            KVSTORE_TRY(TokenClaims read, read_claims(claims.get(), rules, now_ms));
+            read.signer = key->digest;
+            return read;
         }
     }
     return is_known ? bad_token("has a wrong signature")

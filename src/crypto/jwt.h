@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/status.h"
 
 namespace kvstore::crypto {
@@ -25,6 +26,7 @@ struct TokenClaims {
     std::string subject;
     std::vector<std::string> roles;
     std::uint64_t ends_ms = 0;
+    Bytes signer{};  // a digest of the public key
 };
 
 // RS, PS and ES with 256, 384 and 512.
@@ -44,6 +46,7 @@ public:
     Result<TokenClaims> verify(std::string_view token,
                                const TokenRules& rules,
                                std::uint64_t now_ms) const;
+    [[nodiscard]] bool has_signer(ByteView signer) const;
 
 private:
     struct Key;

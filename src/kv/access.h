@@ -73,6 +73,10 @@ public:
     Status check(const CallContext& context);
     // For a verb on the cluster. `action` is for the error and the audit log, and names no key.
     Status check(const CallContext& context, Verb verb, std::string_view action);
+    // For a request that is done in parts, before the first. No key stands for all keys.
+    Status check_may_write(const CallContext& context,
+                           std::string_view keyspace,
+                           std::span<const ByteView> keys);
     // These leave no trace in the audit log. may_know(): that the keyspace exists.
     [[nodiscard]] bool may(const CallContext& context,
                            Verb verb,
@@ -344,7 +348,8 @@ private:
     std::map<std::uint64_t, RulesListener*> listeners_;
     std::uint64_t listener_count_ = 0;
     MonotonicTime refusals_since_{};
-    std::uint64_t refusal_count_ = 0;
+    std::uint64_t refusal_count_ = 0;          // since then
+    std::uint64_t dropped_refusal_count_ = 0;  // that the Warden has not fetched yet
 };
 
 // An Interaction whose steps are judged, and all of them again at its commit.

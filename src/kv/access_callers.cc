@@ -124,6 +124,25 @@ Status Access::check(const CallContext& context, Verb verb, std::string_view act
     return {};
 }
 
+Status Access::check_may_write(const CallContext& context,
+                               std::string_view keyspace,
+                               std::span<const ByteView> keys) {
+    if (!is_guarded_) {
+        return {};
+    }
+    KVSTORE_TRY(const auto* const rights, rights_in(context, keyspace));
+    const security::KeySet& writable = rights->of(Verb::kWrite);
+    if (keys.empty() && !writable.is_all()) {
+        return deny(context, keyspace, {.verb = Verb::kWrite, .key = {}});
+    }
+    for (const ByteView key : keys) {
+        if (!writable.contains(key)) {
+            return deny(context, keyspace, {.verb = Verb::kWrite, .key = key});
+        }
+    }
+    return {};
+}
+
 const security::KeyRights* Access::find_rights(const CallContext& context,
                                                std::string_view keyspace) {
     const security::Rights* const rights = gatekeeper_.find_rights(context.caller.get());
@@ -291,16 +310,14 @@ void Access::note_refusal(const security::Caller* caller, security::AuditEvent e
     constexpr std::uint64_t kEachSecondMax = 50;
     if (env().clock.now() >= refusals_since_ + std::chrono::seconds(1)) {
         refusals_since_ = env().clock.now();
-        const std::uint64_t count = std::exchange(refusal_count_, 0);
-        if (count > kEachSecondMax) {
-            note(/*caller=*/nullptr,
-                 {.event = "lost", .action = std::to_string(count - kEachSecondMax) + " refusals"});
-        }
+        refusal_count_ = 0;
     }
-    if (++refusal_count_ <= kEachSecondMax) {
-        event.event = "refusal";
-        note(caller, std::move(event));
+    if (++refusal_count_ > kEachSecondMax) {
+        ++dropped_refusal_count_;
+        return;
     }
+    event.event = "refusal";
+    note(caller, std::move(event));
 }
 
 void Access::note(const security::Caller* caller, security::AuditEvent event) {

@@ -53,6 +53,7 @@ async::Task<void> Warden::stop() {
     co_await gate_.close();
     if (is_running_) {
         co_await env::wait_for_all_cores(&kv_.env());
+        co_await note_dropped_refusals();
         static_cast<void>(co_await auditor_.anchor());
     }
 }
@@ -97,6 +98,7 @@ void Warden::publish() {
     rules->confirmed_until = confirmed_until_;
     rules->allows_plain = settings.allows_plain;
     rules->salt = rules_->salt;
+    rules->withdrawn_signers = logins_.withdrawn_signers();
     if (const Status health = auditor_.health(); !health.ok()) {
         rules->for_administration = {
             Code::kUnavailable,
@@ -106,6 +108,7 @@ void Warden::publish() {
     }
     const bool has_changed = rules->policy != rules_->policy || rules->stage != rules_->stage ||
                              rules->for_administration.ok() != rules_->for_administration.ok() ||
+                             rules->withdrawn_signers != rules_->withdrawn_signers ||
                              was_confirmed_ != is_confirmed();
     if (!has_changed && rules->confirmed_until == rules_->confirmed_until) {
         return;
@@ -134,6 +137,7 @@ void Warden::publish() {
         gate_.spawn(keep_loop());
         gate_.spawn(audit_loop());
         gate_.spawn(anchor_loop());
+        gate_.spawn(slow_loop());
     }
 }
 
@@ -284,6 +288,30 @@ async::Task<void> Warden::anchor_loop() {
     }
 }
 
+async::Task<void> Warden::note_dropped_refusals() {
+    std::uint64_t count = 0;
+    for (std::uint32_t number = 0; number < Inner::of(kv_).core_count(); ++number) {
+        const env::CoreId core(number);
+        const auto take = [access = &kv_.of(core).access()] {
+            return std::exchange(access->dropped_refusal_count_, 0);
+        };
+        const std::uint64_t there = co_await env::call_on_core(&kv_.env(), core, take);
+        count += there;
+    }
+    if (count > 0) {
+        auditor_.note(
+            {.event = "lost", .at_ms = wall_ms(), .action = std::to_string(count) + " refusals"});
+    }
+}
+
+async::Task<void> Warden::slow_loop() {
+    while (!is_stopping_) {
+        co_await note_dropped_refusals();
+        co_await logins_.keep_token_keys();
+        co_await nap(kWardenPause);
+    }
+}
+
 // ---- callers ----
 
 async::Task<Result<security::Proof>> Warden::prove(security::Arrival arrival) {
@@ -293,7 +321,11 @@ async::Task<Result<security::Proof>> Warden::prove(security::Arrival arrival) {
         const security::Proof owner{.kind = security::Proof::Kind::kOwner};
         co_return owner;
     }
-    co_return co_await logins_.prove(rules_, std::move(arrival));
+    Result<security::Proof> proof = co_await logins_.prove(rules_, std::move(arrival));
+    if (rules_->withdrawn_signers != logins_.withdrawn_signers()) {
+        publish();
+    }
+    co_return proof;
 }
 
 async::Task<std::shared_ptr<const security::Policy>> Warden::newest_policy() {

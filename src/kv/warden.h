@@ -80,6 +80,8 @@ private:
     async::Task<Status> keep_once();
     async::Task<void> audit_loop();
     async::Task<void> anchor_loop();
+    async::Task<void> note_dropped_refusals();
+    async::Task<void> slow_loop();
     async::Task<void> nap(Duration span);
     [[nodiscard]] static Bytes seen_key(NodeId node);
     [[nodiscard]] std::vector<cluster::NodeRecord> members() const;

@@ -11,12 +11,18 @@ namespace {
 
 constexpr std::string_view kLineStart = R"({"seq":)";
 
-void append_member(Bytes& to, std::string_view name, std::string_view text) {
-    constexpr std::size_t kTextBytesMax = 1024;
+constexpr std::size_t kTextBytesMax = 1024;
+// Above the longest change of one user or role. Only an administrator can cause such a line.
+constexpr std::size_t kRulesChangeBytesMax = 4U << 20U;
+
+void append_member(Bytes& to,
+                   std::string_view name,
+                   std::string_view text,
+                   std::size_t bytes_max = kTextBytesMax) {
     if (!text.empty()) {
         to.append(",\"").append(name).append("\":\"");
-        append_json_escaped(to, text.substr(0, kTextBytesMax));
-        to += '"';
+        append_json_escaped(to, text.substr(0, bytes_max));
+        to += text.size() > bytes_max ? "...\"" : "\"";
     }
 }
 
@@ -34,7 +40,8 @@ void append_audit_line(const AuditEvent& event, AuditMark& end, Bytes& to) {
     append_member(to, "user", event.user);
     append_member(to, "protocol", event.protocol);
     append_member(to, "address", event.address);
-    append_member(to, "action", event.action);
+    append_member(
+        to, "action", event.action, event.event == "secure" ? kRulesChangeBytesMax : kTextBytesMax);
     append_member(to, "keyspace", event.keyspace);
     append_member(to, "key", event.key);
     to += line_end_behind(end);

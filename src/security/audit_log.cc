@@ -21,6 +21,14 @@ Status breach(const std::string& what) {
     return {Code::kCorruption, what};
 }
 
+// Whole lines behind a changed one are no part of the chain, but they are evidence.
+async::Task<Status> keep_tail(env::Disk* disk, std::string path, Bytes tail) {
+    if (tail.find('\n') == Bytes::npos) {
+        co_return Status();
+    }
+    co_return co_await env::write_file_atomically(disk, path + ".tail", std::move(tail));
+}
+
 }  // namespace
 
 AuditLog::AuditLog(env::Env& env, std::uint64_t bytes_max)
@@ -94,9 +102,13 @@ async::Task<Status> AuditLog::open() {
         const auto text = co_await env::read_file(&env_.disk, path, kAuditFileBytesMax);
         KVSTORE_CO_TRY_OK(text.status().code() == Code::kIoError ? text.status() : Status());
         AuditMark end{.count = first - 1};
-        follow_audit_lines(text.ok() ? ByteView(*text) : ByteView(), UINT64_MAX, end);
+        const ByteView tail =
+            follow_audit_lines(text.ok() ? ByteView(*text) : ByteView(), UINT64_MAX, end);
         if (end.count >= first) {
+            KVSTORE_CO_TRY_OK(co_await keep_tail(&env_.disk, path, Bytes(tail)));
             durable_ = end;
+            sizes_[first] = text->size() - tail.size();
+            may_be_torn_ = true;
         } else {
             KVSTORE_CO_TRY_OK(co_await env_.disk.rename(path, path + ".unreadable"));
             sizes_.erase(first);
@@ -107,9 +119,25 @@ async::Task<Status> AuditLog::open() {
     co_return Status();
 }
 
+// Also makes durable what a start has found in the file.
+async::Task<Status> AuditLog::cut_torn_tail() {
+    const auto [first, size] = *sizes_.rbegin();
+    const auto file = co_await env_.disk.open(audit_path(first), env::OpenOptions());
+    if (file.status().code() != Code::kNotFound) {
+        KVSTORE_CO_TRY_OK(file.status());
+        KVSTORE_CO_TRY_OK(co_await (*file)->truncate(size));
+        KVSTORE_CO_TRY_OK(co_await (*file)->sync());
+    }
+    may_be_torn_ = false;
+    co_return Status();
+}
+
 async::Task<Status> AuditLog::append() {
     if (unwritten_.empty()) {
         co_return Status();
+    }
+    if (may_be_torn_) {
+        KVSTORE_CO_TRY_OK(co_await cut_torn_tail());
     }
     std::unique_ptr<env::File> file = std::move(file_);
     if (file == nullptr || sizes_.rbegin()->second >= std::min(kAuditFileBytes, bytes_max_ / 4)) {
@@ -122,8 +150,10 @@ async::Task<Status> AuditLog::append() {
         KVSTORE_CO_TRY_OK(co_await env_.disk.sync_directory("audit"));
     }
     std::uint64_t& size = sizes_.rbegin()->second;
+    may_be_torn_ = true;
     KVSTORE_CO_TRY_OK(co_await file->write(size, unwritten_));
     KVSTORE_CO_TRY_OK(co_await file->sync());
+    may_be_torn_ = false;
     size += std::exchange(unwritten_, {}).size();
     durable_ = end_;
     file_ = std::move(file);
@@ -143,6 +173,7 @@ async::Task<Status> AuditLog::trim() {
         const auto oldest = sizes_.extract(sizes_.begin());
         has_trimmed_ = true;
         KVSTORE_CO_TRY_OK(co_await env_.disk.remove(audit_path(oldest.key())));
+        KVSTORE_CO_TRY_OK(co_await env_.disk.remove(audit_path(oldest.key()) + ".tail"));
     }
     co_return Status();
 }
@@ -208,6 +239,7 @@ async::Task<Status> AuditLog::verify_file(std::uint64_t first,
                                           const AuditMark* anchored,
                                           AuditMark* end) {
     const std::string path = audit_path(first);
+    const bool is_closed = sizes_.contains(last + 1);
     const Result<Bytes> text = co_await env::read_file(&env_.disk, path, kAuditFileBytesMax);
     if (!text.ok()) {
         co_return text.status().code() == Code::kIoError
@@ -215,13 +247,13 @@ async::Task<Status> AuditLog::verify_file(std::uint64_t first,
             : breach(path + " cannot be read: " + std::string(text.status().message()));
     }
     bool differs = false;
+    ByteView rest = *text;
     const auto work = [&] {
-        ByteView rest = *text;
         if (anchored->count >= first && anchored->count <= last) {
             rest = follow_audit_lines(rest, anchored->count, *end);
             differs = end->count == anchored->count && *end != *anchored;
         }
-        follow_audit_lines(rest, last, *end);
+        rest = follow_audit_lines(rest, last, *end);
     };
     co_await env_.disk.run_blocking(work);
     if (differs) {
@@ -231,6 +263,12 @@ async::Task<Status> AuditLog::verify_file(std::uint64_t first,
     if (end->count < last) {
         co_return breach(path + ": line " + std::to_string(end->count + 1) +
                          " is missing, or it or the line before it was changed");
+    }
+    // Lines that are written meanwhile stand behind `last` too.
+    const bool is_at_rest = is_closed || (end_.count == last && !may_be_torn_);
+    if (!rest.empty() && is_at_rest) {
+        co_return breach(path + ": this node did not write what follows line " +
+                         std::to_string(last));
     }
     co_return Status();
 }

@@ -1,7 +1,7 @@
 // The audit log of one node: files audit/<number of the first line>.log.
 //
-// A file is only appended to. Each start, and each failed write, begins a new one. Whatever stands
-// in a file behind the line before the next file's first is a torn tail, and does not count.
+// A file is only appended to. Each start, and each failed write, begins a new one, after it has cut
+// a torn tail off the one before. So a file ends with the line before the next file's first.
 #pragma once
 
 #include <cstddef>
@@ -58,6 +58,7 @@ public:
 private:
     async::Task<Status> open();
     async::Task<Status> write_waiting();
+    async::Task<Status> cut_torn_tail();
     async::Task<Status> append();
     [[nodiscard]] std::uint64_t size() const;
     async::Task<Status> trim();
@@ -71,6 +72,7 @@ private:
     async::Semaphore turn_;
     bool is_open_ = false;
     bool has_trimmed_ = false;
+    bool may_be_torn_ = false;  // the last file, behind its size in `sizes_`
     Status failure_;
 
     std::vector<AuditEvent> waiting_;

@@ -58,8 +58,8 @@ struct Proof {
 
     Kind kind = Kind::kNone;
     std::string name{};
-    Bytes mark{};                      // the hash of the password, or the digest of the key
-    std::uint64_t ends_ms = 0;         // 0: never
+    Bytes mark{};               // the hash of the password; the digest of the key, or the signer's
+    std::uint64_t ends_ms = 0;  // 0: never
     std::vector<std::string> roles{};  // of a token
 
     // "ada", "key:ci", "jwt:ada", "(owner)"; empty without a name.

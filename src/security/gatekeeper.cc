@@ -64,6 +64,9 @@ Status Gatekeeper::refusal(const Caller* caller) const {
     if (tls && rules_->policy->revoked.contains(tls->fingerprint)) {
         return {Code::kUnauthenticated, "the client certificate is revoked"};
     }
+    if (proof.kind == Proof::Kind::kToken && rules_->withdrawn_signers.contains(proof.mark)) {
+        return {Code::kUnauthenticated, "the issuer has withdrawn the key that signed the token"};
+    }
     if (proof.kind != Proof::Kind::kNone && clock_.now() >= rules_->confirmed_until) {
         return {Code::kUnavailable,
                 "this node cannot confirm its access rules with the cluster "

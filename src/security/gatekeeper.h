@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -29,7 +30,8 @@ struct Rules {
     // Why administration, and why everything, is refused: the audit log cannot be written.
     Status for_administration;
     Status for_all;
-    Bytes salt;  // of this run, for digest_of()
+    std::set<Bytes> withdrawn_signers;  // of tokens
+    Bytes salt;                         // of this run, for digest_of()
 };
 
 // By which a login is remembered.

@@ -144,11 +144,10 @@ async::Task<crypto::PasswordHash> Logins::hash(Bytes password) {
 }
 
 async::Task<Result<Proof>> Logins::prove_token(Bytes token) {
-    constexpr Duration kKeysAgeMax = std::chrono::minutes(10);
     constexpr Duration kAskPause = std::chrono::seconds(30);
     // Others go on with the keys that there are while one login fetches.
     if (fetching_.available() > 0) {
-        co_await fetch_keys(kKeysAgeMax);
+        co_await fetch_keys(tokens_.keys_age_max);
     }
     auto claims = token_keys_.verify(token, tokens_.rules, to_unix_ms(env_.clock.wall_now()));
     if (claims.status().code() == Code::kNotFound) {
@@ -161,11 +160,19 @@ async::Task<Result<Proof>> Logins::prove_token(Bytes token) {
             : Status(Code::kUnavailable, "this node cannot get the keys of the token's issuer");
     }
     KVSTORE_CO_TRY_OK(claims.status());
+    signers_.insert(claims->signer);
     const Proof proof{.kind = Proof::Kind::kToken,
                       .name = claims->subject,
+                      .mark = claims->signer,
                       .ends_ms = claims->ends_ms,
                       .roles = claims->roles};
     co_return proof;
+}
+
+async::Task<void> Logins::keep_token_keys() {
+    if (!signers_.empty()) {
+        co_await fetch_keys(tokens_.keys_age_max);
+    }
 }
 
 // A failure leaves the keys as they are.
@@ -175,10 +182,13 @@ async::Task<void> Logins::fetch_keys(Duration age_max) {
         const Result<Bytes> text = co_await tokens_.fetch_keys();
         auto keys = text.ok() ? crypto::TokenKeys::parse(*text) : text.status();
         fetched_at_ = env_.clock.now();
-        fetch_failure_ = keys.status();
+        const Status before = std::exchange(fetch_failure_, keys.status());
         if (keys.ok()) {
             token_keys_ = *std::move(keys);
-        } else {
+            withdrawn_signers_ = signers_;
+            std::erase_if(withdrawn_signers_,
+                          [this](const Bytes& signer) { return token_keys_.has_signer(signer); });
+        } else if (before.message() != fetch_failure_.message()) {
             log_warning("the keys of the tokens' issuer cannot be had",
                         {{"setting", "security.jwt.jwks"}, {"reason", fetch_failure_.message()}});
         }

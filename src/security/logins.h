@@ -1,11 +1,13 @@
 // Turns credentials into proofs, with bounded work: passwords, API keys and tokens.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -25,6 +27,7 @@ struct TokenOptions {
     crypto::TokenRules rules;
     // Gives the issuer's JWK Set, in bounded time. Empty: tokens are not taken.
     Callback<async::Task<Result<Bytes>>()> fetch_keys;
+    Duration keys_age_max = std::chrono::minutes(10);
 };
 
 // A password is hashed once, however many clients bring it. The outcome is remembered, also of a
@@ -48,6 +51,11 @@ public:
     async::Task<crypto::PasswordHash> hash(Bytes password);
     // Returns: the hash of the one of `stored` that is of `password`; empty: none is.
     async::Task<Bytes> match(std::vector<crypto::PasswordHash> stored, Bytes password);
+
+    // Fetches the issuer's keys if they are old and a token has been taken.
+    async::Task<void> keep_token_keys();
+    // Keys that signed a token which was taken, and that the issuer no longer lists.
+    [[nodiscard]] const std::set<Bytes>& withdrawn_signers() const { return withdrawn_signers_; }
 
     // Ends the logins that wait.
     void begin_stop() { is_stopping_ = true; }
@@ -74,6 +82,8 @@ private:
 
     async::Semaphore fetching_;
     crypto::TokenKeys token_keys_;
+    std::set<Bytes> signers_;  // of the tokens that were taken
+    std::set<Bytes> withdrawn_signers_;
     std::optional<MonotonicTime> fetched_at_;
     Status fetch_failure_;
 };

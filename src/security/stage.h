@@ -25,7 +25,7 @@ struct StageRecord {
     Stage stage = Stage::kOpen;
     std::uint64_t try_ends_ms = 0;
 
-    // Each node ends a try by its own clock, so that a try which splits the cluster ends too.
+    // A try has ended at `now_ms`, if this record was still the newest then.
     [[nodiscard]] Stage at(std::uint64_t now_ms) const {
         return try_ends_ms != 0 && now_ms >= try_ends_ms ? Stage::kEnabled : stage;
     }

@@ -36,8 +36,7 @@ async::Task<Result<Bytes>> fetch_token_keys(env::Env* env, const Config* config)
 }
 
 // For an issuer behind https, which the authorities of the operating system vouch for.
-Result<std::shared_ptr<security::TlsEnv>> make_issuer_env(env::Env& env, const Config& config) {
-    KVSTORE_TRY(const KeysPlace place, parse_keys_place(config.token_keys));
+Result<std::shared_ptr<security::TlsEnv>> make_issuer_env(env::Env& env, const KeysPlace& place) {
     std::shared_ptr<const crypto::TlsContext> context;
     if (place.has_tls) {
         KVSTORE_TRY(context,
@@ -89,7 +88,11 @@ async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(
                              .port = http.port};
     if (!config->tokens.issuer.empty()) {
         options.tokens.rules = config->tokens;
-        KVSTORE_CO_TRY(const auto world, make_issuer_env(kv->env(), *config));
+        KVSTORE_CO_TRY(const KeysPlace place, parse_keys_place(config->token_keys));
+        if (place.server.host.empty()) {
+            options.tokens.keys_age_max = std::chrono::seconds(2);
+        }
+        KVSTORE_CO_TRY(const auto world, make_issuer_env(kv->env(), place));
         options.tokens.fetch_keys = [world, config] {
             return fetch_token_keys(&world->env(), config);
         };

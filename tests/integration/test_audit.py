@@ -27,6 +27,22 @@ class Audit(SecurityTestCase):
         self.assertNotRegex(str(lines), "card:4111|secret")
         self.assertIn("user add ada", str(self.lines(node, "admin")))
 
+    def test_changes_of_rights_stand_whole_and_dropped_refusals_are_counted(self) -> None:
+        node = self.secured()
+        roles = [{"role": "reader", "prefix": "p" * 1024}, {"role": "admin"}]
+        self.admin(node, "POST", "/v1/security/users", {"name": "eve", "roles": roles})
+        root = self.redis_as(node, self.admins[node])
+        root.pipeline([["ACL", "SETUSER", "bob", "on", ">hunter2", "~b*", "+@all"], ["ACL", "SETUSER", "x", "hunter2"]])
+        actions = [line.get("action", "") for line in self.lines(node, "admin")]
+        self.assertTrue(any(action.endswith("admin(* *)") for action in actions), actions)
+        self.assertEqual(actions[-2:], ["acl setuser bob on >(hidden) ~b* +@all", "acl setuser x (hidden)"])
+
+        self.redis_as(node, self.add_user(node, "ada")).pipeline([["GET", "k"]] * 300)
+        node.terminate()
+        lines = [json.loads(line) for path in node.data_dir.glob("audit/*") for line in path.read_text().splitlines()]
+        dropped = sum(int(line["action"].split()[0]) for line in lines if line["event"] == "lost")
+        self.assertEqual(dropped + sum(line["event"] == "refusal" and "user" in line for line in lines), 300)
+
     def test_every_change_of_the_files_is_found(self) -> None:
         node = self.secured()
         self.add_user(node, "ada")
@@ -41,6 +57,7 @@ class Audit(SecurityTestCase):
             b"",
             b"".join(lines[:-1]),
             b"".join([lines[0], lines[2], lines[1], *lines[3:]]),
+            whole + lines[-1],
         ]
         for changed in changes:
             path.write_bytes(changed)
@@ -56,6 +73,7 @@ class Audit(SecurityTestCase):
         edits: list[Callable[[], Any]] = [
             newest.unlink,
             path.unlink,
+            lambda: path.write_bytes(path.read_bytes() + lines[-1]),
             lambda: shutil.rmtree(path.parent),
             lambda: newest.write_bytes(newest.read_bytes().splitlines(True)[0]),
         ]

@@ -4,7 +4,10 @@
 import time
 import unittest
 
+import grpc
+
 from security_support import PLAIN, SecurityTestCase, basic, grant
+from support import RedisError
 
 
 class SharedState(SecurityTestCase):
@@ -19,14 +22,32 @@ class SharedState(SecurityTestCase):
         with self.assertRaisesRegex(Exception, "another request"):
             eve("GETDEL", "k")
 
-    def test_a_copy_of_a_leased_key_does_not_end_the_lease(self) -> None:
+    def test_a_reader_gets_no_share_in_a_lease_by_copying_its_key(self) -> None:
         node = self.secured()
-        owner = self.grpc_as(node, self.add_user(node, "svc", grant("read write", "svc:")))
-        reader = self.redis_as(node, self.add_user(node, "eve", grant("read", "svc:"), grant("write", "eve:")))
-        lease = owner.GrantLease(ttl_ms=60_000).lease
-        owner.Put(key=b"svc:leader", lease=lease)
-        self.assertEqual(reader("COPY", "svc:leader", "eve:x"), 1)
-        self.assertEqual(len(list(owner.KeepLease([{"leases": [lease]}]))), 1)
+        self.admin(node, "POST", "/v1/keyspaces", {"name": "redis/1", "split_at": ["m"]}, 201)
+        for database, keyspace in enumerate(("default", "redis/1")):
+            rights = [grant("read write", "svc:", keyspace), grant("read", "svc:", keyspace)]
+            owner = self.grpc_as(node, self.add_user(node, f"svc{database}", rights[0]))
+            eve = self.add_user(node, f"eve{database}", rights[1], grant("write", "eve:", keyspace))
+            call = {"keyspace": keyspace}
+            lease = owner.GrantLease(call=call, ttl_ms=60_000).lease
+            owner.Put(call=call, key=b"svc:leader", lease=lease)
+            copied = self.redis_as(node, eve).pipeline([["SELECT", database], ["COPY", "svc:leader", "eve:x"]])
+            self.assertEqual(copied, ["OK", 1])
+            with self.assertRaisesRegex(grpc.RpcError, "PERMISSION_DENIED"):
+                list(self.grpc_as(node, eve).KeepLease([{"call": call, "leases": [lease]}]))
+            owner.RevokeLease(call=call, lease=lease)
+
+    def test_a_refused_request_in_parts_does_nothing(self) -> None:
+        node = self.secured("--durability", "memory")
+        root = self.redis_as(node, self.admins[node])
+        root.pipeline([["SELECT", 1], ["SET", "k", "v"], ["SELECT", 0], ["SET", "b1", "v"]])
+        ada = self.redis_as(node, self.add_user(node, "ada", grant("write", "b")))
+        self.assertRaisesRegex(RedisError, "NOPERM", ada, "DEL", *(f"b{i}" for i in range(100_001)), "x")
+        fay = self.redis_as(node, self.add_user(node, "fay", grant("write")))
+        self.assertIn("NOPERM", str(fay.pipeline([["MULTI"], ["FLUSHALL"], ["EXEC"]])))
+        self.assertEqual(root("GET", "b1"), b"v")
+        self.assertEqual(ada.pipeline([["MULTI"], ["PING"], ["SET", "b1", "w"], ["EXEC"]])[-1], ["PONG", "OK"])
 
     def test_a_flood_of_logins_takes_few_lines_and_a_stop_anchors_the_last(self) -> None:
         node = self.secured()

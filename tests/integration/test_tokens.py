@@ -114,6 +114,20 @@ class Tokens(SecurityTestCase):
         self.assertEqual([self.status(node, token, "DELETE") for token in tokens], [200, 401])
         self.assert_refuses_to_start(self.server(*CLAIMS), CONFIG_INVALID, "security.jwt.jwks")
 
+    def test_a_token_ends_with_the_key_that_signed_it(self) -> None:
+        path = self.folder / "keys.json"
+        path.write_bytes(self.keys)
+        node = self.secured(*CLAIMS, "--security-jwt-jwks", str(path))
+        kept, withdrawn = self.token("RS256"), self.token("ES256")
+        clients = [self.redis_as(node, bearer(token)) for token in (kept, withdrawn)]
+        self.assertEqual(self.status(node, withdrawn), 404)
+        path.write_text(json.dumps({"keys": json.loads(self.keys)["keys"][:1]}))
+        self.eventually(lambda: "withdrawn" in str(clients[1].pipeline([["GET", "k"]])))
+        self.assertEqual([self.status(node, token) for token in (kept, withdrawn)], [404, 401])
+        self.assertIsNone(clients[0]("GET", "k"))
+        path.write_bytes(self.keys)
+        self.eventually(lambda: self.status(node, withdrawn) == 404)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -154,6 +154,20 @@ DeskReply remove_named(DeskCall* call,
     co_return co_await change_rules(call, kind + " remove " + name, edit, json::object());
 }
 
+template <typename T>
+Status check_none_holds(const Policy::Named<T>& holders,
+                        const std::string& kind,
+                        const std::string& role) {
+    const auto holder = std::ranges::find_if(holders, [&role](const auto& entry) {
+        return std::ranges::count(entry.second.roles, role, &Assignment::role) > 0;
+    });
+    if (holder == holders.end()) {
+        return {};
+    }
+    return bad_member("the " + kind + " '" + holder->first + "' has the role '" + role +
+                      "'; take it away first with `kvstore " + kind + " revoke`");
+}
+
 // A text is the password, true has one drawn and puts it into `answer`, and false is none.
 async::Task<Result<std::vector<crypto::PasswordHash>>> read_passwords(DeskCall* call,
                                                                       json::value asked,
@@ -335,7 +349,16 @@ DeskReply set_role(DeskCall* call) {
 }
 
 DeskReply remove_role(DeskCall* call) {
-    return remove_named(call, kRolesPrefix, "role", &Policy::roles);
+    KVSTORE_CO_TRY(const Bytes name, rest_of_path(call->request, kRolesPrefix));
+    const auto edit = [&](Policy& policy) -> Status {
+        if (security::built_in_roles().contains(name)) {
+            return bad_member("the role '" + name + "' is built in, and stays");
+        }
+        KVSTORE_TRY_OK(check_none_holds(policy.users, "user", name));
+        KVSTORE_TRY_OK(check_none_holds(policy.keys, "key", name));
+        return policy.roles.erase(name) > 0 ? Status() : no_such("role", name);
+    };
+    co_return co_await change_rules(call, "role remove " + name, edit, json::object());
 }
 
 // ---- API keys ----

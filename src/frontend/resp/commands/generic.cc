@@ -90,6 +90,12 @@ bool are_in_one_shard(const kv::Keyspace& keyspace, Arguments keys) {
 async::Task<void> delete_in_parts(AwaitedCall* call) {
     constexpr std::size_t kPart = 10'000;
     const Arguments keys = call->arguments().subspan(1);
+    const Status may =
+        call->hub.kv().check_may_write(call->context, call->keyspace->info().name, keys);
+    if (!may.ok()) {
+        call->reply.status(may);
+        co_return;
+    }
     std::int64_t deleted = 0;
     for (std::size_t from = 0; from < keys.size(); from += kPart) {
         mvcc::Command command;

@@ -74,15 +74,12 @@ async::Task<void> flush_all_but(AwaitedCall* call, std::string spared) {
     kv::Access& kv = call->hub.kv();
     // Also those that another node made a moment ago.
     const Status known = co_await kv.refresh_keyspaces(call->context.deadline);
-    if (!known.ok()) {
-        call->reply.status(known);
+    const Status may = known.ok() ? check_may_flush_all(kv, call->context) : known;
+    if (!may.ok()) {
+        call->reply.status(may);
         co_return;
     }
-    std::vector<kv::KeyspaceInfo> all = kv.keyspaces();
-    // One that is refused comes first, before anything is deleted.
-    std::ranges::partition(all, [&](const kv::KeyspaceInfo& info) {
-        return !kv.may_all(call->context, kv::Verb::kWrite, info.name);
-    });
+    const std::vector<kv::KeyspaceInfo> all = kv.keyspaces();
     bool frees_memory = false;
     for (const kv::KeyspaceInfo& info : all) {
         const kv::KeyspaceHandle keyspace =
@@ -233,6 +230,15 @@ constexpr auto kMemorySubcommands = std::to_array<Subcommand>({
 });
 
 }  // namespace
+
+Status check_may_flush_all(kv::Access& kv, const kv::CallContext& context) {
+    for (const kv::KeyspaceInfo& info : kv.keyspaces()) {
+        if (security::is_redis_database(info.name)) {
+            KVSTORE_TRY_OK(kv.check_may_write(context, info.name, /*keys=*/{}));
+        }
+    }
+    return {};
+}
 
 Outcome dbsize_command(Call& call) {
     // It counts what every write before it has done.

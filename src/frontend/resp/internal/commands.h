@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "frontend/resp/command.h"
+#include "kv/access.h"
 
 namespace kvstore::resp {
 
@@ -17,6 +18,8 @@ inline constexpr std::string_view kBadClientName =
 
 // The name of the keyspace that a database is.
 [[nodiscard]] std::string database_name(unsigned database);
+// Whether the caller may write all keys of every database that this node knows.
+Status check_may_flush_all(kv::Access& kv, const kv::CallContext& context);
 [[nodiscard]] bool is_client_name(ByteView name);
 
 // One of several commands under a name, chosen by the first argument.

@@ -54,6 +54,9 @@ Status Session::check_command(const CommandSpec& spec, Arguments arguments) {
     if ((spec.flags & kFlagNoAuth) != 0 || spec.handler == discard_command) {
         return {};
     }
+    if (spec.handler == flushall_command) {
+        return check_may_flush_all(hub_.kv(), reads_);
+    }
     const std::optional<kv::Verb> verb = cluster_verb_of(spec, arguments);
     if (!verb) {
         return hub_.kv().check(reads_);

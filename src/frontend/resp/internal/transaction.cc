@@ -154,7 +154,7 @@ void Transaction::plan_step(Session& session, TransactionStep& step) {
     step.command = &command_;
     step.first_operation = command_.operations.size();
     if (step.spec->kind != CommandKind::kWrite) {
-        plan_reads(step);
+        plan_reads(session, step);
         return;
     }
     Call call(hub_,
@@ -170,7 +170,7 @@ void Transaction::plan_step(Session& session, TransactionStep& step) {
     hub_.count_call(*step.spec);
 }
 
-void Transaction::plan_reads(TransactionStep& step) {
+void Transaction::plan_reads(Session& session, TransactionStep& step) {
     const Arguments arguments = step.arguments.views();
     const KeyPositions positions(*step.spec, arguments.size());
     const bool reads = step.spec->kind == CommandKind::kRead;
@@ -181,8 +181,10 @@ void Transaction::plan_reads(TransactionStep& step) {
         command_.operations.push_back(operation);
     }
     // What reads no key runs when the operation before it was done. Where there is none, one that
-    // does nothing is put in its place.
-    if (command_.operations.empty() && has_keys_) {
+    // does nothing is put in its place. A client that may only write is not refused for a PING.
+    if (command_.operations.empty() && has_keys_ &&
+        ((step.spec->flags & kFlagReadonly) != 0 ||
+         hub_.kv().may(session.reads(), kv::Verb::kRead, keyspace_->info().name, first_key()))) {
         mvcc::Operation operation;
         operation.kind = mvcc::OperationKind::kGet;
         operation.key = first_key();

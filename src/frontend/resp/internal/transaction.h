@@ -137,7 +137,7 @@ public:
 
 private:
     void plan_step(Session& session, TransactionStep& step);
-    void plan_reads(TransactionStep& step);
+    void plan_reads(Session& session, TransactionStep& step);
     [[nodiscard]] ByteView first_key() const;
     void take_record(TransactionStep& step, const mvcc::OperationResult& result);
     void run_steps_without_operations(Session& session);
