@@ -319,6 +319,10 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request)
             failure =
                 Status(failure.code(), std::string(failure.message()));  // a read has no effect
         }
+        // In TLS 1.3 this refusal comes after the handshake, as the end of the connection.
+        if (!answer.ok() && failure.message().find(kOwnCertificateRefused) != std::string::npos) {
+            co_return Status(Code::kUnauthenticated, std::string(failure.message()));
+        }
         const bool may_try_another =
             failure.code() == Code::kUnavailable && failure.effect() == Effect::kNone;
         if (!may_try_another) {

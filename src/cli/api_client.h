@@ -23,6 +23,9 @@
 
 namespace kvstore::cli {
 
+// Words in the error of a connection whose server does not take the client's certificate.
+inline constexpr std::string_view kOwnCertificateRefused = "it refuses the certificate of this end";
+
 struct ApiOptions {
     std::vector<env::Address> endpoints;
     std::string keyspace = "default";
@@ -31,9 +34,10 @@ struct ApiOptions {
     // get(), put(), remove(), increment() and scan_page() use gRPC where the endpoint has it. Their
     // answers then have keys, values and counts, and nothing else.
     bool prefers_grpc = false;
-    std::string authorization{};  // the header of every request; empty: none
-    std::string context{};        // the saved one that is in use; empty: none
-    std::string context_ca{};     // the authority that it trusts; empty: none
+    std::string authorization{};     // the header of every request; empty: none
+    std::string context{};           // the saved one that is in use; empty: none
+    bool has_context_login = false;  // `authorization` is that of the context
+    std::string context_ca{};        // the authority that it trusts; empty: none
     // For the env of the client (security::TlsEnv); null: the endpoints are plain.
     std::shared_ptr<const crypto::TlsContext> tls{};
 };

@@ -173,8 +173,17 @@ async::Task<Status> create_certificate(ClientSession* session, CertificateKind k
     posix::make_new_files_private();
     KVSTORE_CO_TRY_OK(write_new_pem(folder / (name + ".key"), made.identity.key));
     KVSTORE_CO_TRY_OK(write_new_pem(folder / (name + ".crt"), made.identity.certificates));
-    if (!made.authorities.empty() && !is_there(folder / "ca.crt")) {
-        KVSTORE_CO_TRY_OK(write_new_pem(folder / "ca.crt", made.authorities));
+    if (made.authorities.empty()) {
+        co_return Status();
+    }
+    if (!is_there(folder / "ca.crt")) {
+        co_return write_new_pem(folder / "ca.crt", made.authorities);
+    }
+    const Result<std::string> kept = load_certificate_file(folder / "ca.crt");
+    if (!kept.ok() || kept->find(made.authorities) == std::string::npos) {
+        write_error("note: " + (folder / "ca.crt").string() +
+                    " was left as it is, but lacks an authority of this cluster; `kvstore cert ca` "
+                    "prints them\n");
     }
     co_return Status();
 }

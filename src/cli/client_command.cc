@@ -25,16 +25,10 @@ constexpr std::array<FlagSpec, 16> kCommonFlags{{
     kCertFlag,
     kCertKeyFlag,
     {.name = "keyspace", .value = "NAME", .help = "the keyspace [default] (KVSTORE_KEYSPACE)"},
-    {.name = "user",
-     .value = "NAME",
-     .help = "log in; the password is asked for (KVSTORE_USER, KVSTORE_PASSWORD)"},
-    {.name = "password-file", .value = "FILE", .help = "its password (KVSTORE_PASSWORD_FILE)"},
-    {.name = "api-key-file",
-     .value = "FILE",
-     .help = "an API key or a token (KVSTORE_API_KEY, KVSTORE_API_KEY_FILE)"},
-    {.name = "context",
-     .value = "NAME|none",
-     .help = "a saved login [that of the endpoints] (KVSTORE_CONTEXT)"},
+    kUserFlag,
+    kPasswordFileFlag,
+    kApiKeyFileFlag,
+    kContextFlag,
     {.name = "o", .value = "plain|table|json", .help = "how to print [plain]"},
     {.name = "output", .value = "FORMAT", .help = "the same"},
     {.name = "command-timeout", .value = "TIME", .help = "for each request [10s]"},
@@ -75,7 +69,8 @@ ExitCode usage_error(const ClientCommand& command, const Status& why) {
     return ExitCode::kUsage;
 }
 
-std::string_view repair_of(const ClientSession& session, const Status& why) {
+std::string repair_of(const ClientSession& session, const Status& why) {
+    const ApiOptions& options = session.api.options();
     // The server advises a parameter of the URL, which only some commands can give.
     if (why.message().find("?consistency=eventual") != std::string_view::npos) {
         return session.command == "get" || session.command == "scan" || session.command == "export"
@@ -84,21 +79,22 @@ std::string_view repair_of(const ClientSession& session, const Status& why) {
     }
     if (why.message().find("its certificate is refused") != std::string_view::npos) {
         return "\n  --cacert names the authority of the nodes, and the endpoint must be a name or "
-               "address that stands in the node's certificate";
+               "address that stands in the node's certificate" +
+               (options.context_ca.empty()
+                    ? ""
+                    : "\n  without --cacert it is that of the saved context '" + options.context +
+                          "'; --context none does without it");
     }
     if (why.message().find("no TLS with") != std::string_view::npos &&
-        !session.api.options().context_ca.empty()) {
-        return "\n  the saved context asks for TLS; --context none does without it";
+        !options.context_ca.empty()) {
+        return "\n  the saved context '" + options.context +
+               "' asks for TLS; --context none does without it";
     }
     switch (why.code()) {
         case Code::kUnavailable:
             return why.effect() == Effect::kNone ? "\n  nothing was changed" : "";
         case Code::kDeadlineExceeded: return "\n  --command-timeout allows more time";
-        case Code::kUnauthenticated:
-            return session.api.options().context.empty()
-                       ? "\n  log in with --user, --api-key-file or a client certificate"
-                       : "\n  a saved context is in use; --user overrides its login, and --context "
-                         "none all of it";
+        case Code::kUnauthenticated: return login_advice(options, why);
         default: return "";
     }
 }
@@ -132,18 +128,6 @@ std::string given_endpoints(const Arguments& arguments) {
                        : url;
 }
 
-Status read_login_and_tls(const Arguments& arguments, UserFlag user_flag, ApiOptions& options) {
-    KVSTORE_TRY_OK(read_login(arguments, user_flag, options));
-    KVSTORE_TRY(options.tls,
-                read_client_tls(arguments, given_endpoints(arguments), options.context_ca));
-    if (options.tls == nullptr && !options.context_ca.empty() && !options.authorization.empty()) {
-        return invalid("the saved context '" + options.context +
-                       "' is for TLS, and its login is not sent without; write https://, or give "
-                       "--context none");
-    }
-    return {};
-}
-
 Result<ApiOptions> read_without_login(const Arguments& arguments) {
     ApiOptions options;
     auto parsed = parse_endpoints(given_endpoints(arguments));
@@ -170,8 +154,9 @@ Result<ApiOptions> options_of(const ClientCommand& command, const Arguments& arg
     }
     const auto data_dir = arguments.value("data-dir");
     const UserFlag user_flag = command.has_own_user_flag ? UserFlag::kOwn : UserFlag::kLogin;
-    KVSTORE_TRY_OK(data_dir ? read_owner_login(*data_dir, options)
-                            : read_login_and_tls(arguments, user_flag, options));
+    KVSTORE_TRY_OK(
+        data_dir ? read_owner_login(*data_dir, options)
+                 : read_login_and_tls(arguments, user_flag, given_endpoints(arguments), options));
     return options;
 }
 
@@ -179,7 +164,8 @@ Result<ApiOptions> options_of(const ClientCommand& command, const Arguments& arg
 
 Result<ApiOptions> read_api_options(const Arguments& arguments) {
     KVSTORE_TRY(ApiOptions options, read_without_login(arguments));
-    KVSTORE_TRY_OK(read_login_and_tls(arguments, UserFlag::kLogin, options));
+    KVSTORE_TRY_OK(
+        read_login_and_tls(arguments, UserFlag::kLogin, given_endpoints(arguments), options));
     return options;
 }
 

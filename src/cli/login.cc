@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -15,6 +16,7 @@
 
 #include "base/parse.h"
 #include "cli/input.h"
+#include "cli/tls_files.h"
 #include "kv/warden.h"
 #include "posix/private_files.h"
 
@@ -71,11 +73,42 @@ Result<SavedContext> read_context(const fs::path& path) {
                         .ca = bytes_of(saved, "ca").value_or("")};
 }
 
+bool is_same_endpoint(const env::Address& one, const env::Address& other) {
+    const auto host_of = [](const env::Address& address) {
+        return address.host == "localhost" ? "127.0.0.1" : address.host;
+    };
+    return one.port == other.port && host_of(one) == host_of(other);
+}
+
+bool lists_endpoint(const SavedContext& context, const env::Address& endpoint) {
+    return std::ranges::any_of(context.endpoints, [&endpoint](const env::Address& listed) {
+        return is_same_endpoint(listed, endpoint);
+    });
+}
+
 bool lists_all(const SavedContext& context, const std::vector<env::Address>& endpoints) {
     return std::ranges::all_of(endpoints, [&context](const env::Address& endpoint) {
-        return std::ranges::count(
-                   context.endpoints, endpoint.to_string(), &env::Address::to_string) > 0;
+        return lists_endpoint(context, endpoint);
     });
+}
+
+// Those that can be read, the oldest first.
+std::vector<SavedContext> read_contexts() {
+    std::multimap<fs::file_time_type, SavedContext> by_age;
+    std::error_code error;
+    for (fs::directory_iterator at(contexts_folder(), error), end; !error && at != end;
+         at.increment(error)) {
+        const auto context =
+            at->path().extension() == ".json" ? read_context(at->path()) : no_login("");
+        if (context.ok()) {
+            by_age.emplace(at->last_write_time(error), *context);
+        }
+    }
+    std::vector<SavedContext> contexts;
+    for (auto& [time, context] : by_age) {
+        contexts.push_back(std::move(context));
+    }
+    return contexts;
 }
 
 Result<std::optional<SavedContext>> choose_context(const Arguments& arguments,
@@ -91,16 +124,9 @@ Result<std::optional<SavedContext>> choose_context(const Arguments& arguments,
         }
         return chosen;
     }
-    std::error_code error;
-    auto newest = fs::file_time_type::min();
-    for (fs::directory_iterator at(contexts_folder(), error), end; !error && at != end;
-         at.increment(error)) {
-        const auto context =
-            at->path().extension() == ".json" ? read_context(at->path()) : no_login("");
-        if (context.ok() && lists_all(*context, options.endpoints) &&
-            at->last_write_time(error) >= newest) {
-            newest = at->last_write_time(error);
-            chosen = *context;
+    for (const SavedContext& context : read_contexts()) {
+        if (lists_all(context, options.endpoints)) {
+            chosen = context;
         }
     }
     return chosen;
@@ -201,6 +227,35 @@ Status save_context_ca(const std::string& name, const std::string& ca) {
     return save_context(context).status();
 }
 
+Result<std::string> save_context_password(const Arguments& arguments,
+                                          ApiOptions options,
+                                          const std::string& user,
+                                          const std::string& password) {
+    const std::vector<env::Address> called = options.endpoints;
+    KVSTORE_TRY(std::optional<SavedContext> context, choose_context(arguments, options));
+    if (!context || context->user != user ||
+        !(options.has_context_login || lists_all(*context, called))) {
+        return std::string();
+    }
+    context->password = password;
+    KVSTORE_TRY_OK(save_context(*context).status());
+    return context->name;
+}
+
+Status save_context_endpoints(const std::string& name, const std::vector<env::Address>& members) {
+    KVSTORE_TRY(const fs::path path, context_path(name));
+    KVSTORE_TRY(SavedContext context, read_context(path));
+    if (lists_all(context, members)) {
+        return {};
+    }
+    for (const env::Address& member : members) {
+        if (!lists_endpoint(context, member)) {
+            context.endpoints.push_back(member);
+        }
+    }
+    return save_context(context).status();
+}
+
 Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options) {
     KVSTORE_TRY(const std::optional<SavedContext> context, choose_context(arguments, options));
     options.context = context ? context->name : "";
@@ -222,8 +277,40 @@ Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& op
         return no_login("--password-file needs --user");
     } else if (context && !flag_or(arguments, "cert", "KVSTORE_CERT")) {
         options.authorization = basic_header(context->user, context->password);
+        options.has_context_login = true;
     }
     return {};
+}
+
+Status read_login_and_tls(const Arguments& arguments,
+                          UserFlag user_flag,
+                          std::string_view endpoints,
+                          ApiOptions& options) {
+    KVSTORE_TRY_OK(read_login(arguments, user_flag, options));
+    KVSTORE_TRY(options.tls, read_client_tls(arguments, endpoints, options.context_ca));
+    if (options.tls == nullptr && !options.context_ca.empty() && !options.authorization.empty()) {
+        return no_login("the saved context '" + options.context +
+                        "' is for TLS, and its login is not sent without; write https://, or give "
+                        "--context none");
+    }
+    return {};
+}
+
+std::string login_advice(const ApiOptions& options, const Status& why) {
+    if (why.message().find(kOwnCertificateRefused) != std::string_view::npos) {
+        return "\n  the certificate of --cert has expired, or is of another authority; `kvstore "
+               "cert create-client` makes a new one";
+    }
+    if (options.has_context_login) {
+        return "\n  the login is that of the saved context '" + options.context +
+               "'; --user overrides it, and --context none does without the context";
+    }
+    if (!options.authorization.empty()) {
+        return "";
+    }
+    const std::vector<SavedContext> saved = read_contexts();
+    return "\n  log in with --user, --api-key-file or a client certificate" +
+           (saved.empty() ? "" : ", or use a saved login with --context " + saved.back().name);
 }
 
 Status read_owner_login(const std::string& data_dir, ApiOptions& options) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -27,6 +28,29 @@ Result<std::string> save_context(const SavedContext& context);
 [[nodiscard]] std::string context_ca_path(const std::string& name);
 // Errors: as save_context().
 Status save_context_ca(const std::string& name, const std::string& ca);
+// Changes the context of this command, if `user` is its user and the endpoints are its cluster's.
+// Returns: its name; empty: there is none. Errors: as save_context().
+Result<std::string> save_context_password(const Arguments& arguments,
+                                          ApiOptions options,
+                                          const std::string& user,
+                                          const std::string& password);
+// Adds those that it lacks. Errors: as save_context().
+Status save_context_endpoints(const std::string& name, const std::vector<env::Address>& members);
+
+inline constexpr FlagSpec kUserFlag{
+    .name = "user",
+    .value = "NAME",
+    .help = "log in; the password is asked for (KVSTORE_USER, KVSTORE_PASSWORD)"};
+inline constexpr FlagSpec kPasswordFileFlag{
+    .name = "password-file", .value = "FILE", .help = "its password (KVSTORE_PASSWORD_FILE)"};
+inline constexpr FlagSpec kApiKeyFileFlag{
+    .name = "api-key-file",
+    .value = "FILE",
+    .help = "an API key or a token (KVSTORE_API_KEY, KVSTORE_API_KEY_FILE)"};
+inline constexpr FlagSpec kContextFlag{
+    .name = "context",
+    .value = "NAME|none",
+    .help = "a saved login [that of the endpoints] (KVSTORE_CONTEXT)"};
 
 // What --user means to a command.
 enum class UserFlag : std::uint8_t { kLogin, kOwn };
@@ -35,6 +59,13 @@ enum class UserFlag : std::uint8_t { kLogin, kOwn };
 // names, or the newest one that lists the endpoints; so a password goes to no other server.
 // Errors: kInvalidArgument.
 Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options);
+// read_login(), and `options.tls` by read_client_tls(). `endpoints` are as they were written.
+Status read_login_and_tls(const Arguments& arguments,
+                          UserFlag user_flag,
+                          std::string_view endpoints,
+                          ApiOptions& options);
+// What to do about a refused login, as a line of its own.
+[[nodiscard]] std::string login_advice(const ApiOptions& options, const Status& why);
 // Sets endpoint and key of the node that runs in `data_dir`. Errors: kInvalidArgument.
 Status read_owner_login(const std::string& data_dir, ApiOptions& options);
 

@@ -175,6 +175,25 @@ std::string stragglers_text(const std::vector<NodeAnswer>& answers) {
                        : "Clients that were seen without a name or without TLS:\n" + table.text());
 }
 
+// A node that has taken the context's login is of its cluster.
+void keep_members(const ApiOptions& options, const json::object& status) {
+    if (!options.has_context_login || shown_member(status, "stage") == "open") {
+        return;
+    }
+    std::vector<env::Address> members;
+    if (options.endpoints.size() == 1) {
+        members = options.endpoints;  // of several, only one has answered
+    }
+    for (const auto& [name, address] : nodes_of(status)) {
+        if (address) {
+            members.push_back(*address);
+        }
+    }
+    if (const Status saved = save_context_endpoints(options.context, members); !saved.ok()) {
+        write_error("new members are not saved: " + std::string(saved.message()) + "\n");
+    }
+}
+
 async::Task<ExitCode> run_security_status(ClientSession* session) {
     const auto answers = co_await ask_every_node(session, "/v1/security");
     const Status failed = !answers.ok() ? answers.status()
@@ -185,6 +204,7 @@ async::Task<ExitCode> run_security_status(ClientSession* session) {
         co_return report_failure(*session, failed);
     }
     json::object status = *answers->front().answer;
+    keep_members(session->api.options(), status);
     const std::vector<const json::object*> nodes = items_of(status, "nodes");
     const auto current = std::ranges::count_if(
         nodes, [](const json::object* node) { return truth_of(*node, "has_newest_rules"); });

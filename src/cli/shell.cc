@@ -17,6 +17,7 @@
 #include "cli/line_editor.h"
 #include "cli/output.h"
 #include "cli/progress_bar.h"
+#include "cli/tls_files.h"
 #include "posix/runtime.h"
 #include "security/tls_env.h"
 
@@ -303,11 +304,20 @@ void greet(bool is_terminal, const std::string& where) {
     }
 }
 
-async::Task<ExitCode> run_plan(env::Env* env, server::Encryption* encryption, ShellPlan plan) {
+// `env` has the TLS of the plan, and `plain` has none.
+async::Task<ExitCode> run_plan(env::Env* env,
+                               env::Env* plain,
+                               server::Encryption* encryption,
+                               ShellPlan plan) {
     std::unique_ptr<server::Node> node;
-    const bool has_server = co_await is_server_there(env, plan.api);
+    // Every port takes this question without TLS and login, so a stale context hides no server.
+    const ApiOptions probe{.endpoints = plan.api.endpoints, .consistency = ""};
+    const bool has_server = co_await is_server_there(plan.may_embed ? plain : env, probe);
     std::string where = "server";
     if (!has_server && plan.may_embed) {
+        env = plain;
+        plan.api.authorization.clear();
+        plan.api.tls = nullptr;
         const EmbeddedOptions options{.encryption = encryption};
         auto started = co_await start_embedded_node(env, options);
         if (!started.ok()) {
@@ -352,9 +362,15 @@ ExitCode run(const std::vector<std::string>& arguments, bool may_embed) {
         return ExitCode::kOk;
     }
     set_log_level(LogLevel::kError);
+    // A context that was not asked for does not say that a server is meant.
+    const auto asked_tls = read_client_tls(*parsed, parsed->value("url").value_or(""));
+    const bool means_server =
+        parsed->has("endpoints") || parsed->value("context").value_or("none") != "none" ||
+        (api->tls != nullptr &&
+         (api->context_ca.empty() || !asked_tls.ok() || *asked_tls != nullptr));
     ShellPlan plan{.api = *api,
                    .data_dir = parsed->value("data-dir").value_or("./kv_store_data"),
-                   .may_embed = may_embed && !parsed->has("endpoints") && api->tls == nullptr};
+                   .may_embed = may_embed && !means_server};
     posix::RuntimeOptions options;
     options.root_directory = plan.data_dir;
     DirectoryRuntime files(options);
@@ -364,7 +380,7 @@ ExitCode run(const std::vector<std::string>& arguments, bool may_embed) {
         return ExitCode::kUsage;
     }
     const security::TlsEnv world(files.env(), plan.api.tls);
-    return files.runtime().block_on(run_plan(&world.env(), files.encryption(), plan));
+    return files.runtime().block_on(run_plan(&world.env(), &files.env(), files.encryption(), plan));
 }
 
 }  // namespace

@@ -22,21 +22,22 @@ void tell_feed(StressFeed& feed,
     if (done.ok()) {
         feed.end(operation, began_ns);
     } else {
-        feed.fail(operation, std::string(done.message()));
+        feed.fail(operation, done);
     }
 }
 
 // One client's connection. Proxies end it after some calls, so it is made anew when it has ended.
 class GrpcLine {
 public:
-    GrpcLine(env::Env& env, env::Address server)
-        : env_(env), server_(std::move(server)), opening_(env.scheduler, 1) {}
+    GrpcLine(env::Env& env, const Travel& travel)
+        : env_(env), travel_(travel), opening_(env.scheduler, 1) {}
 
     // Errors: those of grpc::Client::open(), from then on.
     async::Task<Status> open() {
         co_await opening_.acquire();
         if (opened_.ok() && (client_ == nullptr || !client_->is_open())) {
-            const auto fresh = std::make_shared<grpc::Client>(env_, server_);
+            const auto fresh =
+                std::make_shared<grpc::Client>(env_, travel_.server, travel_.authorization);
             opened_ = co_await fresh->open(
                 async::Deadline::after(env_.clock.now(), Travel::kConnectTimeout));
             client_ = fresh;
@@ -81,7 +82,7 @@ private:
     }
 
     env::Env& env_;
-    env::Address server_;
+    const Travel& travel_;
     async::Semaphore opening_;
     Status opened_;
     std::shared_ptr<grpc::Client> client_;  // shared with the calls under way on it
@@ -126,7 +127,7 @@ async::Task<Status> drive_grpc(env::Env* env,
                                StressFeed* feed) {
     std::deque<GrpcLine> lines;
     for (std::uint64_t i = 0; i < travel.connections; ++i) {
-        const Status opened = co_await lines.emplace_back(*env, travel.server).open();
+        const Status opened = co_await lines.emplace_back(*env, travel).open();
         KVSTORE_CO_TRY_OK(opened.ok() || i == 0
                               ? opened
                               : opened.with_context("connection " + std::to_string(i + 1)));
@@ -147,6 +148,7 @@ async::Task<Status> drive_rest(env::Env* env,
                                StressFeed* feed) {
     ApiOptions options;
     options.endpoints = {travel.server};
+    options.authorization = travel.authorization;
     std::deque<ApiClient> clients;
     async::Gate gate(env->scheduler);
     for (std::uint64_t i = 0; i < travel.connections; ++i) {
@@ -159,6 +161,7 @@ async::Task<Status> drive_rest(env::Env* env,
 async::Task<Status> load_server(env::Env* env, StressServer server, StressRun* run) {
     MeasuredFeed feed(*run);
     Travel travel{.server = std::move(server.address),
+                  .authorization = std::move(server.authorization),
                   .connections = run->plan().client_count,
                   .pipeline = run->plan().pipeline};
     co_return co_await drive(env, server.protocol, std::move(travel), run, &feed);
@@ -166,7 +169,8 @@ async::Task<Status> load_server(env::Env* env, StressServer server, StressRun* r
 
 async::Task<Status> fill_server(env::Env* env, StressServer server, const StressRun* run) {
     FillFeed feed(run->plan().key_count);
-    Travel travel{.server = std::move(server.address)};
+    Travel travel{.server = std::move(server.address),
+                  .authorization = std::move(server.authorization)};
     (server.protocol == StressProtocol::kRest ? travel.connections : travel.pipeline) =
         kFilledAtOnce;
     const Status travelled = co_await drive(env, server.protocol, std::move(travel), run, &feed);

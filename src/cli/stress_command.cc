@@ -14,6 +14,7 @@
 #include "base/parse.h"
 #include "cli/api_client.h"
 #include "cli/embedded_node.h"
+#include "cli/login.h"
 #include "cli/output.h"
 #include "cli/progress_bar.h"
 #include "cli/stress_load.h"
@@ -24,7 +25,7 @@
 namespace kvstore::cli {
 namespace {
 
-constexpr std::array<FlagSpec, 22> kFlags{{
+constexpr std::array<FlagSpec, 26> kFlags{{
     {.name = "workload",
      .value = "read-heavy|write-heavy|mixed",
      .help = "90, 10 or 50 % reads [mixed]"},
@@ -47,6 +48,10 @@ constexpr std::array<FlagSpec, 22> kFlags{{
     kCacertFlag,
     kCertFlag,
     kCertKeyFlag,
+    kUserFlag,
+    kPasswordFileFlag,
+    kApiKeyFileFlag,
+    kContextFlag,
     {.name = "embedded", .value = "", .help = "in this process (default)"},
     {.name = "engine", .value = "memory|lsm", .help = "embedded: [memory]"},
     {.name = "history", .value = "TIME", .help = "embedded: how long old versions are kept [0]"},
@@ -241,8 +246,15 @@ std::string where_text(const Arguments& arguments, const StressPlan& plan) {
 
 ExitCode report(const Arguments& arguments,
                 const StressPlan& plan,
+                const ApiOptions& login,
                 const StressRun& run,
                 const Status& status) {
+    if (client_exit_code(status) == ExitCode::kDenied) {
+        const bool is_stranger = status.code() == Code::kUnauthenticated;
+        write_error("kvstore stress: " + status.to_string() +
+                    (is_stranger ? login_advice(login, status) : "") + "\n");
+        return ExitCode::kDenied;
+    }
     if (!status.ok()) {
         const bool has_advice = status.message().find("start a server") != std::string_view::npos;
         write_error(
@@ -267,9 +279,16 @@ ExitCode report(const Arguments& arguments,
 ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
     set_log_level(LogLevel::kError);
     const auto embedded = read_embedded(arguments);
-    const auto server = read_server(arguments, plan);
-    const auto tls = read_client_tls(arguments, arguments.value("endpoints").value_or(""));
-    for (const Status& why : {embedded.status(), server.status(), tls.status()}) {
+    auto server = read_server(arguments, plan);
+    ApiOptions login;
+    Status known;
+    if (server.ok() && server->has_value()) {
+        login.endpoints = {(*server)->address};
+        known = read_login_and_tls(
+            arguments, UserFlag::kLogin, arguments.value("endpoints").value_or(""), login);
+        (*server)->authorization = login.authorization;
+    }
+    for (const Status& why : {embedded.status(), server.status(), known}) {
         if (!why.ok()) {
             write_error("kvstore stress: " + std::string(why.message()) + "\n");
             return ExitCode::kUsage;
@@ -295,7 +314,7 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
         options.root_directory = is_embedded ? folder : ".";
         options.cores = static_cast<std::uint32_t>(plan.core_count);
         posix::Runtime runtime(options);
-        const security::TlsEnv world(runtime.env(), *tls);
+        const security::TlsEnv world(runtime.env(), login.tls);
         // What was measured so far is still reported.
         (void)runtime.on_signal(SIGINT, [&runtime, &runs] {
             for (std::uint32_t core = 0; core < runs.size(); ++core) {
@@ -309,7 +328,7 @@ ExitCode run_plan(const Arguments& arguments, const StressPlan& plan) {
         std::error_code error;
         std::filesystem::remove_all(folder, error);
     }
-    return report(arguments, plan, runs.front(), status);
+    return report(arguments, plan, login, runs.front(), status);
 }
 
 }  // namespace

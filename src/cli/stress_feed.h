@@ -19,7 +19,7 @@ public:
     // False: there is nothing more to do.
     virtual bool begin(StressRun::Operation* operation) = 0;
     virtual void end(const StressRun::Operation& operation, std::uint64_t began_ns) = 0;
-    virtual void fail(const StressRun::Operation& operation, const std::string& why) = 0;
+    virtual void fail(const StressRun::Operation& operation, const Status& why) = 0;
 };
 
 class MeasuredFeed final : public StressFeed {
@@ -29,8 +29,8 @@ public:
     void end(const StressRun::Operation& operation, std::uint64_t began_ns) override {
         run_.end(operation, began_ns);
     }
-    void fail(const StressRun::Operation& operation, const std::string& why) override {
-        run_.fail(operation, why);
+    void fail(const StressRun::Operation& operation, const Status& why) override {
+        run_.fail(operation, std::string(why.message()));
     }
 
 private:
@@ -43,12 +43,16 @@ public:
     explicit FillFeed(std::uint64_t count) : count_(count) {}
     bool begin(StressRun::Operation* operation) override {
         *operation = {.is_read = false, .key = next_};
-        return next_++ < count_;
+        return status.ok() && next_++ < count_;
     }
     void end(const StressRun::Operation& /*operation*/, std::uint64_t /*began*/) override {}
-    void fail(const StressRun::Operation& /*operation*/, const std::string& why) override {
+    void fail(const StressRun::Operation& /*operation*/, const Status& why) override {
         if (status.ok()) {
-            status = Status(Code::kUnavailable, Effect::kUnknown, why);
+            const bool is_denied =
+                why.code() == Code::kUnauthenticated || why.code() == Code::kPermissionDenied;
+            status = is_denied
+                         ? why
+                         : Status(Code::kUnavailable, Effect::kUnknown, std::string(why.message()));
         }
     }
 
@@ -64,6 +68,7 @@ struct Travel {
     static constexpr Duration kAnswerTimeout = std::chrono::seconds(10);
 
     env::Address server;
+    std::string authorization{};
     std::uint64_t connections = 1;
     std::uint64_t pipeline = 1;  // operations under way on each
 };

@@ -18,6 +18,7 @@ enum class StressProtocol : std::uint8_t { kResp, kGrpc, kRest };
 struct StressServer {
     StressProtocol protocol = StressProtocol::kResp;
     env::Address address;
+    std::string authorization{};  // as the header of HTTP; empty: no login
 };
 
 // Over the network: each client a connection with `pipeline` operations on their way.

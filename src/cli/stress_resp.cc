@@ -9,6 +9,7 @@
 #include "cli/stress_feed.h"
 #include "cli/stress_load.h"
 #include "env/timer.h"
+#include "security/caller.h"
 
 namespace kvstore::cli {
 namespace {
@@ -30,6 +31,24 @@ void append_set(Bytes& to, ByteView key, ByteView value) {
 void append_get(Bytes& to, ByteView key) {
     to += "*2\r\n$3\r\nGET\r\n";
     append_bulk(to, key);
+}
+
+void append_auth(Bytes& to, const security::Credentials& login) {
+    to += login.user.empty() ? "*2\r\n$4\r\nAUTH\r\n" : "*3\r\n$4\r\nAUTH\r\n";
+    if (!login.user.empty()) {
+        append_bulk(to, login.user);
+    }
+    append_bulk(to, login.secret);
+}
+
+Status status_of_reply(ByteView reply) {
+    if (!reply.starts_with('-')) {
+        return {};
+    }
+    const bool is_stranger = reply.starts_with("-NOAUTH") || reply.starts_with("-WRONGPASS");
+    const Code other = reply.starts_with("-NOPERM") ? Code::kPermissionDenied : Code::kUnavailable;
+    return {is_stranger ? Code::kUnauthenticated : other,
+            std::string(reply.substr(1, reply.size() - 3))};
 }
 
 // One client: keeps `pipeline` commands on their way until the feed ends, then closes.
@@ -56,6 +75,16 @@ public:
         });
     }
 
+    void begin(env::Connection& connection, std::string_view authorization) {
+        is_logging_in_ = !authorization.empty();
+        if (is_logging_in_) {
+            append_auth(connection.output(), security::parse_authorization(authorization));
+            connection.flush_later();
+        } else {
+            send(connection);
+        }
+    }
+
     void send(env::Connection& connection) {
         StressRun::Operation operation;
         while (waiting_.size() < pipeline_ && feed_.begin(&operation)) {
@@ -75,6 +104,10 @@ public:
 
     void on_input(env::Connection& connection) override {
         has_heard_ = true;
+        if (is_logging_in_) {
+            take_login(connection);
+            return;
+        }
         std::size_t used = 0;
         while (!waiting_.empty()) {
             const ByteView rest = connection.input().substr(used);
@@ -93,10 +126,14 @@ public:
 
     void on_closed(env::Connection& /*connection*/, const Status& reason) override {
         timer_.reset();
-        const std::string why =
+        const std::string words =
             reason.ok() ? "the server closed the connection" : reason.to_string();
+        const Status why(Code::kUnavailable, is_late_ ? "no answer in time" : words);
+        if (StressRun::Operation first; is_logging_in_ && feed_.begin(&first)) {
+            feed_.fail(first, login_.ok() ? why : login_);
+        }
         for (const Waiting& left : waiting_) {
-            feed_.fail(left.operation, is_late_ ? "no answer in time" : why);
+            feed_.fail(left.operation, why);
         }
         waiting_.clear();
         gate_.leave();
@@ -108,11 +145,26 @@ private:
         std::uint64_t began_ns;
     };
 
+    void take_login(env::Connection& connection) {
+        const std::size_t size = reply_size(connection.input());
+        if (size == 0) {
+            return;
+        }
+        login_ = status_of_reply(connection.input().substr(0, size));
+        connection.consume(size);
+        is_logging_in_ = !login_.ok();
+        if (login_.ok()) {
+            send(connection);
+        } else {
+            connection.close(env::Connection::CloseMode::kNow);
+        }
+    }
+
     void take(ByteView reply) {
         const Waiting done = waiting_.front();
         waiting_.pop_front();
         if (reply.starts_with('-')) {
-            feed_.fail(done.operation, std::string(reply.substr(1, reply.size() - 3)));
+            feed_.fail(done.operation, status_of_reply(reply));
         } else {
             feed_.end(done.operation, done.began_ns);
         }
@@ -124,6 +176,8 @@ private:
     async::Gate& gate_;
     std::deque<Waiting> waiting_;
     std::optional<env::Timer> timer_;
+    Status login_;
+    bool is_logging_in_ = false;
     bool has_heard_ = false;
     bool is_late_ = false;
 };
@@ -150,7 +204,7 @@ async::Task<Status> drive_resp(env::Env* env,
             break;
         }
         load->watch(env->clock, **connected);
-        load->send(**connected);
+        load->begin(**connected, travel.authorization);
     }
     co_await gate.close();
     co_return failure;

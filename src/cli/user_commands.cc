@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "cli/login.h"
+#include "cli/output.h"
 #include "cli/security_calls.h"
+#include "cli/shown_text.h"
 #include "cli/text_table.h"
 
 namespace kvstore::cli {
@@ -92,6 +94,60 @@ async::Task<ExitCode> refuse_usage(ClientSession* session, std::string why) {
     co_return report_usage(*session, why);
 }
 
+// Such a grant is valid, since keys and keyspaces may come later, but it is more often a slip.
+async::Task<void> warn_of_scope(ClientSession* session) {
+    if (session->word(0) == "revoke") {
+        co_return;
+    }
+    if (session->arguments.value("prefix").value_or("").ends_with('*')) {
+        write_error("note: --prefix is no pattern, so its * stands for itself\n");
+    }
+    const std::string keyspace = session->arguments.value("keyspace").value_or("*");
+    if (!keyspace.ends_with('*')) {
+        const auto found = co_await ask_desk(
+            session, http::Method::kGet, "/v1/keyspaces/" + http::percent_encode(keyspace));
+        if (found.status().code() == Code::kNotFound) {
+            write_error("note: there is no keyspace '" + shown_text(keyspace) + "' yet\n");
+        }
+    }
+}
+
+// Or the next command would come with the old password.
+void keep_password(const ClientSession& session,
+                   const json::object& asked,
+                   const json::object& answer) {
+    const auto drawn = bytes_of(answer, "password");
+    const auto password = drawn ? drawn : bytes_of(asked, "password");
+    if (!password) {
+        return;
+    }
+    const auto name =
+        save_context_password(session.arguments, session.api.options(), session.word(1), *password);
+    if (!name.ok()) {
+        write_error("note: the context keeps the old password: " +
+                    std::string(name.status().message()) + "\n");
+    } else if (!name->empty()) {
+        write_error("note: the saved context '" + *name + "' has the new password\n");
+    }
+}
+
+JsonAnswer ask_with_notes(ClientSession* session,
+                          http::Method method,
+                          std::string path,
+                          json::object body) {
+    KVSTORE_CO_TRY(json::object answer, co_await ask_desk(session, method, std::move(path), body));
+    co_await warn_of_scope(session);
+    if (session->command == "user" && session->word(0) == "passwd") {
+        keep_password(*session, body, answer);
+    }
+    if (session->command == "user" && method == http::Method::kDelete) {
+        write_error(
+            "note: its certificates would log in a new user of this name; `kvstore cert revoke` "
+            "ends them\n");
+    }
+    co_return answer;
+}
+
 async::Task<ExitCode> change_named(ClientSession* session,
                                    http::Method method,
                                    std::string_view kind,
@@ -103,7 +159,9 @@ async::Task<ExitCode> change_named(ClientSession* session,
     } else {
         path += "/" + http::percent_encode(session->word(1));
     }
-    return run_change(session, ask_desk(session, method, std::move(path), body), std::move(done));
+    return run_change(session,
+                      ask_with_notes(session, method, std::move(path), std::move(body)),
+                      std::move(done));
 }
 
 // ---- user ----

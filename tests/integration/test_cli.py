@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import time
 import unittest
+import unittest.mock
 
 from cluster_support import free_ports
 
@@ -180,6 +181,16 @@ class WithoutServer(unittest.TestCase):
             code, output, _ = run("kv_store", stdin="PUT a 1\nINCR a\nSCAN\n", cwd=folder)
             self.assertEqual((code, output), (0, "OK\n2\na\t2\n(1 keys)\n"))
             self.assertEqual(run("kv_store", stdin="GET a\n", cwd=folder)[1], "2\n")
+
+    def test_kv_store_does_so_beside_a_saved_context(self):
+        with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.dict(os.environ, XDG_CONFIG_HOME=folder):
+            run("kvstore", "cert", "create-ca", cwd=folder)
+            authority = pathlib.Path(folder, "certs/ca.crt").read_text()
+            path = pathlib.Path(folder, "kvstore/contexts/old.json")
+            path.parent.mkdir(parents=True)
+            path.write_text(json.dumps({"endpoints": "127.0.0.1:1", "user": "a", "password": "b", "ca": authority}))
+            self.assertEqual(run("kv_store", stdin="PUT a 1\n", cwd=folder)[:2], (0, "OK\n"))
+            self.assertEqual(run("kv_store", "--context", "old", stdin="GET a\n", cwd=folder)[0], 4)
 
     def test_the_stress_test_reports_what_was_promised(self):
         code, output, _ = run("kv_store", "--stress-test", "--operations", 5000)

@@ -93,7 +93,33 @@ class Stages(SecurityTestCase):
         self.admin(node, "POST", "/v1/security/users", {"name": "a\nb"}, 400)
         self.admin(node, "PUT", "/v1/security/roles/reader", {"grants": [grant("write")]}, 400)
         self.add_user(node, "ada")
-        self.admin(node, "DELETE", "/v1/security/roles/of-ada", expect=400)
+        self.assertIn("user revoke", self.admin(node, "DELETE", "/v1/security/roles/of-ada", expect=400)["detail"])
+        self.assertIn("built in", self.admin(node, "DELETE", "/v1/security/roles/reader", expect=400)["detail"])
+
+    def test_a_saved_context_follows_its_password_and_slips_get_a_note(self) -> None:
+        node = self.node("n1").start()
+        at = f"--endpoints=127.0.0.1:{node.http_port}"
+        self.command("security", "enable", at, "--save-as", "shop")
+        for login in (at, f"--data-dir={node.data_dir}"):
+            self.assertIn("'shop' has the new password", self.command("user", "passwd", "admin", login))
+            self.assertEqual(self.command("user", "whoami", at.replace("127.0.0.1", "localhost")), "admin\n")
+        said = self.command("user", "add", "ada", "--role", "reader", "--keyspace", "shpo", "--prefix", "cart:*", at)
+        self.assertRegex(said, r"no pattern.*\n.*no keyspace 'shpo'")
+        self.assertNotIn("note", self.command("user", "grant", "ada", "--role", "reader", "--keyspace", "default", at))
+        self.assertNotIn("context", self.command("user", "passwd", "ada", at))
+        self.assertNotIn("context", self.command("get", "k", at, expect=DENIED, KVSTORE_USER="ada:wrong"))
+        self.command("user", "whoami", at)
+
+    def test_stress_logs_in_on_every_protocol(self) -> None:
+        node = self.secured()
+        self.add_user(node, "ada", grant("read write"))
+        self.add_user(node, "rae", grant("read"))
+        for protocol, port in (("resp", node.resp_port), ("grpc", node.grpc_port), ("rest", node.http_port)):
+            words = f"stress --protocol {protocol} --endpoints 127.0.0.1:{port} --keys 9 --operations 99".split()
+            self.command(*words, "--user", "ada", KVSTORE_PASSWORD="ada")
+            self.assertIn("--user", self.command(*words, expect=DENIED))
+            self.assertIn("password", self.command(*words, "--user", "ada:wrong", expect=DENIED))
+            self.assertIn("'write'", self.command(*words, "--user", "rae:rae", expect=DENIED))
 
 
 class Logins(SecurityTestCase):

@@ -143,6 +143,9 @@ class OwnCertificates(TlsTestCase):
             with self.subTest(user), self.assertRaisesRegex(ssl.SSLError, alert):
                 self.connect(node.resp_port, user).recv(1)
         self.assertIn("certificate has expired", node.log())
+        login = ["--url", f"https://localhost:{node.http_port}", "--cacert", "certs/ca.crt", "--cert"]
+        for words in (["get", "k"], ["put", "k", "v"], ["user", "whoami"]):
+            self.assertIn("create-client", self.kvstore(*words, *login, "certs/expired.crt", expect=5))
 
     def test_connections_keep_their_data_while_they_move_and_back_up(self) -> None:
         node = self.started(*self.flags(), "--cores", "2", "--connection-placement", "shuffle")
@@ -226,6 +229,14 @@ class OwnCertificates(TlsTestCase):
         said = self.kvstore("server", "--tls-fips", "required", expect=CONFIG_INVALID,
                             OPENSSL_MODULES=str(self.folder), OPENSSL_CONF="/dev/null")  # fmt: skip
         self.assertIn("no working FIPS provider", said)
+
+    def test_the_first_member_needs_a_certificate_of_a_node_too(self) -> None:
+        first = self.node("n1").start()
+        self.wait_healthy(first, self.node("n2", "--join", first.peer_address).start())
+        self.eventually(lambda: "n2" in self.cli(first, "member", "list"))
+        first.terminate()
+        first.flags += self.flags("ada")
+        self.assert_refuses_to_start(first, 1, "kvstore://node/n1")
 
     def test_nodes_meet_with_tls_and_turn_others_away(self) -> None:
         ports = free_ports(2)
