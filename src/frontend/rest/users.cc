@@ -146,9 +146,11 @@ template <typename T>
 DeskReply remove_named(DeskCall* call,
                        std::string_view prefix,
                        std::string kind,
-                       Policy::Named<T> Policy::* entries) {
+                       Policy::Named<T> Policy::* entries,
+                       Status (*check_may_go)(const Policy&, const std::string&) = nullptr) {
     KVSTORE_CO_TRY(const Bytes name, rest_of_path(call->request, prefix));
-    const auto edit = [&](Policy& policy) {
+    const auto edit = [&](Policy& policy) -> Status {
+        KVSTORE_TRY_OK(check_may_go != nullptr ? check_may_go(policy, name) : Status());
         return (policy.*entries).erase(name) > 0 ? Status() : no_such(kind, name);
     };
     co_return co_await change_rules(call, kind + " remove " + name, edit, json::object());
@@ -166,6 +168,14 @@ Status check_none_holds(const Policy::Named<T>& holders,
     }
     return bad_member("the " + kind + " '" + holder->first + "' has the role '" + role +
                       "'; take it away first with `kvstore " + kind + " revoke`");
+}
+
+Status check_role_may_go(const Policy& policy, const std::string& role) {
+    if (security::built_in_roles().contains(role)) {
+        return bad_member("the role '" + role + "' is built in, and stays");
+    }
+    KVSTORE_TRY_OK(check_none_holds(policy.users, "user", role));
+    return check_none_holds(policy.keys, "key", role);
 }
 
 // A text is the password, true has one drawn and puts it into `answer`, and false is none.
@@ -349,16 +359,7 @@ DeskReply set_role(DeskCall* call) {
 }
 
 DeskReply remove_role(DeskCall* call) {
-    KVSTORE_CO_TRY(const Bytes name, rest_of_path(call->request, kRolesPrefix));
-    const auto edit = [&](Policy& policy) -> Status {
-        if (security::built_in_roles().contains(name)) {
-            return bad_member("the role '" + name + "' is built in, and stays");
-        }
-        KVSTORE_TRY_OK(check_none_holds(policy.users, "user", name));
-        KVSTORE_TRY_OK(check_none_holds(policy.keys, "key", name));
-        return policy.roles.erase(name) > 0 ? Status() : no_such("role", name);
-    };
-    co_return co_await change_rules(call, "role remove " + name, edit, json::object());
+    return remove_named(call, kRolesPrefix, "role", &Policy::roles, check_role_may_go);
 }
 
 // ---- API keys ----
