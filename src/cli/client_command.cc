@@ -169,6 +169,12 @@ Result<ApiOptions> read_api_options(const Arguments& arguments) {
     return options;
 }
 
+bool asks_for_server(const Arguments& arguments) {
+    const auto tls = read_client_tls(arguments, given_endpoints(arguments));
+    return arguments.has("endpoints") || !tls.ok() || *tls != nullptr ||
+           setting(arguments, "context", "KVSTORE_CONTEXT", "none") != "none";
+}
+
 Result<std::uint64_t> parse_ttl(std::string_view text) {
     if (const auto seconds = parse_uint64(text); seconds && *seconds > 0) {
         return *seconds;

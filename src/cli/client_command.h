@@ -60,6 +60,8 @@ ExitCode run_client_command(const ClientCommand& command,
 // --endpoints (or --url), --keyspace and the login, or their environment variables, or the defaults.
 // Errors: kInvalidArgument.
 Result<ApiOptions> read_api_options(const Arguments& arguments);
+// Whether endpoints, TLS or a context were named. A context that is only found does not count.
+[[nodiscard]] bool asks_for_server(const Arguments& arguments);
 Result<OutputFormat> read_output_format(const Arguments& arguments);
 [[nodiscard]] std::span<const FlagSpec> common_flags();
 

@@ -170,6 +170,32 @@ Result<std::string> password_of(const Arguments& arguments, const std::string& u
     return std::string(typed);
 }
 
+Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options) {
+    KVSTORE_TRY(const std::optional<SavedContext> context, choose_context(arguments, options));
+    options.context = context ? context->name : "";
+    options.context_ca = context ? context->ca : "";
+    const auto named = user_flag == UserFlag::kLogin ? arguments.value("user") : std::nullopt;
+    const auto key_file =
+        named ? std::nullopt : flag_or(arguments, "api-key-file", "KVSTORE_API_KEY_FILE");
+    const auto key = named ? std::nullopt : variable("KVSTORE_API_KEY");
+    const auto user = named ? named : variable("KVSTORE_USER");
+    if (key_file || key) {
+        KVSTORE_TRY(const std::string token, key_file ? read_private_secret(*key_file) : *key);
+        KVSTORE_TRY(options.authorization, bearer_header(token));
+    } else if (user && user->find(':') != std::string::npos) {
+        options.authorization = "Basic " + base64_encode(*user);
+    } else if (user) {
+        KVSTORE_TRY(const std::string password, password_of(arguments, *user));
+        options.authorization = basic_header(*user, password);
+    } else if (arguments.has("password-file")) {
+        return no_login("--password-file needs --user");
+    } else if (context && !flag_or(arguments, "cert", "KVSTORE_CERT")) {
+        options.authorization = basic_header(context->user, context->password);
+        options.has_context_login = true;
+    }
+    return {};
+}
+
 }  // namespace
 
 Result<std::string> read_secret(const std::string& path) {
@@ -254,32 +280,6 @@ Status save_context_endpoints(const std::string& name, const std::vector<env::Ad
         }
     }
     return save_context(context).status();
-}
-
-Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options) {
-    KVSTORE_TRY(const std::optional<SavedContext> context, choose_context(arguments, options));
-    options.context = context ? context->name : "";
-    options.context_ca = context ? context->ca : "";
-    const auto named = user_flag == UserFlag::kLogin ? arguments.value("user") : std::nullopt;
-    const auto key_file =
-        named ? std::nullopt : flag_or(arguments, "api-key-file", "KVSTORE_API_KEY_FILE");
-    const auto key = named ? std::nullopt : variable("KVSTORE_API_KEY");
-    const auto user = named ? named : variable("KVSTORE_USER");
-    if (key_file || key) {
-        KVSTORE_TRY(const std::string token, key_file ? read_private_secret(*key_file) : *key);
-        KVSTORE_TRY(options.authorization, bearer_header(token));
-    } else if (user && user->find(':') != std::string::npos) {
-        options.authorization = "Basic " + base64_encode(*user);
-    } else if (user) {
-        KVSTORE_TRY(const std::string password, password_of(arguments, *user));
-        options.authorization = basic_header(*user, password);
-    } else if (arguments.has("password-file")) {
-        return no_login("--password-file needs --user");
-    } else if (context && !flag_or(arguments, "cert", "KVSTORE_CERT")) {
-        options.authorization = basic_header(context->user, context->password);
-        options.has_context_login = true;
-    }
-    return {};
 }
 
 Status read_login_and_tls(const Arguments& arguments,

@@ -57,9 +57,8 @@ enum class UserFlag : std::uint8_t { kLogin, kOwn };
 
 // Sets `options.authorization`. Without other credentials it takes the context that --context
 // names, or the newest one that lists the endpoints; so a password goes to no other server.
+// Sets `options.tls` by read_client_tls(), with `endpoints` as they were written.
 // Errors: kInvalidArgument.
-Status read_login(const Arguments& arguments, UserFlag user_flag, ApiOptions& options);
-// read_login(), and `options.tls` by read_client_tls(). `endpoints` are as they were written.
 Status read_login_and_tls(const Arguments& arguments,
                           UserFlag user_flag,
                           std::string_view endpoints,

@@ -17,7 +17,6 @@
 #include "cli/line_editor.h"
 #include "cli/output.h"
 #include "cli/progress_bar.h"
-#include "cli/tls_files.h"
 #include "posix/runtime.h"
 #include "security/tls_env.h"
 
@@ -362,15 +361,9 @@ ExitCode run(const std::vector<std::string>& arguments, bool may_embed) {
         return ExitCode::kOk;
     }
     set_log_level(LogLevel::kError);
-    // A context that was not asked for does not say that a server is meant.
-    const auto asked_tls = read_client_tls(*parsed, parsed->value("url").value_or(""));
-    const bool means_server =
-        parsed->has("endpoints") || parsed->value("context").value_or("none") != "none" ||
-        (api->tls != nullptr &&
-         (api->context_ca.empty() || !asked_tls.ok() || *asked_tls != nullptr));
     ShellPlan plan{.api = *api,
                    .data_dir = parsed->value("data-dir").value_or("./kv_store_data"),
-                   .may_embed = may_embed && !means_server};
+                   .may_embed = may_embed && !asks_for_server(*parsed)};
     posix::RuntimeOptions options;
     options.root_directory = plan.data_dir;
     DirectoryRuntime files(options);

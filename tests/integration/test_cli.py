@@ -191,6 +191,9 @@ class WithoutServer(unittest.TestCase):
             path.write_text(json.dumps({"endpoints": "127.0.0.1:1", "user": "a", "password": "b", "ca": authority}))
             self.assertEqual(run("kv_store", stdin="PUT a 1\n", cwd=folder)[:2], (0, "OK\n"))
             self.assertEqual(run("kv_store", "--context", "old", stdin="GET a\n", cwd=folder)[0], 4)
+            self.assertEqual(run("kv_store", stdin="GET a\n", cwd=folder, endpoints="https://127.0.0.1:1")[0], 4)
+            with unittest.mock.patch.dict(os.environ, KVSTORE_CONTEXT="old"):
+                self.assertEqual(run("kv_store", stdin="GET a\n", cwd=folder)[0], 4)
 
     def test_the_stress_test_reports_what_was_promised(self):
         code, output, _ = run("kv_store", "--stress-test", "--operations", 5000)
