@@ -62,6 +62,16 @@ if(KVSTORE_SANITIZE)
   target_link_options(kvstore_options INTERFACE -fsanitize=${KVSTORE_SANITIZE})
   target_compile_definitions(kvstore_options INTERFACE KVSTORE_SANITIZED=1)
 endif()
+if(KVSTORE_SANITIZE MATCHES "address,undefined" AND CMAKE_GENERATOR STREQUAL "Ninja"
+   AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  # Pointer checks inside system headers are costly to compile and to run. The address sanitizer
+  # and the library's assertions still watch those headers, and our own code keeps every check.
+  set(unchecked "[{null,alignment,vptr,object-size,pointer-overflow}]\nsrc:/usr/*\n")
+  # ccache sees only the name of the list, so the name is relative and changes with the content.
+  string(MD5 sum "${unchecked}")
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/unchecked-${sum}.txt CONTENT "${unchecked}")
+  target_compile_options(kvstore_options INTERFACE -fsanitize-ignorelist=unchecked-${sum}.txt)
+endif()
 if(KVSTORE_SANITIZE STREQUAL "thread")
   # It finds races by their order, not by speed, and builds in half the time.
   target_compile_options(kvstore_options INTERFACE -O0)

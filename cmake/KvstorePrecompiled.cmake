@@ -1,41 +1,61 @@
-# Precompiled headers: the standard library for modules, and GoogleTest with it for tests.
-# They save about a second for each batch. Header proofs and clang-tidy do not use them,
+# Precompiled headers: the standard library, our own most used headers, and GoogleTest for tests.
+# They save up to four seconds for each batch. Header proofs and clang-tidy do not use them,
 # so those still find a missing include.
 
-function(_kvstore_precompile kind)
-  set(target kvstore_precompiled_${kind})
+set(kvstore_headers_lower base/coding.h base/status.h async/sync.h env/env.h metrics/registry.h)
+set(kvstore_headers_upper kv/access.h)
+set(kvstore_headers_test sim/world.h)
+
+function(_kvstore_precompile kind half)
+  set(target kvstore_precompiled_${kind}_${half})
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/empty.cc CONTENT "")
-  add_library(${target} STATIC ${CMAKE_BINARY_DIR}/generated/empty.cc)
+  add_library(${target} STATIC EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/generated/empty.cc)
   target_link_libraries(${target} PRIVATE kvstore_options)
+  set(own ${kvstore_headers_lower} ${kvstore_headers_${half}} ${kvstore_headers_${kind}})
+  list(TRANSFORM own REPLACE ".+" "<\\0>" OUTPUT_VARIABLE included)
   target_precompile_headers(${target} PRIVATE
-    <algorithm> <array> <atomic> <charconv> <chrono> <coroutine> <deque> <functional> <limits>
-    <map> <memory> <optional> <set> <span> <string> <string_view> <unordered_map> <utility>
-    <variant> <vector> ${ARGN})
+    <algorithm> <array> <atomic> <charconv> <chrono> <cmath> <coroutine> <deque> <functional>
+    <limits> <map> <memory> <mutex> <optional> <set> <span> <string> <string_view> <unordered_map>
+    <utility> <variant> <vector> ${included} ${ARGN})
+  # Users name our headers once more, so that ccache sees them even where a file lacks the include.
+  list(TRANSFORM own PREPEND "SHELL:-include ")
+  set_target_properties(${target} PROPERTIES KVSTORE_USER_OPTIONS "${own}")
   # The result holds paths of this clone, so it must never come from ccache. Its users can:
   # ccache hashes the .sum file in its place, and sees the headers themselves as includes.
   set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "")
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/CMakeFiles/${target}.dir/cmake_pch.hxx.pch.sum
-       CONTENT "${kind} ${CMAKE_CXX_COMPILER_VERSION} ${GTest_VERSION}\n")
+       CONTENT "${kind} ${half} ${CMAKE_CXX_COMPILER_VERSION} ${GTest_VERSION}\n")
 endfunction()
 
 if(KVSTORE_BATCHES AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # CMake would add -include with a full path, and ccache would then serve no second clone.
   set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
-  _kvstore_precompile(library)
-  if(KVSTORE_FUZZ)
-    _kvstore_precompile(fuzzed)
-    target_compile_options(kvstore_precompiled_fuzzed PRIVATE -fsanitize=fuzzer-no-link)
-  endif()
-  if(KVSTORE_TESTS)
-    _kvstore_precompile(test <gmock/gmock.h>)
-    target_link_libraries(kvstore_precompiled_test PRIVATE GTest::gmock)
-    target_compile_options(kvstore_precompiled_test PRIVATE $<$<CONFIG:Dev>:-O0>)
-  endif()
+  # Or our headers would count as the system's, and get no warnings.
+  set(CMAKE_PCH_PROLOGUE "")
+  foreach(half lower upper)
+    _kvstore_precompile(library ${half})
+    if(KVSTORE_FUZZ)
+      _kvstore_precompile(fuzzed ${half})
+      target_compile_options(kvstore_precompiled_fuzzed_${half} PRIVATE -fsanitize=fuzzer-no-link)
+    endif()
+    if(KVSTORE_TESTS)
+      _kvstore_precompile(test ${half} <gmock/gmock.h>)
+      target_link_libraries(kvstore_precompiled_test_${half} PRIVATE GTest::gmock)
+      target_compile_options(kvstore_precompiled_test_${half} PRIVATE $<$<CONFIG:Dev>:-O0>)
+    endif()
+  endforeach()
 endif()
 
 # kvstore_use_precompiled(<target> library|fuzzed|test): the kind must match its flags.
+# The upper half is `kv` and the modules that use it.
 function(kvstore_use_precompiled target kind)
-  if(TARGET kvstore_precompiled_${kind})
-    target_precompile_headers(${target} REUSE_FROM kvstore_precompiled_${kind})
+  set(half lower)
+  if(target MATCHES "^(kvstore_)?(kv|frontend|server|simulation|cli)(_|$)")
+    set(half upper)
+  endif()
+  if(TARGET kvstore_precompiled_${kind}_${half})
+    target_precompile_headers(${target} REUSE_FROM kvstore_precompiled_${kind}_${half})
+    get_target_property(options kvstore_precompiled_${kind}_${half} KVSTORE_USER_OPTIONS)
+    target_compile_options(${target} PRIVATE ${options})
   endif()
 endfunction()

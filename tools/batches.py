@@ -13,9 +13,9 @@ import sys
 from collections.abc import Iterable, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-FILES_MAX = 12
+FILES_MAX = 24
 # Larger batches save nothing more, and keep the other core waiting at the end of a build.
-BYTES_MAX = 120_000
+BYTES_MAX = 200_000
 
 IDENTIFIER = re.compile(r"[A-Za-z_]\w*")
 COMMENT_OR_TEXT = re.compile(r'//[^\n]*|"(?:\\.|[^"\\\n])*"')

@@ -76,7 +76,8 @@ def run_stages(stages: Iterable[tuple[str, Callable[[], Counts]]]) -> Counts:
 
 
 def stage_setup():
-    setup()
+    """Also for later stages: no header may change under the builds that run beside them."""
+    setup(more=dev_grpc.packages())
     return Counts()
 
 

@@ -16,7 +16,7 @@ BUILD = ROOT / "build"
 BIN = ROOT / "bin"
 
 CLANG_FORMAT = "clang-format-19"
-CLANG_TIDY = "clang-tidy-19"
+CLANG_TIDY = "clang-tidy-22"
 # Linux may share the CPUs among sessions first, so the command's own session steps back as well.
 IN_IDLE_TIME = ("sh", "-c", '(echo 19 >/proc/self/autogroup) 2>/dev/null; exec chrt --idle 0 "$@"', "sh")
 
@@ -43,7 +43,7 @@ class Counts:
         self.failures += other.failures
         self.skips += other.skips
 
-    def line(self):
+    def line(self) -> str:
         return f"{self.passed} passed, {len(self.failures)} failed, {len(self.skips)} skipped"
 
     def report(self):

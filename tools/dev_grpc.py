@@ -15,7 +15,12 @@ API = ROOT / "api"
 PROTOS = sorted(str(path.relative_to(API)) for path in API.glob("kvstore/v1/*.proto"))
 # The API is fixed from the commit on that added this file.
 LAST_SERVICE = "api/kvstore/v1/cluster.proto"
+CPP_PACKAGES = ["libgrpc++-dev", "protobuf-compiler-grpc"]
 CPP_FLAGS = ("-std=c++20", "-isystem", str(FOLDER / "cpp"))
+
+
+def packages() -> list[str]:
+    return [*CPP_PACKAGES, *([] if shutil.which("npm") else ["nodejs", "npm"])]
 
 
 def check() -> Counts:
@@ -33,7 +38,7 @@ def copy_of(language: str) -> pathlib.Path:
 
 def build_js() -> pathlib.Path:
     """Returns: buf, which comes by npm too."""
-    setup(verbose=False, more=[] if shutil.which("npm") else ["nodejs", "npm"])
+    setup(verbose=False, more=packages())
     folder = copy_of("js")
     run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=folder)
     run([folder / "node_modules/.bin/eslint", "."], cwd=folder)
@@ -67,7 +72,7 @@ def build_go() -> None:
 
 def build_cpp(source: pathlib.Path, services: tuple[str, ...], level: str = "-O0") -> pathlib.Path:
     """Builds a program on the packaged grpc++, and lints it."""
-    setup(verbose=False, more=["libgrpc++-dev", "protobuf-compiler-grpc"])
+    setup(verbose=False, more=CPP_PACKAGES)
     folder = FOLDER / "cpp"
     folder.mkdir(parents=True, exist_ok=True)
     plugin = "--plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"

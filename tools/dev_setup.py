@@ -5,10 +5,10 @@ import pathlib
 import shutil
 import subprocess
 
-from dev_common import Failure, run, say
+from dev_common import BUILD, Failure, run, say
 
 PACKAGES = """
-clang-19 clang-tidy-19 clang-format-19 lld-19 libclang-rt-19-dev llvm-19
+clang-19 clang-tidy-22 clang-format-19 lld-19 libclang-rt-19-dev llvm-19
 cmake ninja-build make ccache pkg-config git python3 curl procps openssl
 libboost1.81-dev libboost-json1.81-dev liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
@@ -70,6 +70,9 @@ def setup(verbose=True, more=()) -> None:
     try:
         run([*as_root, *quiet_apt, "apt-get", "update", "-q"])
         run([*as_root, *quiet_apt, *install])
+        # A package may bring newer system headers with older dates, which the build would not notice.
+        for stale in BUILD.glob("*/CMakeFiles/*/*.pch"):
+            stale.unlink()
     finally:
         if own_policy:
             run([*as_root, "rm", "-f", POLICY])

@@ -117,7 +117,7 @@ def fuzz_one(name, module, path, seconds):
     seeds = sorted((ROOT / "src" / module.replace(".", "/")).rglob(f"testdata/{file_name}"))
     command = [
         path, corpus, *seeds, f"-max_total_time={seconds}", f"-artifact_prefix={crashes}/{name}-",
-        "-timeout=10", "-rss_limit_mb=2048", "-print_final_stats=1", "-verbosity=0",
+        "-timeout=10", "-rss_limit_mb=2048", "-print_final_stats=1", "-print_funcs=0", "-verbosity=0",
     ]  # fmt: skip
     code = run(command, env=test_settings("fuzz"), check=False)
     if code == 0:

@@ -1,19 +1,17 @@
 """./dev test: builds, runs every test there is, and counts test cases."""
 
 import concurrent.futures
-import pathlib
 import re
 import sys
+import time
 
+import dev_headers
 import dev_results
 from dev_build import build, manifest
-from dev_common import (
-    BUILD, ROOT, Counts, Failure, changed_since, jobs, last_commit_before, run_captured, say, show,
-)  # fmt: skip
+from dev_common import BUILD, ROOT, Counts, Failure, jobs, run_captured, say, show
 
 BINARY_SECONDS = 1800
 SCRIPT_SECONDS = 1200
-HEADERS_SINCE = "2 days ago"
 # What these judge is how long something took.
 ALONE = {"test_cluster_faults", "test_demo"}
 # Takes about as long as all others together, so it begins first and they run beside it.
@@ -71,29 +69,12 @@ def test_scripts():
     return [path for folder in folders for path in sorted(folder.glob("test_*.py"))]
 
 
-def targets_of(plan, proofs):
+def targets_of(plan):
     """What to build: everything for a whole run, else no more than the plan needs."""
     if plan.whole:
-        return ["all", *header_proofs()] if proofs else ["all"]
+        return ["all"]
     targets = [target_of(module) for module in plan.modules]
     return [*targets, *(["kvstore"] if plan.scripts else [])]
-
-
-def header_proofs():
-    """Each header that changed lately is compiled on its own: it includes what it uses.
-
-    `./dev build dev all_verify_interface_header_sets` does it for every header.
-    """
-    proofs = []
-    for name in changed_since(last_commit_before(HEADERS_SINCE), ".h"):
-        path = pathlib.Path(name)
-        owner = next((p for p in path.parents if (ROOT / p / "CMakeLists.txt").exists()), None)
-        if owner is None or "testing" in path.parts:
-            continue
-        target = f"kvstore_{'_'.join(owner.parts[1:])}_verify_interface_header_sets"
-        header = path.relative_to("src")
-        proofs.append(f"{owner}/CMakeFiles/{target}.dir/{target}/{header}.cxx.o")
-    return proofs
 
 
 def target_of(module):
@@ -119,7 +100,7 @@ def test(name=None, pattern=None, preset="dev", seed=None, rewrite=False, withou
     """Builds and runs; returns Counts. Nothing here raises because a test failed."""
     plan = Plan(name, without)
     proofs = preset == "dev"
-    targets = targets_of(plan, proofs)
+    targets = targets_of(plan)
     if targets:
         build(preset, targets)
     settings = test_settings(preset, seed, rewrite)
@@ -127,6 +108,7 @@ def test(name=None, pattern=None, preset="dev", seed=None, rewrite=False, withou
     for _ in range(repeat):
         if plan.whole and proofs:
             counts.add(run_proofs(preset))
+            counts.add(dev_headers.prove_recent())
         beside = [module for module in plan.modules if module == LONGEST]
         alone = [path for path in plan.scripts if path.stem in ALONE]
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -183,10 +165,11 @@ def run_binary(module, path, preset, pattern, settings):
     if pattern:
         command.append(f"--gtest_filter={pattern}")
     show(command[:1] + command[2:], settings)
+    begin = time.monotonic()
     code, output = run_captured(command, BINARY_SECONDS, settings)
     (report.parent / f"{module}.log").write_text(output)
     counts = dev_results.from_gtest(module, code, output, report, preset)
-    tell(module, counts, output)
+    tell(module, counts, output, time.monotonic() - begin)
     return counts
 
 
@@ -221,20 +204,21 @@ def run_script(path, pattern, preset, settings) -> Counts:
     command = [sys.executable, ROOT / "tools/py_test_runner.py", path, report]
     command += [pattern] if pattern else []
     show(command)
+    begin = time.monotonic()
     code, output = run_captured(command, SCRIPT_SECONDS, env)
     (report.parent / f"{path.stem}.log").write_text(output)
     counts = dev_results.from_unittest(path.stem, code, output, report)
-    tell(path.stem, counts, output)
+    tell(path.stem, counts, output, time.monotonic() - begin)
     return counts
 
 
-def tell(name, counts, output):
+def tell(name, counts, output, seconds):
     """One line for what went well; the end of the output for what did not."""
     if counts.failures:
         say(f"---- {name}: the end of its output")
         say("\n".join(interesting(output).split("\n")[-120:]))
         say("----")
-    say(f"{name}: {counts.line()}")
+    say(f"{name}: {counts.line()} in {seconds:.0f} s")
 
 
 def interesting(output):

@@ -147,6 +147,8 @@ constexpr std::uint64_t kSeedsMax = 500;
 struct Planted {
     PlantedBug bug;
     std::string_view workload = "ci";
+    // The search begins here and wraps around. The test's report has the seed that found the bug.
+    std::uint64_t likely_seed = 1;
 };
 
 std::string planted_name(const testing::TestParamInfo<Planted>& planted) {
@@ -191,8 +193,11 @@ protected:
 
 TEST_P(PlantedInACluster, IsCaught) {
     const ScopedPlantedBug planted(GetParam().bug);
+    const simulation::Options options = workload(GetParam().workload);
+    const std::uint64_t skipped = GetParam().likely_seed - 1;
 
-    const auto found = first_that_fails(1, kSeedsMax, workload(GetParam().workload));
+    auto found = first_that_fails(1 + skipped, kSeedsMax - skipped, options);
+    found = found ? found : first_that_fails(1, skipped, options);
 
     EXPECT_TRUE(found.has_value()) << planted_bug_name(GetParam().bug) << " was not found";
     RecordProperty("seed", std::to_string(found.value_or(0)));
@@ -201,42 +206,42 @@ TEST_P(PlantedInACluster, IsCaught) {
 INSTANTIATE_TEST_SUITE_P(
     Simulation,
     PlantedInACluster,
-    testing::Values(Planted{PlantedBug::kGroupAnswersLostProposal},
-                    Planted{PlantedBug::kGroupDeniesLostProposals, "lost-leaders"},
-                    Planted{PlantedBug::kGroupRecoversUncommitted},
+    testing::Values(Planted{PlantedBug::kGroupAnswersLostProposal, "ci", 3},
+                    Planted{PlantedBug::kGroupDeniesLostProposals, "lost-leaders", 43},
+                    Planted{PlantedBug::kGroupRecoversUncommitted, "ci", 18},
                     Planted{PlantedBug::kGroupReadsWithoutBarrier},
                     Planted{PlantedBug::kGroupTrustsItsLeadership, "stale-reads"},
                     Planted{PlantedBug::kGroupReadsBeforeApplied},
                     Planted{PlantedBug::kGroupDropsLastRow},
-                    Planted{PlantedBug::kGroupAcknowledgesBeforeDurable},
+                    Planted{PlantedBug::kGroupAcknowledgesBeforeDurable, "ci", 5},
                     Planted{PlantedBug::kGroupForgetsAppliedIndex},
                     Planted{PlantedBug::kRouteRetriesUnknown},
                     Planted{PlantedBug::kRouteAppliesTwice},
                     Planted{PlantedBug::kRouteDropsConditions},
                     Planted{PlantedBug::kKvIgnoresSession},
                     Planted{PlantedBug::kKvForgetsOwnWrites, "sessions"},
-                    Planted{PlantedBug::kKvBoundedReadsAreEventual},
-                    Planted{PlantedBug::kNodeFoundsAgain},
+                    Planted{PlantedBug::kKvBoundedReadsAreEventual, "ci", 19},
+                    Planted{PlantedBug::kNodeFoundsAgain, "ci", 32},
                     Planted{PlantedBug::kMvccSkipsConditions},
-                    Planted{PlantedBug::kMvccExpiresRewritten},
+                    Planted{PlantedBug::kMvccExpiresRewritten, "ci", 19},
                     Planted{PlantedBug::kRouteIgnoresConditionKeys},
-                    Planted{PlantedBug::kKvScanSkipsBorderKey},
+                    Planted{PlantedBug::kKvScanSkipsBorderKey, "ci", 19},
                     Planted{PlantedBug::kKvReadManyMixesShards},
-                    Planted{PlantedBug::kKvNotesFirstShard, "sessions"},
+                    Planted{PlantedBug::kKvNotesFirstShard, "sessions", 3},
                     Planted{PlantedBug::kKvShowsExpired},
                     Planted{PlantedBug::kMvccDigestNotRolled},
-                    Planted{PlantedBug::kMemorySnapshotMissesPreimage},
+                    Planted{PlantedBug::kMemorySnapshotMissesPreimage, "ci", 26},
                     Planted{PlantedBug::kMemoryForgetsAppliedIndex},
-                    Planted{PlantedBug::kWalSkipSync},
+                    Planted{PlantedBug::kWalSkipSync, "ci", 5},
                     Planted{PlantedBug::kGroupTimeFollowsStamps, "far-clocks"},
-                    Planted{PlantedBug::kGroupReplaysPastItsSolitude, "grown-cluster"}),
+                    Planted{PlantedBug::kGroupReplaysPastItsSolitude, "grown-cluster", 274}),
     planted_name);
 
 INSTANTIATE_TEST_SUITE_P(
     Transactions,
     PlantedInACluster,
     testing::Values(Planted{PlantedBug::kTxnDecidesBeforePrepares, "transactions"},
-                    Planted{PlantedBug::kTxnForgetsDecisionEarly, "unsettled-parts"},
+                    Planted{PlantedBug::kTxnForgetsDecisionEarly, "unsettled-parts", 3},
                     Planted{PlantedBug::kTxnSettlesHalf, "transactions"},
                     Planted{PlantedBug::kTxnRecoversByTime, "transactions"},
                     Planted{PlantedBug::kTxnRefusesCommitted, "transactions"},
@@ -244,7 +249,7 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kTxnCommitsStaleRead, "transactions"},
                     Planted{PlantedBug::kTxnQueueOvertakes, "transactions"},
                     Planted{PlantedBug::kTxnLeavesReadsUnlocked, "transactions"},
-                    Planted{PlantedBug::kTxnReadsPassLocks, "unsettled-parts"},
+                    Planted{PlantedBug::kTxnReadsPassLocks, "unsettled-parts", 10},
                     Planted{PlantedBug::kTxnSkipsSecondLook, "transactions"},
                     Planted{PlantedBug::kTxnSnapshotIgnoresLocks, "transactions"},
                     Planted{PlantedBug::kRequestIsDoneAgain, "transactions"},

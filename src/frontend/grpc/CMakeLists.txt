@@ -29,6 +29,10 @@ add_library(kvstore_messages STATIC ${made})
 target_include_directories(kvstore_messages SYSTEM PUBLIC ${generated})
 target_link_libraries(kvstore_messages PUBLIC ${protobuf_target} PRIVATE kvstore_options)
 target_compile_options(kvstore_messages PRIVATE -w)
+if(KVSTORE_SANITIZE)
+  # Optimizing this code with its checks takes longer than all tests spend in it.
+  target_compile_options(kvstore_messages PRIVATE -O0)
+endif()
 
 kvstore_module(frontend.grpc
   DEPS base async env metrics security kv http

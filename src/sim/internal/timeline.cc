@@ -10,7 +10,8 @@ namespace kvstore::sim::internal {
 
 Timeline::Key Timeline::add(MonotonicTime when, Process* owner, Callback<void()> action) {
     const Key key(std::max(when, now_), next_number_++);
-    events_.emplace(key, Event{.owner = owner, .action = std::move(action)});
+    // Many events are the next to happen, and those then need no search.
+    events_.emplace_hint(events_.begin(), key, Event{.owner = owner, .action = std::move(action)});
     return key;
 }
 

@@ -61,6 +61,7 @@ protected:
     }
 
     static bool call(const std::string& command) {
+        // NOLINTNEXTLINE(bugprone-command-processor): the test wrote the command
         return std::system((command + " 2>/dev/null").c_str()) == 0;
     }
 

@@ -422,8 +422,10 @@ TEST_P(MemoryEngineDeathTest, TheAppliedIndexNeverFalls) {
     EXPECT_DEATH(static_cast<void>(engine_->commit(Index(4))), "applied");
 }
 
-INSTANTIATE_TEST_SUITE_P(Levels, MemoryEngineTest, testing::Values(kFirstLevel, kSortedFilesLevel));
-INSTANTIATE_TEST_SUITE_P(Levels, MemoryEngineDeathTest, testing::Values(kSortedFilesLevel));
+INSTANTIATE_TEST_SUITE_P(Levels,
+                         MemoryEngineTest,
+                         ::testing::Values(kFirstLevel, kSortedFilesLevel));
+INSTANTIATE_TEST_SUITE_P(Levels, MemoryEngineDeathTest, ::testing::Values(kSortedFilesLevel));
 
 }  // namespace
 }  // namespace kvstore::storage

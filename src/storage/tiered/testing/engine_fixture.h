@@ -23,7 +23,7 @@ namespace kvstore::storage::tiered {
 // What an engine holds, by table and key.
 using Rows = std::map<std::pair<Table, Bytes>, Bytes>;
 
-class EngineFixture : public testing::Test {
+class EngineFixture : public ::testing::Test {
 protected:
     EngineFixture();
     ~EngineFixture() override;
