@@ -1,13 +1,15 @@
 """What users of a secured cluster share beside keys: request ids, leases, the audit log, and a try's end."""
 
 # mypy: allow-untyped-calls
+import socket
+import struct
 import time
 import unittest
 
 import grpc
 
 from security_support import PLAIN, SecurityTestCase, basic, grant
-from support import RedisError
+from support import RedisError, encode_command
 
 
 class SharedState(SecurityTestCase):
@@ -49,6 +51,30 @@ class SharedState(SecurityTestCase):
         self.assertEqual(root("GET", "b1"), b"v")
         self.assertEqual(ada.pipeline([["MULTI"], ["PING"], ["SET", "b1", "w"], ["EXEC"]])[-1], ["PONG", "OK"])
 
+    def test_flushall_in_a_transaction_empties_all_databases_or_none(self) -> None:
+        node = self.secured("--cores", "1")
+        root = self.redis_as(node, self.admins[node])
+
+        def sizes() -> list[int]:
+            return list(root.pipeline([["SELECT", 1], ["DBSIZE"], ["SELECT", 0], ["DBSIZE"]])[1::2])
+
+        for turn in range(8):
+            root.pipeline([["SELECT", 1], ["SET", "k", "v"], ["SELECT", 0], ["SET", "k", "v"]])
+            client = self.redis_as(node, self.admins[node])
+            client("WATCH", "k")
+            root("SET", "k", "w")
+            self.assertIsNone(client.pipeline([["MULTI"], ["FLUSHALL"], ["EXEC"]])[-1])
+            self.assertEqual(sizes(), [1, 1])
+
+            client.pipeline([["MULTI"], ["FLUSHALL"]])
+            client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            client.send_raw(encode_command("EXEC"))
+            time.sleep(turn * 0.0001)
+            client.close()
+            for _ in range(2):  # the second is behind the EXEC in the log
+                root("DEL", "other")
+            self.eventually(lambda: sizes() in ([0, 0], [1, 1]))
+
     def test_a_flood_of_logins_takes_few_lines_and_a_stop_anchors_the_last(self) -> None:
         node = self.secured()
         client = self.redis_as(node, self.add_user(node, "ada"))
@@ -70,10 +96,19 @@ class SharedState(SecurityTestCase):
         def nameless() -> int:
             return int(nodes[2].http("GET", "/v1/keys/k?consistency=eventual").status)
 
-        self.eventually(lambda: nodes[0].http("POST", "/v1/security/require", {"try": "4s"}, admin).status == 200)
-        for node in nodes[:2]:
-            node.pause()
-        time.sleep(4.5)
+        # On a busy machine, a short try may be over before the node is cut off.
+        for seconds in (4, 15, 60):
+            begin = time.monotonic()
+            body = {"try": f"{seconds}s"}
+            self.eventually(lambda b=body: nodes[0].http("POST", "/v1/security/require", b, admin).status == 200)
+            is_closed = nameless() == 401
+            for node in nodes[:2]:
+                node.pause()
+            if is_closed and time.monotonic() < begin + seconds - 0.5:
+                break
+            for node in nodes[:2]:
+                node.resume()
+        time.sleep(seconds + 0.5)
         self.assertEqual(nameless(), 401)
         for node in nodes[:2]:
             node.resume()

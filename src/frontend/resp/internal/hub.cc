@@ -400,8 +400,12 @@ void Hub::finish_transaction(Slot& slot) {
 }
 
 async::Task<void> Hub::run_transaction_rest(Slot* slot) {
-    const kv::CallContext context =
-        slot->session != nullptr ? slot->session->reads() : kv::CallContext();
+    kv::CallContext context;
+    if (slot->session != nullptr) {
+        context = slot->session->reads();
+    } else {
+        context.caller = slot->transaction->caller();
+    }
     for (TransactionStep& step : slot->transaction->steps()) {
         if (step.awaited == nullptr) {
             continue;

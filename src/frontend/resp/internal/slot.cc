@@ -32,6 +32,11 @@ void Slot::on_command(const mvcc::CommandResult& result) {
             session->finish_transaction(*this);
             return;
         }
+        if (transaction->has_awaited()) {
+            state = State::kRunning;
+            hub_.finish_transaction(*this);
+            return;
+        }
         transaction->write_reply(answer.reply);
     } else if (finisher->on_end != nullptr) {
         finisher->on_end(answer, result.conditions_held);

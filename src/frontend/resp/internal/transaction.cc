@@ -107,6 +107,7 @@ Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue)
     : hub_(hub),
       keyspace_(session.keyspace()),
       request_(session.request()),
+      caller_(session.reads().caller),
       protocol_(session.protocol()),
       steps_(queue.take_steps()),
       watched_(queue.take_watched()),

@@ -128,12 +128,14 @@ public:
     // Runs what is left.
     void on_end(Session* session, bool conditions_held);
     // Whether a coroutine must finish it: finish() is to be awaited.
-    [[nodiscard]] bool has_awaited() const { return has_awaited_; }
+    [[nodiscard]] bool has_awaited() const { return has_awaited_ && conditions_held_; }
     void write_reply(ReplyWriter& reply);
 
     std::deque<TransactionStep>& steps() { return steps_; }
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const { return keyspace_; }
     [[nodiscard]] txn::RequestId request() const { return request_; }
+    // For the steps that are left when the connection has closed.
+    [[nodiscard]] const std::shared_ptr<security::Caller>& caller() const { return caller_; }
 
 private:
     void plan_step(Session& session, TransactionStep& step);
@@ -148,6 +150,7 @@ private:
     Hub& hub_;
     kv::KeyspaceHandle keyspace_;
     txn::RequestId request_;
+    std::shared_ptr<security::Caller> caller_;
     Protocol protocol_;
     std::deque<TransactionStep> steps_;
     std::vector<WatchedKey> watched_;
