@@ -67,14 +67,24 @@ Interaction::Seen& Interaction::seen_in(const ShardHandle& shard, Revision revis
     return seen;
 }
 
-// What still stands now stood also when the newest read was made.
-async::Task<Status> Interaction::confirm(const CallContext* context) {
+// What still stands now stood also when the newest read was made. For a range that holds only if it
+// has lost no key meanwhile. Shards know few deleted keys, so ranges are confirmed before a read too.
+async::Task<Status> Interaction::confirm(const CallContext* context, Look look) {
+    const auto is_left_out = [look](const Seen& seen) {
+        return look == Look::kBeforeRead && seen.ranges.empty();
+    };
     Inner& inner = Inner::of(kv_);
     std::vector<async::Task<Result<Finding>>> asked;
     for (const auto& entry : seen_) {
         const Seen& seen = entry.second;
-        Callback<Inquiry()> make = [&seen] {
+        if (is_left_out(seen)) {
+            continue;
+        }
+        Callback<Inquiry()> make = [&seen, look] {
             Inquiry inquiry{.revision = seen.revision, .ending = seen.ending.keys()};
+            if (look == Look::kAfterRead && !seen.ranges.empty()) {
+                inquiry.kind = Inquiry::Kind::kUntouched;
+            }
             for (const auto& [key, revision] : seen.keys) {
                 inquiry.keys.push_back(key);
             }
@@ -91,6 +101,9 @@ async::Task<Status> Interaction::confirm(const CallContext* context) {
     const auto findings = co_await all_of(&inner.env().scheduler, std::move(asked));
     auto finding = findings.begin();
     for (auto& [id, seen] : seen_) {
+        if (is_left_out(seen)) {
+            continue;
+        }
         KVSTORE_CO_TRY_OK(finding->status());
         KVSTORE_CO_TRY_OK((*finding)->holds ? Status() : read_has_changed());
         seen.revision = (*finding++)->revision;
@@ -112,10 +125,11 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Interaction::read(
             unwritten.push_back(key);
         }
     }
+    KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kBeforeRead));
     KVSTORE_CO_TRY(std::vector<ShardLook> looks,
                    co_await look_at_keys(&inner, &context, keyspace_, &unwritten, kBytesMax));
     if (!looks.empty()) {
-        KVSTORE_CO_TRY_OK(co_await confirm(&context));
+        KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kAfterRead));
     }
     for (const ShardLook& look : looks) {
         Seen& seen = seen_in(look.shard, look.revision);
@@ -169,8 +183,9 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
         .to = range.to,
         .limit = std::min(limit != 0 ? limit : SIZE_MAX, txn::RangeSum::kRowsMax),
         .bytes_max = kPageBytes};
+    KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kBeforeRead));
     KVSTORE_CO_TRY(mvcc::ScanPage page, co_await inner.scan(&context, shard, request));
-    KVSTORE_CO_TRY_OK(co_await confirm(&context));
+    KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kAfterRead));
     range.to = page.has_more ? page.next : range.to;
     page.has_more = range.to != to;
     page.next = page.has_more ? range.to : Bytes();

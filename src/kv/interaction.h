@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <vector>
@@ -69,7 +70,8 @@ private:
     Status count(std::size_t bytes);
     // Requires: all that was read in the shard stood at `revision`.
     Seen& seen_in(const ShardHandle& shard, Revision revision);
-    async::Task<Status> confirm(const CallContext* context);
+    enum class Look : std::uint8_t { kBeforeRead, kAfterRead };
+    async::Task<Status> confirm(const CallContext* context, Look look);
     void show_own_writes(const Range& range, mvcc::ScanPage& page) const;
 
     Kv& kv_;

@@ -72,6 +72,7 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
         KVSTORE_CO_TRY_OK(shard->ledger_->load(*engine));
     }
     shard->ledger_->deletions.note_all(state.revision);
+    shard->ledger_->deleted_keys.note_all(state.revision);
     co_return shard;
 }
 

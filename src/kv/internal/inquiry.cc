@@ -1,5 +1,6 @@
 #include "kv/internal/inquiry.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kv/internal/read_place.h"
@@ -38,6 +39,29 @@ async::Task<Result<bool>> is_key_unchanged(ShardHandle shard, const Bytes* key, 
                        : !shard->group().ledger()->deletions.may_have_gone_after(*key, since);
 }
 
+// A part also locks the keys with a lifetime that it only reads. Until the first of them runs out,
+// such a lock changes nothing for another reader.
+bool may_be_written(const mvcc::Parts& parts,
+                    const std::vector<txn::Claim>& reads,
+                    std::uint64_t now_ms) {
+    txn::LockTable read;
+    for (const txn::Id id : parts.locks().find_in_the_way(reads)) {
+        const mvcc::PreparedPart& part = *parts.find(id);
+        if (part.head.lapses_ms <= now_ms) {
+            return true;
+        }
+        if (read.empty()) {
+            read.add(txn::Id(), reads);
+        }
+        for (const mvcc::KeptWrite& write : part.writes) {
+            if (read.is_in_the_way(txn::Claim{.key = write.key, .is_write = true})) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 // Rows that are unchanged after the locks were looked at were so then too.
 async::Task<Result<bool>> is_unchanged(ShardHandle shard, const Inquiry* inquiry) {
     for (const Bytes& key : inquiry->ending) {
@@ -50,8 +74,9 @@ async::Task<Result<bool>> is_unchanged(ShardHandle shard, const Inquiry* inquiry
     std::vector<txn::Claim> claims = read_claims(inquiry->keys);
     for (const Inquiry::Range& range : inquiry->ranges) {
         claims.push_back({.key = range.from, .end = range.to, .is_range = true});
+        shard->group().ledger()->deleted_keys.expect_questions();
     }
-    if (shard->group().ledger()->parts.locks().is_in_the_way(claims)) {
+    if (may_be_written(shard->group().ledger()->parts, claims, shard->group().now_ms())) {
         co_return false;
     }
     if (shard->group().revision() == inquiry->revision) {
@@ -78,7 +103,12 @@ async::Task<Result<bool>> is_unchanged(ShardHandle shard, const Inquiry* inquiry
         KVSTORE_CO_TRY_OK(co_await shard->group().read(std::move(check)));
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
     }
-    co_return holds;
+    const auto has_lost_key = [&](const Inquiry::Range& range) {
+        return shard->group().ledger()->deleted_keys.may_have_lost_after(
+            range.from, range.to, inquiry->revision);
+    };
+    co_return holds && (inquiry->kind != Inquiry::Kind::kUntouched ||
+                        std::ranges::none_of(inquiry->ranges, has_lost_key));
 }
 
 void show_ends(std::vector<mvcc::Change>& changes, replication::Group& group) {
@@ -184,7 +214,7 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env,
     finding.revision = group.revision();
     finding.compacted = group.facts().compacted_revision;
     finding.has_write_locks = group.ledger()->parts.locks().has_writes();
-    if (inquiry->kind == Inquiry::Kind::kUnchanged) {
+    if (inquiry->kind == Inquiry::Kind::kUnchanged || inquiry->kind == Inquiry::Kind::kUntouched) {
         KVSTORE_CO_TRY(finding.holds, co_await is_unchanged(shard, inquiry));
     } else if (inquiry->kind == Inquiry::Kind::kChanges) {
         KVSTORE_CO_TRY(finding.changes,

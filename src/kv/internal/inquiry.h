@@ -26,6 +26,7 @@ struct Inquiry {
         kLeasedKeys = 4,  // a page from `from` on, and whether the lease has not ended here
         kLeases = 5,      // a page of those behind `lease`
         kChanges = 6,     // a page of those behind `revision`; waits a moment for the first
+        kUntouched = 7,   // as kUnchanged, and no key of `ranges` was deleted behind `revision`
     };
     struct Range {
         Bytes from;

@@ -56,7 +56,7 @@ Result<Inquiry> decode_inquiry(ByteView bytes) {
     });
     take_list(from, [&] { inquiry.ending.emplace_back(from.length_prefixed()); });
     if (!from.at_end() || inquiry.kind < Inquiry::Kind::kUnchanged ||
-        inquiry.kind > Inquiry::Kind::kChanges) {
+        inquiry.kind > Inquiry::Kind::kUntouched) {
         return Status(Code::kCorruption, "an unreadable question of another node");
     }
     return inquiry;

@@ -195,6 +195,9 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     engine_.erase(Table::kCurrent, key);
     move_lease(key, old.record.lease, 0);
     ledger_.deletions.note(old.key_hash, state_.revision);
+    if (old.present) {  // an expired key had left its range before
+        ledger_.deleted_keys.note(key, state_.revision);
+    }
 }
 
 void RecordWriter::erase_all() {
@@ -220,6 +223,7 @@ void RecordWriter::erase_all() {
     }
     ledger_.leases.untie_all();
     ledger_.deletions.note_all(state_.revision);
+    ledger_.deleted_keys.note_all(state_.revision);
     state_.key_count = 0;
     state_.expiring_key_count = 0;
     state_.digest = 0;

@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "base/status.h"
+#include "mvcc/ledger/deleted_keys.h"
 #include "mvcc/ledger/deletions.h"
 #include "mvcc/ledger/leases.h"
 #include "mvcc/ledger/parts.h"
@@ -43,6 +44,7 @@ struct Ledger {
     Verdicts verdicts{rows};
     Requests requests{rows};
     Leases leases{rows};
+    DeletedKeys deleted_keys;
     Deletions deletions;
 };
 

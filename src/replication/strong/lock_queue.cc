@@ -125,9 +125,20 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
     return waits ? Turn::kWait : Turn::kGo;
 }
 
-Status LockQueue::propose(const mvcc::Command& command, Proposal* proposal) {
+// When it is applied, a prepare locks for writing every key with a lifetime that it reads.
+std::vector<txn::Claim> LockQueue::expected_claims(const mvcc::Command& command) const {
     std::vector<txn::Claim> claims = mvcc::claims_of(command);
     mvcc::merge_claims(claims);
+    if (step_of(command) == mvcc::Step::kPrepare && command.control->deciding != ShardId()) {
+        for (txn::Claim& claim : claims) {
+            claim.is_write = claim.is_write || owner_.may_run_out(claim);
+        }
+    }
+    return claims;
+}
+
+Status LockQueue::propose(const mvcc::Command& command, Proposal* proposal) {
+    const std::vector<txn::Claim> claims = expected_claims(command);
     switch (judge(command, claims, proposal != nullptr ? proposal->lane : 0, all_waiting_)) {
         case Turn::kGo: return send(command, claims, proposal);
         case Turn::kWait: return hold_back(command, proposal);
@@ -165,8 +176,7 @@ Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
     put_command(waiting.bytes, command);
     Decoder copied(waiting.bytes);
     take_command(copied, waiting.command);
-    waiting.claims = mvcc::claims_of(waiting.command);
-    mvcc::merge_claims(waiting.claims);
+    waiting.claims = expected_claims(waiting.command);
     waiting.proposal = proposal;
     waiting.lane = proposal != nullptr ? proposal->lane : 0;
     waiting.until = clock_.now() + (is_of_transaction(command) ? kTransactionPatience : kPatience);

@@ -27,6 +27,8 @@ public:
     // As Group::propose(), past the queue.
     virtual Status propose_now(const mvcc::Command& command, Proposal* proposal) = 0;
     [[nodiscard]] virtual const mvcc::Parts& parts() const = 0;
+    // Whether a key of the claim may have a lifetime now.
+    [[nodiscard]] virtual bool may_run_out(const txn::Claim& claim) = 0;
 
 protected:
     ~LockQueueOwner() = default;
@@ -85,6 +87,7 @@ private:
     };
     using Line = std::map<std::uint64_t, Waiting>;
 
+    [[nodiscard]] std::vector<txn::Claim> expected_claims(const mvcc::Command& command) const;
     [[nodiscard]] Turn judge(const mvcc::Command& command,
                              const std::vector<txn::Claim>& claims,
                              std::uint16_t lane,

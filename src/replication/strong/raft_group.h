@@ -273,6 +273,7 @@ private:
     // ---- proposals (raft_group_proposals.cc) ----
     Status propose_now(const mvcc::Command& command, Proposal* proposal) override;
     [[nodiscard]] const mvcc::Parts& parts() const override { return shard_->ledger().parts; }
+    [[nodiscard]] bool may_run_out(const txn::Claim& claim) override;
     [[nodiscard]] bool may_meet_locks() const {
         return !queue_.is_idle() || !parts().locks().empty();
     }

@@ -99,6 +99,16 @@ Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     return queue_.propose(command, proposal);
 }
 
+bool RaftGroup::may_run_out(const txn::Claim& claim) {
+    if (shard_->state().expiring_key_count == 0) {
+        return false;
+    }
+    mvcc::Record record;
+    return claim.is_range ||
+           shard_->find(claim.key, /*now_ms=*/0, &record) == storage::Lookup::kMustWait ||
+           record.expires_at_ms != 0;
+}
+
 void RaftGroup::expect_earlier_locks() {
     for (Index index = log_.last_index(); index > apply_.applied();
          index = Index(index.value() - 1)) {

@@ -27,6 +27,7 @@ public:
 
     // Takes `step` and those that follow it.
     async::Task<Status> serve(Step* step) {
+        std::size_t held_bytes = 0;
         for (bool is_first = true;; is_first = false) {
             if (step->has_commit()) {
                 co_return co_await commit();
@@ -38,7 +39,11 @@ public:
                 }
                 KVSTORE_CO_TRY_OK(taken);
             }
-            const std::size_t held_bytes = interaction_.memory_bytes();
+            Step().Swap(step);  // Clear() would keep its memory
+            const std::size_t grown_bytes = interaction_.memory_bytes() - held_bytes;
+            exchange_.keep(held_bytes);
+            KVSTORE_CO_TRY_OK(grown_bytes > 0 ? exchange_.head().make_room(grown_bytes) : Status());
+            held_bytes += grown_bytes;
             exchange_.keep(held_bytes);
             KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
             KVSTORE_CO_TRY(const std::size_t bytes,

@@ -148,6 +148,7 @@ ServerReflectionResponse reflection_of(const ServerReflectionRequest& request) {
 
 async::Task<Status> answer_reflection(http::Exchange* exchange) {
     for (const std::size_t none = 0;;) {
+        KVSTORE_CO_TRY_OK(co_await exchange->wait_for_room());
         ServerReflectionRequest request;
         KVSTORE_CO_TRY(const std::size_t bytes, co_await read_request(exchange, &request, &none));
         if (bytes == 0) {
@@ -155,7 +156,6 @@ async::Task<Status> answer_reflection(http::Exchange* exchange) {
         }
         KVSTORE_CO_TRY_OK(write_if_room(*exchange, reflection_of(request)));
         exchange->hold(0);
-        KVSTORE_CO_TRY_OK(co_await exchange->wait_for_room());
     }
 }
 
