@@ -270,20 +270,30 @@ std::vector<KeyspaceInfo> Kv::Catalog::list() const {
 // ---- changes, one at a time ----
 
 template <typename T>
-async::Task<T> Kv::Catalog::in_turn(async::Task<T> change, async::Deadline deadline) {
+async::Task<T> Kv::Catalog::in_turn(std::string name,
+                                    async::Task<T> change,
+                                    async::Deadline deadline) {
     const Inside inside(gate_);
     KVSTORE_CO_TRY_OK(inside.status());
     const std::uint64_t outages = outage_count_;
+    const std::uint64_t number = ++asked_count_;
     co_await changes_.acquire();
+    std::erase_if(found_down_, [number](const auto& entry) { return entry.second < number; });
     T outcome = Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
     // Or each change in the queue would wait for a majority by itself, and hold up a stop.
     if (outage_count_ != outages || is_stopping_) {
         outcome = Status(Code::kUnavailable,
                          "the records of keyspaces cannot be changed now; nothing was done");
+    } else if (found_down_.contains(name)) {
+        outcome =
+            Status(Code::kUnavailable, "the keyspace cannot be reached now; nothing was done");
     } else if (!deadline.has_passed(kv_.env_.clock.now())) {
         const std::uint64_t misses = miss_count_;
         outcome = co_await std::move(change);
         outage_count_ += is_outage(outcome) && miss_count_ != misses ? 1U : 0U;
+        if (is_outage(outcome)) {
+            found_down_[name] = asked_count_;
+        }
     }
     changes_.release();
     co_return outcome;
@@ -293,17 +303,20 @@ async::Task<Result<KeyspaceHandle>> Kv::Catalog::create(std::string name,
                                                         KeyspaceOptions options,
                                                         std::vector<Bytes> split_at,
                                                         async::Deadline deadline) {
-    return in_turn(create_alone(std::move(name), options, std::move(split_at)), deadline);
+    auto work = create_alone(name, options, std::move(split_at));
+    return in_turn(std::move(name), std::move(work), deadline);
 }
 
 async::Task<Result<KeyspaceInfo>> Kv::Catalog::change(std::string name,
                                                       KeyspaceChange change,
                                                       async::Deadline deadline) {
-    return in_turn(change_alone(std::move(name), change), deadline);
+    auto work = change_alone(name, change);
+    return in_turn(std::move(name), std::move(work), deadline);
 }
 
 async::Task<Status> Kv::Catalog::drop(std::string name, ShardId begun, async::Deadline deadline) {
-    return in_turn(drop_alone(std::move(name), begun), deadline);
+    auto work = drop_alone(name, begun);
+    return in_turn(std::move(name), std::move(work), deadline);
 }
 
 // Chooses as many nodes as the factor asks for. It prefers usable nodes, then those that are not

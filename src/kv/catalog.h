@@ -101,9 +101,9 @@ private:
 
     // ---- changes ----
     async::Task<Status> write_records(std::vector<cluster::MetadataChange> changes);
-    // Carries `change` out when those before it are done.
+    // Carries out a change of the keyspace `name` when those before it are done.
     template <typename T>
-    async::Task<T> in_turn(async::Task<T> change, async::Deadline deadline);
+    async::Task<T> in_turn(std::string name, async::Task<T> change, async::Deadline deadline);
     async::Task<Result<KeyspaceHandle>> create_alone(std::string name,
                                                      KeyspaceOptions options,
                                                      std::vector<Bytes> split_at);
@@ -140,6 +140,9 @@ private:
     std::vector<ShardId> making_;     // that have no record yet
     std::uint64_t miss_count_ = 0;    // of reads and writes that could not reach the records
     std::uint64_t outage_count_ = 0;  // of changes that could not reach the records
+    std::uint64_t asked_count_ = 0;   // of changes
+    // Keyspaces that a change found down, with the number of the last change that waited behind it.
+    std::map<std::string, std::uint64_t> found_down_;
     bool is_stopping_ = false;
     async::Gate gate_;
 };

@@ -63,13 +63,14 @@ class KeyspaceThatIsDown(ClusterTestCase):
         node = next(one for one in nodes if one is not holder)
         self.eventually(lambda: node.http("POST", "/v1/keyspaces", {"name": "first"}).status in (201, 409))
 
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            stuck = pool.submit(node.http, "PATCH", "/v1/keyspaces/single", {"history": "1m"})
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            stuck = [pool.submit(node.http, "PATCH", "/v1/keyspaces/single", {"history": "1m"}) for _ in range(4)]
             time.sleep(1)
             behind = node.http("POST", "/v1/keyspaces", {"name": "second"})
 
-        self.assertIn(stuck.result().status, (503, 504), stuck.result().data)
-        self.assertNotIn(b"cannot be changed now", behind.data)
+        self.assertLessEqual({each.result().status for each in stuck}, {503, 504})
+        self.assertTrue(any(b"keyspace cannot be reached now" in each.result().data for each in stuck))
+        self.assertEqual(behind.status, 201, behind.data)
 
 
 class StateUnderWay(ClusterTestCase):
