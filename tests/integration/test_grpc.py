@@ -76,6 +76,9 @@ class OneNode(GrpcTestCase):
         self.assertEqual(metric(self.one, 'kvstore_requests_total{protocol="grpc"}'), 4)
         url = f"http://127.0.0.1:{self.one.grpc_port}/v1/keys/a"
         self.assertIn(b"from redis", subprocess.check_output(["curl", "-s", "--http2-prior-knowledge", url]))
+        expecting = ["-X", "PUT", "-d", '{"value":"v"}', "-H", "Expect: 100-continue", "--expect100-timeout", "20"]
+        heads = subprocess.check_output(["curl", "-si", "--http2-prior-knowledge", *expecting, url])
+        self.assertRegex(heads, rb"^HTTP/2 100\s+HTTP/2 200")
 
     def test_conditions_previous_records_and_the_past(self) -> None:
         first = self.client.Put(key=b"a", value=b"1", only_if={"present": False})

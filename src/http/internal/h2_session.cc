@@ -261,6 +261,18 @@ void H2Session::respond(StreamId id, std::span<const Field> fields, Body body) {
         session_, id, pairs.data(), pairs.size(), body == Body::kFollows ? &source : nullptr);
 }
 
+void H2Session::ask_for_body(StreamId id) {
+    const std::array<Field, 1> fields{{{":status", "100"}}};
+    const std::vector<nghttp2_nv> pairs = pairs_of(fields);
+    nghttp2_submit_headers(session_,
+                           NGHTTP2_FLAG_NONE,
+                           id,
+                           /*pri_spec=*/nullptr,
+                           pairs.data(),
+                           pairs.size(),
+                           /*stream_user_data=*/nullptr);
+}
+
 void H2Session::resume(StreamId id) {
     nghttp2_session_resume_data(session_, id);
 }

@@ -76,6 +76,8 @@ public:
 
     enum class Body : std::uint8_t { kNone, kFollows };
     void respond(StreamId id, std::span<const Field> fields, Body body);
+    // Sends the interim status 100.
+    void ask_for_body(StreamId id);
     void resume(StreamId id);
     void send_trailers(StreamId id, std::span<const Field> fields);
 

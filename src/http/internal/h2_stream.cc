@@ -211,7 +211,7 @@ async::Task<void> H2Stream::serve() {
 async::Task<Status> H2Stream::wait_for_body() {
     const ServerOptions& options = connection_.options();
     const MonotonicTime begin = connection_.env().clock.now();
-    for (;;) {
+    for (bool is_first = true;; is_first = false) {
         KVSTORE_CO_TRY_OK(refusal_);
         if (input_.size() > options.body_bytes_max) {
             co_return Status(Code::kTooLarge,
@@ -224,6 +224,10 @@ async::Task<Status> H2Stream::wait_for_body() {
         deadline_ = async::Deadline::after(begin, options.body_timeout + earned);
         KVSTORE_CO_TRY_OK(check_waiting());
         KVSTORE_CO_TRY_OK(head_.make_room(H2Session::kWideWindow));
+        // HTTP has no other expectation than 100-continue.
+        if (is_first && input_.size() == 0 && head_.header("expect")) {
+            connection_.session().ask_for_body(id_);
+        }
         if (input_.size() >= H2Session::kStreamWindow / 2) {
             connection_.session().widen(id_);
         }
