@@ -132,6 +132,16 @@ public:
 private:
     // Apart, so that the case of one byte is inlined.
     [[gnu::noinline]] std::uint64_t long_varint() noexcept {
+        // Revisions and sizes seldom take more than four bytes, and those need no loop.
+        if (ok_ && input_.size() >= sizeof(std::uint32_t)) {
+            const auto word = load_fixed<std::uint32_t>(input_.data());
+            if (const std::uint32_t ends = ~word & 0x80808080U; ends != 0) {
+                const std::uint32_t own = word & (ends ^ (ends - 1));
+                input_.remove_prefix((static_cast<unsigned>(std::countr_zero(ends)) / 8) + 1);
+                const std::uint32_t halves = (own & 0x007f007fU) | ((own & 0x7f007f00U) >> 1U);
+                return (halves & 0xffffU) | (halves >> 16U << 14U);
+            }
+        }
         std::uint64_t value = 0;
         for (unsigned shift = 0; shift < 64; shift += 7) {
             if (!ok_ || input_.empty()) {

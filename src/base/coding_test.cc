@@ -164,5 +164,21 @@ TEST(Decoder, SurvivesAnyInput) {
     }
 }
 
+TEST(Coding, AVarintOfAnyLengthEndsWhereItShouldWhateverFollows) {
+    for (unsigned shift = 0; shift < 64; ++shift) {
+        for (const std::uint64_t bits : {~0ULL, 1ULL << 63U, 0x9e37'79b9'7f4a'7c15ULL}) {
+            for (const Bytes& behind : {Bytes(), Bytes(4, '\x7f'), Bytes(4, '\xff')}) {
+                Bytes bytes;
+                put_varint(bytes, bits >> shift);
+                bytes += behind;
+                Decoder decoder(bytes);
+
+                EXPECT_EQ(decoder.varint(), bits >> shift);
+                EXPECT_EQ(decoder.rest(), behind);
+            }
+        }
+    }
+}
+
 }  // namespace
 }  // namespace kvstore

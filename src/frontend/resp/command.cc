@@ -107,7 +107,7 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
         found = storage::Lookup::kFound;
     }
     if (found == storage::Lookup::kFound && (spec_.flags & kFlagNoTouch) == 0) {
-        hub_.accesses().note(key, hub_.turn_ms(), hub_.env().cores.self().value());
+        hub_.accesses().note(key, session_.facts().last_used_ms, hub_.env().cores.self().value());
     }
     Statistics& statistics = hub_.statistics();
     statistics.hits += found == storage::Lookup::kFound ? 1U : 0U;

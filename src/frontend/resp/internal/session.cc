@@ -477,12 +477,12 @@ void Session::reply_in_turn(std::string_view error) {
 }
 
 bool Session::run(const CommandSpec& spec, Arguments arguments) {
+    facts_.last_used_ms = hub_.turn_ms();  // first, since a read dates its keys by it
     const bool is_plain = !has_slots() && reply_mode_ == ReplyMode::kOn;
     const bool done = is_plain ? run_first(spec, arguments) : run_behind_others(spec, arguments);
     if (done) {
         hub_.count_call(spec);
         facts_.last_command = spec.name;
-        facts_.last_used_ms = hub_.turn_ms();
         if (reply_mode_ == ReplyMode::kSkipNext) {
             reply_mode_ = ReplyMode::kSkip;
         } else if (reply_mode_ == ReplyMode::kSkip) {
