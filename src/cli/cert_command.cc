@@ -258,9 +258,16 @@ async::Task<ExitCode> run_revoke(ClientSession* session, http::Method method) {
         }
         const crypto::CertificateFacts facts = crypto::describe_certificates(*pem).at(0);
         if (facts.is_authority || facts.has_node_uri) {
+            // `openssl req -x509` marks any certificate as an authority's.
+            const std::string as_user =
+                facts.has_node_uri
+                    ? ""
+                    : "\n  if a user logs in with this very certificate, run `kvstore cert " +
+                          session->word(0) + " " + facts.fingerprint + "`";
             co_return report_usage(*session,
                                    "only a user's certificate can be revoked; against a node's or "
-                                   "an authority's, run `cert rotate --ca` or change tls.ca");
+                                   "an authority's, run `cert rotate --ca` or change tls.ca" +
+                                       as_user);
         }
         fingerprint = facts.fingerprint;
     }
@@ -338,6 +345,15 @@ async::Task<ExitCode> invite_node(ClientSession* session) {
     write_output("KVSTORE_JOIN_TOKEN=" + token + " kvstore server --id " + name + " --join " +
                  join + "\n");
     co_return ExitCode::kOk;
+}
+
+std::string invitation_advice(const ClientSession& session) {
+    const ApiOptions& options = session.api.options();
+    if (options.authorization.empty() && options.tls == nullptr) {
+        return {};
+    }
+    return "a secured cluster also asks for --tls-cert, or for a token from `kvstore node invite " +
+           session.word(1) + "`\n";
 }
 
 }  // namespace kvstore::cli

@@ -1,6 +1,8 @@
 // `kvstore cert` and `kvstore node invite`. Private keys are made here, and never sent.
 #pragma once
 
+#include <string>
+
 #include "async/task.h"
 #include "cli/client_command.h"
 
@@ -10,5 +12,7 @@ namespace kvstore::cli {
 
 // Requires: the second word of the session is the name of the new node.
 async::Task<ExitCode> invite_node(ClientSession* session);
+// A line for the operator who adds that node; empty unless the session has a login or TLS.
+[[nodiscard]] std::string invitation_advice(const ClientSession& session);
 
 }  // namespace kvstore::cli

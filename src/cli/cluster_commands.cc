@@ -344,7 +344,7 @@ async::Task<ExitCode> add_member(ClientSession* session) {
     write_output("node " + text_of(*answer, "id") + " (" + session->word(1) + ") is expected" +
                  (session->arguments.has("learner") ? " as a learner" : "") +
                  "; start it with\n  kvstore server --id " + session->word(1) + " --join " +
-                 joined(texts_of(*answer, "join"), ",") + "\n");
+                 joined(texts_of(*answer, "join"), ",") + "\n" + invitation_advice(*session));
     co_return ExitCode::kOk;
 }
 

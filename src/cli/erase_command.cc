@@ -52,6 +52,15 @@ Result<ApiClient> client_of_member(const ClientSession& session,
     return client_of_node(session, address);
 }
 
+// The keys are deleted by now, so no failure may say that nothing was changed.
+ExitCode report_unfinished(const ClientSession& session, const Status& why) {
+    if (why.code() != Code::kUnavailable) {
+        return report_failure(session, why);
+    }
+    write_error("kvstore erase: " + why.to_string() + "\n");
+    return client_exit_code(why);
+}
+
 // Prints a line for each node, and adds it to `told`.
 async::Task<Result<ExitCode>> erase_on_nodes(ClientSession* session, json::object* told) {
     KVSTORE_CO_TRY(const json::object listed,
@@ -76,7 +85,7 @@ async::Task<Result<ExitCode>> erase_on_nodes(ClientSession* session, json::objec
         nodes.push_back(json::object{
             {"node", name}, {"erased", done.ok()}, {"key_rotated", done.ok() && *done}});
         if (!done.ok()) {
-            code = std::max(code, report_failure(*session, done.status().with_context(name)));
+            code = std::max(code, report_unfinished(*session, done.status().with_context(name)));
         } else if (session->format != OutputFormat::kJson) {
             write_output("  files     written anew on " + name +
                          (*done ? ", and its key rotated\n" : "\n"));
@@ -102,7 +111,7 @@ async::Task<ExitCode> run_erase(ClientSession* session) {
                      " keys, and the history of their shards\n");
     }
     const Result<ExitCode> asked = co_await erase_on_nodes(session, &*told);
-    const ExitCode code = asked.ok() ? *asked : report_failure(*session, asked.status());
+    const ExitCode code = asked.ok() ? *asked : report_unfinished(*session, asked.status());
     print_answer(
         *session,
         *told,

@@ -1,5 +1,6 @@
 #include "cli/hang_up.h"
 
+#include <atomic>
 #include <csignal>
 #include <utility>
 
@@ -7,10 +8,18 @@
 #include "cli/tls_files.h"
 
 namespace kvstore::cli {
+namespace {
 
-void HangUp::ignore_until_ready(const server::TlsSettings& settings) {
+std::atomic<bool>& has_come_early() {
+    static constinit std::atomic<bool> flag = false;
+    return flag;
+}
+
+}  // namespace
+
+void HangUp::defer_until_ready(const server::TlsSettings& settings) {
     if (settings.names_files()) {
-        static_cast<void>(std::signal(SIGHUP, SIG_IGN));
+        static_cast<void>(std::signal(SIGHUP, [](int /*number*/) { has_come_early() = true; }));
     }
 }
 
@@ -23,6 +32,9 @@ HangUp::HangUp(posix::Runtime& runtime, const server::TlsSettings& settings, ser
                 gate_.spawn(reload());
             }
         }));
+        if (has_come_early()) {
+            static_cast<void>(std::raise(SIGHUP));
+        }
     } else if (std::signal(SIGHUP, SIG_IGN) != SIG_IGN) {
         static_cast<void>(runtime.on_signal(SIGHUP, [&runtime] { runtime.stop(); }));
     }

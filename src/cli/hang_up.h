@@ -16,7 +16,7 @@ namespace kvstore::cli {
 class HangUp {
 public:
     // A tool that renews certificates may send the signal while the server starts.
-    static void ignore_until_ready(const server::TlsSettings& settings);
+    static void defer_until_ready(const server::TlsSettings& settings);
 
     HangUp(posix::Runtime& runtime, const server::TlsSettings& settings, server::NodeTls& tls);
 

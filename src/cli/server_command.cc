@@ -301,12 +301,14 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     set_log_level(config->log_level);
     set_log_format(::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson);
 
+    const std::uint64_t files_max = posix::raise_open_files_limit();
+    posix::make_room_for_descriptors(files_max);
     posix::LogWriter writer(STDERR_FILENO);
     if (config->data_dir.starts_with('~') || config->data_dir.find('$') != std::string::npos) {
         log_warning("~ or $ in the data directory's name is not expanded; write the whole path",
                     {{"data_dir", config->data_dir}});
     }
-    const Result<std::uint32_t> cores = choose_core_count(*config, posix::raise_open_files_limit());
+    const Result<std::uint32_t> cores = choose_core_count(*config, files_max);
     if (!cores.ok()) {
         write_error("kvstore server: " + std::string(cores.status().message()) + "\n");
         return ExitCode::kConfigInvalid;
@@ -339,12 +341,15 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         writer.write("kvstore server: " + handled.to_string() + "\n");
         return ExitCode::kError;
     }
-    HangUp::ignore_until_ready(config->tls);
+    HangUp::defer_until_ready(config->tls);
     posix::release_start_reserve(config->data_dir);
     auto started = runtime.block_on(server::Node::start(&directory.env(), *config, stop));
     if (!started.ok()) {
         writer.write("kvstore server: " + std::string(started.status().message()) + "\n");
-        return server_exit_code(started.status());
+        // Whether a certificate suits may show only in the data directory.
+        const bool is_wrong_setting =
+            !config->tls.cert.empty() && started.status().code() == Code::kInvalidArgument;
+        return is_wrong_setting ? ExitCode::kConfigInvalid : server_exit_code(started.status());
     }
     const std::unique_ptr<server::Node> node = *std::move(started);
     return serve_until_stopped(runtime, *config, *node, writer);

@@ -314,6 +314,11 @@ async::Task<ExitCode> run_plan(env::Env* env,
     const bool has_server = co_await is_server_there(plan.may_embed ? plain : env, probe);
     std::string where = "server";
     if (!has_server && plan.may_embed) {
+        if (std::getenv("KVSTORE_ENDPOINTS") != nullptr) {
+            write_error(
+                "kv_store: no server answers at KVSTORE_ENDPOINTS, so the data are those in " +
+                plan.data_dir + "; `kvstore shell` never does this\n");
+        }
         env = plain;
         plan.api.authorization.clear();
         plan.api.tls = nullptr;

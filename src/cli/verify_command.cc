@@ -14,6 +14,8 @@
 #include "cli/progress_bar.h"
 #include "mvcc/shard.h"
 #include "replication/shard_folder.h"
+#include "security/policy_file.h"
+#include "server/node_tls.h"
 #include "storage/engines.h"
 #include "storage/history/change_log.h"
 
@@ -93,6 +95,11 @@ async::Task<ShardReport> verify_shard(env::Env* env, replication::ShardDescripti
     co_return report;
 }
 
+async::Task<Status> verify_security_files(env::Disk* disk) {
+    KVSTORE_CO_TRY_OK((co_await security::read_policy_file(disk)).status());
+    co_return (co_await server::read_tls_file(disk)).status();
+}
+
 // What the log continues must be there: an engine that lost its files opens as an older one.
 Status check_continues(const ShardReport& shard, const storage::WalGroupReport& group) {
     // A group begins behind a first entry that is in no log.
@@ -149,6 +156,9 @@ std::string report_text(const DataReport& report) {
                 " is missing, though the log has entries of it: it was dropped just before a "
                 "crash, or its folder is lost\n";
     }
+    if (!report.security_status.ok()) {
+        text += "security " + report.security_status.to_string() + "\n";
+    }
     return text + (report.status().ok() ? "no damage found\n" : "DAMAGED\n");
 }
 
@@ -166,7 +176,7 @@ Status DataReport::status() const {
     if (!missing.empty() && shards.empty()) {
         return {Code::kCorruption, "shards/ is missing, though the log has entries of shards"};
     }
-    return {};
+    return security_status;
 }
 
 async::Task<Result<DataReport>> verify_data(env::Env* env, server::Encryption* encryption) {
@@ -181,6 +191,7 @@ async::Task<Result<DataReport>> verify_data(env::Env* env, server::Encryption* e
     }
     KVSTORE_CO_TRY_OK(co_await server::unlock_directory(encryption, &env->disk, &*directory));
     DataReport report;
+    report.security_status = co_await verify_security_files(&env->disk);
     const auto wal = co_await storage::verify_wal(env, "wal");
     report.wal_status = wal.status();
     if (wal.ok()) {
@@ -225,8 +236,12 @@ ExitCode run_verify(const std::vector<std::string>& arguments) {
     write_output(report_text(*report));
     const Status status = report->status();
     if (!status.ok()) {
-        write_error("kvstore verify-data: " + directory + ": " + status.to_string() +
-                    "\n  keep a copy of the directory, then restore the newest backup\n");
+        const bool are_data_whole = status.message() == report->security_status.message();
+        write_error(
+            "kvstore verify-data: " + directory + ": " + status.to_string() +
+            (are_data_whole
+                 ? "\n  the data are whole; a start of the node says how to replace this file\n"
+                 : "\n  keep a copy of the directory, then restore the newest backup\n"));
     }
     return server_exit_code(status);
 }

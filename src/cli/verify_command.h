@@ -25,6 +25,7 @@ struct ShardReport {
 struct DataReport {
     storage::WalReport wal;
     Status wal_status;
+    Status security_status;  // of the files with the access rules and the certificates
     std::vector<ShardReport> shards;
     std::vector<ShardId> missing;  // of which the log has entries, and that have no folder
 

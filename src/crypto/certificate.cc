@@ -360,6 +360,8 @@ Status check_node_chain(ByteView certificates, ByteView authorities, std::uint64
         X509_STORE_CTX_init(check.get(), trusted.get(), chain[0].get(), between);
         X509_STORE_CTX_set_purpose(check.get(), purpose);
         X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_PARTIAL_CHAIN);
+        X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check.get()),
+                                         internal::kSecurityLevelMin);
         X509_STORE_CTX_set_time(check.get(), 0, seconds_of(now_ms));
         if (X509_verify_cert(check.get()) != 1) {
             const int error = X509_STORE_CTX_get_error(check.get());

@@ -164,6 +164,9 @@ Result<TokenKeys> TokenKeys::parse(std::string_view text) {
     constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
     const TokenJson set = json_of(text.substr(text.starts_with(kByteOrderMark) ? 3 : 0));
     const json_t* const listed = json_object_get(set.get(), "keys");
+    if (listed == nullptr || json_typeof(listed) != JSON_ARRAY) {
+        return Status(Code::kInvalidArgument, R"(it is no {"keys":[...]} in UTF-8)");
+    }
     TokenKeys keys;
     for (std::size_t i = 0; i < std::min(json_array_size(listed), kKeysMax); ++i) {
         const json_t* const key = json_array_get(listed, i);
@@ -175,11 +178,6 @@ Result<TokenKeys> TokenKeys::parse(std::string_view text) {
                                           .digest = digest_of_key(key),
                                           .jwk = std::move(jwk)}));
         }
-    }
-    if (keys.keys_.empty()) {
-        return Status(
-            Code::kInvalidArgument,
-            R"(it is no {"keys":[...]} in UTF-8 with an EC key, or an RSA key of 2,048 bits or more)");
     }
     return keys;
 }
@@ -210,7 +208,7 @@ Result<TokenClaims> TokenKeys::verify(std::string_view token,
         if (!id.empty() && key->id != id) {
             continue;
         }
-        is_known = true;
+        is_known = !id.empty();
         const bool suits = key->is_rsa != algorithm.starts_with("ES") &&
                            (key->algorithm.empty() || key->algorithm == algorithm);
         if (suits && is_signed_by(token, key->jwk.get())) {

@@ -38,7 +38,7 @@ struct TokenClaims {
 class TokenKeys {
 public:
     // Reads a JWK Set. Passes over keys that are not for signatures, and RSA keys below 2,048 bits.
-    // Errors: kInvalidArgument: it is no set, or has no key that can be used.
+    // Errors: kInvalidArgument: it is no set.
     static Result<TokenKeys> parse(std::string_view text);
 
     // Allows clocks to differ by 30 seconds.
@@ -47,6 +47,7 @@ public:
                                const TokenRules& rules,
                                std::uint64_t now_ms) const;
     [[nodiscard]] bool has_signer(ByteView signer) const;
+    [[nodiscard]] bool empty() const { return keys_.empty(); }
 
 private:
     struct Key;

@@ -136,9 +136,13 @@ bool show_identity(SSL_CTX* context, const Identity& identity) {
 }
 
 void set_trust(SSL_CTX* context, const TlsContext::Options& options) {
-    for (const auto& authority : internal::parse_certificates(options.authorities)) {
+    // Clients refuse a long list of names. Without a list, they show the certificate that they have.
+    constexpr std::size_t kNamedAuthoritiesMax = 32;
+    const auto authorities = internal::parse_certificates(options.authorities);
+    for (const auto& authority : authorities) {
         X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get());
-        if (options.counterpart == Counterpart::kUser) {
+        if (options.counterpart == Counterpart::kUser &&
+            authorities.size() <= kNamedAuthoritiesMax) {
             // A browser asks its user for a certificate only if it has one of these.
             SSL_CTX_add_client_CA(context, authority.get());
         }
@@ -191,7 +195,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const Options& option
         return Status(Code::kInvalidArgument,
                       "OpenSSL offers no TLS 1.3: " + internal::take_openssl_error());
     }
-    SSL_CTX_set_security_level(context, std::max(SSL_CTX_get_security_level(context), 2));
+    SSL_CTX_set_security_level(
+        context, std::max(SSL_CTX_get_security_level(context), internal::kSecurityLevelMin));
     SSL_CTX_set_num_tickets(context, 0);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
@@ -236,10 +241,36 @@ TlsStream::TlsStream(const TlsContext& context, const Options& options)
 
 TlsStream::~TlsStream() = default;
 
+Status TlsStream::check_can_serve(const Identity& identity, std::uint64_t now_ms) {
+    const TlsContext::Options trusts_it{.counterpart = Counterpart::kServer,
+                                        .authorities = identity.certificates};
+    KVSTORE_TRY(const auto of_server, TlsContext::make({.identity = identity}));
+    KVSTORE_TRY(const auto of_client, TlsContext::make(trusts_it));
+    TlsStream server(*of_server, {.now_ms = now_ms});
+    TlsStream client(*of_client, {.now_ms = now_ms});
+    SSL_set_connect_state(client.state_->ssl.get());  // it calls no host
+    Bytes plain;
+    Bytes sent;
+    // The longest handshake has five flights, with a second hello.
+    for (TlsStream* const end : {&client, &server, &client, &server, &client}) {
+        const Bytes received = std::exchange(sent, {});
+        if (const Status taken = end->receive(received, plain, sent); !taken.ok()) {
+            return {Code::kInvalidArgument,
+                    "no client could connect (" + std::string(taken.message()) +
+                        "); it needs authorities that are in date, the usage serverAuth, and a key "
+                        "of RSA, P-256, P-384, P-521 "
+                        "or Ed25519"};
+        }
+    }
+    return {};
+}
+
 Status TlsStream::receive(ByteView received, Bytes& plain, Bytes& wire) {
     state_->received = received;
     state_->wire = &wire;
-    ERR_clear_error();
+    if (ERR_peek_error() != 0) {  // clearing walks the whole queue, even an empty one
+        ERR_clear_error();
+    }
     if (!is_established_) {
         const int done = SSL_do_handshake(state_->ssl.get());
         if (done != 1) {

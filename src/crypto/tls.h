@@ -61,6 +61,10 @@ public:
         bool offers_http = false;           // it accepts, and agrees to h2 and http/1.1 by ALPN
     };
 
+    // Shakes hands in memory with a client that trusts the certificates of `identity`.
+    // Errors: kInvalidArgument: clients could not connect to a server that shows it.
+    static Status check_can_serve(const Identity& identity, std::uint64_t now_ms);
+
     TlsStream(const TlsContext& context, const Options& options);
     TlsStream(const TlsStream&) = delete;
     TlsStream& operator=(const TlsStream&) = delete;

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/clean_text.h"
 #include "env/on_core.h"
 #include "kv/access.h"
 #include "kv/internal/judge.h"
@@ -109,10 +110,13 @@ Status Access::check(const CallContext& context, Verb verb, std::string_view act
         KVSTORE_TRY_OK(check(context));
     }
     if (rights == nullptr || !rights->has(verb)) {
-        note_refusal(context.caller.get(), {.action = std::string(action)});
+        constexpr std::size_t kShownBytesMax = 256;
+        const std::string shown = clean_text(action.substr(0, kShownBytesMax)) +
+                                  (action.size() > kShownBytesMax ? "..." : "");
+        note_refusal(context.caller.get(), {.action = shown});
         return {Code::kPermissionDenied,
                 who_is(context) + " lacks the right '" + std::string(security::verb_name(verb)) +
-                    "', which " + std::string(action) + " needs"};
+                    "', which " + shown + " needs"};
     }
     if (verb == Verb::kObserve || verb == Verb::kAudit) {
         return {};

@@ -13,6 +13,7 @@ Auditor::Auditor(Kv& kv, std::uint64_t bytes_max)
 
 void Auditor::note(security::AuditEvent event) {
     constexpr std::size_t kRecentMax = 128;
+    security::shorten(event);
     if (event.event == "refusal") {
         refusals_.push_front(event);
         refusals_.resize(std::min(refusals_.size(), kRecentMax));

@@ -213,7 +213,7 @@ Bytes Warden::seen_key(NodeId node) {
 
 async::Task<Status> Warden::keep_once() {
     const std::shared_ptr<const security::Policy> policy = policy_;
-    if (saved_ != policy) {
+    if (saved_ != policy && (!options_.has_lost_rules || !is_provisional_)) {
         KVSTORE_CO_TRY_OK(co_await security::write_policy_file(&kv_.env().disk, policy.get()));
         saved_ = policy;
     }
@@ -307,6 +307,7 @@ async::Task<void> Warden::note_dropped_refusals() {
 async::Task<void> Warden::slow_loop() {
     while (!is_stopping_) {
         co_await note_dropped_refusals();
+        co_await record_end_of_try();
         co_await logins_.keep_token_keys();
         co_await nap(kWardenPause);
     }

@@ -25,7 +25,9 @@ inline constexpr std::string_view kOwnerKeyFile = "admin.key";
 struct WardenOptions {
     security::Settings settings{};
     security::TokenOptions tokens{};
-    security::Policy saved{};      // from the data directory
+    security::Policy saved{};  // from the data directory
+    // The directory is secured, and `saved` is gone. Unconfirmed rules must not take its place.
+    bool has_lost_rules = false;
     env::Address owner_address{};  // where a program on this machine finds the HTTP port
     // Asked before logins become required. Errors: kConflict. Empty: nothing stands in the way.
     Callback<async::Task<Status>()> may_require{};
@@ -50,6 +52,10 @@ public:
     [[nodiscard]] Status readiness() const;
     [[nodiscard]] Status audit_health() const { return auditor_.health(); }
     [[nodiscard]] security::Stage stage() const { return rules_->stage; }
+    // Logins are required, and not just for a try.
+    [[nodiscard]] bool is_secured() const {
+        return policy_->stage == security::StageRecord{.stage = security::Stage::kRequired};
+    }
 
     // ---- for Access and SecurityDesk, which have judged the caller ----
 
@@ -88,6 +94,7 @@ private:
 
     // ---- changing (warden_changes.cc) ----
     async::Task<Result<Written>> change_once(const security::Caller* caller, RulesEdit* edit);
+    async::Task<void> record_end_of_try();
     async::Task<Status> check_may_require(const security::Caller* caller, std::uint64_t version);
     // Errors: those of a read.
     async::Task<Result<RulesSpread>> look_at_spread(std::uint64_t version);

@@ -8,6 +8,7 @@
 #include "kv/internal/inner.h"
 #include "kv/internal/own_rows.h"
 #include "kv/warden.h"
+#include "security/stage_changes.h"
 
 namespace kvstore::kv {
 namespace {
@@ -67,6 +68,21 @@ Status check_is_administrator(const Policy& policy, const Proof& proof, std::uin
     return {};
 }
 
+// A caller with a password has not shown that any administrator has another way in.
+Status check_keeps_a_way_in(const Policy& policy, const Proof& proof) {
+    const auto can_log_in = [&policy](const auto& entry) {
+        const security::User& user = entry.second;
+        return !user.is_disabled && !user.passwords.empty() &&
+               security::Rights(policy.grants_of(user)).has(security::Verb::kSecure);
+    };
+    if (proof.kind == Proof::Kind::kPassword && std::ranges::none_of(policy.users, can_log_in)) {
+        return {Code::kConflict,
+                "no administrator would have a password; give one a password, or make this change "
+                "with a client certificate"};
+    }
+    return {};
+}
+
 }  // namespace
 
 async::Task<Result<RulesSpread>> Warden::change(security::Caller caller, RulesEdit edit) {
@@ -117,6 +133,7 @@ async::Task<Result<Warden::Written>> Warden::change_once(const security::Caller*
     }
     KVSTORE_CO_TRY_OK(edited);
     KVSTORE_CO_TRY_OK(security::check_policy(after));
+    KVSTORE_CO_TRY_OK(check_keeps_a_way_in(after, caller->proof));
     if (after.stage.stage == security::Stage::kRequired &&
         before.stage.at(wall_ms()) != security::Stage::kRequired) {
         KVSTORE_CO_TRY_OK(co_await check_may_require(caller, before.version));
@@ -136,6 +153,26 @@ async::Task<Result<Warden::Written>> Warden::change_once(const security::Caller*
     co_return written;
 }
 
+// The port for peers and a start go by the stored stage alone. A failure is left to the next call.
+async::Task<void> Warden::record_end_of_try() {
+    const security::StageRecord tried = policy_->stage;
+    if (tried.at(confirmed_ms_) == tried.stage) {
+        co_return;
+    }
+    security::Caller owner;
+    owner.proof.kind = Proof::Kind::kOwner;
+    RulesEdit edit = [&tried](Policy& policy) {
+        return policy.stage == tried ? security::relax(policy)
+                                     : Status(Code::kConflict, "the stage has changed");
+    };
+    co_await changing_.acquire();
+    const Result<Written> written = co_await change_once(&owner, &edit);
+    changing_.release();
+    if (written.ok()) {
+        note({.event = "secure", .at_ms = wall_ms(), .action = "the try has ended"});
+    }
+}
+
 async::Task<Status> Warden::check_may_require(const security::Caller* caller,
                                               std::uint64_t version) {
     if (!caller->origin.tls && !options_.settings.allows_plain &&
@@ -144,7 +181,8 @@ async::Task<Status> Warden::check_may_require(const security::Caller* caller,
             Code::kConflict,
             "this connection has no TLS, and would be shut out; connect with TLS and ask again");
     }
-    KVSTORE_CO_TRY(const RulesSpread spread, co_await look_at_spread(version));
+    const Written newest{.version = version};
+    const RulesSpread spread = co_await wait_for_spread(newest);
     if (!spread.silent_nodes.empty()) {
         co_return Status(
             Code::kConflict,

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
@@ -150,6 +151,15 @@ std::uint64_t raise_open_files_limit() {
     }
     const rlimit most = {.rlim_cur = limit.rlim_max, .rlim_max = limit.rlim_max};
     return ::setrlimit(RLIMIT_NOFILE, &most) == 0 ? most.rlim_cur : limit.rlim_cur;
+}
+
+void make_room_for_descriptors(std::uint64_t count) {
+    constexpr std::uint64_t kCountMax = 32768;  // 256 KiB of the kernel's memory
+    const int last =
+        ::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, static_cast<int>(std::min(count, kCountMax)) - 1);
+    if (last >= 0) {
+        ::close(last);
+    }
 }
 
 }  // namespace kvstore::posix

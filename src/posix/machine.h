@@ -24,6 +24,9 @@ namespace kvstore::posix {
 // of which each connection takes one, and so does each file of an engine.
 // Returns: how many that is.
 std::uint64_t raise_open_files_limit();
+// Linux doubles the table of descriptors when it is full. In a process with threads, the call that
+// causes this waits for tens of milliseconds. To be called before the first thread starts.
+void make_room_for_descriptors(std::uint64_t count);
 
 // The numbers under which other machines may find this one, the likeliest first: those of the
 // interface that leads everywhere (the default route) before others, and IPv4 before IPv6. None

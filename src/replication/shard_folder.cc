@@ -284,7 +284,14 @@ async::Task<Result<std::vector<ShardDescription>>> list_shard_folders(env::Disk*
     auto looked = co_await look_at_shard_folders(disk);
     KVSTORE_CO_TRY(ShardFolders folders, std::move(looked));
     if (!folders.damaged.empty()) {
-        co_return folders.damaged.front().why;
+        const Status& first = folders.damaged.front().why;
+        std::string text(first.message());
+        for (const DamagedReplica& each : folders.damaged) {
+            text += "\n  " + shard_folder(each.shard) + ": ";
+            text += each.why.message() == first.message() ? "as the first line says"
+                                                          : each.why.message();
+        }
+        co_return Status(first.code(), text);
     }
     co_return std::move(folders.whole);
 }

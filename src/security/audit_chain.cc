@@ -15,6 +15,10 @@ constexpr std::size_t kTextBytesMax = 1024;
 // Above the longest change of one user or role. Only an administrator can cause such a line.
 constexpr std::size_t kRulesChangeBytesMax = 4U << 20U;
 
+std::size_t action_bytes_max(const AuditEvent& event) {
+    return event.changes_rules() ? kRulesChangeBytesMax : kTextBytesMax;
+}
+
 void append_member(Bytes& to,
                    std::string_view name,
                    std::string_view text,
@@ -32,6 +36,16 @@ std::string line_end_behind(const AuditMark& end) {
 
 }  // namespace
 
+void shorten(AuditEvent& event) {
+    for (std::string* const text : {&event.user, &event.action, &event.keyspace, &event.key}) {
+        const std::size_t shown = text == &event.action ? action_bytes_max(event) : kTextBytesMax;
+        if (text->size() > shown) {
+            text->resize(shown + 1);  // so that the line still says that it was cut
+            text->shrink_to_fit();
+        }
+    }
+}
+
 void append_audit_line(const AuditEvent& event, AuditMark& end, Bytes& to) {
     const std::size_t begin = to.size();
     to.append(kLineStart).append(std::to_string(++end.count));
@@ -40,8 +54,7 @@ void append_audit_line(const AuditEvent& event, AuditMark& end, Bytes& to) {
     append_member(to, "user", event.user);
     append_member(to, "protocol", event.protocol);
     append_member(to, "address", event.address);
-    append_member(
-        to, "action", event.action, event.event == "secure" ? kRulesChangeBytesMax : kTextBytesMax);
+    append_member(to, "action", event.action, action_bytes_max(event));
     append_member(to, "keyspace", event.keyspace);
     append_member(to, "key", event.key);
     to += line_end_behind(end);

@@ -26,7 +26,12 @@ struct AuditEvent {
     std::string action{};
     std::string keyspace{};
     std::string key{};
+
+    [[nodiscard]] bool changes_rules() const { return event == "secure"; }
 };
+
+// Frees the parts of its texts that no line would show.
+void shorten(AuditEvent& event);
 
 // The end of a chain.
 struct AuditMark {

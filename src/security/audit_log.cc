@@ -35,7 +35,7 @@ AuditLog::AuditLog(env::Env& env, std::uint64_t bytes_max)
     : env_(env), bytes_max_(bytes_max), turn_(env.scheduler, 1) {}
 
 void AuditLog::add(AuditEvent event) {
-    if (waiting_bytes_ >= kWaitingBytesMax) {
+    if (waiting_bytes_ >= kWaitingBytesMax && !event.changes_rules()) {
         ++lost_count_;
         return;
     }

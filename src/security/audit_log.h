@@ -39,6 +39,7 @@ public:
     AuditLog(env::Env& env, std::uint64_t bytes_max);
 
     // Queues a line. Beyond kWaitingBytesMax it is lost, and a later line says how many were.
+    // A change of the rules is never lost; health() keeps further ones away.
     void add(AuditEvent event);
     // Makes all that was added durable. Errors: kDiskFull, kIoError; the lines go on waiting.
     async::Task<Status> flush();

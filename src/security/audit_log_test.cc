@@ -53,5 +53,20 @@ TEST(AuditLogs, LoseNoDurableLineToPowerLossesAndFailingWritesAndStayWithinTheir
     }
 }
 
+TEST(AuditLogs, DropNoChangeOfTheRulesWhenTooManyLinesWait) {
+    sim::World world(1);
+    sim::Host& host = world.add_host("n1");
+    AuditLog log(host.env(), 1U << 20U);
+    log.add({.event = "write", .key = std::string(AuditLog::kWaitingBytesMax, 'x')});
+
+    log.add({.event = "write", .user = "ada"});
+    log.add({.event = "secure", .user = "ada"});
+
+    ASSERT_TRUE(world.block_on(host, log.flush()).ok());
+    const auto page = world.block_on(host, log.read({.user = "ada"}));
+    ASSERT_EQ(page->lines.size(), 1U);
+    EXPECT_NE(page->lines[0].find("secure"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace kvstore::security

@@ -181,6 +181,12 @@ async::Task<void> Logins::fetch_keys(Duration age_max) {
     if (!is_stopping_ && (!fetched_at_ || env_.clock.now() - *fetched_at_ >= age_max)) {
         const Result<Bytes> text = co_await tokens_.fetch_keys();
         auto keys = text.ok() ? crypto::TokenKeys::parse(*text) : text.status();
+        if (keys.ok() && keys->empty() &&
+            (!fetched_at_ || !fetch_failure_.ok() || !token_keys_.empty())) {
+            log_warning(
+                "the issuer lists no EC key, and no RSA key of 2,048 bits; tokens are refused",
+                {{"setting", "security.jwt.jwks"}});
+        }
         fetched_at_ = env_.clock.now();
         const Status before = std::exchange(fetch_failure_, keys.status());
         if (keys.ok()) {

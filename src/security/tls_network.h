@@ -37,8 +37,8 @@ public:
     static constexpr Duration kHandshakeTimeMax = std::chrono::seconds(5);
     // Under way at once. A further one takes the place of the oldest, if that has had a second.
     static constexpr std::size_t kHandshakesMax = 1000;
-    // A step takes up to half a millisecond with P-256.
-    static constexpr std::size_t kHandshakeStepsOfATurn = 4;
+    // A step takes up to a millisecond with P-256.
+    static constexpr std::size_t kHandshakeStepsOfATurn = 2;
 
     // Wraps the network of `inner`. `counts` may be null.
     explicit TlsNetwork(env::Env& inner, std::shared_ptr<TlsCounts> counts = nullptr);

@@ -6,7 +6,6 @@
 
 #include "base/log.h"
 #include "crypto/tls.h"
-#include "env/twin_file.h"
 #include "frontend/rest/page_guard.h"
 #include "server/advertised.h"
 
@@ -39,6 +38,21 @@ Status check_dates(const crypto::CertificateFacts& facts, std::uint64_t now_ms) 
                                  "; check the clock of this machine");
     }
     return {};
+}
+
+// A chain that works needs none of its expired certificates, nor the older of two with one key.
+std::uint64_t end_of_chain(const std::vector<crypto::CertificateFacts>& chain,
+                           std::uint64_t now_ms) {
+    std::uint64_t ends_ms = chain.front().ends_ms;
+    for (const crypto::CertificateFacts& each : chain) {
+        const auto renews = [&each](const crypto::CertificateFacts& other) {
+            return other.fingerprint == each.fingerprint && other.ends_ms > each.ends_ms;
+        };
+        if (each.ends_ms > now_ms && std::ranges::none_of(chain, renews)) {
+            ends_ms = std::min(ends_ms, each.ends_ms);
+        }
+    }
+    return ends_ms;
 }
 
 // Every name by which a client may call this node.
@@ -93,8 +107,7 @@ Status check_operator_certificates(const OperatorCertificates& certificates,
     const std::string cert = "tls.cert (" + config.tls.cert + ")";
     KVSTORE_TRY_OK(crypto::check_key_matches(identity).with_context(cert + " and tls.key"));
     KVSTORE_TRY_OK(check_dates(shown[0], now_ms).with_context(cert));
-    KVSTORE_TRY_OK(
-        make_node_context(crypto::Counterpart::kUser, identity, "").status().with_context(cert));
+    KVSTORE_TRY_OK(crypto::TlsStream::check_can_serve(identity, now_ms).with_context(cert));
     const bool has_peers = peers == Peers::kKnown || !config.join.empty() ||
                            !config.peers.empty() || !config.initial_cluster.empty() ||
                            config.tls.requires_peer_tls;
@@ -117,6 +130,10 @@ Status check_operator_certificates(const OperatorCertificates& certificates,
                       ")");
 }
 
+async::Task<Result<std::optional<env::TwinFile>>> read_tls_file(env::Disk* disk) {
+    return env::read_twin_file(disk, std::string(kTlsFile), kTlsFileBytesMax, &judge_tls_file);
+}
+
 NodeTls::NodeTls(env::Env& env)
     : raw_(env),
       counts_(std::make_shared<security::TlsCounts>()),
@@ -136,8 +153,7 @@ std::unique_ptr<env::ConnectionHandler> NodeTls::accept(env::CoreId core,
 async::Task<Status> NodeTls::open(const Config* config, metrics::Registry* registry) {
     config_ = config;
     operator_ = config->tls.loaded;
-    auto read = co_await env::read_twin_file(
-        &raw_.disk, std::string(kTlsFile), kTlsFileBytesMax, &judge_tls_file);
+    auto read = co_await read_tls_file(&raw_.disk);
     if (read.status().code() == Code::kCorruption) {
         co_return Status(Code::kCorruption,
                          "the file 'tls' in the data directory is damaged in both copies (" +
@@ -216,7 +232,7 @@ Status NodeTls::reload(OperatorCertificates certificates) {
         const auto shown = crypto::describe_certificates(files.identity.certificates);
         return !shown.empty() && shown[0].has_node_uri && !files.node_authorities.empty();
     };
-    if (is_for_peers(config_->tls.loaded) && !is_for_peers(certificates)) {
+    if (is_for_peers(operator_) && !is_for_peers(certificates)) {
         return wrong_tls_setting("the new tls.cert lacks the URI " +
                                  std::string(crypto::kNodeUriPrefix) + config_->id +
                                  ", by which other nodes know this one");
@@ -282,7 +298,7 @@ Status NodeTls::install() {
     note_authorities(std::move(of_nodes), std::move(of_clients));
     if (!shown.empty()) {
         report.fingerprint = shown[0].fingerprint;
-        report.ends_ms = shown[0].ends_ms;
+        report.ends_ms = end_of_chain(shown, now_ms());
         log_info("a certificate is in use",
                  {{"fingerprint", report.fingerprint},
                   {"until", crypto::certificate_time_text(report.ends_ms)}});
@@ -327,7 +343,7 @@ void NodeTls::renew_if_due() {
 
 bool NodeTls::refuses_plain_peers() const {
     return config_->tls.requires_peer_tls || invitation_.has_value() ||
-           memory_.stage.at(now_ms()) == security::Stage::kRequired;
+           memory_.stage.stage == security::Stage::kRequired;
 }
 
 // Members get the keys of the authorities, so nobody may become one, or pass for one, unproven.
@@ -348,6 +364,14 @@ bool NodeTls::may_be_plain(std::optional<NodeId> peer) const {
 Status NodeTls::check_proof(const wire::Hello& hello,
                             const env::TlsPeer* tls,
                             const std::string& known_name) const {
+    // With a second member, the next start would refuse this node's certificate.
+    if (report_.source == CertificateSource::kOperator && !has_peer_certificate_) {
+        return {Code::kUnauthenticated,
+                "the certificate of node '" + config_->id +
+                    "' is for clients alone; before others join, give it tls.ca and a tls.cert "
+                    "with the URI " +
+                    std::string(crypto::kNodeUriPrefix) + config_->id};
+    }
     if (tls == nullptr) {
         if (may_be_plain(hello.node)) {
             return {};

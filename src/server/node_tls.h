@@ -18,6 +18,7 @@
 #include "cluster/directory.h"
 #include "crypto/certificate.h"
 #include "env/env.h"
+#include "env/twin_file.h"
 #include "metrics/registry.h"
 #include "security/tls_env.h"
 #include "security/tls_records.h"
@@ -38,6 +39,9 @@ Status check_operator_certificates(const OperatorCertificates& certificates,
                                    const Config& config,
                                    std::uint64_t now_ms,
                                    Peers peers = Peers::kByFlags);
+
+// Errors: as env::read_twin_file().
+async::Task<Result<std::optional<env::TwinFile>>> read_tls_file(env::Disk* disk);
 
 // Lifetime  Owned by the node, and outlives all else in it. stop() before destruction.
 // Runs on   The home core, but where said.

@@ -51,17 +51,23 @@ async::Task<Status> check_links_have_tls(env::Env* env, security::CertificateOff
     co_return status.check_may_require();
 }
 
-// A join token stands in for --insecure only where the cluster is closed to nameless clients.
-Status check_invited_node(const Config& config, security::Stage stage) {
+// The file `secured` and a join token stand in for --insecure, so the rules must bear them out.
+Status check_may_be_open(const Config& config, bool has_lost_rules) {
+    if (has_lost_rules) {
+        return {Code::kCorruption,
+                "the data directory is secured, and its access rules are gone; start the node "
+                "while the other members run, or put the file `policy` of a backup there; if the "
+                "cluster was relaxed meanwhile, remove the file `secured`"};
+    }
     const bool is_local = config.http_addr.is_loopback() && config.grpc_addr.is_loopback() &&
                           config.resp_addr.is_loopback();
-    if (is_local || config.insecure || config.is_secured || stage == security::Stage::kRequired) {
+    if (is_local || config.insecure || config.is_secured) {
         return {};
     }
     return {Code::kInvalidArgument,
             "this node has joined, but other machines can reach it and its cluster still serves "
-            "clients without a name; start it again with --insecure, or after `kvstore security "
-            "require`"};
+            "clients without a name, or will after a try; start it again with --insecure, or after "
+            "`kvstore security require` and `confirm`"};
 }
 
 }  // namespace
@@ -71,19 +77,17 @@ async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(
     const Config* config,
     env::Address http,
     security::CertificateOffice* certificates) {
-    const std::string repair =
-        config->encryption != nullptr
-            ? "; start the node with an empty data directory and `kvstore node invite`"
-            : "; put the file `policy` of a backup or of another node there";
     Result<security::Policy> saved = co_await security::read_policy_file(&kv->env().disk);
     if (!saved.ok()) {
-        co_return Status(saved.status().code(), std::string(saved.status().message()) + repair);
+        co_return Status(saved.status().code(),
+                         std::string(saved.status().message()) +
+                             "; remove policy and policy-copy, and the node takes the rules from "
+                             "the cluster's records");
     }
-    if (config->is_secured && saved->stage.stage != security::Stage::kRequired) {
-        co_return Status(Code::kCorruption,
-                         "the data directory is secured, and its access rules are gone" + repair);
-    }
-    kv::WardenOptions options{.settings = config->security, .saved = *std::move(saved)};
+    const bool has_lost_rules =
+        config->is_secured && saved->stage.stage != security::Stage::kRequired;
+    kv::WardenOptions options{
+        .settings = config->security, .saved = *std::move(saved), .has_lost_rules = has_lost_rules};
     options.owner_address = {.host = is_any_interface(http) ? "127.0.0.1" : http.host,
                              .port = http.port};
     if (!config->tokens.issuer.empty()) {
@@ -102,7 +106,9 @@ async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(
     };
     auto warden = std::make_unique<kv::Warden>(*kv, std::move(options));
     co_await warden->start();
-    if (Status checked = check_invited_node(*config, warden->stage()); !checked.ok()) {
+    const Status checked =
+        warden->is_secured() ? Status() : check_may_be_open(*config, has_lost_rules);
+    if (!checked.ok()) {
         warden->begin_stop();
         co_await warden->stop();
         co_return checked;

@@ -6,6 +6,7 @@ import unittest
 from collections.abc import Callable
 from typing import Any
 
+from chaos_disks import Disk, NotHere
 from security_support import SecurityTestCase, grant
 from support import Server
 
@@ -36,12 +37,26 @@ class Audit(SecurityTestCase):
         actions = [line.get("action", "") for line in self.lines(node, "admin")]
         self.assertTrue(any(action.endswith("admin(* *)") for action in actions), actions)
         self.assertEqual(actions[-2:], ["acl setuser bob on >(hidden) ~b* +@all", "acl setuser x (hidden)"])
+        root.pipeline([["ACL", "SETUSER", "x", "(~a*", "+@read)", *(sign + "hunter2" for sign in "~%+-&(")]])
+        self.assertEqual(self.lines(node, "admin")[-1]["action"], "acl setuser x (~a* +@read)" + " (hidden)" * 6)
+        root.pipeline([["ACL", "SETUSER", ">hunter2"], ["ACL", "SETUSER", "x", "(~a* >hunter2)", "~a* >hunter2"]])
+        self.assertNotIn("hunter2", str(self.lines(node, "admin")))
 
         self.redis_as(node, self.add_user(node, "ada")).pipeline([["GET", "k"]] * 300)
         node.terminate()
         lines = [json.loads(line) for path in node.data_dir.glob("audit/*") for line in path.read_text().splitlines()]
         dropped = sum(int(line["action"].split()[0]) for line in lines if line["event"] == "lost")
         self.assertEqual(dropped + sum(line["event"] == "refusal" and "user" in line for line in lines), 300)
+
+    def test_a_huge_refused_request_costs_no_line_and_is_not_kept(self) -> None:
+        node = self.secured("--cores", "1", "--audit-keys", "plain")
+        root, eve = self.redis_as(node, self.admins[node]), self.redis_as(node, self.add_user(node, "eve"))
+        for number in range(3):
+            refused = eve.pipeline([["ACL", "DELUSER", *["x" * (1 << 20)] * 17], ["GET", "k" * 60_000]])
+            root("ACL", "SETUSER", f"new{number}")
+            self.assertLess(len(str(refused[0])), 1000)
+        self.assertEqual(sum("setuser new" in line.get("action", "") for line in self.lines(node, "admin")), 3)
+        self.assertLess(len(str(root("ACL", "LOG"))), 20_000)
 
     def test_every_change_of_the_files_is_found(self) -> None:
         node = self.secured()
@@ -100,6 +115,28 @@ class Audit(SecurityTestCase):
         self.eventually(lambda: node.http("GET", "/v1/keys/k", None, self.admins[node]).status == 503)
         (node.data_dir / "audit").unlink()
         self.eventually(lambda: node.http("GET", "/v1/keys/k", None, self.admins[node]).status == 200)
+
+    def test_a_full_audit_disk_stops_administration_and_breaks_no_chain(self) -> None:
+        try:
+            disk = Disk(self.folder, "audit", 16 << 20)
+        except NotHere as why:
+            self.skipTest(str(why))
+        self.addCleanup(disk.close)
+        node = self.secured()
+        node.terminate()
+        (node.data_dir / "audit").symlink_to(shutil.move(node.data_dir / "audit", disk.place))
+        node.start()
+        self.eventually(lambda: node.http("GET", "/v1/audit/verify", None, self.admins[node]).status == 200)
+
+        disk.fill()
+        beyond_one_block = {"name": "eve", "roles": [{"role": "reader", "prefix": str(n) * 1024} for n in range(10)]}
+        self.assertIn("audit log", self.admin(node, "POST", "/v1/security/users", beyond_one_block, 503)["detail"])
+        self.admin(node, "PUT", "/v1/keys/k", {"value": "v"}, 201)
+
+        disk.empty()
+        self.eventually(lambda: node.http("POST", "/v1/security/users", {"name": "b"}, self.admins[node]).status == 200)
+        self.assertNotIn("eve", [user["name"] for user in self.admin(node, "GET", "/v1/security/users")["users"]])
+        self.admin(node, "GET", "/v1/audit/verify")
 
 
 if __name__ == "__main__":

@@ -182,7 +182,13 @@ class Files(EncryptionCase):
         self.expect_filled(third.start())
 
     def test_a_member_that_was_put_back_from_an_older_copy_is_noticed(self) -> None:
-        nodes = self.cluster(3, "--encryption-key", self.key)
+        self.put_back_a_member()
+
+    def test_so_is_one_whose_last_writes_were_synced_later(self) -> None:
+        self.put_back_a_member("--durability", "interval")
+
+    def put_back_a_member(self, *flags: str) -> None:
+        nodes = self.cluster(3, "--encryption-key", self.key, *flags)
         last = nodes[2]
         last.terminate()
         shutil.copytree(last.data_dir, self.folder / "older")
@@ -394,6 +400,7 @@ class Keys(EncryptionCase):
         write_round(node, 1)
         answer = node.http("POST", "/v1/encryption/rotate")
         self.assertEqual((answer.status, b"sealed" in answer.data), (503, True), answer.data)
+        self.assertNotIn(b"replaced", answer.data)
         vault.is_sealed = False
         self.rotate(node)
         node.terminate()

@@ -46,6 +46,10 @@ def fill(pipe):
 
 
 class Machine(ServerTestCase):
+    def test_new_clients_do_not_wait_for_the_table_of_descriptors_to_grow(self):
+        status = pathlib.Path(f"/proc/{self.started().process.pid}/status").read_text()
+        self.assertGreaterEqual(int(re.findall(r"FDSize:\s+(\d+)", status)[0]), 1024)
+
     def test_a_log_that_nobody_reads_holds_nothing_up(self):
         reader, writer = os.pipe()
         self.addCleanup(os.close, writer)

@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import json
 import re
+import resource
 import time
 import unittest
 
@@ -57,6 +58,8 @@ class Stages(SecurityTestCase):
         self.assertIn("TLS", self.admin(node, "POST", "/v1/security/require", expect=412)["detail"])
         self.admin(node, "DELETE", "/v1/security/users/admin", expect=412)
         self.admin(node, "PATCH", "/v1/security/users/admin", {"revoke": [{"role": "admin"}]}, expect=412)
+        root = self.redis_as(node, self.admins[node])
+        self.assertRaisesRegex(RedisError, "would have a password", root, "ACL", "SETUSER", "admin", "resetpass")
         owner = ("--data-dir", str(node.data_dir))
         self.command("user", "passwd", "admin", "--password-stdin", *owner, stdin="\ufeffnew secret\r\n")
         self.admin(node, "GET", "/v1/security", expect=401)
@@ -76,9 +79,22 @@ class Stages(SecurityTestCase):
         node.flags.append("--insecure")
         self.assert_refuses_to_start(node, CONFIG_INVALID, "remove it")
         node.flags.pop()
-        for name in ("policy", "policy-copy"):
-            (node.data_dir / name).unlink()
-        self.assert_refuses_to_start(node, CORRUPTION, "access rules are gone")
+        copies = [node.data_dir / name for name in ("policy", "policy-copy")]
+        for path in copies:
+            path.write_bytes(b"damaged")
+        self.assert_refuses_to_start(node, CORRUPTION, "remove policy and policy-copy")
+        self.assertIn("the data are whole", self.command("verify-data", str(node.data_dir), expect=CORRUPTION))
+        for path in copies:
+            path.unlink()
+        self.assertEqual(node.start().http("GET", "/v1/keys/k").status, 401)
+        self.eventually(copies[0].exists)
+
+    def test_a_secured_directory_without_any_rules_does_not_start(self) -> None:
+        node = self.node("n1").start()
+        node.terminate()
+        (node.data_dir / "secured").touch()
+        for _ in range(2):
+            self.assert_refuses_to_start(node, CORRUPTION, "access rules are gone")
 
     def test_rules_that_would_grant_too_much_are_refused(self) -> None:
         node = self.secured()
@@ -185,15 +201,19 @@ class Logins(SecurityTestCase):
         time.sleep(max(0, made["expires_at_ms"] / 1000 - time.time()) + 0.02)
         self.assertRaisesRegex(RedisError, "expired", client, "GET", "k")
 
-    def test_many_clients_with_one_password_cost_one_hash(self) -> None:
+    def test_ten_thousand_clients_with_one_password_cost_one_hash(self) -> None:
+        files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+        count = min(10_000, files // 2)
         node = self.secured()
         self.add_user(node, "ada", grant("read"))
-        clients = [self.enterContext(node.redis()) for _ in range(500)]
+        clients = [self.enterContext(node.redis()) for _ in range(count)]
+        are_right = [number % 10 != 0 for number in range(count)]
         begin = time.monotonic()
-        for number, client in enumerate(clients):
-            client.send_raw(encode_command("AUTH", "ada", "ada" if number % 2 else "wrong"))
-        self.assertEqual([client.read() == "OK" for client in clients], [False, True] * 250)
-        self.assertLess(time.monotonic() - begin, 10)  # a hash for each takes 15 s and more
+        for client, is_right in zip(clients, are_right, strict=True):
+            client.send_raw(encode_command("AUTH", "ada", "ada" if is_right else "wrong"))
+        self.assertEqual([client.read() == "OK" for client in clients], are_right)
+        self.assertLess(time.monotonic() - begin, 25)  # a hash for each takes 5 minutes
 
 
 class Revoking(SecurityTestCase):

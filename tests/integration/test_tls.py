@@ -181,12 +181,80 @@ class OwnCertificates(TlsTestCase):
         self.assertNotEqual(self.connect(node.resp_port).getpeercert(), old.getpeercert())
         self.assertEqual(self.ping(old), b"+PONG\r\n")
 
+    def issue(self, name: str, issuer: str, *more: str, curve: str = "P-256", days: int = 9) -> None:
+        """Has openssl make a certificate, and puts that of its issuer behind it."""
+        path, signer = (pathlib.Path(self.file(f"{each}.crt")) for each in (name, issuer))
+        self.run_tool("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-nodes",
+                      "-subj", f"/CN={name}", "-days", days, "-CA", signer, "-CAkey", signer.with_suffix(".key"),
+                      "-keyout", path.with_suffix(".key"), "-out", path, *more)  # fmt: skip
+        path.write_text(path.read_text() + signer.read_text())
+
+    def test_a_certificate_that_no_client_would_take_is_refused(self) -> None:
+        self.issue("curve", "ca", curve="secp256k1")
+        for name in ("curve", "ada"):
+            self.assert_refuses_to_start(self.server(*self.flags(name)), CONFIG_INVALID, "no client could connect")
+
+    def test_a_certificate_expires_with_its_intermediate_authority(self) -> None:
+        self.issue("between", "ca", days=1)
+        self.issue("leaf", "between")
+        request = self.run_tool("openssl", "req", "-new", "-key", self.file("between.key"), "-subj", "/CN=between")
+        expired_copy = self.run_tool("openssl", "x509", "-req", "-days", "-1",
+                                     "-CA", self.file("ca.crt"), "-CAkey", self.file("ca.key"),
+                                     given=request)  # fmt: skip
+        with open(self.file("leaf.crt"), "a", encoding="ascii") as chain:
+            chain.write(expired_copy)
+        self.assertAlmostEqual(metric(self.started(*self.flags("leaf")), EXPIRY), time.time() + 86400, delta=600)
+
+    def test_a_large_bundle_of_authorities_breaks_no_handshake(self) -> None:
+        bundle = self.folder / "bundle"
+        bundle.write_text(pathlib.Path(self.file("ca.crt")).read_text() * 1200)
+        node = self.started(*self.flags(), "--tls-client-ca", str(bundle))
+        self.kvstore("put", "k", "v", "--url", f"https://localhost:{node.http_port}", "--cacert", self.file("ca.crt"))
+
+    def test_sighup_during_the_start_is_not_lost(self) -> None:
+        port = free_ports(1)[0]
+        self.kvstore("cert", "create-node", "n2")
+        second = self.node("n2", *self.flags("n2"), "--join", f"127.0.0.1:{port}")
+        second.spawn()
+        self.eventually(lambda: "a certificate is in use" in second.log())
+        second.process.send_signal(signal.SIGHUP)
+        self.node("node1", *self.flags(), port=port).start()
+        self.eventually(lambda: "were read again" in second.log())
+
+    def test_the_port_for_peers_opens_only_when_the_cluster_has_ended_a_try(self) -> None:
+        self.kvstore("cert", "create-node", "n2")
+        first = self.node("node1", *self.flags()).start()
+        second = self.node("n2", *self.flags("n2"), "--join", first.peer_address).start()
+        self.wait_replicas(first, second)
+        there = ("--endpoints", f"127.0.0.1:{first.http_port}")
+        self.kvstore("security", "enable", *there)
+        owner = ("--data-dir", first.data_dir)
+        self.eventually((first.data_dir / "admin.key").exists)
+        self.kvstore("security", "require", "--try", "10s", *owner)
+        second.pause()
+        time.sleep(10)
+
+        stranger = self.node("n3", "--join", first.peer_address)
+        stranger.spawn()
+        self.eventually(lambda: "only with TLS" in stranger.log())
+        stranger.kill()
+        second.resume()
+        self.eventually(lambda: any("try has ended" in f.read_text() for f in self.folder.glob("*/data/audit/*.log")))
+        self.eventually(stranger.start)
+
+    def test_no_node_joins_one_whose_certificate_is_for_clients_alone(self) -> None:
+        self.issue("web", "ca")
+        joiner = self.node("n2", "--join", self.node("n1", *self.flags("web")).start().peer_address)
+        joiner.spawn()
+        self.eventually(lambda: "kvstore://node/n1" in joiner.log())
+
     def test_wrong_files_stop_the_start_with_words(self) -> None:
         self.run_tool("openssl", "x509", "-in", self.file("node1.crt"), "-outform", "der", "-out", self.file("der"))
         self.run_tool("openssl", "pkey", "-in", self.file("node1.key"), "-aes256", "-passout", "pass:secret",
                       "-out", self.file("locked"))  # fmt: skip
         pathlib.Path(shutil.copy(self.file("node1.key"), self.file("open"))).chmod(0o644)
         self.kvstore("cert", "create-ca", "--dir", "other")
+        self.issue("web", "ca")
         for flags, words in (
             (["--tls-cert", self.file("der")], "-inform der"),
             (["--tls-key", self.file("locked")], "encrypted with a password"),
@@ -196,7 +264,7 @@ class OwnCertificates(TlsTestCase):
             (["--tls-ca", self.file("missing")], "No such file"),
             (["--tls-ca", str(self.folder / "other/ca.crt")], "would be refused"),
             (["--id", "n7"], "is that of node node1"),
-            ([*self.flags("ada"), "--join", "127.0.0.1:1"], "kvstore://node/node1"),
+            ([*self.flags("web"), "--join", "127.0.0.1:1"], "kvstore://node/node1"),
             (["--join-token", "kvjoin-cut"], "cut off"),
         ):
             with self.subTest(words):
@@ -235,8 +303,9 @@ class OwnCertificates(TlsTestCase):
         self.wait_healthy(first, self.node("n2", "--join", first.peer_address).start())
         self.eventually(lambda: "n2" in self.cli(first, "member", "list"))
         first.terminate()
-        first.flags += self.flags("ada")
-        self.assert_refuses_to_start(first, 1, "kvstore://node/n1")
+        self.issue("web", "ca")
+        first.flags += self.flags("web")
+        self.assert_refuses_to_start(first, CONFIG_INVALID, "kvstore://node/n1")
 
     def test_nodes_meet_with_tls_and_turn_others_away(self) -> None:
         ports = free_ports(2)

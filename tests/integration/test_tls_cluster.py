@@ -106,6 +106,7 @@ class ClusterCertificates(test_tls.TlsTestCase):
         nodes[2].start()
         self.eventually(lambda: self.listed(nodes[0])["tls_links"] == 6)
         self.admin(nodes[0], "security", "require")
+        self.assertIn("kvstore node invite n4", self.admin(nodes[0], "member", "add", "n4"))
         invited = json.loads(self.admin(nodes[0], "node", "invite", "n4", "-o", "json"))
         (self.folder / "token").touch(0o600)
         (self.folder / "token").write_text(invited["join_token"] + "\n")

@@ -127,6 +127,8 @@ class Tokens(SecurityTestCase):
         self.assertIsNone(clients[0]("GET", "k"))
         path.write_bytes(self.keys)
         self.eventually(lambda: self.status(node, withdrawn) == 404)
+        path.write_text('{"keys": []}')
+        self.eventually(lambda: self.status(node, kept) == 401)
 
 
 if __name__ == "__main__":

@@ -12,6 +12,9 @@
 
 namespace kvstore::crypto::internal {
 
+// OpenSSL's level for 112 bits: RSA-2048, and no SHA-1.
+inline constexpr int kSecurityLevelMin = 2;
+
 template <auto Free>
 struct FreedBy {
     template <typename T>

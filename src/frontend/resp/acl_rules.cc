@@ -205,6 +205,18 @@ Status apply_to_user(security::User& user, ByteView rule, const PasswordHashes& 
     return {};
 }
 
+// Also one that opens or closes a selector of several words.
+bool is_rule(ByteView word) {
+    security::User anyone;
+    anyone.selectors.resize(1);
+    if (!word.starts_with('(') && apply_to_user(anyone, word, {}).ok()) {
+        return true;
+    }
+    word.remove_prefix(word.starts_with('(') ? 1 : 0);
+    word.remove_suffix(word.ends_with(')') ? 1 : 0);
+    return add_selector(anyone, word).ok();
+}
+
 bool lets_flush(const Selector& selector) {
     return std::ranges::any_of(selector.patterns, [&selector](const Selector::Pattern& pattern) {
         return pattern.prefix.empty() && (pattern.verbs & selector.commands & kAclWrite) != 0;
@@ -235,6 +247,19 @@ Status apply_acl_rules(security::User& user,
         }
     }
     return {};
+}
+
+std::string acl_rules_without_secrets(std::span<const ByteView> rules) {
+    std::string text;
+    for (const ByteView rule : rules) {
+        text += ' ';
+        if (rule.find_first_of("><#!") == 0) {
+            text.append(rule.substr(0, 1)).append("(hidden)");
+        } else {
+            text += is_rule(rule) ? rule : ByteView("(hidden)");
+        }
+    }
+    return text;
 }
 
 std::string acl_commands_text(const Selector& selector) {

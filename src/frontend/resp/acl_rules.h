@@ -23,6 +23,10 @@ Status apply_acl_rules(security::User& user,
                        std::span<const ByteView> rules,
                        const PasswordHashes& hashes);
 
+// For the audit log, each with a blank before it. A word that is no rule is hidden too, since it may
+// be a password without its sign.
+[[nodiscard]] std::string acl_rules_without_secrets(std::span<const ByteView> rules);
+
 // "+@read +@write", or "-@all".
 [[nodiscard]] std::string acl_commands_text(const security::Selector& selector);
 // "~a* %R~b*".

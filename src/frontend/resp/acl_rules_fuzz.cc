@@ -30,7 +30,9 @@ std::string text_of(const kvstore::security::Selector& selector) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using kvstore::resp::apply_acl_rules;
     kvstore::security::User user;
-    if (!apply_acl_rules(user, rules_of({reinterpret_cast<const char*>(data), size}), {}).ok()) {
+    const auto rules = rules_of({reinterpret_cast<const char*>(data), size});
+    KVSTORE_ASSERT(kvstore::resp::acl_rules_without_secrets(rules).size() >= rules.size());
+    if (!apply_acl_rules(user, rules, {}).ok()) {
         return 0;
     }
     for (const kvstore::security::Selector& selector : user.selectors) {

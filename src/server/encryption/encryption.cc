@@ -244,6 +244,9 @@ async::Task<Status> Encryption::rotate() {
 async::Task<Status> Encryption::begin_epoch() {
     // Or a key that was replaced by mistake would become the only one that opens the directory.
     const Result<Bytes> present = co_await service_->unwrap(keys_.epochs.back().wrapped);
+    if (present.status().code() == Code::kUnavailable) {
+        co_return present.status();
+    }
     if (!present.ok() || !crypto::is_same_secret(*present, last_key_->view())) {
         co_return Status(Code::kUnavailable,
                          "encryption.key does not open this directory now, so nothing is rotated; "

@@ -227,6 +227,10 @@ private:
         if (status >= 500 || status == 429 || status == 412) {
             co_return Status(Code::kUnavailable, told + "; it may be sealed or busy");
         }
+        if (status == 307) {
+            co_return Status(Code::kUnavailable,
+                             told + "; it may be a standby, and redirects are not followed");
+        }
         if (status == 401 || status == 403) {
             co_return Status(Code::kPermissionDenied,
                              told + "; the token has ended, or may not update that path");

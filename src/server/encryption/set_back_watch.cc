@@ -18,18 +18,22 @@ async::Task<bool> SetBackWatch::look() {
             co_return true;
         }
     }
-    if (is_mark_due_) {
-        const Status written = co_await accept();
-        is_mark_due_ = !written.ok();
-    }
     // Not the system shard, or each mark would call for the next.
     std::uint64_t applied = 0;
     for (const replication::ShardStatistics& shard : kv_.host().statistics()) {
         applied += shard.description.id == kv::kSystemShard ? 0 : shard.applied.value();
     }
+    const storage::WalStatistics log = kv_.host().wal_statistics();
     if (std::exchange(applied_, applied) != applied) {
-        mark_.sequence = kv_.host().wal_statistics().synced_sequence;
+        written_ = log.last_sequence;
+    }
+    if (mark_.sequence < written_ && mark_.sequence < log.synced_sequence) {
+        mark_.sequence = log.synced_sequence;
         is_mark_due_ = true;
+    }
+    if (is_mark_due_) {
+        const Status written = co_await accept();
+        is_mark_due_ = !written.ok();
     }
     co_return false;
 }

@@ -20,7 +20,7 @@ public:
     SetBackWatch(kv::Kv& kv, kv::LogMark opened, bool was_log_lost)
         : kv_(kv), mark_(opened), has_compared_(was_log_lost) {}
 
-    // Every few seconds: it notes how far the log was synced at the call before.
+    // Every few seconds: it notes how far the log is synced.
     // Returns: true, once: the log is shorter than it was.
     async::Task<bool> look();
     // Makes the cluster take the log as it is now, so that the next start finds nothing.
@@ -30,7 +30,8 @@ private:
     kv::Kv& kv_;
     kv::LogMark mark_;
     bool has_compared_;
-    std::uint64_t applied_ = 0;  // the sum over the users' shards, when `mark_` was taken
+    std::uint64_t applied_ = 0;  // the sum over the users' shards, at the last look
+    Sequence written_;  // the end of the log when that sum last changed; `mark_` follows it
     bool is_mark_due_ = true;
 };
 

@@ -55,34 +55,11 @@ async::Task<Result<PasswordHashes>> hash_passwords(kv::SecurityDesk* desk,
     co_return hashes;
 }
 
-// For the audit log. A word that is no rule may be a password without its sign.
-std::string rules_without_secrets(Arguments rules) {
-    constexpr auto kWords = std::to_array<std::string_view>({"on",
-                                                             "off",
-                                                             "reset",
-                                                             "resetpass",
-                                                             "nopass",
-                                                             "allkeys",
-                                                             "resetkeys",
-                                                             "allcommands",
-                                                             "nocommands",
-                                                             "clearselectors",
-                                                             "allchannels",
-                                                             "resetchannels"});
-    std::string text;
-    for (const ByteView rule : rules) {
-        if (rule.find_first_of("~%+-&(") == 0 || std::ranges::count(kWords, lower_case(rule)) > 0) {
-            text.append(" ").append(rule);
-        } else {
-            const bool has_sign = rule.find_first_of("><#!") == 0;
-            text.append(" ").append(rule.substr(0, has_sign ? 1 : 0)).append("(hidden)");
-        }
-    }
-    return text;
-}
-
 async::Task<Status> set_user(AwaitedCall* call, kv::SecurityDesk* desk) {
     const std::string name(call->arguments()[2]);
+    if (name.find_first_of("><#!") == 0) {
+        co_return Status(Code::kInvalidArgument, "the user's name must come before its password");
+    }
     const Arguments rules = call->arguments().subspan(3);
     KVSTORE_CO_TRY(const PasswordHashes hashes, co_await hash_passwords(desk, name, rules));
     const auto edit = [&](security::Policy& policy) {
@@ -90,7 +67,7 @@ async::Task<Status> set_user(AwaitedCall* call, kv::SecurityDesk* desk) {
         user->second.is_disabled = user->second.is_disabled || is_new;
         return apply_acl_rules(user->second, rules, hashes);
     };
-    const std::string action = "acl setuser " + name + rules_without_secrets(rules);
+    const std::string action = "acl setuser " + name + acl_rules_without_secrets(rules);
     KVSTORE_CO_TRY_OK((co_await desk->change(action, edit)).status());
     call->reply.ok();
     co_return Status();
