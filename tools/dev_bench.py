@@ -9,7 +9,11 @@ from dev_raft_go import new_enough_go
 from dev_setup import BENCH_PACKAGES, setup
 
 # What a script of tests/perf needs besides.
-MORE_PACKAGES = {"cluster": ["etcd-server", "etcd-client", "linux-perf"], "grpc": ["etcd-server", "nghttp2-client"]}
+MORE_PACKAGES = {
+    "cluster": ["etcd-server", "etcd-client", "linux-perf"],
+    "grpc": ["etcd-server", "nghttp2-client"],
+    "security": ["valgrind"],
+}
 LOAD_SOURCES = ROOT / "tests/perf/clusterload"
 
 
