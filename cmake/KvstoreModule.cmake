@@ -7,7 +7,8 @@
 #                   alone. A symbol taken from an undeclared module fails here,
 #                   where a static library would keep silent.
 #   header set      every header compiled on its own
-#                   (target all_verify_interface_header_sets).
+#                   (target all_verify_interface_header_sets; tools/dev_headers.py
+#                   is the quick way for those that changed).
 #
 # testing/*.cc becomes kvstore_<name>_testing, which the tests of this module and of
 # all modules that name it in DEPS or TEST_DEPS link. *_fuzz.cc and *_bench.cc become
