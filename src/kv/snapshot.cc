@@ -88,7 +88,7 @@ async::Task<Result<Revisions>> find_moment(Inner* inner,
         }
         Result<Revisions> held = co_await hold_shards(inner, shards, &tries, deadline);
         line->may_hold_at = clock.now() + kBetweenHolds;
-        if (held.status().code() != Code::kLocked) {
+        if (!tries.may_pass(held.status())) {
             co_return held;
         }
         KVSTORE_CO_TRY_OK(co_await tries.pause(held.status()));

@@ -26,7 +26,7 @@ from native_support import PARTS, SPLITS, Watcher, request_id
 SECONDS = float(os.environ.get("KVSTORE_TRIAL_SECONDS", "12"))
 SHARDS = (b"a", b"k", b"z")
 ACCOUNTS = [b"%s/account%d" % (shard, number) for shard in SHARDS for number in range(60)]
-TRANSFER_KEYS = 60
+TRANSFER_KEYS = 90
 
 
 @dataclass

@@ -69,6 +69,26 @@ class RedisDivided(ClusterTestCase):
     def test_mget_never_shows_half_of_an_mset_on_several_cores(self) -> None:
         self.check_no_mixture(self.divided(1, "--cores", "3", "--connection-placement", "spread"))
 
+    def test_a_transaction_that_waits_for_a_lock_outlasts_a_move_of_the_leader(self) -> None:
+        nodes = self.divided(3)
+        self.wait_replicas(*nodes, keyspace="redis/1")
+
+        def move() -> None:
+            for node in nodes:
+                self.cli(node, "move-leader", node.name)
+
+        def write(redis: Redis) -> set[str]:
+            answers = set()
+            while not moves.done():
+                answers.add(str(redis.pipeline([("MSET", *(word for key in KEYS for word in (key, 1)))])[0]))
+            return answers
+
+        with concurrent.futures.ThreadPoolExecutor(13) as pool:
+            moves = pool.submit(move)
+            answers = set().union(*pool.map(write, [self.client(node) for node in nodes * 4]))
+        moves.result()
+        self.assertEqual({answer for answer in answers if not answer.startswith("TRYAGAIN")}, {"OK"})
+
     def test_transfers_under_watch_keep_the_sum(self) -> None:
         nodes = self.divided(3)
         self.client(nodes[0])("MSET", *(word for key in KEYS for word in (key, 100)))

@@ -315,7 +315,7 @@ public:
                 !context_.request.is_set()) {
                 co_return CommandOutcome{.shard = failing_->id(), .conditions_held = false};
             }
-            if (!end.ok() && end.status().code() != Code::kLocked) {
+            if (!end.ok() && !tries_.may_pass(end.status())) {
                 co_return end.status();
             }
             context_.loan = nullptr;  // the next outcomes take the place of these

@@ -66,6 +66,17 @@ public:
         return least_ms + static_cast<std::uint32_t>(spent / std::chrono::milliseconds(1));
     }
 
+    // Whether another try is worth it. A shard is unavailable for a moment while its leader changes.
+    [[nodiscard]] bool may_pass(const Status& why) {
+        constexpr Duration kChangeOfLeader = std::chrono::seconds(2);
+        if (why.code() != Code::kUnavailable || why.effect() != Effect::kNone) {
+            unavailable_since_ = MonotonicTime::max();
+            return why.code() == Code::kLocked;
+        }
+        unavailable_since_ = std::min(unavailable_since_, try_began_);
+        return inner_.env().clock.now() - unavailable_since_ < kChangeOfLeader;
+    }
+
     // Waits a random moment before the next try. Errors: `why`, when there is to be none.
     async::Task<Status> pause(Status why) {
         constexpr Duration kFirstPause = std::chrono::microseconds(200);
@@ -75,6 +86,7 @@ public:
                              << std::min(count_++, kDoublingsMax);
         co_await env.clock.sleep(
             Duration(static_cast<Duration::rep>(env.entropy.next() % longest)));
+        try_began_ = env.clock.now();
         if (deadline_.has_passed(env.clock.now())) {
             co_return Status(Code::kDeadlineExceeded,
                              why.effect(),
@@ -87,6 +99,8 @@ public:
 private:
     Inner& inner_;
     MonotonicTime began_;
+    MonotonicTime try_began_ = began_;
+    MonotonicTime unavailable_since_ = MonotonicTime::max();
     async::Deadline deadline_;
     std::uint32_t count_ = 0;
     std::uint64_t first_ms_ = 0;
