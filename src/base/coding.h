@@ -132,9 +132,9 @@ public:
 private:
     // Apart, so that the case of one byte is inlined.
     [[gnu::noinline]] std::uint64_t long_varint() noexcept {
-        // Revisions and sizes seldom take more than four bytes, and those need no loop.
+        // Most numbers fit four bytes, which one load of checked size reads without a loop.
         if (ok_ && input_.size() >= sizeof(std::uint32_t)) {
-            const auto word = load_fixed<std::uint32_t>(input_.data());
+            const auto word = load_fixed<std::uint32_t>(input_.data());  // NOLINT(*-data-usage)
             if (const std::uint32_t ends = ~word & 0x80808080U; ends != 0) {
                 const std::uint32_t own = word & (ends ^ (ends - 1));
                 input_.remove_prefix((static_cast<unsigned>(std::countr_zero(ends)) / 8) + 1);
