@@ -43,3 +43,7 @@ if(sim_tests)
     ${modules} ${fixtures} GTest::gmock GTest::gtest_main)
   _kvstore_manifest(test sim_cluster kvstore_tests_sim_test)
 endif()
+
+if(TARGET kvstore_quorum_test)
+  add_subdirectory(conformance/quorum)
+endif()

@@ -1,0 +1,80 @@
+#include "quorum/ring.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "base/random.h"
+
+namespace kvstore::quorum {
+namespace {
+
+Ring random_ring(std::uint64_t seed) {
+    Random random(seed);
+    Ring ring{.keyspace = ShardId(random.next()),
+              .epoch = Epoch(random.between(9, 999)),
+              .factor = 5,
+              .settings = Settings{.r = 2, .w = 3}.over(kDefaultSettings),
+              .leaf_bits = 12,
+              .evicts = random.chance(1, 2),
+              .is_closed = random.chance(1, 2),
+              .floor = {.mark_ms = random.below(500), .flush = Version(random.next())},
+              .fence_ms = random.between(500, 999),
+              .comparing = Epoch(random.below(9))};
+    const auto holders = [&] {
+        std::vector<NodeId> nodes(random.between(1, kHoldersMax));
+        std::ranges::generate(nodes, [&random] { return NodeId(random.next()); });
+        return ring.holders_of(nodes);
+    };
+    for (int i = 0; i < 4; ++i) {
+        ring.members.push_back({.id = NodeId(random.next()),
+                                .has_slices = random.chance(1, 2),
+                                .is_stale = random.chance(1, 2),
+                                .is_leaving = random.chance(1, 2)});
+        const auto stage = static_cast<Stage>(random.below(3));
+        ring.parts.push_back({.epoch = Epoch(random.between(1, 9)),
+                              .stage = stage,
+                              .holders = holders(),
+                              .next = stage == Stage::kSettled ? Holders() : holders()});
+    }
+    return ring;
+}
+
+TEST(QuorumRing, IsReadAsWritten) {
+    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+        const Ring ring = random_ring(seed);
+        const Result<RingHandle> read = decode_ring(encode_ring(ring));
+        ASSERT_TRUE(read.ok() && **read == ring) << "seed " << seed;
+    }
+}
+
+TEST(QuorumRing, IsRefusedWhenCutOrLengthened) {
+    const Bytes stored = encode_ring(random_ring(1));
+    for (std::size_t size = 0; size < stored.size(); ++size) {
+        ASSERT_FALSE(decode_ring(stored.substr(0, size)).ok()) << size;
+    }
+    EXPECT_EQ(decode_ring(stored + "x").status().code(), Code::kCorruption);
+}
+
+TEST(QuorumRing, IsRefusedWhenItBreaksAnInvariant) {
+    std::vector<Ring> rings(9, random_ring(1));
+    rings[0].parts.push_back(rings[0].parts[0]);
+    rings[1].settings.slices = 8;
+    rings[2].floor.mark_ms = 1000;
+    rings[3].leaf_bits = 1;
+    rings[4].factor = 0;
+    rings[5].parts[0].epoch = Epoch(1000);
+    rings[6].parts[0].holders.r = 0;
+    rings[7].parts[0].holders.w = 8;
+    rings[8].parts[0].holders.nodes.assign(3, NodeId(1));
+
+    for (std::size_t i = 0; i < rings.size(); ++i) {
+        EXPECT_FALSE(decode_ring(encode_ring(rings[i])).ok()) << i;
+    }
+}
+
+}  // namespace
+}  // namespace kvstore::quorum
