@@ -6,6 +6,7 @@
 #include "kv/access.h"
 #include "kv/internal/judge.h"
 #include "kv/warden.h"
+#include "security/audit_chain.h"
 
 namespace kvstore::kv {
 namespace {
@@ -28,12 +29,16 @@ std::optional<Verb> SecurityDesk::find_lacked_verb(const security::KeyRights& ri
 }
 
 // An empty action is a step towards a change: it is judged, and only a refusal is written down.
+bool SecurityDesk::may_change() {
+    const security::Rights* const rights = access_.gatekeeper_.find_rights(context_.caller.get());
+    return rights != nullptr && rights->has(Verb::kSecure);
+}
+
 Status SecurityDesk::check_may_change(std::string_view action) {
     if (access_.warden_ == nullptr) {
         return no_warden();
     }
-    const security::Rights* const rights = access_.gatekeeper_.find_rights(context_.caller.get());
-    if (action.empty() && rights != nullptr && rights->has(Verb::kSecure)) {
+    if (action.empty() && may_change()) {
         return {};
     }
     return access_.check(context_, Verb::kSecure, action.empty() ? "setting a password" : action);
@@ -50,6 +55,9 @@ Status SecurityDesk::check_may_look() {
 }
 
 async::Task<Result<RulesSpread>> SecurityDesk::change(std::string action, RulesEdit edit) {
+    if (action.size() > security::kRulesChangeBytesMax) {
+        co_return Status(Code::kTooLarge, "the change is too long for the audit log; divide it");
+    }
     KVSTORE_CO_TRY_OK(check_may_change(action));
     security::Caller caller = context_.caller != nullptr ? *context_.caller : security::Caller();
     co_return co_await at_home(access_.warden_->change(std::move(caller), std::move(edit)));

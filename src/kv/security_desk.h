@@ -84,6 +84,9 @@ public:
     // The last 128, the newest first; `forgets` empties the list.
     async::Task<Result<std::vector<security::AuditEvent>>> recent_refusals(bool forgets);
 
+    // Leaves no trace in the audit log.
+    [[nodiscard]] bool may_change();
+
 private:
     Status check_may_change(std::string_view action);
     Status check_may_look();

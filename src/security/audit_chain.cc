@@ -12,8 +12,6 @@ namespace {
 constexpr std::string_view kLineStart = R"({"seq":)";
 
 constexpr std::size_t kTextBytesMax = 1024;
-// Above the longest change of one user or role. Only an administrator can cause such a line.
-constexpr std::size_t kRulesChangeBytesMax = 4U << 20U;
 
 std::size_t action_bytes_max(const AuditEvent& event) {
     return event.changes_rules() ? kRulesChangeBytesMax : kTextBytesMax;

@@ -16,6 +16,9 @@
 
 namespace kvstore::security {
 
+// Of the words for one change of the rules. A longer change is refused, so that none is cut.
+inline constexpr std::size_t kRulesChangeBytesMax = 4U << 20U;
+
 // Empty texts are left out of the line.
 struct AuditEvent {
     std::string_view event{};  // a constant: login, refusal, start, lost, or the name of a verb

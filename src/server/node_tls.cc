@@ -50,6 +50,11 @@ std::uint64_t end_of_chain(const std::vector<crypto::CertificateFacts>& chain,
         };
         if (each.ends_ms > now_ms && std::ranges::none_of(chain, renews)) {
             ends_ms = std::min(ends_ms, each.ends_ms);
+        } else if (std::ranges::none_of(chain, renews)) {
+            log_warning(
+                "the chain has an expired certificate; clients that need it refuse this node",
+                {{"fingerprint", each.fingerprint},
+                 {"expired", crypto::certificate_time_text(each.ends_ms)}});
         }
     }
     return ends_ms;

@@ -41,6 +41,8 @@ class Audit(SecurityTestCase):
         self.assertEqual(self.lines(node, "admin")[-1]["action"], "acl setuser x (~a* +@read)" + " (hidden)" * 6)
         root.pipeline([["ACL", "SETUSER", ">hunter2"], ["ACL", "SETUSER", "x", "(~a* >hunter2)", "~a* >hunter2"]])
         self.assertNotIn("hunter2", str(self.lines(node, "admin")))
+        too_long = root.pipeline([["ACL", "SETUSER", "x", "(" + " " * (4 << 20) + ")", "~*", "+@all"]])
+        self.assertIn("too long for the audit log", str(too_long))
 
         self.redis_as(node, self.add_user(node, "ada")).pipeline([["GET", "k"]] * 300)
         node.terminate()

@@ -205,6 +205,18 @@ class OwnCertificates(TlsTestCase):
             chain.write(expired_copy)
         self.assertAlmostEqual(metric(self.started(*self.flags("leaf")), EXPIRY), time.time() + 86400, delta=600)
 
+    def test_an_expired_authority_further_up_the_chain_is_reported(self) -> None:
+        self.issue("upper", "ca")
+        self.issue("lower", "upper")
+        self.issue("leaf", "lower")
+        valid = self.run_tool("openssl", "x509", "-in", self.file("upper.crt"))
+        expired = self.run_tool("openssl", "x509", "-in", self.file("upper.crt"), "-days", "-1",
+                                "-CA", self.file("ca.crt"), "-CAkey", self.file("ca.key"))  # fmt: skip
+        chain = pathlib.Path(self.file("leaf.crt"))
+        chain.write_text(chain.read_text().replace(valid.strip(), expired.strip()))
+        node = self.started("--tls-cert", self.file("leaf.crt"), "--tls-key", self.file("leaf.key"))
+        self.assertIn("the chain has an expired certificate", node.log())
+
     def test_a_large_bundle_of_authorities_breaks_no_handshake(self) -> None:
         bundle = self.folder / "bundle"
         bundle.write_text(pathlib.Path(self.file("ca.crt")).read_text() * 1200)

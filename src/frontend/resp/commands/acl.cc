@@ -67,7 +67,10 @@ async::Task<Status> set_user(AwaitedCall* call, kv::SecurityDesk* desk) {
         user->second.is_disabled = user->second.is_disabled || is_new;
         return apply_acl_rules(user->second, rules, hashes);
     };
-    const std::string action = "acl setuser " + name + acl_rules_without_secrets(rules);
+    // Long rules take a while to read, so a caller without the right is refused first.
+    const bool is_refused = call->hub.kv().is_guarded() && !desk->may_change();
+    const std::string action =
+        "acl setuser " + name + (is_refused ? "" : acl_rules_without_secrets(rules));
     KVSTORE_CO_TRY_OK((co_await desk->change(action, edit)).status());
     call->reply.ok();
     co_return Status();
