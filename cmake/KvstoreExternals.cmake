@@ -47,6 +47,7 @@ kvstore_external(boost_json PACKAGE libboost-json1.81-dev HEADER boost/json.hpp
                  LIBRARY boost_json)
 kvstore_external(rocksdb PACKAGE librocksdb-dev HEADER rocksdb/db.h LIBRARY rocksdb)
 kvstore_external(isal PACKAGE libisal-dev HEADER isa-l/crc.h LIBRARY isal)
+kvstore_external(murmurhash PACKAGE libmurmurhash-dev HEADER murmurhash.h LIBRARY libmurmurhash.a)
 kvstore_external(xxhash PACKAGE libxxhash-dev HEADER xxhash.h LIBRARY xxhash)
 kvstore_external(zstd PACKAGE libzstd-dev HEADER zstd.h LIBRARY zstd)
 kvstore_external(zlib PACKAGE zlib1g-dev HEADER zlib.h LIBRARY z)

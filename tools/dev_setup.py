@@ -11,7 +11,7 @@ PACKAGES = """
 clang-19 clang-tidy-22 clang-format-19 lld-19 libclang-rt-19-dev llvm-19
 cmake ninja-build make ccache pkg-config git python3 curl procps openssl
 libboost1.81-dev libboost-json1.81-dev liburing-dev librocksdb-dev libzstd-dev liblz4-dev
-libisal-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
+libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
 libp11-kit-dev softhsm2
 libgtest-dev libgmock-dev libbenchmark-dev

@@ -129,6 +129,30 @@ enum class PlantedBug : std::uint8_t {
     kWatchDropsEarlyNote,         // a position lacks the parts that were sent early
     kLeaseEndsRenewedOne,         // a renewal is answered and not counted
     kLeaseSparesOtherShards,      // keys outside the home of a lease stay
+    // ---- quorum keyspaces ----
+    kQuorumSkipsFirstRound,     // a put stamps by its clock alone
+    kQuorumSkipsWriteBack,      // a read shows a row that too few replicas have
+    kQuorumCountsStandIns,      // a stand-in does for replicas at any level
+    kQuorumCountsOneSet,        // a write to a moving part waits for the readers alone
+    kQuorumTakesOlderEpoch,     // a replica serves a request of an older ring
+    kQuorumCopiesBeforeKnown,   // a source gives rows before it knows of the move
+    kQuorumSkipsTurn,           // a move ends right after the copy
+    kQuorumMovesUnconfirmed,    // a move ends before enough holders know of the turn
+    kQuorumKeepsLowerStamp,     // the row that came last wins
+    kQuorumKeepsFirstOfEqual,   // of equal stamps with other bytes the first stays
+    kQuorumMarksByTime,         // tombstones go before all replicas have confirmed them
+    kQuorumTakesLateCopies,     // a row from below the mark comes back
+    kQuorumCountsUnfilled,      // a replica that may have forgotten answers reads
+    kQuorumMergesStaleReplica,  // a replica that missed a mark keeps its rows
+    kQuorumHintOutsideBatch,    // a replay does not note hints
+    kQuorumForgetsHintEarly,    // a hint goes though the row was not taken
+    kQuorumExpiryMovesOn,       // an end of life passes to the next value
+    kQuorumTreeNotRolled,       // a replaced row stays in the hash tree
+    kQuorumStampsFall,          // a restart forgets the ceiling of its stamps
+    kQuorumTrustsFarClock,      // a node stamps by its own wall clock
+    kQuorumReusesCounterLife,   // a replica that may have forgotten goes on with its share
+    kQuorumCounterSendsSteps,   // a share is added instead of merged
+
     kCount,
 };
 

@@ -34,7 +34,7 @@ TEST(QuorumHolding, AReadQuorumOfFullHoldersFills) {
 
 TEST(QuorumHolding, AllCopiesThatAreLeftFill) {
     using enum Holding;
-    EXPECT_TRUE(fills_from({kDoubted, kFilling, kFilling}));
+    EXPECT_TRUE(fills_from({kDoubted, kDoubted, kFilling}));
     EXPECT_TRUE(fills_from({kFull}, 1));
     EXPECT_TRUE(fills_from({}, 0));
     EXPECT_FALSE(fills_from({kDoubted, kDoubted, kEmptying}));
@@ -43,6 +43,7 @@ TEST(QuorumHolding, AllCopiesThatAreLeftFill) {
 TEST(QuorumHolding, EmptyReplicasDoNotVouchForEachOther) {
     using enum Holding;
     EXPECT_FALSE(fills_from({kFilling, kFilling, kFilling}));
+    EXPECT_FALSE(fills_from({kFull, kFilling, kFilling}));
     EXPECT_FALSE(fills_from({kFilling}, 1));
 }
 

@@ -1,0 +1,103 @@
+#include "quorum/change.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <span>
+#include <string>
+
+#include "base/parse.h"
+
+namespace kvstore::quorum {
+namespace {
+
+// One share may overflow while the total does not.
+std::int64_t wrapping_sum(std::int64_t left, std::int64_t right) {
+    return static_cast<std::int64_t>(static_cast<std::uint64_t>(left) +
+                                     static_cast<std::uint64_t>(right));
+}
+
+// Nullopt: the value is no integer. It then wins over additions that raced with it.
+std::optional<std::int64_t> total_of(const Row& row, const Latest& latest) {
+    std::optional<std::int64_t> total = latest.has_value ? parse_int64(row.value) : 0;
+    for (std::size_t i = latest.first_share; total && i < row.shares.size(); ++i) {
+        total = wrapping_sum(*total, row.shares[i].sum);
+    }
+    return total;
+}
+
+// The tombstone depends on the row alone, so replicas that begin anew at once lose no addition.
+void bury_expired(Row& row) {
+    const Version youngest = row.shares.empty() ? row.stamp.time : row.shares.back().born;
+    const Version end(latest_of(row).end.at_ms, 0);
+    row = {.stamp = {.time = std::max(end, Version(youngest.raw() + 1))}};
+}
+
+Changed add(std::int64_t delta, const Writer& writer, Row& row) {
+    Changed changed{.was_live = is_live(row, writer.now_ms)};
+    if (latest_of(row).end.has_passed(writer.now_ms)) {
+        bury_expired(row);
+    }
+    const Latest latest = latest_of(row);
+    const std::optional<std::int64_t> total = total_of(row, latest);
+    if (!total || __builtin_add_overflow(*total, delta, &changed.sum)) {
+        changed.code = total ? Code::kOutOfRange : Code::kInvalidArgument;
+        return changed;
+    }
+    const Version time = std::max(writer.stamp.time, Version(row.stamp.time.raw() + 1));
+    const std::span<Share> shares = std::span(row.shares).subspan(latest.first_share);
+    if (const auto own = std::ranges::find(shares, writer.life, &Share::life);
+        own != shares.end()) {
+        own->last = time;
+        own->sum = wrapping_sum(own->sum, delta);
+    } else {
+        const End end = latest.end.has_passed(time.milliseconds()) ? latest.end : End();
+        row.shares.push_back(
+            {.born = time, .life = writer.life, .last = time, .sum = delta, .end = end});
+    }
+    return changed;
+}
+
+void set_end(const End& end, Row& row) {
+    const Latest latest = latest_of(row);
+    if (latest.has_value) {
+        row.end = end;
+    }
+    for (Share& share : std::span(row.shares).subspan(latest.first_share)) {
+        share.end = end;
+    }
+}
+
+}  // namespace
+
+Changed apply(const Change& change, const Writer& writer, Row& row) {
+    if (change.kind == ChangeKind::kAdd) {
+        return add(change.delta, writer, row);
+    }
+    Changed changed{.was_live = is_live(row, writer.now_ms)};
+    const End end{.at_ms = change.end_ms + (change.is_span ? writer.now_ms : 0)};
+    if (change.kind == ChangeKind::kSetEnd && !changed.was_live) {
+        changed.code = Code::kNotFound;
+    } else if (change.kind == ChangeKind::kDelete || end.has_passed(writer.now_ms)) {
+        row = {.stamp = writer.stamp};
+    } else if (change.kind == ChangeKind::kPut) {
+        row = {.stamp = writer.stamp, .has_value = true, .end = end, .value = change.value};
+    } else if (end.at_ms == 0 && latest_of(row).end.at_ms == 0) {
+        changed.code = Code::kConflict;
+    } else {
+        set_end({.stamp = writer.stamp.time, .at_ms = end.at_ms}, row);
+    }
+    return changed;
+}
+
+std::optional<Shown> show(const Row& row, std::uint64_t now_ms) {
+    if (!is_live(row, now_ms)) {
+        return std::nullopt;
+    }
+    const Latest latest = latest_of(row);
+    const auto total = row.shares.empty() ? std::nullopt : total_of(row, latest);
+    return Shown{.value = total ? std::to_string(*total) : Bytes(row.value),
+                 .version = row.version(),
+                 .end_ms = latest.end.at_ms};
+}
+
+}  // namespace kvstore::quorum

@@ -1,0 +1,39 @@
+#include "quorum/holding.h"
+
+#include <algorithm>
+
+namespace kvstore::quorum {
+
+Holding follow(
+    Holding before, const Ring& ring, const Part& part, NodeId node, std::uint64_t confirmed_ms) {
+    if (before == Holding::kNone) {
+        return part.is_on(node) ? Holding::kFilling : Holding::kNone;
+    }
+    const bool has_missed_mark = ring.floor.mark_ms > confirmed_ms &&
+                                 !planted_bug(PlantedBug::kQuorumMergesStaleReplica) &&
+                                 !planted_bug(PlantedBug::kQuorumMarksByTime);
+    return has_missed_mark || !part.is_on(node) ? Holding::kEmptying : before;
+}
+
+bool is_filled(const Ring& ring, const Part& part, std::span<const Source> sources) {
+    const Holders& readers = part.readers();
+    const auto count_from = [&](Holding least) {
+        return readers.count([&](NodeId node) {
+            const auto found = std::ranges::find(sources, node, &Source::node);
+            return found != sources.end() && found->holding >= least &&
+                   ring.find_member(node) != nullptr;
+        });
+    };
+    if (count_from(Holding::kFull) >= readers.r) {
+        return true;
+    }
+    // Or no other copy is left anywhere. But W holders that have lost their rows may have been the
+    // only ones with an acknowledged write. An operator has to accept that, by giving nodes up.
+    const std::uint32_t left =
+        readers.count([&ring](NodeId node) { return ring.find_member(node) != nullptr; });
+    const std::uint32_t empty = left - count_from(Holding::kDoubted);
+    return count_from(Holding::kFilling) == left &&
+           (left == 0 || empty < std::min(left, std::max(readers.w, 2U)));
+}
+
+}  // namespace kvstore::quorum
