@@ -99,12 +99,23 @@ async::Task<ExitCode> run_compact_online(ClientSession* session) {
 
 // ---- keyspace ----
 
-constexpr std::array<FlagSpec, 4> kKeyspaceFlags{{
+constexpr std::array<FlagSpec, 11> kKeyspaceFlags{{
     {.name = "engine", .value = "lsm|memory", .help = "create: where its data lives"},
     {.name = "history", .value = "TIME", .help = "create, change: how long history is kept"},
     {.name = "replication-factor",
      .value = "N",
      .help = "create, change: copies of each shard: 1, 3, 5 or 7"},
+    {.name = "rf", .value = "N", .help = "the same"},
+    {.name = "replication",
+     .value = "strong|quorum",
+     .help = "create: by Raft, or without a leader [strong]"},
+    {.name = "r", .value = "N", .help = "quorum: replicas that a read asks [a majority]"},
+    {.name = "w", .value = "N", .help = "quorum: replicas that a write waits for [a majority]"},
+    {.name = "grace", .value = "TIME", .help = "quorum: how long deleted keys are remembered [1h]"},
+    {.name = "virtual-nodes",
+     .value = "N",
+     .help = "create, quorum: least parts on each node [128]"},
+    {.name = "slices", .value = "N", .help = "create, quorum: engines on each node [4]"},
     {.name = "split-at",
      .value = "KEY,...",
      .help = "create: the first key of each shard but the first"},
@@ -113,6 +124,12 @@ constexpr std::array<FlagSpec, 4> kKeyspaceFlags{{
 std::string keyspace_line(const json::object& keyspace) {
     std::string name = text_of(keyspace, "name");
     name.resize(std::max<std::size_t>(name.size(), 24), ' ');
+    if (keyspace.contains("r")) {
+        const std::string warning = text_of(keyspace, "warning");
+        return name + "  " + text_of(keyspace, "engine") + "  quorum  N " +
+               text_of(keyspace, "replication_factor") + ", R " + text_of(keyspace, "r") + ", W " +
+               text_of(keyspace, "w") + (warning.empty() ? "" : "  warning: " + warning) + "\n";
+    }
     const json::value* const shards = keyspace.if_contains("shards");
     const std::size_t count =
         shards != nullptr && shards->is_array() ? shards->as_array().size() : 0;
@@ -159,15 +176,26 @@ std::optional<http::ClientRequest> keyspace_request(const ClientSession& session
         return std::nullopt;
     }
     json::object body;
-    for (const std::string_view name : {"engine", "history"}) {
+    for (const std::string_view name : {"engine", "history", "replication", "grace"}) {
         if (const auto value = session.arguments.value(name)) {
             body[name] = *value;
         }
     }
-    if (const auto text = session.arguments.value("replication-factor")) {
-        // What is no number goes as it is: the server says what it takes.
-        const auto factor = parse_uint64(*text);
-        body["replication_factor"] = factor ? json::value(*factor) : json::value(*text);
+    for (const auto& [flag, member] : {std::pair("replication-factor", "replication_factor"),
+                                       std::pair("rf", "replication_factor"),
+                                       std::pair("r", "r"),
+                                       std::pair("w", "w"),
+                                       std::pair("virtual-nodes", "virtual_nodes"),
+                                       std::pair("slices", "slices")}) {
+        if (const auto text = session.arguments.value(flag)) {
+            // What is no number goes as it is: the server says what it takes.
+            const auto number = parse_uint64(*text);
+            body[member] = number ? json::value(*number) : json::value(*text);
+        }
+    }
+    if (verb == "describe") {
+        request.target += "/" + http::percent_encode(session.word(1));
+        return request;
     }
     if (verb == "create") {
         request.method = http::Method::kPost;
@@ -221,7 +249,7 @@ const ClientCommand& status_command() {
 const ClientCommand& keyspace_command() {
     static constexpr ClientCommand kCommand{
         .name = "keyspace",
-        .usage = "list | create NAME | change NAME | drop NAME  [flags]",
+        .usage = "list | describe NAME | create NAME | change NAME | drop NAME  [flags]",
         .help = "Lists, makes, changes and drops keyspaces.",
         .flags = kKeyspaceFlags,
         .words_min = 1,

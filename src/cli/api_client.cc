@@ -55,15 +55,20 @@ Bytes cursor_of(const grpc::ClientRange& rest) {
     Bytes cursor;
     put_length_prefixed(cursor, rest.start);
     put_length_prefixed(cursor, rest.end);
+    put_varint(cursor, rest.cursor);
     return cursor;
 }
 
 // Narrows the bounds by a cursor of cursor_of(), so that HTTP too can go on behind it.
-void take_cursor(ScanOptions& options) {
+// Returns: the place in a quorum keyspace, which has no order; else 0.
+std::uint64_t take_cursor(ScanOptions& options) {
     const Bytes cursor = std::exchange(options.cursor, {});
     Decoder rest(cursor);
     options.from = rest.length_prefixed();
     options.to = rest.length_prefixed();
+    const std::uint64_t token = rest.varint();
+    options.cursor = token != 0 ? base64_encode(std::to_string(token)) : "";
+    return token;
 }
 
 json::object page_object(const grpc::ClientPage& page) {
@@ -494,17 +499,18 @@ async::Task<Result<std::int64_t>> ApiClient::increment(Bytes key, std::int64_t b
 }
 
 async::Task<Result<json::object>> ApiClient::scan_page(ScanOptions options) {
-    if (options_.prefers_grpc && !options.cursor.empty()) {
-        take_cursor(options);
-    }
+    const std::uint64_t token =
+        options_.prefers_grpc && !options.cursor.empty() ? take_cursor(options) : 0;
     const auto native = co_await begin_grpc();
     if (native) {
-        grpc::ClientScan scan{
-            .range = {.prefix = options.prefix, .start = options.from, .end = options.to},
-            .limit = options.count_only ? 0 : options.page_size,
-            .reverse = options.reverse,
-            .keys_only = options.keys_only,
-            .count_only = options.count_only};
+        grpc::ClientScan scan{.range = {.prefix = options.prefix,
+                                        .start = options.from,
+                                        .end = options.to,
+                                        .cursor = token},
+                              .limit = options.count_only ? 0 : options.page_size,
+                              .reverse = options.reverse,
+                              .keys_only = options.keys_only,
+                              .count_only = options.count_only};
         auto found = co_await grpc_->scan(*native, std::move(scan));
         if (end_grpc(found, Changes::kNothing)) {
             KVSTORE_CO_TRY_OK(found.status());

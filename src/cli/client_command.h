@@ -51,6 +51,11 @@ inline constexpr FlagSpec kConsistencyFlag{
     .value = "LEVEL",
     .help = "eventual: what the node holds, also without a majority [linearizable]"};
 
+inline constexpr FlagSpec kWriteLevelFlag{
+    .name = "consistency",
+    .value = "LEVEL",
+    .help = "in a quorum keyspace: one, quorum or all [quorum]"};
+
 inline constexpr std::size_t kManyWords = ~std::size_t{0};
 
 // Parses, connects to nothing yet, runs. Prints what is wrong, or the help.
@@ -90,6 +95,9 @@ Result<std::uint64_t> parse_ttl(std::string_view text);
 [[nodiscard]] const ClientCommand& export_command();
 [[nodiscard]] const ClientCommand& status_command();
 [[nodiscard]] const ClientCommand& keyspace_command();
+[[nodiscard]] const ClientCommand& ring_command();
+[[nodiscard]] const ClientCommand& hints_command();
+[[nodiscard]] const ClientCommand& repair_command();
 [[nodiscard]] const ClientCommand& save_command();
 [[nodiscard]] const ClientCommand& compact_online_command();
 [[nodiscard]] const ClientCommand& cluster_command();

@@ -23,7 +23,8 @@ void print_json(const json::object& object) {
 
 // ---- put ----
 
-constexpr std::array<FlagSpec, 4> kPutFlags{{
+constexpr std::array<FlagSpec, 5> kPutFlags{{
+    kWriteLevelFlag,
     {.name = "ttl", .value = "TIME", .help = "lifetime: 90s, 1h, or a number of seconds"},
     {.name = "lease", .value = "ID", .help = "the key ends with this lease"},
     {.name = "if-absent", .value = "", .help = "only if the key does not exist (else exit code 6)"},
@@ -282,7 +283,7 @@ const ClientCommand& delete_command() {
     static constexpr ClientCommand kCommand{.name = "delete",
                                             .usage = "KEY... [flags]",
                                             .help = "Deletes keys, and prints how many existed.",
-                                            .flags = {},
+                                            .flags = {&kWriteLevelFlag, 1},
                                             .words_min = 1,
                                             .words_max = kManyWords,
                                             .run = run_delete,
@@ -308,7 +309,7 @@ const ClientCommand& incr_command() {
         .name = "incr",
         .usage = "KEY [BY] [flags]",
         .help = "Adds to a number and prints the sum. An absent key counts as 0.",
-        .flags = {},
+        .flags = {&kWriteLevelFlag, 1},
         .words_min = 1,
         .words_max = 2,
         .run = run_incr,

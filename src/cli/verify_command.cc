@@ -13,6 +13,8 @@
 #include "cli/output.h"
 #include "cli/progress_bar.h"
 #include "mvcc/shard.h"
+#include "replication/quorum/slice_id.h"
+#include "replication/quorum/state.h"
 #include "replication/shard_folder.h"
 #include "security/policy_file.h"
 #include "server/node_tls.h"
@@ -63,8 +65,25 @@ async::Task<Status> verify_tables(env::Env* env, storage::Engine* engine) {
     co_return checked;
 }
 
+async::Task<Status> verify_slice(env::Env* env, storage::Engine* engine, ShardReport* report) {
+    const std::unique_ptr<storage::View> view = engine->view();
+    Result<std::uint64_t> rows = std::uint64_t{0};
+    Callback<void()> work([&rows, &view] { rows = replication::slices::State::verify(*view); });
+    if (engine->view_blocks()) {
+        co_await env->disk.run_blocking(std::move(work));
+    } else {
+        work();
+    }
+    report->durable = engine->durable_index();
+    KVSTORE_CO_TRY(report->key_count, rows);
+    co_return Status();
+}
+
 async::Task<Status> verify_engine(env::Env* env, storage::Engine* engine, ShardReport* report) {
     KVSTORE_CO_TRY_OK(co_await engine->verify());
+    if (replication::slices::is_slice(report->description.id)) {
+        co_return co_await verify_slice(env, engine, report);
+    }
     auto opened = co_await mvcc::Shard::open(engine, report->description.history_ms);
     if (!opened.ok()) {
         co_return opened.status();

@@ -238,6 +238,11 @@ private:
     }
 
     [[nodiscard]] bool has_replica(NodeId node) const {
+        if (std::ranges::any_of(view_->metadata.rings, [node](const quorum::RingHandle& ring) {
+                return ring->find_member(node) != nullptr;
+            })) {
+            return true;
+        }
         return std::ranges::any_of(view_->metadata.shards, [node](const ShardRecord& shard) {
             return std::ranges::find(shard.voters, node) != shard.voters.end() ||
                    std::ranges::find(shard.learners, node) != shard.learners.end();

@@ -314,6 +314,10 @@ Status Metadata::add_row(ByteView key, ByteView stored) {
     if (key.starts_with(kShardKeyPrefix)) {
         return take(decode_shard(stored), shard_key, shards);
     }
+    if (key.starts_with(quorum::kRingKeyPrefix)) {
+        KVSTORE_TRY(quorum::RingHandle ring, quorum::decode_ring(stored));
+        rings.push_back(std::move(ring));
+    }
     if (key == kClusterKey) {
         auto decoded = decode_cluster(stored);
         if (!decoded.ok()) {
@@ -322,6 +326,11 @@ Status Metadata::add_row(ByteView key, ByteView stored) {
         cluster = *decoded;
     }
     return {};
+}
+
+quorum::RingHandle Metadata::find_ring(ShardId keyspace) const {
+    const auto found = std::ranges::find(rings, keyspace, &quorum::Ring::keyspace);
+    return found == rings.end() ? nullptr : *found;
 }
 
 const NodeRecord* Metadata::find_node(NodeId id) const {

@@ -4,6 +4,7 @@
 //     node/<id>     NodeRecord     id with twenty digits, so that keys stand in the order of ids
 //     shard/<id>    ShardRecord
 //     cluster       ClusterRecord
+//     ring/<id>     quorum::Ring   of level 2; quorum/ring.h has its layout
 //
 // Other keys of the system shard belong to others and are passed over here.
 //
@@ -36,6 +37,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
+#include "quorum/ring.h"
 
 namespace kvstore::cluster {
 
@@ -165,12 +167,15 @@ struct Metadata {
     std::optional<ClusterRecord> cluster;
     std::vector<NodeRecord> nodes;    // in the order of their rows
     std::vector<ShardRecord> shards;  // in the order of their rows
+    std::vector<quorum::RingHandle> rings{};
 
     // Takes one row of the system shard in; rows under other keys are passed over.
     // Errors: kCorruption that names the key: no record, or that of another id.
     Status add_row(ByteView key, ByteView stored);
 
     [[nodiscard]] const NodeRecord* find_node(NodeId id) const;
+    // Null: it is no quorum keyspace.
+    [[nodiscard]] quorum::RingHandle find_ring(ShardId keyspace) const;
     // Whose name it is: a member's, or that of one who is expected. Who has left has given it back.
     [[nodiscard]] const NodeRecord* find_named(std::string_view name) const;
 };

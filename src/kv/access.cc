@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/internal/judge.h"
+#include "kv/internal/leaderless.h"
 #include "kv/internal/refused.h"
 
 namespace kvstore::kv {
@@ -97,7 +98,34 @@ async::Task<Status> Access::drop_keyspace(CallContext context, std::string name)
     co_return co_await kv_.drop_keyspace(std::move(context), std::move(name));
 }
 
+async::Task<Result<RingFacts>> Access::describe_ring(CallContext context, std::string name) {
+    KVSTORE_CO_TRY_OK(check(context, Verb::kObserve, "ring " + name));
+    co_return co_await kv::describe_ring(&kv_, std::move(context), std::move(name));
+}
+
+async::Task<Result<std::uint64_t>> Access::repair_ring(CallContext context, std::string name) {
+    KVSTORE_CO_TRY_OK(check(context, Verb::kOperate, "repair " + name));
+    co_return co_await kv::repair_ring(&kv_, std::move(context), std::move(name));
+}
+
 // ---- plain calls ----
+
+Status Access::submit_keys(const CallContext& context,
+                           const Keyspace& keyspace,
+                           const mvcc::Operation& operation,
+                           Proposal* proposal) {
+    return leaderless::submit(Inner::of(kv_), context, keyspace, {&operation, 1}, proposal);
+}
+
+Status Access::submit_keys(const CallContext& context,
+                           const Keyspace& keyspace,
+                           const mvcc::Command& command,
+                           Proposal* proposal) {
+    if (!command.conditions.empty()) {
+        return needs_strong("a write with a condition", "a plain write");
+    }
+    return leaderless::submit(Inner::of(kv_), context, keyspace, command.operations, proposal);
+}
 
 bool Access::send_read(const CallContext& context,
                        const Keyspace& keyspace,
@@ -165,7 +193,7 @@ async::Task<Result<mvcc::ScanPage>> Access::scan(CallContext context,
     const Verb verb = request.keys_only || request.count_only ? Verb::kList : Verb::kRead;
     const security::KeyRights* const rights = find_rights(context, keyspace->info().name);
     const bool is_open = request.reverse ? request.from.empty() : request.to.empty();
-    if (rights != nullptr && is_open && !rights->of(verb).empty() &&
+    if (rights != nullptr && is_open && !keyspace->is_quorum() && !rights->of(verb).empty() &&
         !rights->of(verb).covers(request.from, request.to)) {
         std::vector<security::KeyRange> parts = rights->of(verb).inside(request.from, request.to);
         if (request.reverse) {

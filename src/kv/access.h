@@ -20,6 +20,7 @@
 #include "kv/interaction.h"
 #include "kv/kv.h"
 #include "kv/leases.h"
+#include "kv/ring.h"
 #include "kv/security_desk.h"
 #include "kv/watch.h"
 #include "security/gatekeeper.h"
@@ -157,6 +158,8 @@ public:
                                                       std::string name,
                                                       KeyspaceChange change);
     async::Task<Status> drop_keyspace(CallContext context, std::string name);
+    async::Task<Result<RingFacts>> describe_ring(CallContext context, std::string name);
+    async::Task<Result<std::uint64_t>> repair_ring(CallContext context, std::string name);
 
     // ---- plain calls. A read that is refused has to wait, and get_many() then tells why ----
 
@@ -201,6 +204,10 @@ public:
                   ShardId* shard) {
         if (is_guarded_) [[unlikely]] {
             KVSTORE_TRY_OK(judge(context, keyspace, write));
+        }
+        if (keyspace.is_quorum()) [[unlikely]] {
+            *shard = ShardId();
+            return submit_keys(context, keyspace, write, proposal);
         }
         return kv_.submit(keyspace, write, proposal, shard);
     }
@@ -281,6 +288,9 @@ private:
         }
         return found;
     }
+    using Proposal = replication::Proposal;
+    Status submit_keys(const CallContext&, const Keyspace&, const mvcc::Operation&, Proposal*);
+    Status submit_keys(const CallContext&, const Keyspace&, const mvcc::Command&, Proposal*);
     void show(Warden* warden, std::shared_ptr<const security::Rules> rules);
 
     // Null: the caller is refused. Valid until the next suspension.

@@ -24,10 +24,16 @@ namespace kvstore::kv {
 
 struct Position;
 
-enum class Consistency : std::uint8_t { kLinearizable, kCausal, kBounded, kEventual };
+// kAll needs every replica of a quorum keyspace. In a strong one it is linearizable.
+enum class Consistency : std::uint8_t { kLinearizable, kCausal, kBounded, kEventual, kAll };
 
-// "linearizable", "causal", "bounded", "eventual", and the synonyms "strong". Nullopt: none of
-// them.
+[[nodiscard]] constexpr bool is_linearizable(Consistency level) {
+    return level == Consistency::kLinearizable || level == Consistency::kAll;
+}
+
+// "one", "quorum" or "all".
+[[nodiscard]] std::string_view quorum_level_name(Consistency level);
+// Also takes the synonyms "strong", "quorum" and "one". Nullopt: it is no level.
 [[nodiscard]] std::optional<Consistency> parse_consistency(std::string_view text);
 
 // "linearizable", "causal", ...

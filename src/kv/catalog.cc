@@ -30,7 +30,12 @@ constexpr int kAttemptsMax = 20;
 
 Status check_options(const KeyspaceOptions& options) {
     if (options.replication == Replication::kQuorum) {
-        return {Code::kUnimplemented, "this version has no replication 'quorum'; use 'strong'"};
+        return options.history == Duration() ? options.quorum.check(options.replication_factor)
+                                             : needs_strong("history");
+    }
+    if (options.quorum != quorum::Settings()) {
+        return {Code::kInvalidArgument,
+                "r, w, virtual_nodes, slices and grace go with replication 'quorum'"};
     }
     const std::uint32_t factor = options.replication_factor;
     if (factor != 1 && factor != 3 && factor != 5 && factor != 7) {
@@ -64,6 +69,23 @@ Status check_split_points(const std::vector<Bytes>& split_at, const Limits& limi
         before = &key;
     }
     return {};
+}
+
+// Fills in the defaults. Errors: kInvalidArgument, kUnimplemented.
+Status prepare_quorum(KeyspaceOptions& options, const std::vector<Bytes>& split_at, Level level) {
+    if (options.replication != Replication::kQuorum) {
+        return {};
+    }
+    if (level == kFirstLevel) {
+        return {
+            Code::kUnimplemented,
+            "replication 'quorum' needs level 2; end the upgrade with `kvstore cluster upgrade`"};
+    }
+    options.history = Duration();
+    options.quorum = options.quorum.over(quorum::kDefaultSettings);
+    return split_at.empty() ? Status()
+                            : Status(Code::kInvalidArgument,
+                                     "a quorum keyspace is spread by hashes; leave out split_at");
 }
 
 bool is_outage(const Status& outcome) {
@@ -154,6 +176,7 @@ async::Task<Status> Kv::Catalog::load() {
     }
     KVSTORE_CO_TRY_OK(co_await reconcile());
     KVSTORE_CO_TRY_OK(check_none_missing());
+    start_ring_loop();
     if (!kv_.is_alone()) {
         gate_.spawn(reconcile_loop());
     }
@@ -380,6 +403,7 @@ async::Task<Result<KeyspaceHandle>> Kv::Catalog::create_alone(std::string name,
                                                               KeyspaceOptions options,
                                                               std::vector<Bytes> split_at) {
     KVSTORE_CO_TRY_OK(check_keyspace_name(name));
+    KVSTORE_CO_TRY_OK(prepare_quorum(options, split_at, kv_.level()));
     KVSTORE_CO_TRY_OK(check_options(options));
     KVSTORE_CO_TRY_OK(check_split_points(split_at, kv_.options_.limits));
     Status created(Code::kConflict, "");
@@ -440,6 +464,9 @@ async::Task<Result<ShardId>> Kv::Catalog::take_shard_ids(std::size_t count) {
 
 // Errors: kConflict: another node's change came first. With no effect nothing is left of it.
 async::Task<Status> Kv::Catalog::create_once(KeyspaceInfo info, std::vector<Bytes> split_at) {
+    if (info.options.replication == Replication::kQuorum) {
+        co_return co_await create_ring(std::move(info));
+    }
     const std::size_t count = split_at.size() + 1;
     const std::vector<std::vector<NodeId>> voters =
         choose_voters(info.options.replication_factor, count);
@@ -515,7 +542,11 @@ async::Task<Result<KeyspaceInfo>> Kv::Catalog::change_once(std::string name,
     info.options.history = change.history.value_or(info.options.history);
     info.options.replication_factor =
         change.replication_factor.value_or(info.options.replication_factor);
+    info.options.quorum = change.quorum.over(info.options.quorum);
     KVSTORE_CO_TRY_OK(check_options(info.options));
+    if (handle->is_quorum()) {
+        co_return co_await change_ring(std::move(info), *stored);
+    }
     if (change.history) {
         // The shard first: it is what acts on it, and doing it twice does no harm.
         KVSTORE_CO_TRY_OK(co_await configure(handle, info.options.history));

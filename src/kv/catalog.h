@@ -26,6 +26,7 @@
 #include "async/task.h"
 #include "base/status.h"
 #include "cluster/directory.h"
+#include "kv/internal/ring_keeper.h"
 #include "kv/keyspace_record.h"
 #include "kv/kv.h"
 #include "kv/system_store.h"
@@ -99,6 +100,15 @@ private:
     async::Task<void> reconcile_loop();
     async::Task<std::vector<cluster::ShardRecord>> shards_being_founded();
 
+    // ---- quorum keyspaces (catalog_rings.cc) ----
+    void show_ring(KeyspaceInfo info, const cluster::ClusterView& newest);
+    void start_ring_loop();
+    async::Task<void> ring_loop();
+    async::Task<void> remove_dropped_slices();
+    async::Task<Status> create_ring(KeyspaceInfo info);
+    async::Task<Result<KeyspaceInfo>> change_ring(KeyspaceInfo info, Bytes stored);
+    async::Task<Status> drop_ring(KeyspaceInfo info);
+
     // ---- changes ----
     async::Task<Status> write_records(std::vector<cluster::MetadataChange> changes);
     // Carries out a change of the keyspace `name` when those before it are done.
@@ -116,7 +126,7 @@ private:
                                       const std::vector<cluster::ShardRecord>& open) const;
     async::Task<void> finish_drops();
     // Whether a replica here knows that the keyspace's drop was begun.
-    [[nodiscard]] static bool is_closed(const Keyspace& keyspace);
+    [[nodiscard]] bool is_closed(const Keyspace& keyspace) const;
     // The same, going by what its first shard answers.
     async::Task<bool> is_being_dropped(KeyspaceHandle keyspace);
     async::Task<Result<ShardId>> take_shard_ids(std::size_t count);
@@ -143,6 +153,8 @@ private:
     std::uint64_t asked_count_ = 0;   // of changes
     // Keyspaces that a change found down, with the number of the last change that waited behind it.
     std::map<std::string, std::uint64_t> found_down_;
+    RingKeeper rings_{kv_};
+    bool has_ring_loop_ = false;
     bool is_stopping_ = false;
     async::Gate gate_;
 };

@@ -42,13 +42,19 @@ bool is_over(const Status& closed) {
 
 }  // namespace
 
-bool Kv::Catalog::is_closed(const Keyspace& keyspace) {
+bool Kv::Catalog::is_closed(const Keyspace& keyspace) const {
+    if (const quorum::RingHandle ring = view().metadata.find_ring(keyspace.info().shard)) {
+        return ring->is_closed;
+    }
     return std::ranges::any_of(keyspace.shards(), [](const ShardHandle& shard) {
         return shard->group().has_replica() && shard->group().facts().is_closed();
     });
 }
 
 async::Task<bool> Kv::Catalog::is_being_dropped(KeyspaceHandle keyspace) {
+    if (keyspace->is_quorum()) {
+        co_return is_closed(*keyspace);
+    }
     if (kv_.is_alone()) {
         co_return false;  // a drop closes nothing
     }
@@ -107,6 +113,9 @@ async::Task<Status> Kv::Catalog::drop_alone(std::string name, ShardId begun) {
         }
         if (!is_there) {
             co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
+        }
+        if (known->is_quorum()) {
+            co_return co_await drop_ring(known->info());
         }
         begun = known->info().shard;
         std::vector<MetadataChange> changes;

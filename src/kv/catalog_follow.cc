@@ -72,6 +72,10 @@ void Kv::Catalog::show_keyspace(KeyspaceInfo info, const ClusterView& newest) {
     if (known != nullptr && known->info().shard != info.shard) {
         stop_showing(info.name);  // dropped and made anew meanwhile
     }
+    if (info.options.replication == Replication::kQuorum) {
+        show_ring(std::move(info), newest);
+        return;
+    }
     std::vector<Keyspace::Part> parts;
     for (const ShardRecord& shard : newest.map->shards(info.name)) {
         parts.push_back({.id = shard.id,

@@ -41,6 +41,7 @@ async::Task<Result<Erased>> erase_range(
     if (kv->level() < Level(2)) {
         co_return Status(Code::kUnimplemented, "erasure needs level 2; end the upgrade first");
     }
+    KVSTORE_CO_TRY_OK(keyspace->check_strong("erasure"));
     KVSTORE_CO_TRY(const std::uint64_t count,
                    co_await kv->delete_range(context, keyspace, from, to));
     auto taken = co_await take_snapshot(kv, context, keyspace, from, to);

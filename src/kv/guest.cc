@@ -74,6 +74,10 @@ void Guest::show(const std::shared_ptr<const ShownCatalog>& catalog) {
 void Guest::show_keyspace(Keyspace& keyspace,
                           const ShownCatalog::Entry& entry,
                           std::set<env::CoreId>& owners) {
+    if (keyspace.is_quorum()) {
+        keyspace.show_as_quorum(entry.info);
+        return;
+    }
     std::vector<Keyspace::Part> parts;
     for (const ShownCatalog::Shard& shard : entry.shards) {
         const ShardHandle known = find_shard(shard.place.shard);

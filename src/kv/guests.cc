@@ -35,6 +35,9 @@ void Guests::follow() {
     for (const KeyspaceInfo& info : home_.keyspaces()) {
         ShownCatalog::Entry& entry = catalog->keyspaces.emplace_back();
         entry.info = info;
+        if (info.options.replication == Replication::kQuorum) {
+            continue;
+        }
         for (const ShardHandle& shard : home_.find_keyspace(info.name)->shards()) {
             entry.shards.push_back({.place = spread_.place_of(shard->id()),
                                     .range_start = shard->range_start(),

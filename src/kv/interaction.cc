@@ -117,6 +117,7 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Interaction::read(
     const Inside inside = inner.enter();
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(inner.check_level());
+    KVSTORE_CO_TRY_OK(keyspace_->check_strong("a transaction"));
     context.consistency = Consistency::kLinearizable;
     std::vector<Bytes> unwritten;
     for (const Bytes& key : keys) {
@@ -169,6 +170,7 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
     const Inside inside = inner.enter();
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(inner.check_level());
+    KVSTORE_CO_TRY_OK(keyspace_->check_strong("a transaction"));
     KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
     KVSTORE_CO_TRY_OK(kv_.check_limits(
         mvcc::Operation{.kind = mvcc::OperationKind::kDeleteRange, .key = from, .argument = to}));
@@ -264,6 +266,7 @@ async::Task<Result<CommandOutcome>> Interaction::commit(CallContext context) {
     const Inside inside = inner.enter();
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(inner.check_level());
+    KVSTORE_CO_TRY_OK(keyspace_->check_strong("a transaction"));
     // Its reads were of one moment. A sum alone does not show a key that came and went.
     const auto has_ranges = [](const auto& entry) {
         return !entry.second.ranges.empty();

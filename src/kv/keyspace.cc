@@ -4,6 +4,7 @@
 
 #include "base/json_escape.h"
 #include "base/planted_bug.h"
+#include "kv/internal/no_group.h"
 
 namespace kvstore::kv {
 namespace {
@@ -17,6 +18,12 @@ std::string shown(ByteView key) {
 }
 
 }  // namespace
+
+Status needs_strong(std::string_view what, std::string_view instead) {
+    return {Code::kUnimplemented,
+            std::string(what) + " needs a leader, which a quorum keyspace does not have; use " +
+                (instead.empty() ? "" : std::string(instead) + ", or ") + "a strong keyspace"};
+}
 
 Keyspace::Keyspace(KeyspaceInfo info, replication::Group* group) : info_(std::move(info)) {
     if (group != nullptr) {
@@ -139,13 +146,19 @@ std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts
     return gone;
 }
 
+void Keyspace::show_as_quorum(KeyspaceInfo info) {
+    const Part only{
+        .id = info.shard, .range_start = {}, .range_end = {}, .group = &NoGroup::shared()};
+    update(std::move(info), {only});
+}
+
 std::vector<ShardId> Keyspace::drop() {
     std::vector<ShardId> gone;
     for (const ShardHandle& shard : std::exchange(shards_, {})) {
         shard->group_ = nullptr;
         gone.push_back(shard->id());
     }
-    return gone;
+    return is_quorum() ? std::vector<ShardId>() : gone;
 }
 
 }  // namespace kvstore::kv

@@ -19,6 +19,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "mvcc/command.h"
+#include "quorum/settings.h"
 #include "replication/group.h"
 #include "replication/host.h"
 
@@ -31,6 +32,13 @@ struct KeyspaceOptions {
     std::uint32_t replication_factor = 3;
     replication::EngineKind engine = replication::EngineKind::kLsm;
     Duration history = std::chrono::minutes(10);
+    quorum::Settings quorum{};  // all 0 for a strong keyspace
+};
+
+struct KeyspaceChange {
+    std::optional<Duration> history;
+    std::optional<std::uint32_t> replication_factor;
+    quorum::Settings quorum{};
 };
 
 struct KeyspaceInfo {
@@ -44,6 +52,9 @@ struct KeyspaceInfo {
 [[nodiscard]] inline Status dropped_status(const std::string& keyspace) {
     return {Code::kNotFound, "keyspace '" + keyspace + "' was dropped"};
 }
+
+// The refusal of a quorum keyspace: kUnimplemented, with what to use `instead`.
+[[nodiscard]] Status needs_strong(std::string_view what, std::string_view instead = {});
 
 // One shard of a keyspace, as this node reaches it. Whoever keeps a handle across a suspension asks
 // is_gone() again.
@@ -101,6 +112,13 @@ public:
     Keyspace(KeyspaceInfo info, replication::Group* group);
 
     [[nodiscard]] const KeyspaceInfo& info() const { return info_; }
+    // It then shows one shard, which refuses everything.
+    [[nodiscard]] bool is_quorum() const {
+        return info_.options.replication == Replication::kQuorum;
+    }
+    [[nodiscard]] Status check_strong(std::string_view what) const {
+        return is_quorum() ? needs_strong(what) : Status();
+    }
     [[nodiscard]] bool is_dropped() const { return shards_.empty(); }
     // Errors: kNotFound: it is dropped.
     [[nodiscard]] Status check_not_dropped() const {
@@ -141,6 +159,7 @@ public:
     // every key.
     // Returns: the shards that it does not have any more.
     std::vector<ShardId> update(KeyspaceInfo info, std::vector<Part> parts);
+    void show_as_quorum(KeyspaceInfo info);
     // From now on it is dropped. Returns: the shards that it had.
     std::vector<ShardId> drop();
 

@@ -34,7 +34,7 @@ Status check_configured(const Limits& limits) {
 }  // namespace
 
 std::optional<Consistency> parse_consistency(std::string_view text) {
-    if (text == "linearizable" || text == "strong") {
+    if (text == "linearizable" || text == "strong" || text == "quorum") {
         return Consistency::kLinearizable;
     }
     if (text == "causal") {
@@ -43,7 +43,10 @@ std::optional<Consistency> parse_consistency(std::string_view text) {
     if (text == "bounded") {
         return Consistency::kBounded;
     }
-    if (text == "eventual") {
+    if (text == "all") {
+        return Consistency::kAll;
+    }
+    if (text == "eventual" || text == "one") {
         return Consistency::kEventual;
     }
     return std::nullopt;
@@ -55,8 +58,16 @@ std::string_view consistency_name(Consistency consistency) {
         case Consistency::kCausal: return "causal";
         case Consistency::kBounded: return "bounded";
         case Consistency::kEventual: return "eventual";
+        case Consistency::kAll: return "all";
     }
     return "linearizable";
+}
+
+std::string_view quorum_level_name(Consistency level) {
+    if (level == Consistency::kAll) {
+        return "all";
+    }
+    return level == Consistency::kLinearizable ? "quorum" : "one";
 }
 
 OwnedRecord OwnedRecord::copy_of(const mvcc::Record& record) {
@@ -281,8 +292,9 @@ std::uint64_t Kv::now_ms() {
 }
 
 std::uint64_t Kv::age_ms(const Keyspace& keyspace, ByteView key, Version stamp) {
-    const std::uint64_t now =
-        keyspace.is_dropped() ? now_ms() : keyspace.shard_of(key)->group().now_ms();
+    const std::uint64_t now = keyspace.is_dropped() || keyspace.is_quorum()
+                                  ? now_ms()
+                                  : keyspace.shard_of(key)->group().now_ms();
     return now - std::min(now, stamp.milliseconds());
 }
 

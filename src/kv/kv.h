@@ -111,7 +111,7 @@ public:
     // By name.
     [[nodiscard]] std::vector<KeyspaceInfo> keyspaces() const;
     // Names are 1 to 128 of a-z A-Z 0-9 . _ - and '/' between parts; "system" is taken.
-    // Errors: kAlreadyExists, kInvalidArgument, kUnimplemented (quorum), kOverloaded; a write's.
+    // Errors: kAlreadyExists, kInvalidArgument, kUnimplemented (level 1), kOverloaded; a write's.
     // `split_at`: the first key of each shard but the first, rising; at most kSplitPointsMax.
     static constexpr std::size_t kSplitPointsMax = 255;
     async::Task<Result<KeyspaceHandle>> create_keyspace(CallContext context,
@@ -120,10 +120,7 @@ public:
                                                         std::vector<Bytes> split_at = {});
     // The keyspace, made with the defaults where it does not exist (Redis databases).
     async::Task<Result<KeyspaceHandle>> ensure_keyspace(CallContext context, std::string name);
-    struct KeyspaceChange {
-        std::optional<Duration> history;
-        std::optional<std::uint32_t> replication_factor;
-    };
+    using KeyspaceChange = kv::KeyspaceChange;
     // Errors: kNotFound, kInvalidArgument, and a write's errors; with an unknown effect a part of
     //         the change may be in force.
     async::Task<Result<KeyspaceInfo>> change_keyspace(CallContext context,

@@ -43,6 +43,7 @@ struct Options {
     bool is_new = true;
     std::chrono::milliseconds replace_after = std::chrono::minutes(5);
     Level level = kFirstLevel;
+    replication::slices::Options quorum{};
     // Without a log, a crash takes revisions back and they are given again. Then each start has a
     // number of its own, and positions of other starts are refused. 0: there is a log.
     std::uint64_t run = 0;

@@ -48,7 +48,8 @@ struct CommandOutcome {
     Revision revision{};
     Version stamp{};
     bool changed = false;
-    bool is_repeat = false;  // see CallContext::request
+    bool is_repeat = false;    // see CallContext::request
+    bool is_stand_in = false;  // no replica of a quorum keyspace answered, so this node keeps it
     std::vector<OperationOutcome> operations{};
 };
 

@@ -7,6 +7,7 @@
 #include "kv/far_read.h"
 #include "kv/inside.h"
 #include "kv/internal/divided_read.h"
+#include "kv/internal/leaderless.h"
 #include "kv/internal/locked_read.h"
 #include "kv/internal/read_place.h"
 #include "kv/kv.h"
@@ -419,7 +420,13 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
     KVSTORE_CO_TRY_OK(inside.status());
     for (;;) {
         Status why = keyspace->check_not_dropped();
-        if (why.ok()) {
+        if (why.ok() && keyspace->is_quorum()) {
+            auto found = co_await leaderless::get(inner_.get(), &context, keyspace, key, as_of);
+            if (found.ok()) {
+                co_return found;
+            }
+            why = found.status();
+        } else if (why.ok()) {
             ShardHandle shard = keyspace->shard_of(key);
             const ShardId id = shard->id();
             if (context.at != nullptr) {
@@ -451,10 +458,11 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Kv::get_many(
     for (;;) {
         Status why = keyspace->check_not_dropped();
         if (why.ok()) {
+            const auto get_spread = keyspace->is_quorum() ? leaderless::get_many : get_divided;
             async::Task<Result<Records>> read =
-                keyspace->shards().size() == 1
+                keyspace->shards().size() == 1 && !keyspace->is_quorum()
                     ? get_many_in(&context, keyspace->shards().front(), &keys, values_bytes_max)
-                    : get_divided(inner_.get(), &context, keyspace, &keys, values_bytes_max);
+                    : get_spread(inner_.get(), &context, keyspace, &keys, values_bytes_max);
             auto records = co_await std::move(read);
             if (records.ok()) {
                 co_return records;
@@ -471,7 +479,10 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan(CallContext context,
     const Inside inside(gate_, exclusion_);
     KVSTORE_CO_TRY_OK(inside.status());
     for (;;) {
-        auto page = co_await scan_all(&context, keyspace, request);
+        auto reading = keyspace->is_quorum() && !keyspace->is_dropped()
+                           ? leaderless::scan(inner_.get(), &context, keyspace, request)
+                           : scan_all(&context, keyspace, request);
+        auto page = co_await std::move(reading);
         if (page.ok()) {
             co_return page;
         }
@@ -545,6 +556,12 @@ async::Task<Result<std::uint64_t>> Kv::count_keys(CallContext context, KeyspaceH
 async::Task<Result<std::uint64_t>> Kv::count_all(const CallContext* context,
                                                  KeyspaceHandle keyspace) {
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+    if (keyspace->is_quorum()) {
+        const mvcc::ScanRequest all{.count_only = true};
+        KVSTORE_CO_TRY(const auto page,
+                       co_await leaderless::scan(inner_.get(), context, keyspace, all));
+        co_return page.count;
+    }
     const std::vector<ShardHandle> shards = keyspace->shards();
     std::uint64_t count = 0;
     for (std::size_t at = 0; at < shards.size(); ++at) {

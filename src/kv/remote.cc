@@ -33,7 +33,8 @@ void note_shown(const CallContext& context, std::string_view token) {
 async::Task<Result<RemoteAnswer>> Kv::ask(const CallContext* context,
                                           ShardHandle shard,
                                           RemoteRead* read) {
-    read->consistency = context->consistency;
+    read->consistency =
+        is_linearizable(context->consistency) ? Consistency::kLinearizable : context->consistency;
     read->max_staleness_ms = static_cast<std::uint64_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(context->max_staleness).count());
     read->session = context->session != nullptr && !context->session->empty()

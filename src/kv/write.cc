@@ -7,6 +7,7 @@
 #include "base/planted_bug.h"
 #include "kv/inside.h"
 #include "kv/internal/coordinator.h"
+#include "kv/internal/leaderless.h"
 #include "kv/internal/lease_home.h"
 #include "kv/internal/request.h"
 #include "kv/kv.h"
@@ -238,7 +239,9 @@ Status Kv::check_limits(const mvcc::Command& command) const {
 }
 
 Status Kv::check_room(const Keyspace& keyspace) const {
-    if (keyspace.info().options.engine != replication::EngineKind::kMemory) {
+    // A quorum keyspace frees memory by changes of its ring, which is a row of the system shard.
+    if (keyspace.info().options.engine != replication::EngineKind::kMemory ||
+        keyspace.info().shard == cluster::kSystemShardId) {
         return {};
     }
     return {Code::kMemoryFull,
@@ -351,7 +354,8 @@ async::Task<Result<CommandOutcome>> Kv::execute(CallContext context,
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
     }
     for (;;) {
-        auto outcome = co_await execute_in(inner_.get(), &context, keyspace, command);
+        const auto run = keyspace->is_quorum() ? leaderless::execute : execute_in;
+        auto outcome = co_await run(inner_.get(), &context, keyspace, command);
         if (outcome.ok()) {
             co_return outcome;
         }
@@ -378,6 +382,9 @@ async::Task<Result<BatchOutcome>> Kv::execute_batch_in(
     const std::vector<mvcc::Operation>* operations) {
     if (context->deadline.has_passed(env_.clock.now())) {
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed; nothing was done");
+    }
+    if (keyspace->is_quorum()) {
+        co_return co_await leaderless::execute_batch(inner_.get(), context, keyspace, operations);
     }
     KVSTORE_CO_TRY(std::vector<BatchPart> parts,
                    co_await plan_batch(inner_.get(), context, keyspace, operations));
@@ -448,6 +455,9 @@ async::Task<Result<std::uint64_t>> Kv::delete_range_in(const CallContext* contex
                                                        Bytes from,
                                                        Bytes to) {
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+    if (keyspace->is_quorum()) {
+        co_return co_await leaderless::delete_range(inner_.get(), context, keyspace, from, to);
+    }
     std::uint64_t deleted = 0;
     bool has_begun = false;
     for (const ShardHandle& shard : keyspace->overlapping(from, to)) {

@@ -89,6 +89,7 @@ struct ScanRequest {
     std::size_t bytes_max = 8U << 20U;  // of keys and values in one page; at least one row is given
     Revision as_of{};                   // 0: now
     std::uint64_t now_ms = 0;  // records that have expired by then are not shown (only as_of now)
+    std::uint64_t cursor = 0;  // for a quorum keyspace, whose keys have no order: of the last page
 };
 
 struct ScanRow {
@@ -103,6 +104,7 @@ struct ScanPage {
     bool has_more = false;
     Bytes next;         // with has_more: where the next page begins (`from`, or `to` in reverse)
     Revision revision;  // that the page shows
+    std::uint64_t cursor = 0;  // of a quorum keyspace, instead of `next`
 };
 
 struct ExpiredKey {

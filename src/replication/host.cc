@@ -98,10 +98,14 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
     }
 }
 
-LocalGroup& NodeHost::route(ShardId shard) {
+void NodeHost::keep_awake() {
     if (!std::exchange(is_needed_, true) && is_recovered_) {
         start_loops();
     }
+}
+
+LocalGroup& NodeHost::route(ShardId shard) {
+    keep_awake();
     return routes_.route(shard);
 }
 
@@ -196,6 +200,7 @@ async::Task<void> NodeHost::give_up_creating(ShardId shard) {
 
 void NodeHost::retire(const Status& why) {
     retired_ = why;
+    slices_.retire(why);
     for (const ShardId shard : shard_ids()) {
         replicas_.at(shard).group->retire(why);
     }
@@ -371,7 +376,7 @@ async::Task<Status> NodeHost::persist_all() {
 }
 
 async::Task<Status> NodeHost::persist_every() {
-    Status first;
+    Status first = co_await slices_.persist_all();
     for (const ShardId id : shard_ids()) {
         if (!replicas_.contains(id)) {
             continue;  // dropped meanwhile
@@ -400,6 +405,7 @@ async::Task<Status> NodeHost::compact_all() {
 
 void NodeHost::cancel_compactions() {
     may_compact_ = false;
+    slices_.cancel_compactions();
     for (auto& [id, replica] : replicas_) {
         replica.group->engine().cancel_compaction();
     }
@@ -407,7 +413,7 @@ void NodeHost::cancel_compactions() {
 
 async::Task<Status> NodeHost::compact_every() {
     KVSTORE_CO_TRY_OK(co_await persist_every());
-    Status first;
+    Status first = co_await slices_.compact_all();
     for (const ShardId id : shard_ids()) {
         if (!may_compact_) {
             co_return stopping_status();
@@ -432,7 +438,7 @@ async::Task<Status> NodeHost::compact_every() {
 }
 
 std::uint64_t NodeHost::memory_bytes() const {
-    std::uint64_t bytes = 0;
+    std::uint64_t bytes = slices_.memory_bytes();
     for (const auto& [id, replica] : replicas_) {
         if (replica.description.engine == EngineKind::kMemory) {
             bytes += replica.group->engine().statistics().memory_bytes;
@@ -480,7 +486,7 @@ async::Task<Status> NodeHost::stop() {
         co_await exchange_->stop();
     }
     co_await gate_.close();
-    Status first;
+    Status first = co_await slices_.stop();
     const auto note = [&first](const Status& status) {
         if (!status.ok() && first.ok()) {
             first = status;

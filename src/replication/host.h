@@ -29,6 +29,7 @@
 #include "metrics/registry.h"
 #include "replication/group.h"
 #include "replication/node_clock.h"
+#include "replication/quorum/options.h"
 #include "replication/raft_timing.h"
 #include "rpc/transport.h"
 #include "storage/engines.h"
@@ -83,6 +84,7 @@ struct Thresholds {
 
 struct HostSettings : Thresholds {
     storage::WalOptions wal;
+    slices::Options quorum{};
     // Other nodes belong to the cluster too: what is damaged here is fenced, and the others fill it
     // anew. Without them the host does not open over damage.
     bool has_others = false;
@@ -156,6 +158,9 @@ struct MemberProgress {
     Index held;  // the member has acknowledged the log up to here
 };
 
+namespace slices {
+class SliceHost;
+}  // namespace slices
 class CoreShards;
 class Spread;
 
@@ -177,6 +182,8 @@ public:
     [[nodiscard]] virtual Spread* spread() { return nullptr; }
     // Suspends: until the facts of all cores are as new as the call.
     virtual async::Task<void> refresh() { co_return; }
+    // This core's way to the slices of quorum keyspaces, which no other function here lists.
+    [[nodiscard]] virtual slices::SliceHost& slices() = 0;
     // For the cluster's control loop.
     [[nodiscard]] virtual cluster::ShardActor& actor() = 0;
 

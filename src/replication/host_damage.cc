@@ -116,7 +116,7 @@ async::Task<Status> NodeHost::fence_for_lost_log(Status why) {
         const Status lost(Code::kCorruption, reason + std::string(why.message()));
         KVSTORE_CO_TRY_OK(co_await fence(id, lost));
     }
-    co_return Status();
+    co_return co_await slices_.note_lost_log();
 }
 
 }  // namespace kvstore::replication

@@ -85,7 +85,8 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
                               .maintenance = std::move(maintenance)});
 }
 
-async::Task<Status> NodeHost::begin_serving() {
+async::Task<Status> NodeHost::begin_serving(std::vector<slices::SliceHost*> slice_hosts) {
+    co_await slices_.begin(std::move(slice_hosts));
     is_recovered_ = true;
     count_damaged();
     if (is_needed_) {
@@ -126,6 +127,7 @@ async::Task<void> NodeHost::hear_another_clock() {
 }
 
 async::Task<Status> NodeHost::open_shards(ShardFolders folders) {
+    co_await slices_.open(&folders);
     for (DamagedReplica& damaged : folders.damaged) {
         KVSTORE_CO_TRY_OK(co_await fence_or_fail(damaged.shard, std::move(damaged.why)));
     }

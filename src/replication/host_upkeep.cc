@@ -89,6 +89,7 @@ void NodeHost::tick() {
         clock_distance_->set(is_home() ? clock_.distance_ms() : 0);  // the cores' gauges add up
     }
     routes_.tick();
+    slices_.tick();
     if (ties_.report) {
         ties_.report();
     }
@@ -207,6 +208,7 @@ async::Task<void> NodeHost::release_loop() {
                 static_cast<void>(replica.group->rise_to(shared_.level));
             }
         }
+        slices_.tend();
         co_await shorten_log();
         count_damaged();
         const auto space = co_await env_.disk.space();
@@ -274,6 +276,8 @@ async::Task<void> NodeHost::free_log_of(ShardId shard, bool is_very_long) {
     const auto found = replicas_.find(shard);
     if (found != replicas_.end()) {
         found->second.maintenance->request_snapshot();
+    } else if (slices::is_slice(shard)) {
+        slices_.shorten_log(shard, is_very_long);
     } else if (fenced_.contains(shard) && !routes_.is_only_here(shard) && is_very_long) {
         // Its entries are kept for people, but where other nodes have them not at any price.
         log_warning("the log entries of a damaged replica are given up, for the log is long",

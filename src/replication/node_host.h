@@ -20,6 +20,8 @@
 #include "replication/fenced_replicas.h"
 #include "replication/host_shard_actor.h"
 #include "replication/local_host.h"
+#include "replication/quorum/slice_host.h"
+#include "replication/quorum/slice_id.h"
 #include "replication/shard_folder.h"
 #include "replication/strong/clock_exchange.h"
 #include "replication/strong/commit_notices.h"
@@ -89,6 +91,7 @@ class NodeHost final : public LocalHost,
                        private RaftLink,
                        private MessageSink,
                        private StateOwner,
+                       private slices::SliceOwner,
                        private WatchedNodes,
                        private rpc::Service {
 public:
@@ -98,6 +101,7 @@ public:
     // As recover(); see open_as_survivor().
     async::Task<Status> recover_as_survivor();
 
+    slices::SliceHost& slices() override { return slices_; }
     HostShardActor& actor() override { return actor_; }
     LocalGroup& route(ShardId shard) override;
     void forget_route(ShardId shard) override { routes_.forget(shard); }
@@ -184,7 +188,7 @@ private:
     [[nodiscard]] bool leads_at_once() const;
     async::Task<void> hear_another_clock();
     async::Task<Status> begin_groups();
-    async::Task<Status> begin_serving();
+    async::Task<Status> begin_serving(std::vector<slices::SliceHost*> slice_hosts);
     async::Task<Status> fence_for_lost_log(Status why);
     // A failure of one replica: fences it where others can fill it anew, else is the answer.
     async::Task<Status> fence_or_fail(ShardId shard, Status why);
@@ -198,7 +202,7 @@ private:
     // Ends a replica that is no part of replicas_ any more, and the states on their way from or to
     // it. Errors: of closing it, which is done all the same.
     async::Task<Status> abandon(Replica* replica);
-    async::Task<Status> remove_dropped(ShardId shard);
+    async::Task<Status> remove_dropped(ShardId shard) override;
     // Until the log has written what it was told, but no longer than that usually takes.
     async::Task<void> settle_log();
     async::Task<Status> persist_every();
@@ -207,6 +211,7 @@ private:
     Result<RaftGroup*> find_scrubbed(ShardId shard);
     async::Task<Status> wait_until_forgotten(ShardId shard, Revision compacted);
     async::Task<Status> drop_history_files(ShardId shard);
+    void keep_awake() override;
     void start_loops();
     async::Task<void> tick_loop();
     void tick();
@@ -239,6 +244,7 @@ private:
     std::optional<storage::LogPorts> log_ports_;  // for them
     std::map<ShardId, Replica> replicas_;
     Routes routes_;
+    slices::SliceHost slices_{shared_, options_, *this};
     // Closed, but the log was not told and may still call them.
     std::vector<Replica> closed_;
     std::set<ShardId> half_made_;  // whose folders stand and count for nothing

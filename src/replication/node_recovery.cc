@@ -113,7 +113,7 @@ async::Task<Status> HostRecovery::open_shards(ShardFolders folders) {
 // A log that an earlier start with another durability left is read all the same.
 async::Task<Status> HostRecovery::read_log() {
     const auto has_replicas = [](const NodeHost& host) {
-        return !host.replicas_.empty();
+        return !host.replicas_.empty() || !host.slices_.empty();
     };
     const bool needs_log = co_await is_true_of_any(has_replicas);
     if (needs_log) {
@@ -198,8 +198,13 @@ async::Task<Status> HostRecovery::begin() {
         return host->begin_groups();
     };
     KVSTORE_CO_TRY_OK(co_await on_all(begin_groups));
-    const auto begin_serving = [](NodeHost* host, std::size_t /*core*/) {
-        return host->begin_serving();
+    std::vector<slices::SliceHost*> slice_hosts;
+    slice_hosts.reserve(hosts_.size());
+    for (NodeHost* const host : hosts_) {
+        slice_hosts.push_back(&host->slices_);
+    }
+    const auto begin_serving = [&slice_hosts](NodeHost* host, std::size_t /*core*/) {
+        return host->begin_serving(slice_hosts);
     };
     co_return co_await on_all(begin_serving);
 }

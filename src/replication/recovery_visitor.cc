@@ -20,7 +20,9 @@ Status missing_entries(GroupId group, Index held, Index last) {
 }  // namespace
 
 Status RecoveryVisitor::on_entry(const storage::LogEntry& entry) {
-    if (RaftGroup* const group = find(entry.group)) {
+    if (slices::is_slice(ShardId(entry.group.value()))) {
+        host_.slices_.replay(entry);
+    } else if (RaftGroup* const group = find(entry.group)) {
         if (!missing_.empty() && entry.index <= group->shard().applied_index().next()) {
             missing_.erase(entry.group);  // it replaced what the log lacks
         }
@@ -40,6 +42,7 @@ Status RecoveryVisitor::on_state(const storage::LogState& state) {
 }
 
 Status RecoveryVisitor::on_start(GroupId id, Term term, Index index) {
+    tell_slice(id, index);
     if (RaftGroup* const group = find(id)) {
         note(id, group->replay_start(term, index));
     }
@@ -49,6 +52,7 @@ Status RecoveryVisitor::on_start(GroupId id, Term term, Index index) {
 // The log lets entries go once the engine has them on the disk. So either the engine has lost
 // some of its files, or the log its oldest.
 Status RecoveryVisitor::on_released(GroupId id, Index last) {
+    tell_slice(id, last);
     RaftGroup* const group = find(id);
     const Index held = group != nullptr ? group->shard().applied_index() : last;
     if (held < last && !planted_bug(PlantedBug::kGroupHidesLostData)) {
@@ -59,6 +63,7 @@ Status RecoveryVisitor::on_released(GroupId id, Index last) {
 
 // What came before was of an earlier life of the replica.
 Status RecoveryVisitor::on_drop(GroupId id) {
+    tell_slice(id, Index());
     missing_.erase(id);
     ownerless_.erase(id);
     failed_.erase(id);
@@ -69,6 +74,7 @@ Status RecoveryVisitor::on_drop(GroupId id) {
 }
 
 async::Task<void> RecoveryVisitor::catch_up() {
+    co_await host_.slices_.catch_up();
     while (!stalled_.empty()) {
         const GroupId id = stalled_.extract(stalled_.begin()).value();
         if (RaftGroup* const group = find(id)) {
@@ -80,7 +86,7 @@ async::Task<void> RecoveryVisitor::catch_up() {
 
 RaftGroup* RecoveryVisitor::find(GroupId group) {
     const ShardId shard(group.value());
-    if (failed_.contains(group) || host_.fenced_.contains(shard)) {
+    if (slices::is_slice(shard) || failed_.contains(group) || host_.fenced_.contains(shard)) {
         return nullptr;
     }
     RaftGroup* const found = host_.find_raft_group(shard);
@@ -88,6 +94,12 @@ RaftGroup* RecoveryVisitor::find(GroupId group) {
         ownerless_.insert(group);
     }
     return found;
+}
+
+void RecoveryVisitor::tell_slice(GroupId group, Index gap) {
+    if (const ShardId id(group.value()); slices::is_slice(id)) {
+        host_.slices_.replay_gap(id, gap);
+    }
 }
 
 void RecoveryVisitor::note(GroupId group, const Status& replayed) {

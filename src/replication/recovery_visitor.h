@@ -36,6 +36,7 @@ public:
 private:
     // Null when what the log has for the group is passed over.
     RaftGroup* find(GroupId group);
+    void tell_slice(GroupId group, Index gap);
     void note(GroupId group, const Status& replayed);
 
     NodeHost& host_;

@@ -10,6 +10,7 @@
 #include "server/advertised.h"
 #include "server/members_file.h"
 #include "server/peer_list.h"
+#include "server/peer_lookup.h"
 #include "server/start_hold.h"
 
 namespace kvstore::server {
@@ -187,6 +188,10 @@ async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
         // One that never answers must not be all that is asked.
         if (!addresses.empty()) {
             std::rotate(addresses.begin(), addresses.begin() + 1, addresses.end());
+        }
+        if (const auto given = parse_peers(config_.peers);
+            round % 10 == 0 && config_.join.empty() && given.ok() && !config_.peers.empty()) {
+            addresses = co_await look_up_peers(&env_, *given);
         }
         co_await env_.clock.sleep(kPause);
     }

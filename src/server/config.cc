@@ -404,6 +404,24 @@ const std::array kSettings{
             [](const C& c) {
                 return std::to_string(c.state_rate);
             }},
+    Setting{"quorum.repair_rate",
+            "bytes a second of background copies for each quorum keyspace; 0: no limit",
+            [](C& c, T t) { return set_size(c.quorum.repair_bytes_per_second, t, 0, kTiB); },
+            [](const C& c) {
+                return std::to_string(c.quorum.repair_bytes_per_second);
+            }},
+    Setting{"quorum.hints_max",
+            "hints kept for each quorum keyspace and absent node",
+            [](C& c, T t) { return set_size(c.quorum.hints_max, t, 0, kTiB); },
+            [](const C& c) {
+                return std::to_string(c.quorum.hints_max);
+            }},
+    Setting{"quorum.stale_after",
+            "how long tombstones and hints wait for an absent node",
+            [](C& c, T t) { return set_seconds(c.quorum.stale_after, t); },
+            [](const C& c) {
+                return format_duration(c.quorum.stale_after);
+            }},
     Setting{"replication_factor",
             "copies of each shard, or the number of nodes while fewer",
             [](C& c, T t) { return set_replication_factor(c.replication_factor, t); },

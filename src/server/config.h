@@ -67,6 +67,7 @@ struct Config {
 
     // How long a node is dead before its replicas are made elsewhere; used where a cluster is
     // founded.
+    replication::slices::Options quorum;
     Duration replace_after = std::chrono::minutes(5);
     // Of all streams together, to members that are made anew or lag far behind. 0: no limit.
     std::uint64_t state_rate = 0;

@@ -8,6 +8,7 @@
 #include "base/build_info.h"
 #include "base/log.h"
 #include "kv/keyspace_record.h"
+#include "replication/quorum/slice_host.h"
 #include "server/advertised.h"
 #include "server/encryption/encryption.h"
 #include "server/members_file.h"
@@ -20,6 +21,7 @@ replication::HostOptions host_options(const Config& config, metrics::Registry& r
     replication::HostOptions options;
     static_cast<replication::Thresholds&>(options) = config.thresholds;
     options.registry = &registry;
+    options.quorum = config.quorum;
     options.wal.disk_reserve_bytes = config.disk_reserve_bytes;
     options.wal.first_sequence = config.first_sequence;
     options.wal.durability = config.durability;
@@ -42,6 +44,7 @@ replication::HostOptions host_options(const Config& config, metrics::Registry& r
 kv::Kv::Options kv_options(const Config& config) {
     kv::Kv::Options options;
     options.limits = config.limits;
+    options.quorum = config.quorum;
     options.defaults.replication_factor = config.replication_factor;
     options.defaults.engine = config.default_engine;
     options.defaults.history = config.default_history;
@@ -463,7 +466,7 @@ Status Node::fenced_replicas() {
         }
     }
     if (count == 0) {
-        return {};
+        return host_->slices().health();
     }
     return {Code::kCorruption,
             std::to_string(count) + " damaged, to be made anew from other nodes" + shown};

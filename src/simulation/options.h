@@ -72,6 +72,7 @@ struct Options {
     std::uint32_t keyspaces = 0;
     Mix mix;
     Transactions transactions = Transactions::kBySeed;
+    bool is_of_quorum = false;  // clients of a quorum keyspace take the place of the plain ones
     // The size of the largest values; 0: the seed decides.
     std::uint64_t value_bytes = 0;
     Bounds bounds;

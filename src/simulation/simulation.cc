@@ -22,6 +22,7 @@
 #include "simulation/internal/keyspaces.h"
 #include "simulation/internal/operators.h"
 #include "simulation/internal/plan.h"
+#include "simulation/internal/quorum_clients.h"
 #include "simulation/internal/replica_watch.h"
 #include "simulation/internal/service_watch.h"
 #include "simulation/internal/transactions/transaction_clients.h"
@@ -99,6 +100,9 @@ public:
           faults_(world_, fleet_, operators_, errands_, random_, plan_) {
         options_.length = plan_.length;
         plan_.transactions = internal::draw_transactions(seed, options, plan_.length);
+        if (options.is_of_quorum) {
+            quorum_.emplace(world_, fleet_, mix64(seed));
+        }
         if (plan_.transactions) {
             transactions_.emplace(world_, fleet_, faults_, plan_);
         }
@@ -111,10 +115,10 @@ public:
         const internal::ErrorWatch errors(plan_.has(FaultKind::kTwin) ? kTwinRefused : "");
         begin_ = world_.now();
         look();
-        bool goes_on = start_all() && start_transactions();
+        bool goes_on = start_all() && start_transactions() && start_quorum();
         if (goes_on) {
             keyspaces_.start();
-            if (options_.transactions != Transactions::kOnly) {
+            if (options_.transactions != Transactions::kOnly && !quorum_) {
                 clients_.start();
             }
             first_leader_due_ = world_.now() + std::chrono::milliseconds(500);
@@ -124,8 +128,9 @@ public:
             goes_on = run_for(options_.length);
         }
         goes_on = goes_on && recover() && run_for(kCalm) && end_clients() && settle() &&
-                  end_transactions() && read_everything(Consistency::kLinearizable) &&
-                  run_for(kRest) && read_everything(Consistency::kLinearizable) &&
+                  end_transactions() && end_quorum() &&
+                  read_everything(Consistency::kLinearizable) && run_for(kRest) &&
+                  read_everything(Consistency::kLinearizable) &&
                   read_everything(Consistency::kEventual);
         if (goes_on) {
             judge();
@@ -230,6 +235,15 @@ private:
                     "the keyspace for transactions did not serve");
     }
 
+    bool start_quorum() {
+        if (quorum_) {
+            quorum_->start();
+        }
+        return !quorum_ || wait([this] { return quorum_->has_begun(); },
+                                kStartPatience,
+                                "the quorum keyspace was not made");
+    }
+
     // In the first half, so that what follows from it is under faults too.
     void plan_growth() {
         for (std::uint32_t i = 0; i < joiner_count_; ++i) {
@@ -298,8 +312,11 @@ private:
         if (transactions_) {
             transactions_->stop();
         }
+        if (quorum_) {
+            quorum_->stop();
+        }
         const auto are_idle = [this] {
-            return clients_.is_idle() && service_.is_idle() &&
+            return (!quorum_ || quorum_->is_idle()) && clients_.is_idle() && service_.is_idle() &&
                    (!transactions_ || transactions_->is_idle());
         };
         return wait(
@@ -307,6 +324,18 @@ private:
     }
 
     // ---- the end ----
+
+    bool end_quorum() {
+        if (!quorum_) {
+            return true;
+        }
+        quorum_->finish();
+        world_.run_until([this] { return has_failed() || quorum_->is_idle(); }, kQuietPatience);
+        if (const std::string found = has_failed() ? "" : quorum_->judge(); !found.empty()) {
+            fail(found);
+        }
+        return !has_failed();
+    }
 
     bool end_transactions() {
         if (!transactions_) {
@@ -420,7 +449,8 @@ private:
             fail(fleet_.failure());
         }
         std::uint64_t hash = world_.trace_hash();
-        for (const history::Operation& operation : clients_.history()) {
+        for (const history::Operation& operation :
+             quorum_ ? quorum_->calls() : clients_.history()) {
             switch (operation.outcome) {
                 case Outcome::kOk: ++report_.operations_ok; break;
                 case Outcome::kFailed: ++report_.operations_failed; break;
@@ -470,6 +500,7 @@ private:
     internal::ServiceWatch service_;
     internal::Faults faults_;
     std::optional<internal::transactions::TransactionClients> transactions_;
+    std::optional<internal::QuorumClients> quorum_;
     internal::ReplicaWatch watch_;
     std::array<std::uint64_t, kLandmarks> reached_before_{};
     MonotonicTime begin_;

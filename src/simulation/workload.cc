@@ -167,6 +167,14 @@ Status set_values(Options& options, const Words& words) {
     return {};
 }
 
+Status set_quorum(Options& options, const Words& words) {
+    if (words.size() != 2 || (words[1] != "only" && words[1] != "no")) {
+        return invalid("quorum takes one word: only or no");
+    }
+    options.is_of_quorum = words[1] == "only";
+    return {};
+}
+
 Status set_transactions(Options& options, const Words& words) {
     const std::string_view word = words.size() == 2 ? words[1] : "";
     if (word != "yes" && word != "no" && word != "only") {
@@ -240,6 +248,7 @@ constexpr std::array kSettings{
     Setting{"bounds", set_bounds},
     Setting{"mix", set_mix},
     Setting{"transactions", set_transactions},
+    Setting{"quorum", set_quorum},
     Setting{"faults", set_faults},
 };
 

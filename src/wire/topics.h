@@ -12,8 +12,8 @@ inline constexpr std::uint16_t kForwardTopic = 3;   // commands for a shard's le
 inline constexpr std::uint16_t kClusterTopic = 4;   // calls to the cluster: join, records, moves
 inline constexpr std::uint16_t kMeetingTopic = 5;   // nodes that found a cluster together
 inline constexpr std::uint16_t kLifeSignTopic = 6;  // signs of life while groups sleep
-// 7 is for quorum keyspaces.
-inline constexpr std::uint16_t kClockTopic = 8;           // calls: what a node's wall clock shows
+inline constexpr std::uint16_t kQuorumTopic = 7;    // between slices of quorum keyspaces
+inline constexpr std::uint16_t kClockTopic = 8;     // calls: what a node's wall clock shows
 inline constexpr std::uint16_t kCertificateTopic = 10;    // calls: reports, first certificates
 inline constexpr std::uint16_t kAuthorityKeysTopic = 11;  // calls, with TLS alone: private keys
 

@@ -85,6 +85,7 @@ class HttpApi(ServerTestCase):
             ("POST", lease + "/keep", None, 200), ("DELETE", lease, None, 204),
             ("POST", "/v1/keyspaces", space, 201), ("GET", "/v1/keyspaces", None, 200),
             ("GET", "/v1/keyspaces/made", None, 200),
+            ("GET", "/v1/rings/made", None, 400), ("POST", "/v1/rings/made/repair", None, 400),
             ("PATCH", "/v1/keyspaces/made", {"history": "5m"}, 200),
             ("DELETE", "/v1/keyspaces/made", None, 204), ("GET", "/v1/status", None, 200),
             ("GET", "/v1/cluster/members", None, 200),

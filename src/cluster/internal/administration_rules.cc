@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/parse.h"
+#include "cluster/internal/ring_rules.h"
 
 namespace kvstore::cluster::internal {
 namespace {
@@ -110,6 +111,13 @@ std::string too_few_without(const ClusterState& state, NodeId node) {
                        std::to_string(left) + " nodes could hold them");
         }
     }
+    for (const quorum::RingHandle& ring : state.view->metadata.rings) {
+        if (failures_borne(effective_factor(ring->factor, left)) <
+            failures_borne(effective_factor(ring->factor, now))) {
+            append(reasons,
+                   "a quorum keyspace is to have " + std::to_string(ring->factor) + " replicas");
+        }
+    }
     return reasons.empty() ? reasons
                            : reasons + "; add a node, or lower the replication factor first";
 }
@@ -132,6 +140,7 @@ Status check_remove(const ClusterState& state, const NodeRecord& node) {
         return {};
     }
     KVSTORE_TRY_OK(check_removal(state.input, node.id));
+    KVSTORE_TRY_OK(check_rings_bear(state.view->metadata, state.input, node.id));
     const bool has_begun = node.state != NodeState::kJoining;
     if (has_begun && seen(state, node.id).liveness != Liveness::kDead) {
         return conflict(called(node) +

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/planted_bug.h"
+#include "cluster/internal/ring_rules.h"
 #include "cluster/placement.h"
 #include "env/network.h"
 
@@ -82,7 +83,8 @@ Status check_replaceable(const ClusterView& view,
         shard.id = record.id;
         shard.voters = record.voters;
     }
-    const Status needed = check_removal(input, holder.id);
+    Status needed = check_removal(input, holder.id);
+    needed = needed.ok() ? check_rings_bear(view.metadata, input, holder.id) : needed;
     if (needed.ok()) {
         return {};
     }
@@ -210,7 +212,9 @@ Result<Admission> judge_announcement(const ClusterView& view, NodeId id, const N
             called(*record) + " was " + std::string(node_state_name(record->state)) +
                 " and cannot come back; start it with an empty data directory and --join");
     }
-    if (record->store != facts.store) {
+    // A node that began with durability `memory` has not recorded its store.
+    const bool is_unrecorded = record->store == 0 && view.metadata.nodes.size() == 1;
+    if (record->store != facts.store && !is_unrecorded) {
         return Status(Code::kConflict,
                       called(*record) +
                           " has another data directory than this one; a node that has lost its "
@@ -218,6 +222,7 @@ Result<Admission> judge_announcement(const ClusterView& view, NodeId id, const N
     }
     KVSTORE_TRY_OK(check_level(view, facts));
     NodeRecord next = updated(*record, facts);
+    next.store = facts.store;
     if (next.state == NodeState::kJoining) {
         next.state = NodeState::kActive;
     }

@@ -16,6 +16,7 @@ void put_call(const ClientCall& call, v1::Call& to) {
         case kv::Consistency::kCausal: to.set_consistency(v1::CONSISTENCY_CAUSAL); break;
         case kv::Consistency::kBounded: to.set_consistency(v1::CONSISTENCY_BOUNDED); break;
         case kv::Consistency::kEventual: to.set_consistency(v1::CONSISTENCY_EVENTUAL); break;
+        case kv::Consistency::kAll: to.set_consistency(v1::CONSISTENCY_ALL); break;
     }
 }
 
@@ -120,6 +121,7 @@ async::Task<Result<ClientPage>> Client::scan(ClientCall call, ClientScan scan) {
     request.mutable_range()->set_prefix(std::move(scan.range.prefix));
     request.mutable_range()->set_start(std::move(scan.range.start));
     request.mutable_range()->set_end(std::move(scan.range.end));
+    request.mutable_range()->set_cursor(scan.range.cursor);
     request.set_limit(scan.limit);
     request.set_reverse(scan.reverse);
     request.set_keys_only(scan.keys_only);
@@ -136,7 +138,10 @@ async::Task<Result<ClientPage>> Client::scan(ClientCall call, ClientScan scan) {
     }
     if (replies.back().has_rest()) {
         const v1::Range& rest = replies.back().rest();
-        page.rest = {.prefix = rest.prefix(), .start = rest.start(), .end = rest.end()};
+        page.rest = {.prefix = rest.prefix(),
+                     .start = rest.start(),
+                     .end = rest.end(),
+                     .cursor = rest.cursor()};
     }
     co_return page;
 }

@@ -39,6 +39,7 @@ struct ClientRange {
     Bytes prefix{};
     Bytes start{};
     Bytes end{};
+    std::uint64_t cursor = 0;  // of a quorum keyspace
 };
 
 struct ClientScan {

@@ -37,7 +37,7 @@ struct Method {
 constexpr std::string_view kGetPath = "/kvstore.v1.KvService/Get";
 constexpr std::string_view kPutPath = "/kvstore.v1.KvService/Put";
 
-constexpr std::array<Method, 32> kMethods{{
+constexpr std::array<Method, 34> kMethods{{
     {kGetPath, Need::kKeys, get},
     {kPutPath, Need::kKeys, put},
     {"/kvstore.v1.KvService/Delete", Need::kKeys, erase},
@@ -58,6 +58,8 @@ constexpr std::array<Method, 32> kMethods{{
     {"/kvstore.v1.KeyspaceService/ListKeyspaces", Need::kLogin, list_keyspaces},
     {"/kvstore.v1.KeyspaceService/ChangeKeyspace", Need::kLogin, change_keyspace},
     {"/kvstore.v1.KeyspaceService/DropKeyspace", Need::kLogin, drop_keyspace},
+    {"/kvstore.v1.KeyspaceService/GetRing", Need::kLogin, get_ring, Method::Timed::kNo},
+    {"/kvstore.v1.KeyspaceService/Repair", Need::kLogin, repair_ring, Method::Timed::kNo},
     {"/kvstore.v1.ClusterService/ListNodes", Need::kObserve, list_nodes, Method::Timed::kNo},
     {"/kvstore.v1.ClusterService/AddNode", Need::kOperate, add_node, Method::Timed::kNo},
     {"/kvstore.v1.ClusterService/ChangeNode", Need::kOperate, change_node, Method::Timed::kNo},

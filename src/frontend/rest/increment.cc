@@ -94,7 +94,9 @@ async::Task<http::Response> RestService::increment_key(http::Request request,
                                    {"version", std::to_string(outcome->stamp.raw())},
                                    {"created", !done.had_previous}});
     const Etag etag = etag_of(*keyspace, outcome->shard, outcome->revision);
-    response.headers.emplace_back("ETag", etag.text());
+    if (!keyspace->is_quorum()) {
+        response.headers.emplace_back("ETag", etag.text());
+    }
     co_return response;
 }
 

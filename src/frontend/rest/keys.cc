@@ -36,7 +36,8 @@ http::Response record_response(const http::Request& request,
                                std::uint64_t now_ms) {
     http::Response response;
     const auto none_match = request.header("If-None-Match");
-    if (none_match && lists_etag(*none_match, etag)) {
+    const bool has_tag = etag.revision != Revision();  // a quorum keyspace has none
+    if (has_tag && none_match && lists_etag(*none_match, etag)) {
         response.status = 304;
     } else if (wants_raw(request)) {
         response.content_type = kRawType;
@@ -47,7 +48,9 @@ http::Response record_response(const http::Request& request,
         put_record(body, value, record, now_ms);
         response = json_response(200, body);
     }
-    response.headers.emplace_back("ETag", etag.text());
+    if (has_tag) {
+        response.headers.emplace_back("ETag", etag.text());
+    }
     return response;
 }
 
@@ -126,6 +129,22 @@ json::object write_body(const kv::CommandOutcome& outcome, bool wants_previous) 
     return body;
 }
 
+void put_quorum(json::object& body,
+                const kv::Keyspace& keyspace,
+                kv::Consistency level,
+                const kv::CommandOutcome& outcome) {
+    if (!keyspace.is_quorum()) {
+        return;
+    }
+    const kv::KeyspaceOptions& options = keyspace.info().options;
+    body["level"] = kv::quorum_level_name(level);
+    body["stand_in"] = outcome.is_stand_in;
+    if (const std::string warning = options.quorum.warning(options.replication_factor);
+        !warning.empty()) {
+        body["warning"] = warning;
+    }
+}
+
 // Without the signs that a URL gives another meaning, so that it can be pasted into one.
 std::string cursor_of(ByteView place) {
     std::string cursor = base64_encode(place);
@@ -142,7 +161,9 @@ std::optional<Bytes> place_of(std::string_view cursor) {
     return base64_decode(text);
 }
 
-Result<mvcc::ScanRequest> read_scan(const http::Request& request, const kv::Limits& limits) {
+Result<mvcc::ScanRequest> read_scan(const http::Request& request,
+                                    const kv::Limits& limits,
+                                    bool is_quorum) {
     KVSTORE_TRY_OK(check_parameters(request,
                                     {"keyspace",
                                      "consistency",
@@ -180,11 +201,14 @@ Result<mvcc::ScanRequest> read_scan(const http::Request& request, const kv::Limi
     scan.as_of = Revision(revision.value_or(0));
     if (const auto cursor = request.parameter("cursor"); cursor && !cursor->empty()) {
         const auto place = place_of(*cursor);
-        if (!place) {
+        const auto token = place && is_quorum ? parse_uint64(*place) : std::nullopt;
+        if (!place || (is_quorum && !token)) {
             return Status(Code::kInvalidArgument, "?cursor= must be what an earlier page gave");
         }
         // Within the range, whoever made the cursor.
-        if (scan.reverse) {
+        if (token) {
+            scan.cursor = *token;
+        } else if (scan.reverse) {
             scan.to = scan.to.empty() ? *place : std::min<Bytes>(scan.to, *place);
         } else {
             scan.from = std::max<Bytes>(scan.from, *place);
@@ -274,6 +298,7 @@ async::Task<http::Response> RestService::put_key(http::Request request, kv::Call
     mvcc::Command command;
     command.operations.push_back(operation);
     context.conditions_of = write->condition.shard;
+    const kv::Consistency level = context.consistency;
     const auto outcome = co_await kv_.execute(std::move(context), keyspace, &command);
     if (!outcome.ok()) {
         co_return problem(outcome.status());
@@ -287,10 +312,13 @@ async::Task<http::Response> RestService::put_key(http::Request request, kv::Call
         co_return problem(failed);
     }
     json::object body = write_body(*outcome, write->wants_previous);
+    put_quorum(body, *keyspace, level, *outcome);
     body["created"] = !done.had_previous;
     http::Response response = json_response(done.had_previous ? 200 : 201, body);
     const Etag etag = etag_of(*keyspace, outcome->shard, outcome->revision);
-    response.headers.emplace_back("ETag", etag.text());
+    if (!keyspace->is_quorum()) {
+        response.headers.emplace_back("ETag", etag.text());
+    }
     co_return response;
 }
 
@@ -312,6 +340,7 @@ async::Task<http::Response> RestService::delete_key(http::Request request,
     mvcc::Command command;
     command.operations.push_back(operation);
     context.conditions_of = write->condition.shard;
+    const kv::Consistency level = context.consistency;
     const auto outcome = co_await kv_.execute(std::move(context), keyspace, &command);
     if (!outcome.ok()) {
         co_return problem(outcome.status());
@@ -325,17 +354,18 @@ async::Task<http::Response> RestService::delete_key(http::Request request,
         co_return problem(failed);
     }
     json::object body = write_body(*outcome, write->wants_previous);
+    put_quorum(body, *keyspace, level, *outcome);
     body["deleted"] = done.number;
     co_return json_response(200, body);
 }
 
 async::Task<http::Response> RestService::list_keys(http::Request request, kv::CallContext context) {
-    auto scan = read_scan(request, kv_.limits());
+    const kv::KeyspaceHandle keyspace = keyspace_of(request);
+    auto scan = read_scan(request, kv_.limits(), keyspace != nullptr && keyspace->is_quorum());
     const auto position = position_of(request);
     if (!scan.ok() || !position.ok()) {
         co_return problem(scan.ok() ? position.status() : scan.status());
     }
-    const kv::KeyspaceHandle keyspace = keyspace_of(request);
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
@@ -362,7 +392,7 @@ async::Task<http::Response> RestService::list_keys(http::Request request, kv::Ca
                       {"has_more", page->has_more},
                       {"revision", page->revision.value()}};
     if (page->has_more) {
-        body["cursor"] = cursor_of(page->next);
+        body["cursor"] = cursor_of(page->cursor != 0 ? std::to_string(page->cursor) : page->next);
     }
     co_return json_response(200, body);
 }

@@ -26,13 +26,27 @@ json::object keyspace_body(const kv::Keyspace& keyspace) {
     for (const kv::ShardHandle& shard : keyspace.shards()) {
         shards.emplace_back(shard->id().value());
     }
-    return {
+    json::object body{
         {"name", info.name},
         {"replication", info.options.replication == kv::Replication::kQuorum ? "quorum" : "strong"},
         {"replication_factor", info.options.replication_factor},
         {"engine", info.options.engine == replication::EngineKind::kMemory ? "memory" : "lsm"},
         {"history", format_duration(info.options.history)},
         {"shards", std::move(shards)}};
+    if (keyspace.is_quorum()) {
+        const quorum::Settings& settings = info.options.quorum;
+        const std::uint32_t factor = info.options.replication_factor;
+        body["shards"] = json::array();
+        body["r"] = settings.r_of(factor);
+        body["w"] = settings.w_of(factor);
+        body["virtual_nodes"] = settings.virtual_nodes;
+        body["slices"] = settings.slices;
+        body["grace"] = format_duration(std::chrono::milliseconds(settings.grace_ms));
+        if (const std::string warning = settings.warning(factor); !warning.empty()) {
+            body["warning"] = warning;
+        }
+    }
+    return body;
 }
 
 Result<std::optional<std::string>> text_member(const json::object& body, std::string_view name) {
@@ -58,15 +72,46 @@ Result<std::optional<Duration>> history_member(const json::object& body) {
     return std::optional<Duration>(*history);
 }
 
+Result<quorum::Settings> read_quorum_settings(const json::object& body) {
+    quorum::Settings settings;
+    for (const auto& [name, to] : {std::pair("r", &settings.r),
+                                   std::pair("w", &settings.w),
+                                   std::pair("virtual_nodes", &settings.virtual_nodes),
+                                   std::pair("slices", &settings.slices)}) {
+        KVSTORE_TRY(const auto number, number_member(body, name, 1, UINT16_MAX));
+        *to = static_cast<std::uint32_t>(number.value_or(0));
+    }
+    KVSTORE_TRY(const auto text, text_member(body, "grace"));
+    if (text) {
+        const auto grace = parse_duration(*text);
+        if (!grace || *grace < std::chrono::seconds(1)) {
+            return invalid("'grace' must be a duration of at least a second, such as 1h");
+        }
+        settings.grace_ms = static_cast<std::uint64_t>(*grace / std::chrono::milliseconds(1));
+    }
+    return settings;
+}
+
 Status read_options(const json::object& body, kv::KeyspaceOptions& options) {
     KVSTORE_TRY_OK(check_members(
         body, {"name", "replication", "replication_factor", "engine", "history", "split_at"}));
     KVSTORE_TRY(const auto replication, text_member(body, "replication"));
     if (replication == "quorum") {
         options.replication = kv::Replication::kQuorum;
+        KVSTORE_TRY_OK(check_only_members(body,
+                                          {"name",
+                                           "replication",
+                                           "replication_factor",
+                                           "engine",
+                                           "r",
+                                           "w",
+                                           "virtual_nodes",
+                                           "slices",
+                                           "grace"}));
     } else if (replication && *replication != "strong") {
         return invalid("'replication' must be strong or quorum");
     }
+    KVSTORE_TRY(options.quorum, read_quorum_settings(body));
     KVSTORE_TRY(const auto engine, text_member(body, "engine"));
     if (engine && *engine != "lsm" && *engine != "memory") {
         return invalid("'engine' must be lsm or memory");
@@ -169,10 +214,12 @@ async::Task<http::Response> RestService::change_keyspace(http::Request request,
         }
     }
     for (const auto& member : *body) {
-        if (member.key() != "history" && member.key() != "replication_factor") {
-            co_return problem(invalid("'" + std::string(member.key()) +
-                                      "' cannot be changed; 'history' and "
-                                      "'replication_factor' can"));
+        if (member.key() != "history" && member.key() != "replication_factor" &&
+            member.key() != "r" && member.key() != "w" && member.key() != "grace") {
+            co_return problem(
+                invalid("'" + std::string(member.key()) +
+                        "' cannot be changed; 'history' and "
+                        "'replication_factor' can, and 'r', 'w' and 'grace' of a quorum keyspace"));
         }
     }
     const auto history = history_member(*body);
@@ -182,6 +229,11 @@ async::Task<http::Response> RestService::change_keyspace(http::Request request,
     }
     kv::Access::KeyspaceChange change;
     change.history = *history;
+    const auto settings = read_quorum_settings(*body);
+    if (!settings.ok()) {
+        co_return problem(settings.status());
+    }
+    change.quorum = *settings;
     if (*factor) {
         change.replication_factor = static_cast<std::uint32_t>(**factor);
     }

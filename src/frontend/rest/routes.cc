@@ -32,6 +32,8 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kLogin, kGet, "/v1/keyspaces/", true, &S::get_keyspace},
         {kLogin, kPatch, "/v1/keyspaces/", true, &S::change_keyspace},
         {kLogin, kDelete, "/v1/keyspaces/", true, &S::drop_keyspace},
+        {kLogin, kGet, "/v1/rings/", true, &S::show_ring},
+        {kLogin, kPost, "/v1/rings/", true, &S::repair_ring, "/repair"},
         {kObserve, kGet, "/v1/cluster/members", false, &S::list_members},
         {kOperate, kPost, "/v1/cluster/members", false, &S::add_member},
         {kOperate, kPost, "/v1/cluster/members/", true, &S::change_member, "/drain"},

@@ -131,7 +131,8 @@ Result<kv::CallContext> RestService::context_of(const http::Request& request,
         const auto parsed = kv::parse_consistency(*consistency);
         if (!parsed) {
             return Status(Code::kInvalidArgument,
-                          "?consistency= must be linearizable, causal, bounded or eventual");
+                          "?consistency= must be linearizable, causal, bounded or eventual; or "
+                          "one, quorum or all");
         }
         context.consistency = *parsed;
     }

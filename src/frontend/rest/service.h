@@ -120,6 +120,8 @@ private:
     async::Task<http::Response> get_keyspace(http::Request request, kv::CallContext judged);
     async::Task<http::Response> change_keyspace(http::Request request, kv::CallContext judged);
     async::Task<http::Response> drop_keyspace(http::Request request, kv::CallContext judged);
+    async::Task<http::Response> show_ring(http::Request request, kv::CallContext judged);
+    async::Task<http::Response> repair_ring(http::Request request, kv::CallContext judged);
 
     // ---- the cluster ----
     async::Task<http::Response> list_members(http::Request request);

@@ -105,6 +105,9 @@ async::Task<http::Response> RestService::transact(http::Request request, kv::Cal
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
+    if (keyspace->is_quorum()) {
+        co_return problem(kv::needs_strong("a transaction", "a batch"));
+    }
     context.previous_bytes_max = kResultValuesBytesMax;
     auto outcome = co_await kv_.execute(std::move(context), keyspace, &plan.command);
     if (!outcome.ok()) {

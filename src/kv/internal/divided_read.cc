@@ -38,7 +38,7 @@ async::Task<Status> look_once(Inner* inner,
                               std::size_t values_bytes_max) {
     // A session of its own tells the revision of this very read.
     const std::shared_ptr<SessionToken> session = context.session;
-    const bool is_exact = context.consistency == Consistency::kLinearizable;
+    const bool is_exact = is_linearizable(context.consistency);
     if (is_exact) {
         context.session = std::make_shared<SessionToken>();
     }
@@ -109,7 +109,7 @@ async::Task<Result<std::vector<ShardLook>>> look_at_keys(Inner* inner,
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
     std::vector<ShardLook> looks = divide_keys(*keyspace, *keys);
     const bool looks_twice = looks.size() > 1 && inner->check_level().ok() &&
-                             context->consistency == Consistency::kLinearizable &&
+                             is_linearizable(context->consistency) &&
                              !planted_bug(PlantedBug::kTxnSkipsSecondLook);
     CallContext looking = *context;
     for (Tries tries(*inner, context->deadline);;) {

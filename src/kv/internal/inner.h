@@ -40,9 +40,13 @@ public:
     }
     // Errors: kUnimplemented: the cluster is below level 2.
     [[nodiscard]] Status check_level() const;
+    // Errors: kMemoryFull.
+    [[nodiscard]] Status check_room(const Keyspace& keyspace) const {
+        return kv_.is_memory_full() ? kv_.check_room(keyspace) : Status();
+    }
     [[nodiscard]] ShardHandle find_shard(ShardId id) const { return kv_.find_shard(id); }
     // The keyspace; where that was dropped, the one that has taken its name.
-    // Errors: those of enter(), check_level() and Kv::find_newest_keyspace().
+    // Errors: those of enter(), check_level() and Kv::find_newest_keyspace(); needs_strong().
     async::Task<Result<KeyspaceHandle>> begin(const CallContext* context, KeyspaceHandle keyspace);
 
     // ---- commands; every outcome, also a refusal, comes through the collector ----
@@ -82,6 +86,7 @@ public:
 
     // ---- the state of this core ----
 
+    std::size_t leaderless_bytes = 0;  // of its writes to quorum keyspaces that are under way
     // Of its transactions (ticket.h).
     std::uint64_t coordinator = 0;
     std::uint64_t last_number = 0;

@@ -84,7 +84,7 @@ async::Task<Result<bool>> were_undecided(Inner* inner,
 bool minds_locks(const CallContext& context, const KeyspaceShard& shard) {
     const mvcc::Ledger* const ledger = shard.group().ledger();
     return ledger != nullptr && ledger->parts.locks().has_writes() &&
-           (context.consistency == Consistency::kLinearizable ||
+           (is_linearizable(context.consistency) ||
             (context.session != nullptr && context.session->has_forgotten(shard.id()))) &&
            !planted_bug(PlantedBug::kTxnReadsPassLocks);
 }

@@ -47,6 +47,7 @@ bool suits_level(const CallContext& context, ShardId shard, const replication::G
         return false;
     }
     switch (context.consistency) {
+        case Consistency::kAll:
         case Consistency::kLinearizable: return false;
         case Consistency::kBounded:
             return group.staleness() <= context.max_staleness ||

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "replication/quorum/slice_id.h"
 
 namespace kvstore::replication {
 
@@ -62,6 +63,9 @@ void Placement::remove(ShardId shard) {
 }
 
 std::optional<env::CoreId> Placement::find(ShardId shard) const {
+    if (slices::is_slice(shard)) {
+        return slices::core_of(shard, replicas_.size());
+    }
     const auto found = placed_.find(shard);
     return found != placed_.end() ? std::optional(found->second.core) : std::nullopt;
 }

@@ -87,6 +87,7 @@ SpreadHost::SpreadHost(env::Env& env, HostOptions options)
         transport_.emplace(env, *options.transport, options.proposal_bytes_max);
         transport_->share(wire::kRaftTopic, &sorter_);
         transport_->share(wire::kForwardTopic, &sorter_);
+        transport_->share(wire::kQuorumTopic, &slice_sorter_);
     }
     const auto memory = storage::make_shared_memory(options.engine_memory_bytes);
     for (std::uint32_t number = 0; number < env.cores.count(); ++number) {
@@ -240,6 +241,7 @@ async::Task<void> SpreadHost::deal(const ShardFolders* folders) {
     for (const DamagedReplica& damaged : folders->damaged) {
         shards.push_back({.id = damaged.shard});
     }
+    std::erase_if(shards, [](const Placement::Shard& shard) { return slices::is_slice(shard.id); });
     placement_.deal(shards);
     for (const Placement::Shard& shard : shards) {
         open(shard.id, /*has_replica=*/true);

@@ -42,6 +42,7 @@ public:
     // To be awaited before any other call. Errors: as LocalHost::open().
     async::Task<Status> recover();
 
+    slices::SliceHost& slices() override { return home().slices(); }
     Spread* spread() override { return this; }
     cluster::ShardActor& actor() override { return *this; }
 
@@ -157,6 +158,7 @@ private:
     const storage::Durability durability_;
     Placement placement_;
     ShardSorter sorter_;
+    slices::SliceSorter slice_sorter_{env_.cores.count()};
     std::optional<rpc::TransportPorts> transport_;  // none without peers
     env::CoreLinks links_;
     NodeSums sums_;

@@ -42,6 +42,11 @@ async::Task<void> Keyspaces::make(kv::Kv* kv, std::shared_ptr<Making> making) {
     std::vector<Bytes> split_at = making->plan.split_at;
     kv::KeyspaceOptions options = kv->options().defaults;
     options.history = making->plan.history.value_or(options.history);
+    if (const std::optional<quorum::Settings>& settings = making->plan.quorum) {
+        options.replication = kv::Replication::kQuorum;
+        options.quorum = *settings;
+        options.replication_factor = settings->w != 0 ? 3 : options.replication_factor;
+    }
     const auto created = co_await kv->create_keyspace(
         kv::CallContext(), making->plan.name, options, std::move(split_at));
     making->is_made =

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/random.h"
 #include "base/time.h"
+#include "kv/keyspace.h"
 #include "simulation/fault_kind.h"
 #include "simulation/options.h"
 
@@ -18,7 +19,8 @@ namespace kvstore::simulation::internal {
 struct KeyspacePlan {
     std::string name;
     std::vector<Bytes> split_at;
-    std::optional<Duration> history{};  // nullopt: the nodes' default
+    std::optional<Duration> history{};         // nullopt: the nodes' default
+    std::optional<quorum::Settings> quorum{};  // nullopt: it is strong
 };
 
 // Of the clients in transactions/.

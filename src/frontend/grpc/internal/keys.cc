@@ -35,6 +35,16 @@ async::Task<Status> answer_get(Shared* shared, http::Exchange* exchange) {
     co_return write_if_room(*exchange, reply);
 }
 
+void put_quorum(const Target& target, const kv::CommandOutcome& outcome, v1::QuorumWrite& to) {
+    const kv::KeyspaceOptions& options = target.keyspace->info().options;
+    const kv::Consistency level = target.context.consistency;
+    const auto high = level == kv::Consistency::kAll ? v1::CONSISTENCY_ALL : v1::CONSISTENCY_QUORUM;
+    to.set_version(outcome.stamp.raw());
+    to.set_level(kv::is_linearizable(level) ? high : v1::CONSISTENCY_ONE);
+    to.set_stand_in(outcome.is_stand_in);
+    to.set_warning(options.quorum.warning(options.replication_factor));
+}
+
 // Fills in what the replies to Put and Delete have in common.
 template <typename Request, typename Reply>
 async::Task<Result<kv::OperationOutcome>> change_key(Shared* shared,
@@ -56,6 +66,9 @@ async::Task<Result<kv::OperationOutcome>> change_key(Shared* shared,
     reply->set_revision(outcome.revision.value());
     reply->set_session(target.session());
     reply->set_repeated_request(outcome.is_repeat);
+    if (target.keyspace->is_quorum()) {
+        put_quorum(target, outcome, *reply->mutable_quorum());
+    }
     co_return std::move(outcome.operations.front());
 }
 

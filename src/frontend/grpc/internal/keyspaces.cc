@@ -24,6 +24,16 @@ void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
     to.set_replication_factor(options.replication_factor);
     to.set_engine(options.engine == EngineKind::kMemory ? v1::ENGINE_MEMORY : v1::ENGINE_LSM);
     to.set_history_ms(static_cast<std::uint64_t>(options.history / std::chrono::milliseconds(1)));
+    if (keyspace.is_quorum()) {
+        v1::QuorumSettings& settings = *to.mutable_quorum();
+        settings.set_r(options.quorum.r_of(options.replication_factor));
+        settings.set_w(options.quorum.w_of(options.replication_factor));
+        settings.set_virtual_nodes(options.quorum.virtual_nodes);
+        settings.set_slices(options.quorum.slices);
+        settings.set_grace_ms(options.quorum.grace_ms);
+        to.set_warning(options.quorum.warning(options.replication_factor));
+        return;
+    }
     for (const kv::ShardHandle& shard : keyspace.shards()) {
         to.add_shards(shard->id().value());
     }
@@ -42,6 +52,12 @@ Result<kv::Access::KeyspaceChange> settings_of(const Request& request) {
     if (request.has_replication_factor()) {
         change.replication_factor = request.replication_factor();
     }
+    const v1::QuorumSettings& quorum = request.quorum();
+    change.quorum = {.r = quorum.r(),
+                     .w = quorum.w(),
+                     .virtual_nodes = quorum.virtual_nodes(),
+                     .slices = quorum.slices(),
+                     .grace_ms = quorum.grace_ms()};
     return change;
 }
 
@@ -51,6 +67,7 @@ Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
         return Status(Code::kUnimplemented, "this server does not know that replication or engine");
     }
     if (request.replication() == v1::REPLICATION_QUORUM) {
+        KVSTORE_TRY_OK(request.history_ms() != 0 ? kv::needs_strong("history") : Status());
         options.replication = kv::Replication::kQuorum;
     }
     if (request.engine() != v1::ENGINE_UNSPECIFIED) {
@@ -60,6 +77,7 @@ Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
     KVSTORE_TRY(const kv::Access::KeyspaceChange settings, settings_of(request));
     options.history = settings.history.value_or(options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
+    options.quorum = settings.quorum;
     return options;
 }
 
@@ -125,7 +143,45 @@ async::Task<Status> drop_at_home(const Home* home,
     co_return co_await home->kv.drop_keyspace(home->context, request->name());
 }
 
+async::Task<Status> ring_at_home(const Home* home,
+                                 const v1::GetRingRequest* request,
+                                 v1::GetRingResponse* reply) {
+    KVSTORE_CO_TRY(const kv::RingFacts ring,
+                   co_await home->kv.describe_ring(home->context, request->name()));
+    reply->set_epoch(ring.epoch);
+    reply->set_parts(static_cast<std::uint32_t>(ring.parts));
+    reply->set_moving_parts(static_cast<std::uint32_t>(ring.moving_parts));
+    reply->set_differing_parts(static_cast<std::uint32_t>(ring.differing_parts));
+    reply->set_mark_ms(ring.mark_ms);
+    for (const kv::RingNodeFacts& node : ring.nodes) {
+        v1::RingNode& to = *reply->add_nodes();
+        to.set_name(node.name);
+        to.set_state(std::string(node.state));
+        to.set_parts(static_cast<std::uint32_t>(node.parts));
+        to.set_rows(node.rows);
+        to.mutable_hints()->insert(node.hints.begin(), node.hints.end());
+        to.set_stand_in_rows(node.stand_in_rows);
+    }
+    co_return Status();
+}
+
+async::Task<Status> repair_at_home(const Home* home,
+                                   const v1::RepairRequest* request,
+                                   v1::RepairResponse* reply) {
+    KVSTORE_CO_TRY(const auto rows, co_await home->kv.repair_ring(home->context, request->name()));
+    reply->set_repaired_rows(rows);
+    co_return Status();
+}
+
 }  // namespace
+
+Ending get_ring(Shared* shared, http::Exchange* exchange) {
+    return answer_at_home(shared, exchange, ring_at_home);
+}
+
+Ending repair_ring(Shared* shared, http::Exchange* exchange) {
+    return answer_at_home(shared, exchange, repair_at_home);
+}
 
 Ending create_keyspace(Shared* shared, http::Exchange* exchange) {
     return answer_at_home(shared, exchange, create_at_home);

@@ -74,6 +74,8 @@ Ending get_keyspace(Shared* shared, http::Exchange* exchange);
 Ending list_keyspaces(Shared* shared, http::Exchange* exchange);
 Ending change_keyspace(Shared* shared, http::Exchange* exchange);
 Ending drop_keyspace(Shared* shared, http::Exchange* exchange);
+Ending get_ring(Shared* shared, http::Exchange* exchange);
+Ending repair_ring(Shared* shared, http::Exchange* exchange);
 
 // ---- cluster.cc ----
 Ending list_nodes(Shared* shared, http::Exchange* exchange);

@@ -111,7 +111,8 @@ bool try_put(Shared& shared,
     mvcc::Operation operation{
         .kind = mvcc::OperationKind::kPut, .key = request.key(), .argument = request.value()};
     const kv::KeyspaceHandle keyspace = find_keyspace(shared.kv, request.call());
-    if (keyspace == nullptr || !set_lifetime(request.ttl_ms(), /*lease=*/0, operation).ok()) {
+    if (keyspace == nullptr || keyspace->is_quorum() ||
+        !set_lifetime(request.ttl_ms(), /*lease=*/0, operation).ok()) {
         return false;
     }
     kv::SessionToken session;

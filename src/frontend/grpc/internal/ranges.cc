@@ -54,7 +54,11 @@ async::Task<Result<mvcc::ScanPage>> send_page(kv::Access* kv,
     reply.set_revision(page.revision.value());
     reply.set_session(target.session());
     if (page.has_more) {
-        (rest->reverse ? rest->to : rest->from) = page.next;
+        if (page.cursor == 0) {
+            (rest->reverse ? rest->to : rest->from) = page.next;
+        }
+        rest->cursor = page.cursor;
+        reply.mutable_rest()->set_cursor(page.cursor);
         reply.mutable_rest()->set_start(rest->from);
         reply.mutable_rest()->set_end(rest->to);
     }

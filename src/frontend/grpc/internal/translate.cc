@@ -21,9 +21,12 @@ Status invalid(std::string message) {
 Result<kv::Consistency> consistency_of(v1::Consistency level) {
     switch (level) {
         case v1::CONSISTENCY_UNSPECIFIED:
+        case v1::CONSISTENCY_QUORUM:
         case v1::CONSISTENCY_LINEARIZABLE: return kv::Consistency::kLinearizable;
         case v1::CONSISTENCY_CAUSAL: return kv::Consistency::kCausal;
         case v1::CONSISTENCY_BOUNDED: return kv::Consistency::kBounded;
+        case v1::CONSISTENCY_ALL: return kv::Consistency::kAll;
+        case v1::CONSISTENCY_ONE:
         case v1::CONSISTENCY_EVENTUAL: return kv::Consistency::kEventual;
         default:
             return Status(Code::kUnimplemented,
@@ -220,7 +223,8 @@ Status check_operation_count(std::size_t count, const kv::Limits& limits) {
 
 mvcc::ScanRequest bounds_of(const v1::Range& range) {
     mvcc::ScanRequest bounds{.from = std::max(range.prefix(), range.start()),
-                             .to = prefix_end(range.prefix())};
+                             .to = prefix_end(range.prefix()),
+                             .cursor = range.cursor()};
     if (!range.end().empty() && (bounds.to.empty() || range.end() < bounds.to)) {
         bounds.to = range.end();
     }

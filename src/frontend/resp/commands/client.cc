@@ -69,7 +69,11 @@ Outcome client_reply(Call& call) {
 Outcome client_consistency(Call& call) {
     Session& session = call.session();
     if (call.size() == 2) {
-        call.reply().bulk(kv::consistency_name(session.reads().consistency));
+        const kv::Consistency level = session.reads().consistency;
+        const bool has_synonym = call.keyspace()->is_quorum() &&
+                                 level != kv::Consistency::kCausal &&
+                                 level != kv::Consistency::kBounded;
+        call.reply().bulk(has_synonym ? kv::quorum_level_name(level) : kv::consistency_name(level));
         return Outcome::kReplied;
     }
     const auto level = kv::parse_consistency(lower_case(call[2]));

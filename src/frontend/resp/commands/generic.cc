@@ -303,6 +303,7 @@ Outcome del_command(Call& call) {
         return call.write(operation_on(OperationKind::kDelete, call[1]), kReplyNumber);
     }
     if (call.size() - 1 > mvcc::kShortCommandOperationsMax && !call.is_in_transaction() &&
+        !call.keyspace()->is_quorum() &&
         (call.hub().has_transactions() ||
          are_in_one_shard(*call.keyspace(), call.arguments().subspan(1)))) {
         return call.await(delete_in_parts);

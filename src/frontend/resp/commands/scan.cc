@@ -1,7 +1,7 @@
 // Commands that walk over keys: SCAN, KEYS, RANDOMKEY.
 //
 // Keys are walked in their order. A cursor of SCAN stands for the key at which to go on, which the
-// home core remembers (cursors.h).
+// home core remembers (cursors.h). The cursor of a quorum keyspace is a token, good on every node.
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -87,7 +87,8 @@ async::Task<void> scan(AwaitedCall* call) {
     // A place stands behind the name of its owner, so that no other user can go on from it.
     const Bytes owner = call->context.caller != nullptr ? call->context.caller->proof.label() + '\0'
                                                         : Bytes(1, '\0');
-    if (*cursor != 0) {
+    request.cursor = *cursor;
+    if (*cursor != 0 && !call->keyspace->is_quorum()) {
         const auto find = [&cursors, &cursor] {
             return cursors.find(*cursor);
         };
@@ -109,8 +110,8 @@ async::Task<void> scan(AwaitedCall* call) {
         return options.wants_strings &&
                (!options.pattern || glob_matches(*options.pattern, row.key));
     };
-    std::uint64_t next = 0;
-    if (page->has_more) {
+    std::uint64_t next = page->cursor;
+    if (page->has_more && next == 0) {
         const auto add = [&cursors, &page, &owner, random = call->hub.random()] {
             return cursors.add(owner + page->next, random);
         };
@@ -128,16 +129,13 @@ async::Task<void> scan(AwaitedCall* call) {
 
 async::Task<void> keys(AwaitedCall* call) {
     Bytes pattern(call->arguments()[1]);
-    const mvcc::ScanRequest all = walk(pattern);
+    mvcc::ScanRequest rest = walk(pattern);
     Bytes found;
     std::size_t count = 0;
     ReplyWriter writer(found, call->reply.protocol(), nullptr);
-    Bytes from = all.from;
     const std::size_t held_before = call->slot->held_bytes;
     while (true) {
-        mvcc::ScanRequest request = all;
-        request.from = from;
-        auto page = co_await call->hub.kv().scan(call->context, call->keyspace, std::move(request));
+        auto page = co_await call->hub.kv().scan(call->context, call->keyspace, rest);
         if (!page.ok()) {
             call->reply.status(page.status());
             co_return;
@@ -162,7 +160,8 @@ async::Task<void> keys(AwaitedCall* call) {
         if (!page->has_more) {
             break;
         }
-        from = std::move(page->next);
+        rest.from = std::max(rest.from, page->next);
+        rest.cursor = page->cursor;
         co_await async::next_turn(call->hub.env().scheduler);
     }
     call->reply.array(count);
@@ -197,7 +196,11 @@ async::Task<void> random_key(AwaitedCall* call) {
     mvcc::ScanRequest request = walk(std::nullopt);
     request.limit = kRandomKeys;
     auto page = co_await kv.scan(call->context, call->keyspace, request);
-    if (page.ok() && page->has_more) {
+    while (page.ok() && page->cursor != 0 && page->rows.empty()) {
+        request.cursor = page->cursor;
+        page = co_await kv.scan(call->context, call->keyspace, request);
+    }
+    if (page.ok() && page->has_more && page->cursor == 0) {
         mvcc::ScanRequest backward = request;
         backward.limit = 1;
         backward.reverse = true;

@@ -260,7 +260,7 @@ Outcome flushdb_command(Call& call) {
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
     }
-    const bool must_wait = call.keyspace()->shards().size() > 1 ||
+    const bool must_wait = call.keyspace()->shards().size() > 1 || call.keyspace()->is_quorum() ||
                            (holds_full_memory(call.hub().kv(), call.keyspace()->info()) &&
                             !call.session().has_request());
     return must_wait && !call.is_in_transaction() ? call.await(flush_database)

@@ -125,6 +125,9 @@ Outcome watch_command(Call& call) {
     if (session.transaction().is_open()) {
         return call.fail("ERR WATCH inside MULTI is not allowed");
     }
+    if (const Status strong = call.keyspace()->check_strong("WATCH"); !strong.ok()) {
+        return call.fail(error_text(strong));
+    }
     // What it sees must include every write before it.
     if (session.has_slots()) {
         return Outcome::kNotNow;

@@ -30,7 +30,7 @@ std::vector<kv::ShardHandle> shards_of(kv::Access& kv,
     std::vector<kv::ShardHandle> shards;
     for (const kv::KeyspaceInfo& info : kv.keyspaces()) {
         const kv::KeyspaceHandle keyspace = kv.find_keyspace(info.name);
-        if (keyspace == nullptr) {
+        if (keyspace == nullptr || keyspace->is_quorum()) {
             continue;
         }
         for (const kv::ShardHandle& shard : keyspace->shards()) {
@@ -117,6 +117,9 @@ Outcome wait_command(Call& call) {
     }
     if (*timeout < 0) {
         return call.fail("ERR timeout is negative");
+    }
+    if (call.keyspace()->is_quorum()) {
+        return call.fail(error_text(kv::needs_strong("WAIT", "CLIENT CONSISTENCY all")));
     }
     return call.is_in_transaction() ? count_certain(call) : call.await(wait_for_replicas);
 }

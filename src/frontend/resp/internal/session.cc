@@ -428,6 +428,11 @@ bool Session::dispatch(const CommandSpec* spec, Arguments arguments) {
 }
 
 bool Session::enqueue(const CommandSpec& spec, Arguments arguments) {
+    // If MULTI itself were refused, a pipeline's commands behind it would run one by one.
+    if (keyspace_->is_quorum()) {
+        reject(&spec, error_text(kv::needs_strong("MULTI", "pipeline(transaction=False)")));
+        return true;
+    }
     if ((spec.flags & kFlagNoMulti) != 0) {
         reject(&spec, "ERR Command not allowed inside a transaction");
         return true;

@@ -78,7 +78,7 @@ public:
     void use_consistency(kv::Consistency level, Duration max_staleness);
     // Whether its reads may be of a replica that is behind.
     [[nodiscard]] bool allows_stale_reads() const {
-        return reads_.consistency != kv::Consistency::kLinearizable;
+        return !kv::is_linearizable(reads_.consistency);
     }
     // Closes after what was asked so far has been answered; nothing more is parsed.
     void close_after_replies();

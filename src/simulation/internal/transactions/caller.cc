@@ -21,12 +21,17 @@ bool has_had_disk_fault(const std::unique_ptr<Member>& member) {
 
 }  // namespace
 
-Caller::Caller(sim::World& world, Fleet& fleet, std::uint64_t seed, std::uint32_t shards)
+Caller::Caller(sim::World& world,
+               Fleet& fleet,
+               std::uint64_t seed,
+               std::uint32_t shards,
+               std::string_view keyspace)
     : world_(world),
       fleet_(fleet),
-      host_(world.add_host("t1")),
+      host_(world.add_host(std::string(keyspace.substr(0, 1)) + "1")),
       random_(seed),
       shards_(shards),
+      keyspace_(keyspace),
       begin_(world.now()) {}
 
 void Caller::spawn(async::Task<void> client) {
@@ -58,7 +63,7 @@ Desk Caller::choose_desk(const Terms& terms) {
         }
         const auto core =
             static_cast<std::uint32_t>(random_.below(member.host->env().cores.count()));
-        Desk desk{.member = &member, .core = env::CoreId(core)};
+        Desk desk{.member = &member, .core = env::CoreId(core), .keyspace_name = keyspace_};
         desk.kv = &member.node->kv(desk.core);
         const Duration patience = terms.may_be_hasty && random_.chance(1, 16)
                                       ? some(Duration(1), milliseconds(10))

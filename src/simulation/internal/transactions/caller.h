@@ -29,6 +29,7 @@ struct Desk {
     kv::Kv* kv = nullptr;
     kv::KeyspaceHandle keyspace{};
     kv::CallContext context{};
+    std::string_view keyspace_name{};
 };
 
 template <typename T>
@@ -59,7 +60,11 @@ struct Terms {
 // Runs on   The clients' machine; stamp() and fail() anywhere.
 class Caller {
 public:
-    Caller(sim::World& world, Fleet& fleet, std::uint64_t seed, std::uint32_t shards);
+    Caller(sim::World& world,
+           Fleet& fleet,
+           std::uint64_t seed,
+           std::uint32_t shards,
+           std::string_view keyspace = kKeyspaceName);
     Caller(const Caller&) = delete;
     Caller& operator=(const Caller&) = delete;
 
@@ -127,6 +132,7 @@ private:
     sim::Host& host_;
     Random random_;
     std::uint32_t shards_;
+    std::string_view keyspace_;
     MonotonicTime begin_;
     MonotonicTime last_stamp_;
     history::History calls_;
@@ -162,7 +168,7 @@ async::Task<void> Caller::carry(Slot<T> slot,
                                 Desk desk,
                                 async::Task<Result<T>> (*work)(Desk, Args...),
                                 std::type_identity_t<Args>... args) {
-    desk.keyspace = desk.kv->find_keyspace(kKeyspaceName);
+    desk.keyspace = desk.kv->find_keyspace(desk.keyspace_name);
     if (desk.keyspace == nullptr || desk.member->state != Member::State::kUp) {
         answer<T>(slot, Status(Code::kUnavailable, "the node stops, or lacks the keyspace"));
         co_return;

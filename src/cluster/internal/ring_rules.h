@@ -1,0 +1,36 @@
+// Whether quorum keyspaces can do without a node that is cut off for good.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "cluster/placement.h"
+#include "cluster/records.h"
+
+namespace kvstore::cluster::internal {
+
+// Errors: kConflict: a part may have acknowledged writes that no living node has.
+inline Status check_rings_bear(const Metadata& records, const PlacementInput& input, NodeId lost) {
+    const auto is_gone = [&](NodeId id) {
+        const auto node = std::ranges::find(input.nodes, id, &PlacementNode::id);
+        return id == lost || node == input.nodes.end() || !is_member(node->state) ||
+               node->liveness == Liveness::kDead;
+    };
+    for (const quorum::RingHandle& ring : records.rings) {
+        for (const quorum::Part& part : ring->parts) {
+            const quorum::Holders& holders = part.readers();
+            // W = 1 accepts the loss of single writes, but not that of a whole part.
+            const std::uint32_t fatal = holders.w > 1 ? holders.w : holders.size();
+            if (holders.contains(lost) && holders.count(is_gone) >= fatal) {
+                return {Code::kConflict,
+                        "quorum keyspace number " + std::to_string(ring->keyspace.value()) +
+                            " may have keys that no living node has; bring a node back, or drop "
+                            "that keyspace"};
+            }
+        }
+    }
+    return {};
+}
+
+}  // namespace kvstore::cluster::internal

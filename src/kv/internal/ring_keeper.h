@@ -1,0 +1,53 @@
+// Writes the rings of quorum keyspaces to the system shard. Every write is conditional on the ring
+// that it replaces, so no two rings have one epoch. All of it is for the home core.
+#pragma once
+
+#include <map>
+
+#include "kv/kv.h"
+#include "quorum/ring_step.h"
+#include "replication/quorum/calls.h"
+
+namespace kvstore::kv {
+
+// The control loop of rings. It acts while this node leads the system shard.
+//
+// Lifetime  Owned by the catalogue.
+class RingKeeper {
+public:
+    explicit RingKeeper(Kv& kv) : kv_(kv) {}
+
+    // Takes each ring one step further, if that is due. To be called several times a second.
+    async::Task<void> step();
+
+private:
+    struct Watched {
+        quorum::Epoch epoch;
+        MonotonicTime due;
+        std::map<NodeId, MonotonicTime> heard;
+    };
+
+    async::Task<void> step_one(quorum::RingHandle ring, Watched* watched);
+
+    Kv& kv_;
+    std::map<ShardId, Watched> watched_;
+};
+
+// The first ring of a keyspace, over the nodes that the records have now.
+[[nodiscard]] quorum::Ring plan_first_ring(Kv& kv, const KeyspaceInfo& info);
+[[nodiscard]] cluster::MetadataChange ring_change(const quorum::Ring& before,
+                                                  const quorum::Ring& next);
+
+async::Task<replication::slices::Surveyed> survey_members(Kv& kv,
+                                                          quorum::RingHandle ring,
+                                                          replication::slices::Survey what);
+// Waits a few seconds at most, until all members that answer have the ring.
+// Errors: kUnavailable, effect unknown: requests of an older ring may still be served.
+async::Task<Status> spread_ring(Kv* kv, quorum::RingHandle ring);
+
+// Deletes all keys by one stamp in the ring. Errors: kNotFound; those of a write.
+async::Task<Status> flush_ring(Kv* kv, ShardId keyspace);
+// Has the replicas refuse all requests. Errors: as flush_ring().
+async::Task<Status> close_ring(Kv* kv, ShardId keyspace);
+
+}  // namespace kvstore::kv

@@ -1,0 +1,45 @@
+// The ring of a quorum keyspace, as operators see it. For the home core.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "async/task.h"
+#include "base/status.h"
+#include "kv/call_context.h"
+
+namespace kvstore::kv {
+
+class Kv;
+
+struct RingNodeFacts {
+    std::string name;
+    std::string_view state{};  // up, filling, leaving, damaged, away or stale
+    std::size_t parts = 0;
+    std::uint64_t rows = 0;
+    std::map<std::string, std::uint64_t> hints{};  // by the node that has missed the writes
+    std::uint64_t stand_in_rows = 0;
+};
+
+struct RingFacts {
+    std::uint64_t epoch = 0;
+    std::size_t parts = 0;
+    std::size_t moving_parts = 0;
+    std::size_t differing_parts = 0;
+    std::uint64_t mark_ms = 0;
+    std::vector<RingNodeFacts> nodes{};
+};
+
+// Needs no majority. Errors: kNotFound; kInvalidArgument: the keyspace is strong.
+async::Task<Result<RingFacts>> describe_ring(Kv* kv, CallContext context, std::string name);
+
+// Has every holder compare all its parts with the other holders.
+// Returns: the rows that were repaired meanwhile.
+// Errors:  as describe_ring(); kUnavailable: a holder is away; kDeadlineExceeded: it goes on.
+async::Task<Result<std::uint64_t>> repair_ring(Kv* kv, CallContext context, std::string name);
+
+}  // namespace kvstore::kv

@@ -1,0 +1,464 @@
+#include "replication/quorum/slice_host.h"
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <utility>
+
+#include "base/coding.h"
+#include "base/log.h"
+#include "env/on_core.h"
+#include "replication/quorum/scan.h"
+#include "replication/quorum/slice.h"
+#include "replication/quorum/slice_id.h"
+#include "wire/topics.h"
+
+namespace kvstore::replication::slices {
+namespace {
+
+async::Task<void> keep_surveyed(async::Task<Surveyed> task, Surveyed* to) {
+    *to = co_await std::move(task);
+}
+
+}  // namespace
+
+SliceHost::SliceHost(const GroupShared& groups, const HostSettings& settings, SliceOwner& owner)
+    : shared_{.env = groups.env,
+              .groups = groups,
+              .settings = settings,
+              .owner = owner,
+              .instruments =
+                  Instruments(settings.registry != nullptr ? *settings.registry : unshown_),
+              .peers = Peers(groups.env, settings.transport)},
+      outboxes_(groups.env.cores.count()) {
+    if (settings.transport != nullptr) {
+        settings.transport->add_service(wire::kQuorumTopic, this);
+    }
+}
+
+SliceHost::~SliceHost() = default;
+
+Slice* SliceHost::find(ShardId slice) {
+    const auto found = slices_.find(slice);
+    return found == slices_.end() || found->second->ring() == nullptr ? nullptr
+                                                                      : found->second.get();
+}
+
+Slice& SliceHost::add(ShardId id) {
+    std::shared_ptr<Slice>& slice = slices_[id];
+    if (slice == nullptr) {
+        slice = std::make_shared<Slice>(*this, shared_, id);
+    }
+    return *slice;
+}
+
+// ---- calls ----
+
+void SliceHost::submit(KeyCall& call) {
+    call.origin = core();
+    call.deadline.at = std::min(call.deadline.at, shared_.in(kRequestPatience).at);
+    if (const env::CoreId owner = core_of(call.slice, all_.size()); owner != call.origin) {
+        outbox_for(owner).calls.push_back(&call);
+    } else {
+        submit_here(call);
+    }
+}
+
+void SliceHost::submit_here(KeyCall& call) {
+    if (Slice* const slice = find(call.slice)) {
+        slice->coordinator.submit(call);
+    } else {
+        call.status = refusal_.ok() ? not_ready_status() : refusal_;
+        send_back(call);
+    }
+}
+
+void SliceHost::send_back(KeyCall& call) {
+    if (call.origin == core()) {
+        shared_.env.scheduler.post([&call] { call.on_done(); });
+    } else {
+        outbox_for(call.origin).answers.push_back(&call);
+    }
+}
+
+SliceHost::Outbox& SliceHost::outbox_for(env::CoreId core) {
+    shared_.env.scheduler.at_turn_end(*this, Phase::kSubmit);
+    return outboxes_[core.value()];
+}
+
+void SliceHost::run_at_turn_end() {
+    for (std::uint32_t number = 0; number < all_.size(); ++number) {
+        Outbox& outbox = outboxes_[number];
+        if (outbox.calls.empty() && outbox.answers.empty()) {
+            continue;
+        }
+        shared_.env.cores.post(env::CoreId(number),
+                               [there = all_[number], sent = std::exchange(outbox, {})] {
+                                   for (KeyCall* const call : sent.calls) {
+                                       there->submit_here(*call);
+                                   }
+                                   for (KeyCall* const call : sent.answers) {
+                                       call->on_done();
+                                   }
+                               });
+    }
+}
+
+async::Task<Result<Scanned>> SliceHost::scan(ShardId slice, ScanStep step) {
+    const env::CoreId owner = core_of(slice, all_.size());
+    return env::on_core(
+        &shared_.env, owner, all_[owner.value()]->scan_here(slice, std::move(step)));
+}
+
+async::Task<Result<Scanned>> SliceHost::scan_here(ShardId id, ScanStep step) {
+    Slice* const slice = find(id);
+    if (slice == nullptr) {
+        co_return not_ready_status();
+    }
+    const async::GateGuard guard(slice->gate);  // a slice refuses before its gate closes
+    co_return co_await scan_step(slice, std::move(step));
+}
+
+async::Task<Surveyed> SliceHost::survey(RingHandle ring, std::vector<NodeId> nodes, Survey what) {
+    std::vector<Surveyed> each(ring->settings.slices);
+    async::Gate asking(shared_.env.scheduler);
+    for (std::size_t number = 0; number < each.size(); ++number) {
+        const ShardId id = slice_id(ring->keyspace, number);
+        const env::CoreId owner = core_of(id, all_.size());
+        auto task = all_[owner.value()]->survey_here(id, ring, nodes, what);
+        asking.spawn(
+            keep_surveyed(env::on_core(&shared_.env, owner, std::move(task)), &each[number]));
+    }
+    co_await asking.close();
+    Surveyed all = std::move(each.front());
+    for (const Surveyed& next : std::span(each).subspan(1)) {
+        all.ring = next.ring->epoch > all.ring->epoch ? next.ring : all.ring;
+        std::erase_if(all.reports,
+                      [&next](const auto& told) { return !next.reports.contains(told.first); });
+        for (auto& [node, report] : all.reports) {
+            report.add(next.reports.at(node));
+        }
+    }
+    co_return all;
+}
+
+async::Task<Surveyed> SliceHost::survey_here(ShardId id,
+                                             RingHandle ring,
+                                             std::vector<NodeId> nodes,
+                                             Survey what) {
+    Slice* const slice = find(id);
+    if (slice == nullptr || slice->gate.is_closing()) {
+        co_return Surveyed{.ring = ring, .reports = {}};
+    }
+    const async::GateGuard guard(slice->gate);
+    slice->follow(ring);
+    co_return co_await slice->survey(std::move(nodes), what);
+}
+
+// ---- other nodes ----
+
+void SliceHost::on_messages(NodeId from, rpc::Received messages) {
+    shared_.peers.note_heard(from);
+    for (Decoder rest(messages.bytes); !rest.at_end();) {
+        const std::optional<Message> message = take_message(rest);
+        if (!message) {
+            log_warning("messages of a peer could not be read; they are dropped",
+                        {{"from", from.value()}});
+            return;
+        }
+        if (Slice* const slice = find(message->slice)) {
+            slice->on_message(from, *message);
+        } else if (message->kind < Message::Kind::kAnswer) {
+            shared_.peers.send(from,
+                               {.slice = message->slice,
+                                .kind = Message::Kind::kAnswer,
+                                .verdict = Verdict::kNotReady,
+                                .request = message->request});
+        }
+    }
+}
+
+void SliceHost::on_call(NodeId from, rpc::Received request, rpc::Responder responder) {
+    Result<Parcel> question = decode_parcel(request.bytes);
+    if (Slice* const slice = question.ok() ? find(question->slice) : nullptr) {
+        slice->on_call(from, *std::move(question), std::move(responder));
+    } else {
+        responder.answer(encode_parcel({.verdict = Verdict::kNotReady}));
+    }
+}
+
+async::Task<Result<Bytes>> SliceHost::on_stream(NodeId /*from*/,
+                                                Bytes /*header*/,
+                                                std::unique_ptr<rpc::IncomingStream> /*stream*/) {
+    co_return Status(Code::kUnimplemented, "slices take no streams");
+}
+
+// The rounds notice it at their next tick, since this may be called while one of them sends.
+void SliceHost::on_peer_state(NodeId peer, bool is_connected) {
+    shared_.peers.note_state(peer, is_connected);
+}
+
+env::CoreId SliceSorter::core_of_call(ByteView request) {
+    return core_of(ShardId(Decoder(request).varint()), core_count_);
+}
+
+bool SliceSorter::slice(ByteView messages, TakeSlice& take) {
+    for (Decoder rest(messages); !rest.at_end();) {
+        const ByteView before = rest.rest();
+        const std::optional<Message> message = take_message(rest);
+        if (!message) {
+            return false;
+        }
+        take(core_of(message->slice, core_count_),
+             before.substr(0, before.size() - rest.rest().size()));
+    }
+    return true;
+}
+
+// ---- keyspaces come and go ----
+
+void SliceHost::show(const RingHandle& ring, const std::string& name) {
+    if (!refusal_.ok() || std::exchange(shown_[ring->keyspace], ring->epoch) == ring->epoch) {
+        return;
+    }
+    show_here(ring, name);
+    for (std::uint32_t number = 1; number < all_.size(); ++number) {
+        shared_.env.cores.post(env::CoreId(number), [there = all_[number], ring, name] {
+            there->show_here(ring, name);
+        });
+    }
+}
+
+void SliceHost::show_here(const RingHandle& ring, const std::string& name) {
+    for (std::size_t number = 0; number < ring->settings.slices && refusal_.ok(); ++number) {
+        const ShardId id = slice_id(ring->keyspace, number);
+        if (core_of(id, all_.size()) != core()) {
+            continue;
+        }
+        const bool is_new = !slices_.contains(id);
+        Slice& slice = add(id);
+        slice.set_name(name);
+        slice.follow(ring);
+        if (is_new) {
+            shared_.owner.keep_awake();
+            slice.start();
+        }
+    }
+}
+
+std::vector<ShardId> SliceHost::keyspaces() const {
+    std::vector<ShardId> ids;
+    ids.reserve(shown_.size());
+    for (const auto& [keyspace, epoch] : shown_) {
+        ids.push_back(keyspace);
+    }
+    return ids;
+}
+
+std::map<ShardId, std::pair<std::string, RingHandle>> SliceHost::held_rings() const {
+    std::map<ShardId, std::pair<std::string, RingHandle>> rings;
+    for (const auto& [id, slice] : slices_) {
+        if (slice->check_serves().ok()) {
+            rings.try_emplace(keyspace_of(id), slice->name(), slice->ring());
+        }
+    }
+    return rings;
+}
+
+async::Task<Status> SliceHost::drop(ShardId keyspace) {
+    KVSTORE_CO_TRY_OK(refusal_);
+    KVSTORE_CO_TRY_OK(shared_.groups.contradiction);
+    for (std::uint32_t number = 0; number < all_.size(); ++number) {
+        async::Task<Status> task = all_[number]->drop_here(keyspace);
+        KVSTORE_CO_TRY_OK(
+            co_await env::on_core(&shared_.env, env::CoreId(number), std::move(task)));
+    }
+    shown_.erase(keyspace);
+    co_return Status();
+}
+
+async::Task<Status> SliceHost::drop_here(ShardId keyspace) {
+    const auto before = slices_;
+    for (const auto& [id, slice] : before) {
+        if (keyspace_of(id) == keyspace) {
+            slice->refuse(closed_status());
+            static_cast<void>(co_await slice->stop());
+            co_await slice->store.remove_set_aside();
+            // Until the log has dropped it, the log may call it.
+            KVSTORE_CO_TRY_OK(co_await shared_.owner.remove_dropped(id));
+            slices_.erase(id);
+        }
+    }
+    co_return Status();
+}
+
+// ---- the start ----
+
+async::Task<void> SliceHost::open(ShardFolders* folders) {
+    for (const DamagedReplica& damaged : folders->damaged) {
+        if (is_slice(damaged.shard)) {
+            add(damaged.shard).store.fail(damaged.why);
+        }
+    }
+    for (const ShardDescription& description : folders->whole) {
+        if (!is_slice(description.id)) {
+            continue;
+        }
+        if (std::ranges::find(folders->to_repair, description.id) != folders->to_repair.end()) {
+            static_cast<void>(co_await write_shard_file(&shared_.env.disk, description));
+        }
+        add(description.id).set_name(description.keyspace);
+        co_await add(description.id).store.open(description);
+    }
+    std::erase_if(folders->damaged, [](const auto& damaged) { return is_slice(damaged.shard); });
+    std::erase_if(folders->whole, [](const auto& whole) { return is_slice(whole.id); });
+}
+
+void SliceHost::replay(const storage::LogEntry& entry) {
+    add(ShardId(entry.group.value())).store.replay(entry);
+}
+
+void SliceHost::replay_gap(ShardId slice, Index last) {
+    add(slice).store.replay_gap(last);
+}
+
+async::Task<void> SliceHost::catch_up() {
+    for (const auto& [id, slice] : slices_) {
+        co_await slice->store.catch_up();
+    }
+}
+
+async::Task<Status> SliceHost::note_lost_log() {
+    for (const auto& [id, slice] : slices_) {
+        KVSTORE_CO_TRY_OK(co_await slice->store.note_lost_log());
+    }
+    co_return Status();
+}
+
+async::Task<void> SliceHost::begin(std::vector<SliceHost*> all) {
+    all_ = std::move(all);
+    for (const auto& [id, slice] : slices_) {
+        co_await slice->store.begin();
+        slice->start();
+        shared_.owner.keep_awake();
+        const auto note = [home = all_.front(), keyspace = keyspace_of(id)] {
+            return home->shown_.try_emplace(keyspace).second;
+        };
+        co_await env::call_on_core(&shared_.env, env::kHomeCore, note);
+    }
+}
+
+// ---- upkeep ----
+
+void SliceHost::tick() {
+    if (!slices_.empty()) {
+        shared_.peers.refresh();
+    }
+}
+
+void SliceHost::tend() {
+    Status health;
+    std::uint64_t hints = 0;
+    std::int64_t unfilled = 0;
+    for (const auto& [id, slice] : slices_) {
+        if (!slice->check_serves().ok()) {
+            continue;
+        }
+        slice->tend();
+        health = health.ok() && !slice->store.is_unmade() ? slice->store.health() : health;
+        const quorum::Report report = slice->report(Survey::kPlain);
+        hints += report.stand_in_rows;
+        for (const auto& [node, count] : report.hints) {
+            hints += count;
+        }
+        unfilled +=
+            std::ranges::count_if(slice->ring()->ranges_in(slice->range()), [&](TokenRange range) {
+                return slice->ring()->part_of(range.first).readers().contains(shared_.self()) &&
+                       slice->store.holding(range.first) != Holding::kFull;
+            });
+    }
+    shared_.instruments.hints.set(static_cast<std::int64_t>(hints));
+    shared_.instruments.unfilled_parts.set(unfilled);
+    if (health.ok() && unfilled > 0) {
+        health = {Code::kUnavailable,
+                  "parts of a quorum keyspace wait to be filled from other nodes"};
+    }
+    if (core() == env::kHomeCore) {
+        healths_[core()] = health;
+    } else if (health.message() != told_health_.message() && refusal_.ok()) {
+        told_health_ = health;
+        shared_.env.cores.post(env::kHomeCore, [home = all_.front(), from = core(), health] {
+            home->healths_[from] = health;
+        });
+    }
+}
+
+Status SliceHost::health() const {
+    for (const auto& [from, health] : healths_) {
+        KVSTORE_TRY_OK(health);
+    }
+    return {};
+}
+
+void SliceHost::shorten_log(ShardId slice, bool is_very_long) {
+    if (Slice* const found = find(slice)) {
+        found->shorten_log(is_very_long);
+    }
+}
+
+async::Task<Status> SliceHost::care_for_all(bool compacts) {
+    Status first;
+    const auto before = slices_;
+    for (const auto& [id, slice] : before) {
+        const async::GateGuard guard(slice->gate);
+        if (guard.is_inside() && (may_compact_ || !compacts)) {
+            const Status done = co_await slice->store.care(compacts ? Store::Care::kCompact
+                                                                    : Store::Care::kPersist);
+            first = first.ok() ? done : first;
+        }
+    }
+    co_return first;
+}
+
+async::Task<Status> SliceHost::persist_all() {
+    return care_for_all(/*compacts=*/false);
+}
+
+async::Task<Status> SliceHost::compact_all() {
+    return care_for_all(/*compacts=*/true);
+}
+
+void SliceHost::cancel_compactions() {
+    may_compact_ = false;
+    for (const auto& [id, slice] : slices_) {
+        slice->store.cancel_compaction();
+    }
+}
+
+std::uint64_t SliceHost::memory_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& [id, slice] : slices_) {
+        bytes += slice->store.memory_bytes();
+    }
+    return bytes;
+}
+
+void SliceHost::retire(const Status& why) {
+    refusal_ = why;
+    for (const auto& [id, slice] : slices_) {
+        slice->refuse(why);
+    }
+}
+
+async::Task<Status> SliceHost::stop() {
+    retire({Code::kUnavailable, "the server is stopping"});
+    shared_.peers.stop();
+    Status first;
+    for (const auto& [id, slice] : slices_) {
+        const Status stopped = co_await slice->stop();
+        first = first.ok() ? stopped : first;
+    }
+    co_return first;
+}
+
+}  // namespace kvstore::replication::slices

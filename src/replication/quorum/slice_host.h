@@ -1,0 +1,130 @@
+// The slices of one core, and the way from that core to all slices of the node.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "replication/quorum/calls.h"
+#include "replication/quorum/shared.h"
+#include "replication/shard_folder.h"
+#include "rpc/transport_ports.h"
+
+namespace kvstore::replication::slices {
+
+class Slice;
+
+// Lifetime  Owned by the core's NodeHost. stop() before destruction, when no call is under way.
+// Runs on   Its core.
+class SliceHost final : private rpc::Service, private async::TurnEndHook {
+public:
+    SliceHost(const GroupShared& groups, const HostSettings& settings, SliceOwner& owner);
+    ~SliceHost() override;
+
+    // ---- for the modules above, on any core ----
+
+    // The calls of one core reach their slice in the order in which they were submitted.
+    void submit(KeyCall& call);
+    async::Task<Result<Scanned>> scan(ShardId slice, ScanStep step);
+    // Asks `nodes` how they stand, and sends the ring to those that lack it. Takes a second at most.
+    async::Task<Surveyed> survey(RingHandle ring, std::vector<NodeId> nodes, Survey what);
+
+    // ---- for the catalogue, on the home core ----
+
+    // Makes the keyspace's slices where they do not exist, and has them follow the ring.
+    void show(const RingHandle& ring, const std::string& name);
+    // Those that have slices here.
+    [[nodiscard]] std::vector<ShardId> keyspaces() const;
+    // Their names and the rings of this core's slices, for a recovery.
+    [[nodiscard]] std::map<ShardId, std::pair<std::string, RingHandle>> held_rings() const;
+    async::Task<Status> drop(ShardId keyspace);
+    // Why a slice of this node does not serve; up to a second old.
+    [[nodiscard]] Status health() const;
+
+    // ---- for the host: the start, in this order ----
+
+    // Takes the slices out of `folders`.
+    async::Task<void> open(ShardFolders* folders);
+    void replay(const storage::LogEntry& entry);
+    // As Store::replay_gap().
+    void replay_gap(ShardId slice, Index last);
+    async::Task<void> catch_up();
+    async::Task<Status> note_lost_log();
+    // `all` has the SliceHost of each core.
+    async::Task<void> begin(std::vector<SliceHost*> all);
+
+    // ---- for the host: while it runs ----
+
+    [[nodiscard]] bool empty() const { return slices_.empty(); }
+    void tick();
+    void tend();
+    void shorten_log(ShardId slice, bool is_very_long);
+    async::Task<Status> persist_all();
+    async::Task<Status> compact_all();
+    void cancel_compactions();
+    [[nodiscard]] std::uint64_t memory_bytes() const;
+    void retire(const Status& why);
+    async::Task<Status> stop();
+
+    // ---- for slices ----
+
+    void send_back(KeyCall& call);
+    // Null: it is not on this core, or knows no ring.
+    [[nodiscard]] Slice* find(ShardId slice);
+
+private:
+    struct Outbox {
+        std::vector<KeyCall*> calls;
+        std::vector<KeyCall*> answers;
+    };
+
+    void on_messages(NodeId from, rpc::Received messages) override;
+    void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
+    async::Task<Result<Bytes>> on_stream(NodeId from,
+                                         Bytes header,
+                                         std::unique_ptr<rpc::IncomingStream> stream) override;
+    void on_peer_state(NodeId peer, bool is_connected) override;
+    void run_at_turn_end() override;
+    Outbox& outbox_for(env::CoreId core);
+    void submit_here(KeyCall& call);
+    Slice& add(ShardId id);
+    void show_here(const RingHandle& ring, const std::string& name);
+    async::Task<Result<Scanned>> scan_here(ShardId id, ScanStep step);
+    async::Task<Surveyed> survey_here(ShardId id,
+                                      RingHandle ring,
+                                      std::vector<NodeId> nodes,
+                                      Survey what);
+    async::Task<Status> drop_here(ShardId keyspace);
+    async::Task<Status> care_for_all(bool compacts);
+    [[nodiscard]] env::CoreId core() const { return shared_.env.cores.self(); }
+
+    metrics::Registry unshown_;  // for a host that is not measured
+    Shared shared_;
+    std::vector<SliceHost*> all_;  // empty until it has begun
+    std::map<ShardId, std::shared_ptr<Slice>> slices_;
+    std::vector<Outbox> outboxes_;  // by core
+    Status refusal_;
+    Status told_health_;
+    bool may_compact_ = true;
+    // On the home core.
+    std::map<ShardId, Epoch> shown_;
+    std::map<env::CoreId, Status> healths_;
+};
+
+// Finds the core for what other nodes send to a slice.
+class SliceSorter final : public rpc::Sorter {
+public:
+    explicit SliceSorter(std::size_t core_count) : core_count_(core_count) {}
+    virtual ~SliceSorter() = default;
+
+    env::CoreId core_of_call(ByteView request) override;
+    bool slice(ByteView messages, TakeSlice& take) override;
+
+private:
+    std::size_t core_count_;
+};
+
+}  // namespace kvstore::replication::slices

@@ -1,0 +1,376 @@
+// Quorum keyspaces on whole simulated nodes, one directed story for each rule. A story tells whether
+// its promise held. It is told again with the bug planted that the rule prevents.
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "base/planted_bug.h"
+#include "base/random.h"
+#include "kv/ring.h"
+#include "replication/quorum/slice_id.h"
+#include "replication/shard_folder.h"
+#include "simulation/internal/fleet.h"
+
+namespace kvstore::simulation {
+namespace {
+
+using kv::Consistency;
+using std::chrono::seconds;
+constexpr Consistency kOne = Consistency::kEventual;
+constexpr Consistency kQuorum = Consistency::kLinearizable;
+
+// Nodes are numbered from 1. The keyspace has one slice.
+class RingCluster {
+public:
+    explicit RingCluster(std::uint32_t nodes) : fleet_(world, random_, nodes, /*joiners=*/0) {}
+
+    template <typename Change>
+    void configure(Change change) {
+        for (const auto& each : fleet_.members()) {
+            change(each->config);
+        }
+    }
+
+    void begin(std::uint32_t factor = 3) {
+        for (const auto& each : fleet_.members()) {
+            each->config.snapshot_interval = Duration();
+            fleet_.start(*each);
+        }
+        EXPECT_TRUE(world.run_until([this] { return fleet_.all_up(); }, seconds(30)));
+        world.run_for(seconds(2));
+        create(factor);
+        EXPECT_TRUE(settles());
+    }
+
+    void create(std::uint32_t factor) {
+        const kv::KeyspaceOptions options{
+            .replication = kv::Replication::kQuorum,
+            .replication_factor = factor,
+            .quorum = {.virtual_nodes = 2, .slices = 1, .grace_ms = 1000}};
+        const auto made = run(1, kv(1).create_keyspace({}, "q", options));
+        ASSERT_TRUE(made.ok());
+        folder = replication::shard_folder(replication::slices::slice_id((*made)->info().shard, 0));
+    }
+
+    sim::Host& host(std::size_t node) { return *fleet_.at(node - 1).host; }
+    kv::Kv& kv(std::size_t node) { return fleet_.at(node - 1).node->kv(); }
+    template <typename T>
+    T run(std::size_t node, async::Task<T> task) {
+        return world.block_on(host(node), std::move(task));
+    }
+
+    void kill(std::initializer_list<std::size_t> nodes) {
+        for (const std::size_t node : nodes) {
+            fleet_.crash(fleet_.at(node - 1), sim::CrashKind::kPowerLoss);
+        }
+        world.run_for(seconds(7));
+    }
+    void start(std::initializer_list<std::size_t> nodes) {
+        for (const std::size_t node : nodes) {
+            fleet_.start(fleet_.at(node - 1));
+        }
+        for (const std::size_t node : nodes) {
+            EXPECT_TRUE(world.run_until([&] { return fleet_.at(node - 1).is_up(); }, seconds(30)));
+        }
+        world.run_for(seconds(3));
+    }
+
+    Result<kv::CommandOutcome> write(std::size_t node,
+                                     const mvcc::Operation& operation,
+                                     Consistency level = kQuorum) {
+        const mvcc::Command command{.operations = {operation}};
+        return run(node, kv(node).execute(at(level), kv(node).find_keyspace("q"), &command));
+    }
+    Result<kv::CommandOutcome> put(std::size_t node,
+                                   ByteView key,
+                                   ByteView value,
+                                   Consistency level = kQuorum) {
+        return write(
+            node, {.kind = mvcc::OperationKind::kPut, .key = key, .argument = value}, level);
+    }
+    // "absent" and "refused" stand for themselves.
+    Bytes get(std::size_t node, ByteView key, Consistency level = kQuorum) {
+        const auto found =
+            run(node, kv(node).get(at(level), kv(node).find_keyspace("q"), Bytes(key), {}));
+        return found.ok() ? found->value_or(kv::OwnedRecord{.value = "absent", .record = {}}).value
+                          : "refused";
+    }
+
+    kv::RingFacts ring() { return *run(1, kv::describe_ring(&kv(1), {}, "q")); }
+    bool settles() {
+        const auto is_done = [](const kv::RingNodeFacts& node) {
+            return node.state == "up" && node.hints.empty() && node.stand_in_rows == 0;
+        };
+        for (int i = 0; i < 5; ++i) {
+            world.run_for(seconds(2));
+            const kv::RingFacts now = ring();
+            if (now.moving_parts + now.differing_parts == 0 &&
+                std::ranges::all_of(now.nodes, is_done)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    sim::World world{16};
+    std::string folder;
+
+private:
+    static kv::CallContext at(Consistency level) {
+        kv::CallContext context;
+        context.consistency = level;
+        return context;
+    }
+
+    Random random_{16};
+    internal::Fleet fleet_;
+};
+
+constexpr mvcc::Operation kDeleteK{.kind = mvcc::OperationKind::kDelete, .key = "k"};
+
+bool a_key_of_next_year_can_be_written(RingCluster& cluster) {
+    constexpr Duration kYear = std::chrono::hours(24 * 365);
+    cluster.begin();
+    for (const Duration jump : {kYear, -kYear}) {
+        for (const std::size_t node : {1U, 2U, 3U}) {
+            cluster.host(node).jump_wall_clock(jump);
+        }
+        cluster.world.run_for(seconds(25));
+        EXPECT_TRUE(cluster.put(1, "k", jump == kYear ? "first" : "second").ok());
+    }
+    return cluster.get(2, "k") == "second";
+}
+
+bool one_replica_is_no_quorum(RingCluster& cluster) {
+    cluster.begin();
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.put(1, "k", "v").ok());
+    EXPECT_EQ(cluster.get(1, "k", Consistency::kAll), "refused");
+    cluster.kill({2});
+    EXPECT_TRUE(cluster.put(1, "k", "w", kOne).ok());
+    const Status refused = cluster.put(1, "k", "x").status();
+    return refused.effect() == Effect::kNone &&
+           refused.message() ==
+               "1 of 3 replicas answered, 2 are needed; level `one` is still served";
+}
+
+bool a_wiped_replica_answers_no_read(RingCluster& cluster) {
+    cluster.begin();
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.put(1, "k", "v").ok());
+    cluster.kill({1, 2});
+    EXPECT_TRUE(cluster.host(2).remove_path(cluster.folder).ok());
+    cluster.start({2, 3});
+    const Bytes meanwhile = cluster.get(3, "k");
+    cluster.start({1});
+    return meanwhile == "refused" && cluster.settles() && cluster.get(2, "k", kOne) == "v";
+}
+
+bool a_stale_replica_brings_nothing_back(RingCluster& cluster) {
+    cluster.configure([](server::Config& config) { config.quorum.stale_after = seconds(2); });
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "v", Consistency::kAll).ok());
+    EXPECT_TRUE(cluster.put(1, "stays", "v", Consistency::kAll).ok());
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.write(1, kDeleteK).ok());
+    cluster.world.run_for(seconds(15));
+    EXPECT_EQ(cluster.ring().nodes[0].rows, 1U);
+    cluster.start({3});
+    return cluster.settles() && cluster.get(3, "k", kOne) == "absent" &&
+           cluster.get(3, "stays", kOne) == "v";
+}
+
+bool a_tombstone_waits_for_every_replica(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "v", Consistency::kAll).ok());
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.write(1, kDeleteK).ok());
+    cluster.world.run_for(seconds(15));
+    cluster.start({3});
+    cluster.world.run_for(seconds(10));
+    return cluster.get(3, "k") == "absent" && cluster.ring().nodes[0].rows == 0;
+}
+
+bool a_hint_stays_until_it_is_confirmed(RingCluster& cluster) {
+    cluster.begin();
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.put(1, "k", "v").ok());
+    cluster.kill({1, 2});
+    // Node 3 answers, and takes nothing: its disk cannot be written.
+    cluster.start({1, 2});
+    cluster.world.isolate(cluster.host(3));
+    cluster.start({3});
+    cluster.host(3).disk_faults().is_read_only = true;
+    cluster.world.heal_all();
+    cluster.world.run_for(seconds(6));
+    return cluster.ring().nodes[0].hints.contains("n3");
+}
+
+bool stamps_rise_over_a_restart(RingCluster& cluster) {
+    cluster.begin();
+    const Version before = cluster.put(1, "a", "v", Consistency::kAll)->stamp;
+    cluster.kill({1, 2, 3});
+    cluster.host(1).jump_wall_clock(-std::chrono::minutes(10));
+    cluster.start({1});
+    return cluster.put(1, "b", "v", kOne)->stamp > before;
+}
+
+bool a_far_clock_gives_no_stamp(RingCluster& cluster) {
+    cluster.begin();
+    cluster.host(1).jump_wall_clock(std::chrono::minutes(10));
+    cluster.world.run_for(seconds(15));
+    return cluster.put(1, "k", "v", kOne)->stamp.milliseconds() < cluster.kv(2).now_ms() + 1000;
+}
+
+// Node 1 loses its log with an addition that only node 2 has, and adds again before that is back.
+bool a_counter_survives_a_lost_log(RingCluster& cluster) {
+    const mvcc::Operation add{.kind = mvcc::OperationKind::kIncrement, .key = "n", .delta = 1};
+    cluster.begin(5);
+    EXPECT_TRUE(cluster.write(1, add, kOne).ok());
+    EXPECT_TRUE(cluster.settles());
+    cluster.kill({3, 4, 5});
+    EXPECT_TRUE(cluster.write(1, add, kOne).ok());
+    cluster.world.run_for(seconds(1));
+    cluster.kill({1, 2});
+    EXPECT_TRUE(cluster.host(1).remove_path("wal").ok());
+    cluster.start({1, 3, 4, 5});
+    cluster.world.run_for(seconds(6));
+    EXPECT_TRUE(cluster.write(1, add, kOne).ok());
+    cluster.start({2});
+    return cluster.settles() && cluster.get(3, "n") == "3";
+}
+
+// Node 1 is cut off for so long that its parts move. It is a replica of some keys, and a stand-in.
+bool both_sides_of_a_partition_keep_their_writes(RingCluster& cluster) {
+    cluster.configure([](server::Config& config) {
+        config.replace_after = seconds(3);
+        config.quorum.hints_max = 2;
+    });
+    cluster.begin();
+    cluster.world.isolate(cluster.host(1));
+    cluster.world.run_for(seconds(20));
+    std::set<bool> kinds;
+    for (std::size_t i = 0; i < 40; ++i) {
+        kinds.insert(cluster.put(1 + (i % 2), std::to_string(i), "v", kOne)->is_stand_in);
+    }
+    cluster.world.heal_all();
+    cluster.world.run_for(seconds(5));
+    return kinds.size() == 2 && cluster.settles() &&
+           *cluster.run(3, cluster.kv(3).count_keys({}, cluster.kv(3).find_keyspace("q"))) == 40;
+}
+
+bool the_factor_changes_without_a_failed_request(RingCluster& cluster) {
+    cluster.begin(1);
+    int count = 0;
+    for (const std::uint32_t factor : {5U, 2U, 3U}) {
+        const kv::KeyspaceChange change{.history = {}, .replication_factor = factor};
+        EXPECT_TRUE(cluster.run(1, cluster.kv(1).change_keyspace({}, "q", change)).ok());
+        for (std::size_t i = 0; i < 100; ++i) {
+            EXPECT_TRUE(cluster.put(1 + (i % 5), std::to_string(count), "v").ok());
+            EXPECT_EQ(cluster.get(1 + (i % 4), std::to_string(count++ / 2)), "v");
+            cluster.world.run_for(std::chrono::milliseconds(30));
+        }
+    }
+    const bool is_settled = cluster.settles();
+    std::uint64_t rows = 0;
+    for (const kv::RingNodeFacts& node : cluster.ring().nodes) {
+        rows += node.rows;
+    }
+    return is_settled && rows == 900;
+}
+
+bool an_unsynced_replica_compares_before_it_answers(RingCluster& cluster) {
+    cluster.configure(
+        [](server::Config& config) { config.durability = storage::Durability::kInterval; });
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "v", Consistency::kAll).ok());
+    cluster.kill({1});
+    cluster.kill({2, 3});
+    cluster.start({1});
+    const Bytes meanwhile = cluster.get(1, "k", kOne);
+    cluster.start({2, 3});
+    return meanwhile == "refused" && cluster.settles() && cluster.get(1, "k", kOne) == "v";
+}
+
+bool a_flush_and_a_drop_reach_an_absent_node(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "v", Consistency::kAll).ok());
+    cluster.kill({3});
+    EXPECT_TRUE(
+        cluster.run(1, cluster.kv(1).delete_range({}, cluster.kv(1).find_keyspace("q"), "", ""))
+            .ok());
+    EXPECT_TRUE(cluster.put(2, "later", "v").ok());
+    cluster.start({3});
+    EXPECT_TRUE(cluster.settles());
+    EXPECT_EQ(cluster.get(3, "k", kOne) + cluster.get(3, "later", kOne), "absentv");
+    const std::string dropped = cluster.folder;
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.run(1, cluster.kv(1).drop_keyspace({}, "q")).ok());
+    cluster.create(3);
+    cluster.start({3});
+    return cluster.settles() && cluster.get(3, "later") == "absent" &&
+           std::ranges::none_of(cluster.host(3).files(), [&dropped](const std::string& path) {
+               return path.starts_with(dropped);
+           });
+}
+
+struct Story {
+    const char* name;
+    bool (*holds)(RingCluster&);
+    std::vector<PlantedBug> bugs{};
+    std::uint32_t nodes = 3;
+
+    [[nodiscard]] bool tell() const {
+        auto cluster = std::make_shared<RingCluster>(nodes);
+        const bool has_held = holds(*cluster);
+        sim::internal::bury(std::move(cluster));
+        return has_held;
+    }
+};
+
+class QuorumStory : public ::testing::TestWithParam<Story> {};
+
+TEST_P(QuorumStory, HoldsAndCatchesItsBugs) {
+    EXPECT_TRUE(GetParam().tell());
+#ifdef KVSTORE_PLANTED_BUGS
+    for (const PlantedBug bug : GetParam().bugs) {
+        const ScopedPlantedBug planted(bug);
+        EXPECT_FALSE(GetParam().tell()) << planted_bug_name(bug);
+    }
+#endif
+}
+
+std::vector<Story> quorum_stories() {
+    using enum PlantedBug;
+    return {{"KeyOfNextYear", a_key_of_next_year_can_be_written, {kQuorumSkipsFirstRound}},
+            {"OneReplica", one_replica_is_no_quorum, {kQuorumCountsStandIns}},
+            {"WipedReplica", a_wiped_replica_answers_no_read, {kQuorumCountsUnfilled}},
+            {"StaleReplica", a_stale_replica_brings_nothing_back, {kQuorumMergesStaleReplica}},
+            {"Tombstone", a_tombstone_waits_for_every_replica, {kQuorumMarksByTime}},
+            {"Hint",
+             a_hint_stays_until_it_is_confirmed,
+             {kQuorumHintOutsideBatch, kQuorumForgetsHintEarly}},
+            {"Restart", stamps_rise_over_a_restart, {kQuorumStampsFall}},
+            {"FarClock", a_far_clock_gives_no_stamp, {kQuorumTrustsFarClock}},
+            {"LostLog", a_counter_survives_a_lost_log, {kQuorumReusesCounterLife}, 5},
+            {"Partition", both_sides_of_a_partition_keep_their_writes, {}, 5},
+            {"OtherFactor", the_factor_changes_without_a_failed_request, {}, 5},
+            {"PowerCut", an_unsynced_replica_compares_before_it_answers},
+            {"FlushAndDrop", a_flush_and_a_drop_reach_an_absent_node}};
+}
+
+INSTANTIATE_TEST_SUITE_P(Rules,
+                         QuorumStory,
+                         ::testing::ValuesIn(quorum_stories()),
+                         [](const auto& story) { return std::string(story.param.name); });
+
+}  // namespace
+}  // namespace kvstore::simulation
