@@ -13,6 +13,14 @@
 #include "replication/quorum/slice_host.h"
 
 namespace kvstore::kv {
+namespace {
+
+// The log may not say yet that the records are committed, and a start without a majority needs them.
+async::Task<void> persist_records(replication::Host* host) {
+    static_cast<void>(co_await host->persist_shard(kSystemShard));
+}
+
+}  // namespace
 
 void Kv::Catalog::show_ring(KeyspaceInfo info, const cluster::ClusterView& newest) {
     const quorum::RingHandle ring = newest.metadata.find_ring(info.shard);
@@ -25,6 +33,7 @@ void Kv::Catalog::show_ring(KeyspaceInfo info, const cluster::ClusterView& newes
     KeyspaceHandle& shown = keyspaces_[info.name];
     if (shown == nullptr) {
         shown = std::make_shared<Keyspace>(info);
+        gate_.spawn(persist_records(&kv_.host_));
     }
     shown->show_as_quorum(std::move(info));
     start_ring_loop();

@@ -20,7 +20,8 @@ namespace {
 constexpr std::size_t kExaminedMax = 4 * kPageRows;
 // Rows that no cursor can part go into one page, up to this size.
 constexpr std::size_t kScanBytesMax = 48U << 20U;
-constexpr Duration kScanPatience = std::chrono::seconds(2);
+// For one replica, before the next is asked. It doubles when too few have answered.
+constexpr Duration kScanPatience = std::chrono::milliseconds(600);
 constexpr Duration kScanPause = std::chrono::milliseconds(20);
 
 // The roundest token above `last` and up to `next`, so a cursor tells little of the keys beside it.
@@ -120,7 +121,7 @@ Scanned merge_pages(const std::vector<Parcel>& pages, const ScanStep& step, std:
 
 async::Task<Result<Scanned>> scan_step(Slice* slice, ScanStep step) {
     const MonotonicTime end = std::min(step.deadline.at, slice->now() + kRequestPatience);
-    for (;;) {
+    for (Duration patience = kScanPatience;; patience = std::min(2 * patience, kRequestPatience)) {
         KVSTORE_CO_TRY_OK(slice->check_serves());
         const RingHandle ring = slice->ring();
         const std::uint64_t now_ms = slice->shared.now_ms();
@@ -137,7 +138,7 @@ async::Task<Result<Scanned>> scan_step(Slice* slice, ScanStep step) {
         std::vector<Parcel> pages;
         for (const NodeId reader : slice->readers_by_speed(step.from)) {
             question.epoch = ring->epoch_of(question.ranges.front());
-            const async::Deadline deadline{.at = std::min(end, slice->now() + kScanPatience)};
+            const async::Deadline deadline{.at = std::min(end, slice->now() + patience)};
             Result<Parcel> page = co_await slice->ask(reader, question, deadline);
             if (page.status().code() == Code::kTooLarge) {
                 co_return page.status();

@@ -190,12 +190,21 @@ async::Task<void> QuorumClients::write_weakly() {
 }
 
 async::Task<void> QuorumClients::read_the_end() {
-    while (!unsettled_.empty()) {
+    // A node that is dead for good keeps the ring from settling.
+    bool has_lost_node = false;
+    while (!unsettled_.empty() && !has_lost_node) {
         co_await caller_.sleep(3 * Fleet::kLookInterval);
         const auto ring = co_await caller_.call(kLastTerms, request_ring);
+        has_lost_node =
+            ring.result.ok() &&
+            std::ranges::any_of(ring.result->nodes, [this](const kv::RingNodeFacts& node) {
+                return std::ranges::find(fleet_.members(), node.name, &Member::name) ==
+                       fleet_.members().end();
+            });
         unsettled_ =
             ring.result.ok() ? find_unsettled(*ring.result) : ring.result.status().to_string();
     }
+    unsettled_.clear();
     std::set<Bytes> keys;
     for (const history::Operation& operation : registers_) {
         keys.insert(operation.key);
@@ -207,8 +216,9 @@ async::Task<void> QuorumClients::read_the_end() {
         co_await use_counter(key, /*adds=*/false);
     }
     // A write at `one` goes with the only disk that has it.
-    if (std::ranges::any_of(fleet_.members(),
-                            [](const auto& member) { return member->is_damaged; })) {
+    if (has_lost_node || std::ranges::any_of(fleet_.members(), [](const auto& member) {
+            return member->is_damaged;
+        })) {
         co_return;
     }
     for (const Bytes& key : weak_keys_) {

@@ -78,7 +78,9 @@ Outcome client_consistency(Call& call) {
     }
     const auto level = kv::parse_consistency(lower_case(call[2]));
     if (!level) {
-        return call.fail("ERR CLIENT CONSISTENCY is linearizable, causal, bounded or eventual");
+        return call.fail(
+            "ERR CLIENT CONSISTENCY is linearizable, causal, bounded or eventual; or one, quorum "
+            "or all");
     }
     Duration max_staleness = kv::kMaxStalenessDefault;
     if (call.size() > 3) {
