@@ -322,6 +322,18 @@ bool a_flush_and_a_drop_reach_an_absent_node(RingCluster& cluster) {
            });
 }
 
+bool a_batch_reads_the_writes_before_it(RingCluster& cluster) {
+    cluster.begin();
+    const std::vector<mvcc::Operation> operations{
+        {.kind = mvcc::OperationKind::kPut, .key = "k", .argument = "v"},
+        {.key = "k"},
+        kDeleteK,
+        {.key = "k"}};
+    kv::Kv& kv = cluster.kv(1);
+    const auto batch = cluster.run(1, kv.execute_batch({}, kv.find_keyspace("q"), &operations));
+    return batch->operations[1]->had_previous && !batch->operations[3]->had_previous;
+}
+
 struct Story {
     const char* name;
     bool (*holds)(RingCluster&);
@@ -363,6 +375,7 @@ std::vector<Story> quorum_stories() {
             {"LostLog", a_counter_survives_a_lost_log, {kQuorumReusesCounterLife}, 5},
             {"Partition", both_sides_of_a_partition_keep_their_writes, {}, 5},
             {"OtherFactor", the_factor_changes_without_a_failed_request, {}, 5},
+            {"MixedBatch", a_batch_reads_the_writes_before_it},
             {"PowerCut", an_unsynced_replica_compares_before_it_answers},
             {"FlushAndDrop", a_flush_and_a_drop_reach_an_absent_node}};
 }

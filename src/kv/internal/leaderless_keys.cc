@@ -279,6 +279,62 @@ struct Read final : KeyCall {
     async::OneShot<bool>* ended = nullptr;
 };
 
+bool is_read(const mvcc::Operation& operation) {
+    return operation.kind == OperationKind::kGet;
+}
+
+// `bytes` counts the values of the batch so far.
+async::Task<Result<OperationOutcome>> do_in_batch(Inner* inner,
+                                                  const CallContext* context,
+                                                  KeyspaceHandle keyspace,
+                                                  mvcc::Operation operation,
+                                                  std::size_t* bytes) {
+    constexpr std::size_t kBatchValuesBytesMax = 64U << 20U;
+    if (*bytes > kBatchValuesBytesMax && (is_read(operation) || operation.wants_previous)) {
+        co_return too_many_values(kBatchValuesBytesMax);
+    }
+    OperationOutcome outcome;
+    if (is_read(operation)) {
+        KVSTORE_CO_TRY(outcome.previous,
+                       co_await get(inner, context, keyspace, Bytes(operation.key), Revision()));
+        outcome.had_previous = outcome.previous.has_value();
+    } else {
+        const mvcc::Command command{.operations = {operation}};
+        KVSTORE_CO_TRY(CommandOutcome done, co_await execute(inner, context, keyspace, &command));
+        outcome = std::move(done.operations.front());
+    }
+    *bytes += outcome.previous ? outcome.previous->value.size() : 0;
+    co_return outcome;
+}
+
+// A read has to see the writes before it, so the operations take turns.
+async::Task<Result<BatchOutcome>> execute_in_turn(Inner* inner,
+                                                  const CallContext* context,
+                                                  KeyspaceHandle keyspace,
+                                                  const std::vector<mvcc::Operation>* operations) {
+    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+    KVSTORE_CO_TRY_OK(check_no_request(*context));
+    for (const mvcc::Operation& operation : *operations) {
+        KVSTORE_CO_TRY_OK(is_read(operation) ? Status() : change_of(operation).status());
+    }
+    BatchOutcome batch;
+    std::size_t bytes = 0;
+    for (const mvcc::Operation& operation : *operations) {
+        Result<OperationOutcome> outcome =
+            co_await do_in_batch(inner, context, keyspace, operation, &bytes);
+        const bool is_down = outcome.status().code() == Code::kUnavailable;
+        batch.operations.push_back(std::move(outcome));
+        if (is_down) {
+            break;  // each further one might wait as long
+        }
+    }
+    batch.operations.resize(
+        operations->size(),
+        Status(Code::kUnavailable,
+               "not tried, since an operation before it found too few replicas"));
+    co_return batch;
+}
+
 }  // namespace
 
 Status submit(Inner& inner,
@@ -318,6 +374,9 @@ async::Task<Result<BatchOutcome>> execute_batch(Inner* inner,
                                                 const CallContext* context,
                                                 KeyspaceHandle keyspace,
                                                 const std::vector<mvcc::Operation>* operations) {
+    if (std::ranges::any_of(*operations, is_read)) {
+        co_return co_await execute_in_turn(inner, context, keyspace, operations);
+    }
     KVSTORE_CO_TRY(const auto writes, Writes::begin(*inner, *context, *keyspace, *operations));
     KVSTORE_CO_TRY_OK(co_await writes->wait(context->deadline));
     if (const Status failed = writes->failure(); failed.effect() == Effect::kNone) {
