@@ -34,7 +34,8 @@ def lint():
 
 
 def python_checks(files: list[str]) -> dict[str, list[str]]:
-    """Files that are older than the first release are as they are."""
+    """Files that are older than the first release are as they are, and the Python client has its own checks."""
+    files = [name for name in files if not name.startswith("clients/python/")]
     sources = [name for name in files if not pathlib.Path(name).name.startswith("test_")]
     checks = {}
     if files:

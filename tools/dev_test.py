@@ -212,6 +212,20 @@ def run_script(path, pattern, preset, settings) -> Counts:
     return counts
 
 
+def run_reporting(name: str, command: list[str], env: dict[str, str], again: str) -> Counts:
+    """Runs a command that writes a report like that of py_test_runner.py to its last argument, which is added."""
+    report = report_folder("clients") / (re.sub(r"\W+", "-", name) + ".json")
+    report.unlink(missing_ok=True)
+    show(command)
+    begin = time.monotonic()
+    code, output = run_captured([*command, report], SCRIPT_SECONDS, env)
+    report.with_suffix(".log").write_text(output)
+    counts: Counts = dev_results.from_unittest(name, code, output, report)
+    counts.failures = [(failure, again) for failure, _ in counts.failures]
+    tell(name, counts, re.sub(r"^ok .*\n", "", output, flags=re.MULTILINE), time.monotonic() - begin)
+    return counts
+
+
 def tell(name, counts, output, seconds):
     """One line for what went well; the end of the output for what did not."""
     if counts.failures:

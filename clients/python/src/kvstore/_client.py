@@ -1,0 +1,293 @@
+"""The asyncio client. The blocking one runs the same methods on another Runtime."""
+
+import copy
+import functools
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
+
+from . import _operations as operations
+from ._batch import Batch, execute
+from ._core import Core
+from ._join import Joiner
+from ._leases import Keeper, L, Lease
+from ._link import DELETE, GET, PUT
+from ._locks import Lock, acquire
+from ._operations import Condition, Consistency, Data, LeaseLike, Operation, bytes_of, key_of, only_if, range_of
+from ._pb import kv_pb2, types_pb2, watch_pb2
+from ._results import Outcome, Record, Result, Written, record_of
+from ._runtime import Runtime
+from ._scan import Scan
+from ._scope import WEAK_LEVELS, Scope
+from ._settings import DEFAULT_ENDPOINTS, Options, Settings, parse_url
+from ._tasks import Tasks
+from ._transaction import Transaction, transact
+from ._watch import OnState, Watch
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+LONG_TIMEOUT_SECONDS = 30.0
+
+
+class Acquiring(Generic[L]):
+    """A lease or lock to come, for `await` or `async with`."""
+
+    def __init__(self, work: Coroutine[Any, Any, L]) -> None:
+        self._work = work
+
+    def __await__(self) -> Generator[Any, None, L]:
+        return self._work.__await__()
+
+    async def __aenter__(self) -> L:
+        self._lease = await self._work
+        return self._lease
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self._lease.__aexit__(*exception)
+
+
+class KVStoreClient:
+    """A client for all tasks of one event loop. It connects at its first call.
+
+    Cancelling a task cancels its call. A cancelled write may have been done.
+    """
+
+    _runtime: type[Runtime] = Tasks
+
+    def __init__(self, endpoints: Sequence[str] = DEFAULT_ENDPOINTS, **options: "Unpack[Options]") -> None:
+        self._core = Core(self._runtime(), Settings(endpoints, options))
+        self._keeper = Keeper(self._core)
+        self._set_scope(Scope(self._core))
+
+    @classmethod
+    def from_url(cls, url: str, **options: "Unpack[Options]") -> "Self":
+        """Takes `kvstore://user@host:9090,host2:9090/keyspace?tls=ca.pem`. Keywords win over the URL."""
+        endpoints, named = parse_url(url)
+        return cls(endpoints, **(named | options))
+
+    def _set_scope(self, scope: Scope) -> None:
+        self._scope = scope
+        self._joiner = Joiner(scope) if self._core.settings.join and not self._core.runtime.is_blocking else None
+
+    async def __aenter__(self) -> "Self":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Ends all calls, watches and connections, and lets leases run out. Closing a session does nothing."""
+        if not self._scope.is_session:
+            self._keeper.close()
+            await self._core.close()
+
+    def session(self, token: str | None = None) -> "Self":
+        """Returns a client on the same connections, whose weaker reads show all that it or `token` has seen."""
+        session = copy.copy(self)
+        session._set_scope(Scope(self._core, token or ""))
+        return session
+
+    @property
+    def token(self) -> str:
+        """What this session has seen, for `session` in any process and language."""
+        return self._scope.token()
+
+    async def get(
+        self,
+        key: Data,
+        *,
+        consistency: Consistency | None = None,
+        max_staleness_seconds: float | None = None,
+        timeout: float | None = None,
+    ) -> bytes | None:
+        """Returns the value, or None if the key is absent."""
+        found = await self._read(key_of(key), consistency, max_staleness_seconds, timeout)
+        return found.record.value or (b"" if found.HasField("record") else None)
+
+    async def get_record(
+        self,
+        key: Data,
+        *,
+        consistency: Consistency | None = None,
+        max_staleness_seconds: float | None = None,
+        timeout: float | None = None,
+    ) -> Record | None:
+        """Returns the value with its revision, expiry and lease, or None if the key is absent."""
+        found = await self._read(key_of(key), consistency, max_staleness_seconds, timeout)
+        return record_of(found.record) if found.HasField("record") else None
+
+    async def _read(
+        self, key: bytes, consistency: Consistency | None, staleness: float | None, timeout: float | None
+    ) -> kv_pb2.GetResponse | types_pb2.Outcome:
+        core, gate = self._core, self._core.gate
+        deadline = core.deadline(timeout)
+        if not gate.try_enter(len(key)):
+            await gate.enter(len(key), deadline)
+        try:
+            joiner = self._joiner
+            if joiner and gate.calls > 1 and (outcome := await joiner.get(key, (consistency, staleness), deadline)):
+                return outcome
+            request = kv_pb2.GetRequest(key=key)
+            self._scope.read(request, consistency, staleness)
+            reply = await core.call(lambda link, seconds: link.call(GET, request, seconds), deadline, None)
+        finally:
+            gate.leave(len(key))
+        self._scope.note(request, reply)
+        return reply
+
+    async def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl_seconds: float | None = None,
+        lease: LeaseLike | int | None = None,
+        if_absent: bool = False,
+        if_revision: int | None = None,
+        previous: bool = False,
+        consistency: Consistency | None = None,
+        request_id: str | None = None,
+        timeout: float | None = None,
+    ) -> Written:
+        """Replaces the key's value, time to live and lease. Raises ConflictError if a condition does not hold."""
+        deadline = self._core.deadline(timeout)
+        key, value = key_of(key), bytes_of(value, "value")
+        request = kv_pb2.PutRequest(key=key, value=value)
+        if ttl_seconds is not None or lease is not None:
+            request.ttl_ms, request.lease = operations.ttl_ms_of(ttl_seconds), operations.lease_id_of(lease)
+        if test := only_if(if_absent, if_revision):
+            request.only_if.CopyFrom(test)
+        if previous:
+            request.previous = True
+        size, write = len(key) + len(value), self._scope.write(request, request_id, consistency)
+        reply = await self._core.call(lambda link, seconds: link.call(PUT, request, seconds), deadline, size, write)
+        self._scope.note(request, reply)
+        replaced = record_of(reply.previous) if previous and reply.HasField("previous") else None
+        return Written(reply.revision, reply.created, replaced)
+
+    async def delete(
+        self,
+        key: Data,
+        *,
+        if_revision: int | None = None,
+        consistency: Consistency | None = None,
+        request_id: str | None = None,
+        timeout: float | None = None,
+    ) -> bool:
+        """Returns whether the key existed."""
+        deadline = self._core.deadline(timeout)
+        request = kv_pb2.DeleteRequest(key=key_of(key), only_if=only_if(False, if_revision))
+        size, write = len(request.key), self._scope.write(request, request_id, consistency)
+        reply = await self._core.call(lambda link, seconds: link.call(DELETE, request, seconds), deadline, size, write)
+        self._scope.note(request, reply)
+        return reply.deleted
+
+    async def increment(
+        self, key: Data, by: int = 1, *, request_id: str | None = None, timeout: float | None = None
+    ) -> int:
+        """Adds to a decimal number of 64 bits, and returns the sum. An absent key counts as 0."""
+        outcome = await self.execute((), [operations.increment(key, by)], request_id=request_id, timeout=timeout)
+        if error := outcome.results[0].error:
+            raise error
+        return outcome.results[0].number
+
+    async def batch(
+        self,
+        operations: Iterable[Operation],
+        *,
+        consistency: Consistency | None = None,
+        request_id: str | None = None,
+        timeout: float | None = None,
+    ) -> list[Result]:
+        """Does independent operations in one request. Each has its own `error`; what fails them all may be raised."""
+        deadline = self._core.deadline(timeout)
+        request, write = kv_pb2.BatchRequest(operations=[each.message for each in operations]), None
+        if all(each.HasField("read") for each in request.operations):
+            self._scope.read(request, consistency)
+        else:
+            write = self._scope.write(request, request_id, consistency)
+        return await Batch(self._scope, request, write).run(deadline) if request.operations else []
+
+    async def execute(
+        self,
+        conditions: Iterable[Condition],
+        then: Iterable[Operation],
+        otherwise: Iterable[Operation] = (),
+        *,
+        request_id: str | None = None,
+        timeout: float | None = None,
+    ) -> Outcome:
+        """Tests the conditions and does one of the lists, atomically. An operation that fails undoes no other."""
+        return await execute(self._scope, conditions, then, otherwise, self._core.deadline(timeout), request_id)
+
+    async def transact(
+        self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float = LONG_TIMEOUT_SECONDS
+    ) -> T:
+        """May run `function` several times, and commits the writes of its last run. An exception writes nothing."""
+        return await transact(self._scope, function, self._core.deadline(timeout))
+
+    def transactional(
+        self, function: Callable[Concatenate[Transaction, P], Awaitable[T]]
+    ) -> Callable[P, Coroutine[Any, Any, T]]:
+        """May run the decorated function several times, as `transact` does."""
+
+        @functools.wraps(function)
+        async def run(*arguments: P.args, **keywords: P.kwargs) -> T:
+            return await self.transact(lambda transaction: function(transaction, *arguments, **keywords))
+
+        return run
+
+    def scan(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+        snapshot: bool = True,
+        consistency: Consistency | None = None,
+        max_staleness_seconds: float | None = None,
+        timeout: float | None = None,
+    ) -> Scan:
+        """Iterates over the keys with `prefix`, from `start` on and before `end`. The timeout is for each page.
+
+        All pages show one moment, except with `snapshot=False`, a weaker consistency or a quorum keyspace.
+        """
+        request = kv_pb2.ScanRequest(range=range_of(prefix, start, end), reverse=reverse, keys_only=keys_only)
+        request.limit = operations.whole(limit or 0, "limit")
+        self._scope.read(request, consistency, max_staleness_seconds)
+        scan = Scan(self._scope, request, snapshot and request.call.consistency not in WEAK_LEVELS, timeout)
+        if limit == 0:
+            scan.close()
+        return scan
+
+    def watch(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        position: str | None = None,
+        on_state: OnState | None = None,
+        timeout: float | None = None,
+    ) -> Watch:
+        """Iterates over changes, from now on or behind an event's `position`. The timeout is for its start.
+
+        After that it waits for the cluster without limit, and tells `on_state` "waiting" and "connected".
+        """
+        request = watch_pb2.WatchRequest(start={"range": range_of(prefix, start, end), "position": position})
+        self._scope.read(request.start)
+        return Watch(self._core, request, timeout, on_state)
+
+    def lease(self, ttl_seconds: float, *, timeout: float | None = None) -> Acquiring[Lease]:
+        """Makes a lease. Its keys go when it is released, or `ttl_seconds` after the last renewal."""
+        return Acquiring(self._keeper.grant(Lease, self._scope, ttl_seconds, self._core.deadline(timeout)))
+
+    def lock(self, name: Data, ttl_seconds: float = 10, *, timeout: float = LONG_TIMEOUT_SECONDS) -> Acquiring[Lock]:
+        """Waits until the key `name` is absent, and holds it. Waiters are not served in order."""
+        return Acquiring(acquire(self._scope, self._keeper, key_of(name), ttl_seconds, self._core.deadline(timeout)))

@@ -1,0 +1,69 @@
+"""Locks, which exclude those of `kvstore lock` and of the other clients too."""
+
+import os
+import socket
+from contextlib import closing, suppress
+from time import monotonic
+
+from ._core import PASSING_ERRORS, REPEAT_SECONDS_MIN, backoff
+from ._errors import CompactedError, ConflictError, DeadlineExceededError, LeaseLostError, UnknownOutcomeError
+from ._leases import Keeper, Lease
+from ._link import GET, PUT
+from ._pb import kv_pb2, watch_pb2
+from ._scope import Scope
+from ._watch import Watch
+
+
+class Lock(Lease):
+    """A key with a lease, which one holder has at a time."""
+
+    token = 0
+    """Higher for each holder. Let what the lock protects refuse tokens below the highest that it has seen."""
+
+
+async def acquire(scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float) -> Lock:
+    """However long it may wait, each step has only the client's timeout, so that a hung node is left soon."""
+    while True:
+        try:
+            with suppress(ConflictError):
+                return await _try(scope, keeper, name, ttl_seconds, deadline)
+            await _wait_until_free(scope, name, deadline)
+            why = "another client holds it"
+        except (*PASSING_ERRORS, LeaseLostError, UnknownOutcomeError) as error:
+            why = str(error)
+            await scope.core.closing.wait(min(backoff(3), deadline - monotonic()))
+        if monotonic() + REPEAT_SECONDS_MIN >= deadline:
+            raise DeadlineExceededError(f"the lock {name!r} was not acquired in time: {why}")
+
+
+async def _try(scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float) -> Lock:
+    core = scope.core
+    deadline = min(deadline, core.deadline(None))
+    lock = await keeper.grant(Lock, scope, ttl_seconds, deadline)
+    try:
+        holder = f"{socket.gethostname()}:{os.getpid()}".encode()
+        request = kv_pb2.PutRequest(key=name, value=holder, lease=lock.id, only_if={"present": False})
+        write = scope.write(request)
+        reply = await core.call(lambda link, seconds: link.call(PUT, request, seconds), deadline, 0, write)
+        if lock.lost:
+            raise LeaseLostError("its lease ran out meanwhile; raise ttl_seconds")
+    except BaseException:
+        if not core.is_closed:
+            core.runtime.spawn(lock._release_quietly)
+        raise
+    scope.note(request, reply)
+    lock.token = reply.revision
+    return lock
+
+
+async def _wait_until_free(scope: Scope, name: bytes, deadline: float) -> None:
+    core = scope.core
+    watched, read = watch_pb2.WatchRequest(start={"key": name}), kv_pb2.GetRequest(key=name)
+    scope.read(watched.start)
+    scope.read(read)
+    soon = min(deadline, core.deadline(None))
+    with closing(Watch(core, watched, None)) as watch, suppress(CompactedError):
+        await watch._connect(soon)
+        reply = await core.call(lambda link, seconds: link.call(GET, read, seconds), soon)
+        if reply.HasField("record") and (left := deadline - monotonic()) > 0:
+            await watch.poll(left)

@@ -1,0 +1,150 @@
+"""Which node gets a call, and over which connection."""
+
+import math
+import random
+import threading
+from collections.abc import Callable, Container
+from dataclasses import dataclass, field
+from time import monotonic
+
+from ._errors import ClosedError
+from ._link import Link
+from ._runtime import Runtime
+from ._settings import Address, Settings
+
+NODES_IN_USE = 3
+STREAMS_MAX = 900
+FAILURES_BEFORE_PAUSE = 2
+PAUSE_SECONDS_MAX = 10
+CONNECT_SECONDS = 3
+IDLE_SECONDS = 240
+CLOSED = "the client is closed; make a new one"
+# Not the module's own generator, whose sequence the application may rely on.
+CHANCE = random.Random()
+
+
+@dataclass(eq=False, slots=True)
+class Node:
+    address: Address
+    name: Address
+    zone: str = ""
+    rank: float = field(default_factory=CHANCE.random)
+    links: tuple[Link, ...] = ()
+    failures: int = 0
+    pause: float = 0
+    paused_until: float = 0
+
+    def load(self) -> int:
+        links = self.links
+        return len(links[0].users) if links else 0
+
+
+class Nodes:
+    """Lists are replaced and never changed, so that a call to a healthy node takes no lock."""
+
+    def __init__(self, runtime: Runtime, settings: Settings, on_first_link: Callable[[], None]) -> None:
+        is_balanced = not settings.discover and len(settings.addresses) == 1
+        self.given = [Node(each, each) for each in settings.addresses * (NODES_IN_USE if is_balanced else 1)]
+        self.found: list[Node] = []
+        self.has_failed = False
+        self._runtime = runtime
+        self._settings = settings
+        self._on_first_link = on_first_link
+        self._lock = threading.Lock()
+        self._links: set[Link] = set()
+        self._in_use = self.given
+        self._review_at = 0.0
+        self._is_closed = False
+
+    def pick(self, now: float, tried: Container[Node] | None) -> Node:
+        if tried:
+            return min(self.given + self.found, key=lambda n: (n in tried, n.paused_until > now, CHANCE.random()))
+        if now >= self._review_at and (on_trial := self._review(now)):
+            return on_trial
+        nodes = self._in_use
+        if len(nodes) == 1:
+            return nodes[0]
+        index = int(CHANCE.random() * len(nodes))
+        first, second = nodes[index], nodes[index - 1]
+        return first if first.load() <= second.load() else second
+
+    def _review(self, now: float) -> Node | None:
+        """Returns: a node whose pause is over. It gets this one call, and more only if that succeeds."""
+        with self._lock:
+            nodes = sorted(self.given + self.found, key=lambda node: node.rank)
+            if on_trial := next((node for node in nodes if 0 < node.paused_until <= now), None):
+                on_trial.pause = min(2 * on_trial.pause, PAUSE_SECONDS_MAX)
+                on_trial.paused_until = now + on_trial.pause
+            healthy = [node for node in nodes if not node.paused_until]
+            near = [node for node in healthy if node.zone == self._settings.zone]
+            self._in_use = (near or healthy)[:NODES_IN_USE] or nodes
+            self._review_at = min(node.paused_until or math.inf for node in nodes)
+            return on_trial
+
+    def link(self, node: Node) -> Link:
+        for link in (seen := node.links):
+            if len(link.users) < STREAMS_MAX:
+                return link
+        with self._lock:
+            if self._is_closed:
+                raise ClosedError(CLOSED)
+            if node.links is seen or not node.links:
+                link = Link(self._runtime, self._settings, node.address, node.name)
+                node.links += (link,)
+                self._links.add(link)
+                if len(self._links) == 1:
+                    self._on_first_link()
+            return node.links[-1]
+
+    def answered(self, node: Node) -> None:
+        with self._lock:
+            node.failures = 0
+            node.paused_until = self._review_at = 0
+
+    def failed(self, node: Node) -> None:
+        with self._lock:
+            self.has_failed = True
+            node.failures += 1
+            if node.failures == FAILURES_BEFORE_PAUSE:
+                node.pause = 1
+                node.paused_until = monotonic() + node.pause
+                self._review_at = 0
+
+    def replace_if_stuck(self, node: Node, link: Link) -> None:
+        """A new channel resolves its name anew, and does not wait for a peer that never speaks."""
+        if monotonic() > link.made_at + CONNECT_SECONDS:
+            with self._lock:
+                node.links = tuple(each for each in node.links if each is not link)
+
+    def set_found(self, found: list[Node]) -> None:
+        with self._lock:
+            self.found = found
+            self._review_at = 0
+
+    async def sweep(self, now: float) -> bool:
+        """Closes idle and replaced connections once their calls have ended. Returns: whether any is left."""
+
+        def stays(link: Link) -> bool:
+            is_idle = not link.users and now > link.used_at + IDLE_SECONDS
+            return not is_idle and (self._settings.discover or now < link.renew_at)
+
+        with self._lock:
+            nodes = self.given + self.found
+            # Those that are taken from a node now wait for the next sweep: a call may just have picked them.
+            ended = {link for link in self._links if not link.users}.difference(*(node.links for node in nodes))
+            for node in nodes:
+                node.links = tuple(filter(stays, node.links))
+            self._links -= ended
+            is_any_left = bool(self._links)
+        for link in ended:
+            await link.channel.close()
+        return is_any_left
+
+    async def close(self) -> None:
+        with self._lock:
+            self._is_closed = True
+            links, self._links = self._links, set()
+            for node in self.given + self.found:
+                node.links = ()
+        for link in links:
+            await link.channel.close()

@@ -1,0 +1,63 @@
+"""What calls return."""
+
+from dataclasses import dataclass
+from typing import Literal
+
+from ._errors import KVStoreError
+from ._pb import types_pb2
+
+EventKind = Literal["put", "delete", "expire", "clear", "unknown"]
+
+
+@dataclass(slots=True)
+class Record:
+    key: bytes
+    value: bytes
+    revision: int
+    """Of its last change. Each shard counts its own revisions."""
+    expires_at: float | None = None
+    """In seconds since 1970."""
+    lease: int | None = None
+
+
+@dataclass(slots=True)
+class Written:
+    revision: int
+    created: bool
+    previous: Record | None
+    """The record that was replaced, if the put asked for it."""
+
+
+@dataclass(slots=True)
+class Result:
+    """Of one operation of `batch` or `execute`. Look at `error` first."""
+
+    record: Record | None = None
+    """What a get found, or what a write with `previous` replaced."""
+    number: int = 0
+    """The sum of an increment, or how many keys a delete removed."""
+    revision: int = 0
+    error: KVStoreError | None = None
+
+
+@dataclass(slots=True)
+class Outcome:
+    held: bool
+    """Whether all conditions held."""
+    results: list[Result]
+
+
+@dataclass(slots=True)
+class Event:
+    kind: EventKind
+    key: bytes
+    value: bytes
+    revision: int
+    position: str
+    """A watch from here misses no later event. It may repeat the events that arrived together with this one."""
+    end: bytes = b""
+    """Of "clear", which deletes the keys from `key` up to this one. Empty: up to the last key."""
+
+
+def record_of(record: types_pb2.Record) -> Record:
+    return Record(record.key, record.value, record.revision, record.expires_at_ms / 1000 or None, record.lease or None)

@@ -1,0 +1,152 @@
+"""Watches, which go on at their position when a node fails."""
+
+import logging
+import math
+from collections import deque
+from collections.abc import Callable, Generator
+from time import monotonic
+from typing import Any, Literal
+
+from ._core import PASSING_ERRORS, Core, backoff
+from ._errors import ClosedError, UnauthenticatedError
+from ._failure import Failure
+from ._link import WATCH, Link, Stream
+from ._nodes import CLOSED
+from ._pb import watch_pb2
+from ._results import Event, EventKind
+
+State = Literal["connected", "waiting"]
+OnState = Callable[[State], object]
+
+LOG = logging.getLogger("kvstore")
+KINDS: dict[int, EventKind] = {
+    watch_pb2.Event.KIND_PUT: "put",
+    watch_pb2.Event.KIND_DELETE: "delete",
+    watch_pb2.Event.KIND_EXPIRE: "expire",
+    watch_pb2.Event.KIND_CLEAR: "clear",
+}
+
+
+class Watch:
+    """The changes of some keys, each once. It begins when it is awaited, entered or iterated."""
+
+    def __init__(
+        self, core: Core, request: watch_pb2.WatchRequest, timeout: float | None, on_state: OnState | None = None
+    ) -> None:
+        self._core = core
+        self._request = request
+        self._timeout = timeout
+        self._on_state = on_state
+        self._state: State = "waiting"
+        self._stream: Stream[watch_pb2.WatchResponse] | None = None
+        # Of a transaction that has not arrived whole. A new stream sends them again.
+        self._held: list[watch_pb2.Event] = []
+        self._ready: deque[Event] = deque()
+        self._breaks = 0
+        self._has_begun = False
+        self._is_closed = False
+
+    def __await__(self) -> Generator[Any, None, "Watch"]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> "Watch":
+        if not self._has_begun and not self._is_closed:
+            await self._connect(self._core.deadline(self._timeout))
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def __aiter__(self) -> "Watch":
+        return self
+
+    async def __anext__(self) -> Event:
+        if event := await self.poll():
+            return event
+        raise StopAsyncIteration
+
+    async def poll(self, timeout: float | None = None) -> Event | None:
+        """Returns the next event, or None when the watch is closed or after `timeout` seconds.
+
+        Running out of time costs a new stream, and loses no event.
+        """
+        end = None if timeout is None else self._core.deadline(timeout)
+        await self.__aenter__()
+        while not self._is_closed:
+            if self._core.is_closed:
+                raise ClosedError(CLOSED)
+            if self._ready:
+                return self._ready.popleft()
+            if end is not None and monotonic() >= end:
+                break
+            await (self._read(self._stream, end) if self._stream else self._reconnect(end))
+        return None
+
+    def close(self) -> None:
+        """Ends the iteration, also one that is waiting."""
+        self._is_closed = True
+        if stream := self._stream:
+            stream.close()
+
+    async def _read(self, stream: Stream[watch_pb2.WatchResponse], end: float | None) -> None:
+        try:
+            self._take(await stream.read(None if end is None else end - monotonic()))
+            self._breaks = 0
+        except BaseException as failure:
+            stream.close()
+            self._stream = None
+            if not isinstance(failure, Failure):
+                raise
+            # An expired token is renewed by connecting.
+            if not failure.may_pass and failure.kind is not UnauthenticatedError:
+                raise failure.error() from None
+            if not self._is_closed and not self._core.is_closed and (end is None or monotonic() < end):
+                self._breaks += 1
+                self._tell("waiting")
+
+    async def _reconnect(self, end: float | None) -> None:
+        deadline = min(self._core.deadline(self._timeout), end or math.inf)
+        if self._breaks > 1:
+            await self._core.closing.wait(min(backoff(self._breaks), (deadline - monotonic()) / 2))
+        try:
+            await self._connect(deadline)
+        except PASSING_ERRORS as error:
+            self._breaks += 1
+            self._tell("waiting")
+            LOG.warning("a watch is waiting for the cluster: %s", error)
+
+    async def _connect(self, deadline: float) -> None:
+        self._stream = await self._core.call(self._open, deadline)
+        self._has_begun = True
+        if self._is_closed:
+            self.close()
+        else:
+            self._tell("connected")
+
+    async def _open(self, link: Link, seconds: float) -> Stream[watch_pb2.WatchResponse]:
+        self._held.clear()
+        stream = link.open(WATCH, self._request)
+        try:
+            self._take(await stream.read(seconds))
+        except Failure:
+            stream.close()
+            raise
+        return stream
+
+    def _tell(self, state: State) -> None:
+        before, self._state = self._state, state
+        if self._on_state and state != before:
+            self._on_state(state)
+
+    def _take(self, reply: watch_pb2.WatchResponse) -> None:
+        if reply.ended:
+            raise Failure.of_error(reply.error) if reply.HasField("error") else Failure.broken("the watch was ended")
+        self._held += reply.events
+        if reply.position:
+            before = self._request.start.position
+            for each in self._held:
+                record, kind = each.record, KINDS.get(each.kind, "unknown")
+                position = reply.position if each is self._held[-1] else before
+                self._ready.append(Event(kind, record.key, record.value, record.revision, position, each.end))
+            self._held.clear()
+            self._request.start.position = reply.position

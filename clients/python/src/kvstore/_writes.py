@@ -1,0 +1,88 @@
+"""Request ids, which make a repeated write happen once."""
+
+import os
+import re
+from time import monotonic, time_ns
+
+from ._errors import InvalidArgumentError, KVStoreError, UnknownOutcomeError, UnsupportedError
+from ._failure import Failure
+from ._pb import types_pb2
+
+WITHOUT_IDS_SECONDS = 60
+SERVER_TIME = re.compile(r"the server's time is (\d{1,14}) ms")
+
+
+class RequestIds:
+    def __init__(self) -> None:
+        self.clock_offset_ms = 0
+        self.refused_until = 0.0
+
+    def new(self) -> str:
+        """A UUID of version 7, by the server's clock as far as that is known."""
+        digits = ((time_ns() // 1_000_000 + self.clock_offset_ms).to_bytes(6, "big") + os.urandom(9)).hex()
+        return f"{digits[:8]}-{digits[8:12]}-7{digits[12:15]}-8{digits[15:18]}-{digits[18:]}"
+
+    def set_clock(self, failure: Failure) -> bool:
+        """Returns: whether `failure` refuses an id for its time."""
+        if found := SERVER_TIME.search(failure.message):
+            self.clock_offset_ms = int(found[1]) - time_ns() // 1_000_000
+        return found is not None
+
+
+class Write:
+    """What is known of one write over its attempts. It keeps the id in `call`."""
+
+    __slots__ = ("_ids", "_is_given", "_mends", "call", "doubt_since", "has_id")
+
+    def __init__(self, ids: RequestIds, call: types_pb2.Call, given: str | None) -> None:
+        self.call = call
+        self.doubt_since = 0.0
+        self.has_id = True
+        self._ids = ids
+        self._is_given = given is not None
+        self._mends = 2
+        if given is not None:
+            if not given or not isinstance(given, str):
+                raise InvalidArgumentError(f"request_id must be a str that is not empty, not {given!r}")
+            call.request_id = given
+        elif ids.refused_until and monotonic() < ids.refused_until:
+            self.has_id = False
+        else:
+            call.request_id = ids.new()
+
+    def doubt(self) -> None:
+        self.doubt_since = self.doubt_since or monotonic()
+
+    def is_forgotten(self, failure: Failure) -> bool:
+        """Whether the application may have sent this id before, too long ago for the server to tell."""
+        return self._is_given and SERVER_TIME.search(failure.message) is not None
+
+    def mend(self, failure: Failure) -> bool:
+        """Changes or drops a refused id, if no attempt with it can have been done. Returns: whether it did."""
+        is_mistimed = self._ids.set_clock(failure)
+        if self.is_forgotten(failure):
+            self.doubt()
+        if self._is_given or self.doubt_since or not self.has_id or not self._mends:
+            return False
+        self._mends -= 1
+        if is_mistimed:
+            self.call.request_id = self._ids.new()
+        elif failure.kind is UnsupportedError:
+            self.call.request_id, self.has_id = "", False
+        return is_mistimed or not self.has_id
+
+    def done_without_id(self) -> None:
+        """Only a success shows that the id was what the server refused."""
+        if monotonic() >= self._ids.refused_until:
+            self._ids.refused_until = monotonic() + WITHOUT_IDS_SECONDS
+
+    def unknown(self, failure: Failure, why: str) -> KVStoreError:
+        request_id = self.call.request_id
+        if failure.told and failure.told.effect == types_pb2.EFFECT_DONE:
+            error = UnknownOutcomeError(f"the write was done, but its result is lost: {why}")
+        else:
+            can_ask = self.has_id and not SERVER_TIME.search(failure.message)
+            advice = f"Repeat it with request_id={request_id!r}" if can_ask else "Read its keys"
+            error = UnknownOutcomeError(f"the write may have been done: {why}. {advice} to find out")
+        error.request_id = request_id or None
+        return error
