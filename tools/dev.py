@@ -9,6 +9,7 @@ import dev_bench
 import dev_build
 import dev_chaos
 import dev_ci
+import dev_clients
 import dev_coverage
 import dev_grpc
 import dev_lint
@@ -31,12 +32,12 @@ def parser():
     def command(name, text):
         return commands.add_parser(name, help=text, description=text)
 
-    command("setup", "install what is missing, by apt")
+    command("setup", "install what is missing, by apt and the clients' package managers")
     add = command("build", "build a preset (release fills bin/)")
     add.add_argument("preset", nargs="?", default="release")
     add.add_argument("targets", nargs="*")
     add = command("test", "build and run all tests, or those whose name matches")
-    add.add_argument("name", nargs="?", help="a module, a test script, or a part of such a name")
+    add.add_argument("name", nargs="?", help="a module, a test script, a part of such a name, clients or readme")
     add.add_argument("pattern", nargs="?", help="a --gtest_filter, or a part of a script's test")
     add.add_argument("--seed", type=int, help="repeat with this KVSTORE_SEED")
     add.add_argument("--rewrite", action="store_true", help="update the golden scripts")
@@ -74,6 +75,7 @@ def parser():
     add.add_argument("kind", choices=["module", "adr", "change"])
     add.add_argument("words", nargs="+")
     dev_raft.add_commands(command)
+    dev_clients.add_commands(command)
     command("ci", "every gate, cheapest first")
     return top
 
@@ -99,6 +101,23 @@ def lint(options):
     return counts
 
 
+def test(options: argparse.Namespace) -> Counts:
+    if options.name == "clients":
+        return dev_clients.test()
+    if options.name == "readme":
+        return dev_clients.all_readmes()
+    counts = dev_test.test(
+        options.name, options.pattern, options.preset, options.seed, options.rewrite, repeat=options.repeat
+    )
+    if options.name is None and options.preset == "dev":
+        counts.add(dev_clients.test())
+    return counts
+
+
+def set_up_clients() -> None:
+    dev_clients.libraries()
+
+
 def simulate(options):
     seeds = options.seeds or (100 if options.seed is None else 1)
     counts = dev_sim.storm("dev", seeds, options.seed)
@@ -118,18 +137,19 @@ def dispatch(options):
     if command == "build":
         return dev_build.build(options.preset, options.targets)
     if command == "test":
-        return dev_test.test(
-            options.name, options.pattern, options.preset, options.seed, options.rewrite,
-            repeat=options.repeat,
-        )  # fmt: skip
+        return test(options)
     if command == "run":
         return dev_tour.serve(options.arguments)
     if command == "conformance" and options.suite == "grpc":
         return dev_grpc.check()
+    if command == "bench" and options.name == "clients":
+        return dev_clients.bench(options.arguments)
     if command == "bench":
         return dev_bench.bench(options.name, options.arguments)
     actions = {
-        "setup": lambda: None,
+        "setup": set_up_clients,
+        "clients": lambda: dev_clients.check(options),
+        "generate": lambda: dev_clients.generate(options.check),
         "lint": lambda: lint(options),
         "format": lambda: dev_lint.format_sources(options.paths),
         "sim": lambda: simulate(options),

@@ -1,0 +1,40 @@
+"""`readme_session.py server|demo COMMANDS REPORT` runs commands beside a server on the default ports.
+
+It must be the first process of new network and process namespaces, so that everything ends with it.
+"""
+
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import time
+
+START_SECONDS = 60
+
+
+def main(server: str, commands: str, report: str) -> None:
+    assert os.getpid() == 1, "start it by ./dev test readme"
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    env = {k: v for k, v in os.environ.items() if not k.startswith("KVSTORE_") and not k.lower().endswith("_proxy")}
+    env |= {"TMPDIR": tempfile.mkdtemp(dir=os.getcwd()), "XDG_CONFIG_HOME": os.getcwd()}
+    process = subprocess.Popen([os.environ["KVSTORE_BIN"], server], env=env, stdout=subprocess.DEVNULL)
+    end = time.monotonic() + START_SECONDS
+    while subprocess.call(["curl", "-sfo", os.devnull, "localhost:8080/readyz"], env=env) != 0:
+        assert process.poll() is None and time.monotonic() < end, f"kvstore {server} did not become ready"
+        time.sleep(0.1)
+    outputs = []
+    for command in json.loads(commands):
+        # Not a pipe, which processes in the background would keep open.
+        with tempfile.TemporaryFile("w+") as output:
+            code = subprocess.call(command, env=env, stdout=output)
+            output.seek(0)
+            outputs.append(output.read())
+        if code != 0:
+            sys.exit(f"{command[0]} ended with exit code {code} after printing:\n{outputs[-1][-1000:]}")
+    pathlib.Path(report).write_text(json.dumps(outputs))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

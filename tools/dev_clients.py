@@ -1,0 +1,135 @@
+"""./dev clients, ./dev generate and ./dev bench clients: the libraries under clients/."""
+
+import argparse
+import importlib
+import json
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable, Sequence
+
+import dev_readme
+import dev_setup
+from client_library import Library
+from dev_build import build
+from dev_common import BUILD, ROOT, Counts, Failure, run
+from dev_test import run_reporting
+
+LANGUAGES = tuple(sorted(path.stem.removeprefix("clients_") for path in ROOT.glob("tools/clients_*.py")))
+HARNESS_SETTINGS = {"PYTHONPATH": str(ROOT / "tests/integration")}
+
+
+def add_commands(command: Callable[[str, str], argparse.ArgumentParser]) -> None:
+    add = command("clients", "check the client libraries; KVSTORE_BIN names a server that is built already")
+    add.add_argument("check", choices=["lint", "unit", "vectors", "readme"])
+    add.add_argument("languages", nargs="*", help=f"some of {', '.join(LANGUAGES)} [all]")
+    add.add_argument("--only", default="", help="the numbers of some vectors, with commas")
+    add.add_argument("--calm", action="store_true", help="kill no leaders during the vectors")
+    add = command("generate", "make the clients' generated code anew from api/")
+    add.add_argument("--check", action="store_true", help="change nothing, and fail if it is out of date")
+
+
+def check(options: argparse.Namespace) -> Counts:
+    languages = options.languages or LANGUAGES
+    if options.check == "vectors":
+        return vectors(languages, ["--only", options.only, *(["--calm"] if options.calm else [])])
+    return {"lint": lint, "unit": units, "readme": readmes}[options.check](languages)
+
+
+def library_of(language: str) -> Library:
+    if language not in LANGUAGES:
+        raise Failure(f"there is no client for '{language}', only for {', '.join(LANGUAGES)}")
+    library: Library = importlib.import_module(f"clients_{language}")
+    return library
+
+
+def packages(languages: Sequence[str] = LANGUAGES) -> list[str]:
+    return [name for language in languages for name in library_of(language).packages()]
+
+
+def libraries(languages: Sequence[str] = LANGUAGES) -> dict[str, Library]:
+    """Returns: them, set up."""
+    dev_setup.setup(verbose=False, more=packages(languages))
+    chosen = {language: library_of(language) for language in languages}
+    for library in chosen.values():
+        library.setup()
+    return chosen
+
+
+def provide_server() -> None:
+    if "KVSTORE_BIN" not in os.environ:
+        build("release", ["kvstore"])
+    os.environ["KVSTORE_BIN"] = os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / "release/kvstore"))
+
+
+def for_each(languages: Sequence[str], name: str, step: Callable[[str, Library], Counts | None]) -> Counts:
+    """A failure in one language does not keep the others from being checked."""
+    counts = Counts()
+    for language, library in libraries(languages).items():
+        try:
+            counts.add(step(language, library) or Counts(passed=1))
+        except Failure as failure:
+            counts.failures.append((f"{language} {name}: {failure}", f"./dev clients {name} {language}"))
+    return counts
+
+
+def lint(languages: Sequence[str] = LANGUAGES) -> Counts:
+    return for_each(languages, "lint", lambda _, library: library.lint())
+
+
+def units(languages: Sequence[str] = LANGUAGES) -> Counts:
+    provide_server()
+    return for_each(languages, "unit", lambda _, library: library.test())
+
+
+def readmes(languages: Sequence[str] = LANGUAGES) -> Counts:
+    provide_server()
+    return for_each(languages, "readme", dev_readme.check_library)
+
+
+def all_readmes() -> Counts:
+    counts = readmes()
+    counts.add(dev_readme.check_project())
+    return counts
+
+
+def vectors(languages: Sequence[str] = LANGUAGES, flags: Sequence[str] = ()) -> Counts:
+    provide_server()
+    runners = {name: words for each in libraries(languages).values() for name, words in each.runners().items()}
+    command = [sys.executable, str(ROOT / "tests/clients/run_vectors.py"), *flags, json.dumps(runners)]
+    again = "./dev clients vectors LANGUAGE --only NUMBER"
+    return run_reporting(f"vectors {' '.join(languages)}", command, HARNESS_SETTINGS, again)
+
+
+def test() -> Counts:
+    counts = units()
+    counts.add(vectors())
+    counts.add(all_readmes())
+    return counts
+
+
+def generate(only_check: bool) -> Counts:
+    counts = Counts()
+    for library in libraries().values():
+        with tempfile.TemporaryDirectory() as root:
+            for folder in library.generate(pathlib.Path(root)):
+                made = pathlib.Path(root, folder)
+                if not only_check:
+                    shutil.rmtree(ROOT / folder, ignore_errors=True)
+                    shutil.copytree(made, ROOT / folder)
+                if run(["diff", "-rq", "--exclude=__pycache__", made, ROOT / folder], check=False) == 0:
+                    counts.passed += 1
+                else:
+                    counts.failures.append((f"{folder} is not what api/ gives; ./dev generate mends this", ""))
+    return counts
+
+
+def bench(arguments: list[str]) -> int:
+    provide_server()
+    chosen = libraries([word for word in arguments if word in LANGUAGES] or LANGUAGES)
+    benches = {name: words for each in chosen.values() for name, words in each.benches().items()}
+    flags = [word for word in arguments if word not in LANGUAGES]
+    command = [sys.executable, ROOT / "tests/perf/clients.py", json.dumps(benches), *flags]
+    return run(command, env=HARNESS_SETTINGS, check=False)
