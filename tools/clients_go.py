@@ -1,0 +1,154 @@
+"""The Go client's part of ./dev; client_library.py describes the functions."""
+
+import functools
+import os
+import pathlib
+import re
+import tarfile
+import tempfile
+
+import dev_raft_go
+from client_install import PROTOS, check_first_program, repository_of
+from dev_common import BUILD, ROOT, Counts, Failure, run, run_captured, say, show
+from dev_grpc import API
+
+SOURCES = ROOT / "clients/go"
+FOLDER = BUILD / "clients/go"
+MODULE = "kvstore.example/kvstore/clients/go"
+GENERATED = "clients/go/internal/kvpb"
+GO_NEEDED = (1, 25)
+TOOLCHAIN_VERSION = "v0.0.1-go1.25.5.linux-amd64"
+STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.7.0"
+
+
+def packages() -> list[str]:
+    return ["gcc"]  # for the race detector
+
+
+@functools.cache
+def toolchain() -> pathlib.Path:
+    """Returns: the folder with go and gofmt."""
+    tool, kept = dev_raft_go.any_go(), FOLDER / "toolchain"
+    if dev_raft_go.version_of(tool) >= GO_NEEDED:
+        return pathlib.Path(run_captured([tool, "env", "GOROOT"], 30)[1].strip(), "bin")
+    if not kept.exists():
+        dev_raft_go.keep_toolchain(dev_raft_go.download(tool, dev_raft_go.TOOLCHAIN, TOOLCHAIN_VERSION), kept)
+    return kept / "bin"
+
+
+def settings() -> dict[str, str]:
+    return {"PATH": f"{toolchain()}:{os.environ['PATH']}", "GOTOOLCHAIN": "local", "GOBIN": str(FOLDER)}
+
+
+def go(*words: str | pathlib.Path, cwd: pathlib.Path = SOURCES) -> None:
+    run(["go", *words], env=settings(), cwd=cwd, quiet=True)
+
+
+def version() -> str:
+    return str(re.findall(r'const Version = "(.+)"', (SOURCES / "client.go").read_text())[0])
+
+
+def setup() -> None:
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    go("mod", "download")
+
+
+def generate(root: pathlib.Path) -> list[str]:
+    go("install", "google.golang.org/protobuf/cmd/protoc-gen-go")
+    options = ",".join([f"module={MODULE}", *(f"M{name}={MODULE}/internal/kvpb" for name in PROTOS)])
+    (root / GENERATED).mkdir(parents=True)
+    run(["protoc", f"-I{API}", f"--plugin={FOLDER}/protoc-gen-go", f"--go_out={options}:{root}/clients/go", *PROTOS])
+    return [GENERATED]
+
+
+def lint() -> None:
+    if unformatted := run_captured([toolchain() / "gofmt", "-l", SOURCES], 60)[1]:
+        raise Failure(f"gofmt -w mends these:\n{unformatted}")
+    go("mod", "tidy", "-diff")
+    go("vet", "./...")
+    go("run", STATICCHECK, "-checks=all", "./...")
+
+
+def test() -> Counts:
+    program = FOLDER / "unit"
+    go("test", "-race", "-vet=off", "-c", "-o", program, ".")
+    command = [program, "-test.v", "-test.parallel=4", "-test.timeout=4m"]
+    show(command)
+    code, output = run_captured(command, 300, cwd=SOURCES)
+    counts = Counts(passed=len(re.findall(r"^--- PASS", output, re.MULTILINE)))
+    if code != 0:
+        say(output)
+        names = re.findall(r"^--- FAIL: (\w+)", output, re.MULTILINE) or ["unit tests"]
+        counts.failures += [(f"go {name}", "./dev clients unit go") for name in names]
+    # Without guidance by coverage, for which `go test -fuzz` would compile gRPC a third time.
+    for target in re.findall(r"^--- PASS: (Fuzz\w+)", output, re.MULTILINE):
+        flags = [f"-test.fuzz={target}", "-test.fuzztime=5000x", f"-test.fuzzcachedir={FOLDER}/fuzz"]
+        run([program, "-test.run=^$", *flags], cwd=SOURCES, quiet=True)
+    with tempfile.TemporaryDirectory(suffix="go") as folder:
+        counts.add(install_from_git(pathlib.Path(folder)))
+    return counts
+
+
+def install_from_git(folder: pathlib.Path) -> Counts:
+    repository, project = repository_of("go", folder), folder / "project"
+    run(["git", "tag", f"clients/go/v{version()}"], cwd=repository)
+    # Go takes no file URL, so git maps a name to it. A new name keeps Go's cache from answering.
+    remote = f"kvstore.example/{folder.name}/kvstore"
+    (folder / "gitconfig").write_text(
+        '[protocol]\nallow = never\n[protocol "file"]\nallow = always\n'
+        f'[url "{repository.as_uri()}"]\ninsteadOf = https://{remote}.git\ninsteadOf = https://{remote}\n'
+    )
+    env = settings() | {"GOPRIVATE": "kvstore.example", "GIT_CONFIG_GLOBAL": str(folder / "gitconfig")}
+    project.mkdir()
+    go("mod", "init", "example", cwd=project)
+    replacement = f"{MODULE}={remote}.git/clients/go@v{version()}"
+    go("mod", "edit", "-require", f"{MODULE}@v{version()}", "-replace", replacement, cwd=project)
+    return check_first_program("go", project, functools.partial(build_programs, env))
+
+
+def runners() -> dict[str, list[str]]:
+    go("install", "-race", "./internal/runner")
+    return {"go": [str(FOLDER / "runner")]}
+
+
+def benches() -> dict[str, list[str]]:
+    go("install", "./internal/bench")
+    return {"go": [str(FOLDER / "bench")]}
+
+
+def package(folder: pathlib.Path) -> list[pathlib.Path]:
+    def without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+        entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
+        return entry
+
+    path = folder / f"kvstore-client-go-{version()}.tar.gz"
+    with tarfile.open(path, "w:gz") as archive:
+        archive.add(SOURCES, "kvstore-client-go", filter=without_owner)
+    return [path]
+
+
+def readme_environment(folder: pathlib.Path) -> dict[str, str]:
+    package(folder)
+    go("mod", "init", "example", cwd=folder)
+    return settings()
+
+
+def readme_programs(folder: pathlib.Path, blocks: list[tuple[str, str]]) -> list[list[str]]:
+    return build_programs(settings(), folder, blocks)
+
+
+def build_programs(env: dict[str, str], folder: pathlib.Path, blocks: list[tuple[str, str]]) -> list[list[str]]:
+    """A block without a package clause continues the `main` before it."""
+    sources: list[str] = []
+    for _, code in blocks:
+        if code.startswith("package "):
+            sources.append(code)
+        else:
+            sources[-1] = sources[-1].rstrip().removesuffix("}") + code + "\n}\n"
+    for number, source in enumerate(sources):
+        (folder / f"program{number}").mkdir()
+        complete = source.replace("import (", 'import (\n"errors"') if "errors." in source else source
+        (folder / f"program{number}/main.go").write_text(complete)
+    run(["go", "mod", "tidy"], env=env, cwd=folder, quiet=True)
+    run(["go", "build", "-o", "bin/", "./..."], env=env, cwd=folder)
+    return [[str(folder / f"bin/program{number}")] for number in range(len(sources))]
