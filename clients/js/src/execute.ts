@@ -1,0 +1,39 @@
+import { Call } from "./call.js";
+import type { Core } from "./core.js";
+import { garbled, refusal } from "./failure.js";
+import { methods } from "./methods.js";
+import { failedResult, resultOf } from "./replies.js";
+import { isWrite, type KeyTest, type Op, sizeOf } from "./requests.js";
+import { invoke } from "./transport.js";
+import type { Outcome } from "./types.js";
+import type { Scope } from "./waiting.js";
+
+export interface CheckedPlan {
+  conditions: KeyTest[];
+  then: Op[];
+  otherwise: Op[];
+}
+
+export function runPlan(core: Core, scope: Scope, plan: CheckedPlan, requestId?: string): Promise<Outcome> {
+  const ops = [...plan.then, ...plan.otherwise];
+  const size = sizeOf(ops, plan.conditions);
+  return core.room.run(scope, size, () =>
+    sendPlan(new Call(core, scope, { write: ops.some(isWrite), requestId, size }), plan),
+  );
+}
+
+/** The outcome has one result for each operation of the list that was done. */
+export async function sendPlan(call: Call, plan: CheckedPlan): Promise<Outcome> {
+  const { conditionsHeld, outcomes, session } = await call.run(async (link) => {
+    const reply = await invoke(link, methods.execute, { call: call.header, ...plan });
+    const done = reply.conditionsHeld || plan.conditions.length === 0 ? plan.then : plan.otherwise;
+    if (reply.outcomes.length !== done.length) throw garbled("a wrong number of outcomes");
+    return reply;
+  });
+  call.note(session);
+  const results = outcomes.map((outcome) => {
+    const failure = outcome.error && refusal(outcome.error);
+    return failure ? failedResult(call.report(failure, failure.maybeDone)) : resultOf(outcome);
+  });
+  return { held: conditionsHeld, results };
+}

@@ -1,0 +1,208 @@
+import type { KVStoreError } from "./errors.js";
+
+/** Text is sent as UTF-8. What comes back is always a Buffer. */
+export type Bytes = string | Uint8Array;
+
+/** How many replicas of a quorum keyspace a call waits for. */
+export type QuorumLevel = "one" | "quorum" | "all";
+
+/** How fresh a read is. The default shows every acknowledged write; `causal` shows what the session has seen. */
+export type Consistency = "linearizable" | "causal" | "bounded" | "eventual" | QuorumLevel;
+
+/** Contents in PEM format, as for `node:tls`. Without `ca`, Node's authorities are trusted. */
+export interface TlsOptions {
+  ca?: Bytes;
+  cert?: Bytes;
+  key?: Bytes;
+}
+
+/** These win over the URL. */
+export interface ClientOptions {
+  keyspace?: string;
+  /** For a call with all its repeats. Default: 5000. */
+  timeoutMs?: number;
+  tls?: boolean | TlsOptions;
+  user?: string;
+  /** Default: `KVSTORE_PASSWORD`. */
+  password?: string;
+  /** An API key or a token. Default, without another login: `KVSTORE_API_KEY`. */
+  apiKey?: string;
+  /** For tokens that expire. It is called for the first one, and whenever a server refuses the current one. */
+  tokenSource?: () => string | Promise<string>;
+  /** Nodes of this zone are preferred while one of them is healthy. */
+  zone?: string;
+  /** False: only the given addresses are used, as a load balancer needs it. */
+  discover?: boolean;
+  /** False: every call has a message of its own. */
+  join?: boolean;
+}
+
+export interface CallOptions {
+  timeoutMs?: number;
+  /** Ends the call with `AbortError`; a write that was sent ends with `UnknownOutcomeError`. */
+  signal?: AbortSignal;
+}
+
+export interface ReadOptions extends CallOptions {
+  consistency?: Consistency;
+  /** Chooses `bounded` with this greatest age. */
+  maxStalenessMs?: number;
+}
+
+export interface GetOptions extends ReadOptions {
+  /** Reads the moment of a `snapshot`. */
+  position?: string;
+}
+
+export interface RequestOptions extends CallOptions {
+  /** Of an `UnknownOutcomeError`, or your own. While the servers remember it, a repeat gets the first outcome. */
+  requestId?: string;
+}
+
+/** At most one of these. A put without any removes an earlier time to live. */
+export interface Expiry {
+  ttlSeconds?: number;
+  ttlMs?: number;
+  lease?: Lease;
+}
+
+export interface Guard {
+  ifAbsent?: boolean;
+  /** 0n means absent. */
+  ifRevision?: bigint;
+  /** Asks for the record that is replaced. */
+  previous?: boolean;
+}
+
+export interface WriteOptions extends RequestOptions, Omit<Guard, "previous"> {
+  consistency?: QuorumLevel;
+}
+
+export interface PutOptions extends WriteOptions, Guard, Expiry {}
+
+export interface KVRecord {
+  key: Buffer;
+  value: Buffer;
+  /** Of the last change. Each shard counts its own. */
+  revision: bigint;
+  createRevision: bigint;
+  /** 1n at first, and one more with each put. */
+  version: bigint;
+  expiresAt: Date | null;
+  /** 0n: none. */
+  lease: bigint;
+}
+
+export interface Written {
+  revision: bigint;
+  /** Null if there was none, or if it was not asked for. */
+  previous: KVRecord | null;
+}
+
+export type Operation =
+  | { op: "get"; key: Bytes }
+  | ({ op: "put"; key: Bytes; value: Bytes } & Guard & Expiry)
+  | ({ op: "delete"; key: Bytes } & Guard)
+  | ({ op: "increment"; key: Bytes; by?: bigint | number } & Guard);
+
+/** What one operation has done. */
+export interface Result {
+  /** That was read, or replaced under `previous`. */
+  record: KVRecord | null;
+  /** Of the change. */
+  revision: bigint;
+  /** False for a read, and for the delete of an absent key. */
+  changed: boolean;
+  /** The sum of an increment. */
+  number: bigint;
+  error: KVStoreError | null;
+}
+
+export type Condition = { key: Bytes } & ({ present: boolean } | { revision: bigint } | { value: Bytes });
+
+export interface Plan {
+  if?: readonly Condition[];
+  then?: readonly Operation[];
+  else?: readonly Operation[];
+}
+
+export interface Outcome {
+  /** Whether all conditions held. */
+  held: boolean;
+  /** Of the list that was done. */
+  results: Result[];
+}
+
+/** The keys that meet all three. `start` is inclusive, and `end` is not. */
+export interface KeyRange {
+  prefix?: Bytes;
+  start?: Bytes;
+  end?: Bytes;
+}
+
+export interface ScanOptions extends KeyRange, GetOptions {
+  limit?: number;
+  reverse?: boolean;
+  keysOnly?: boolean;
+  /** False: each page shows its own moment, so that the scan needs no history. */
+  snapshot?: boolean;
+}
+
+export interface WatchOptions extends KeyRange, CallOptions {
+  /** Begins behind an event or a snapshot. Default: when the loop begins. */
+  position?: string;
+  /** With it, a watch that has begun waits for a node without limit. Without it, for a minute. */
+  onState?: (state: "connected" | "waiting", why?: KVStoreError) => void;
+}
+
+/** One change. Only a put has a value. */
+export interface WatchEvent extends KVRecord {
+  /** `clear` deletes all keys from `key` on and before `end`. `unknown` comes from a newer server. */
+  kind: "put" | "delete" | "expire" | "clear" | "unknown";
+  /** Empty: to the last key. */
+  end: Buffer;
+  /** The next event is of the same transaction. */
+  more: boolean;
+  /**
+   * Lets a new watch go on from here, and lose nothing. Servers give one position for a group of events,
+   * so a watch from the middle of a group shows that group again.
+   */
+  position: string;
+}
+
+/** One run of a transaction. Once a call has failed, all later ones fail and nothing is committed. */
+export interface Transaction {
+  get(key: Bytes): Promise<Buffer | null>;
+  /** A write of this transaction has revision 0n. */
+  getRecord(key: Bytes): Promise<KVRecord | null>;
+  put(key: Bytes, value: Bytes, options?: Expiry): void;
+  delete(key: Bytes): void;
+  /** A key that appears among these before the commit is a conflict. */
+  scan(options?: KeyRange & { limit?: number }): AsyncIterableIterator<KVRecord>;
+}
+
+/** A lifetime that keys share. The client renews it until it is released or lost. */
+export interface Lease {
+  readonly id: bigint;
+  /**
+   * Aborts with `LeaseLostError` at the release or loss. If renewals fail, that is a tenth of the time to live
+   * before the servers can end the lease, unless the event loop is blocked.
+   */
+  readonly signal: AbortSignal;
+  /** Ends the lease and deletes its keys. If this fails, it runs out by itself. One that has ended is no error. */
+  release(options?: CallOptions): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+export interface Lock extends Lease {
+  /**
+   * Higher for each holder of the name. A holder may be paused beyond the end of its lock, so let the protected
+   * system refuse tokens below the highest that it has seen.
+   */
+  readonly token: bigint;
+}
+
+export interface LockOptions extends CallOptions {
+  /** How long the lock outlives a holder that dies. Default: 10. */
+  ttlSeconds?: number;
+}

@@ -1,0 +1,109 @@
+"""The JavaScript client's part of ./dev; client_library.py describes the functions."""
+
+import json
+import pathlib
+import re
+import shutil
+import tempfile
+
+from client_install import PROTOS, check_first_program, repository_of
+from dev_common import ROOT, Counts, run, run_captured, say, show
+from dev_grpc import API
+
+# Node and editors look for packages beside the sources, so what is installed and built stays there.
+SOURCES = ROOT / "clients/js"
+TOOLS = SOURCES / "node_modules/.bin"
+BUILT = SOURCES / "build/test"
+GENERATED = "clients/js/src/gen"
+NPM_SETTINGS = {"npm_config_audit": "false", "npm_config_fund": "false", "npm_config_update_notifier": "false"}
+
+
+def packages() -> list[str]:
+    return [] if shutil.which("npm") else ["nodejs", "npm"]
+
+
+def npm(*words: str | pathlib.Path, cwd: pathlib.Path = SOURCES) -> None:
+    run(["npm", *words], env=NPM_SETTINGS, cwd=cwd, quiet=True)
+
+
+def setup() -> None:
+    wanted, stamp = (SOURCES / "package-lock.json").read_text(), SOURCES / "node_modules/.installed"
+    if not stamp.exists() or stamp.read_text() != wanted:
+        npm("ci", "--ignore-scripts")
+        stamp.write_text(wanted)
+
+
+def generate(root: pathlib.Path) -> list[str]:
+    (root / GENERATED).mkdir(parents=True)
+    output = f"--es_out=target=ts,import_extension=js:{root / GENERATED}"
+    run(["protoc", f"-I{API}", f"--plugin={TOOLS}/protoc-gen-es", output, *PROTOS])
+    return [GENERATED]
+
+
+def build() -> None:
+    run([TOOLS / "tsc", "-p", SOURCES / "test"])
+
+
+def lint() -> None:
+    build()
+    npm("run", "lint")
+
+
+def test() -> Counts:
+    build()
+    files = [BUILT / f"{path.stem}.js" for path in sorted(SOURCES.glob("test/*.test.ts"))]
+    command = ["node", "--test", "--test-reporter=tap", *files]
+    show(command)
+    code, output = run_captured(command, 300, cwd=SOURCES)
+    counts = Counts(passed=len(re.findall(r"^ok \d", output, re.MULTILINE)))
+    if code != 0:
+        say(output)
+        names = re.findall(r"^not ok \d+ - (.*)", output, re.MULTILINE) or ["unit tests"]
+        counts.failures += [(f"js {name}", "./dev clients unit js") for name in names]
+    with tempfile.TemporaryDirectory() as folder:
+        counts.add(install_from_git(pathlib.Path(folder)))
+    return counts
+
+
+def install_from_git(folder: pathlib.Path) -> Counts:
+    repository, project = repository_of("js", folder), folder / "project"
+    run(["git", "subtree", "split", "--prefix", "clients/js", "-b", "client-js"], cwd=repository, quiet=True)
+    project.mkdir()
+    (project / "package.json").write_text("{}\n")
+    npm("install", f"git+{repository.as_uri()}#client-js", cwd=project)
+    return check_first_program("js", project, readme_programs)
+
+
+def runners() -> dict[str, list[str]]:
+    build()
+    return {"js": ["node", str(BUILT / "runner.js")]}
+
+
+def benches() -> dict[str, list[str]]:
+    build()
+    return {"js": ["node", str(BUILT / "bench.js")]}
+
+
+def package(folder: pathlib.Path) -> list[pathlib.Path]:
+    shutil.rmtree(SOURCES / "dist", ignore_errors=True)
+    npm("pack", "--ignore-scripts=false", "--pack-destination", folder.resolve())
+    return [folder / f"kvstore-client-{json.loads((SOURCES / 'package.json').read_text())['version']}.tgz"]
+
+
+def readme_environment(folder: pathlib.Path) -> dict[str, str]:
+    package(folder)
+    (folder / "package.json").write_text("{}\n")
+    return NPM_SETTINGS
+
+
+def readme_programs(folder: pathlib.Path, blocks: list[tuple[str, str]]) -> list[list[str]]:
+    """The `js` blocks run as CommonJS. The `ts` blocks run as they are as ESM, and must fit the installed types."""
+    commands = []
+    for language, name in (("js", "readme.cjs"), ("ts", "readme.mjs")):
+        if source := "\n".join(code for kind, code in blocks if kind == language):
+            (folder / name).write_text(source)
+            commands.append(["node", str(folder / name)])
+    if (folder / "readme.mjs").exists():
+        typed = shutil.copy(folder / "readme.mjs", folder / "readme.mts")
+        run([TOOLS / "tsc", "--strict", "--noEmit", "--module", "node16", "--lib", "es2022", typed], cwd=folder)
+    return commands
