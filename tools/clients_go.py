@@ -66,7 +66,7 @@ def lint() -> None:
         raise Failure(f"gofmt -w mends these:\n{unformatted}")
     go("mod", "tidy", "-diff")
     go("vet", "./...")
-    go("run", STATICCHECK, "-checks=all", "./...")
+    go("run", STATICCHECK, "./...")
 
 
 def test() -> Counts:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"net"
 	"os"
 	"time"
 	"unicode/utf8"
@@ -25,7 +24,6 @@ type config struct {
 	user, password, apiKey string
 	tokenSource            func(context.Context) (string, error)
 	noDiscovery, noJoining bool
-	lookUp                 func(ctx context.Context, host string) ([]string, error)
 }
 
 // WithKeyspace chooses another keyspace than "default".
@@ -64,7 +62,7 @@ func WithoutDiscovery() ClientOption { return func(c *config) { c.noDiscovery = 
 func WithoutJoining() ClientOption { return func(c *config) { c.noJoining = true } }
 
 func newConfig(options []ClientOption) (*config, error) {
-	c := &config{timeout: defaultTimeout, lookUp: net.DefaultResolver.LookupHost}
+	c := &config{timeout: defaultTimeout}
 	for _, option := range options {
 		option(c)
 	}

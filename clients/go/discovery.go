@@ -57,7 +57,7 @@ func (p *pool) resolve() {
 	names := map[string][]string{}
 	for _, address := range p.addresses {
 		host, port, _ := net.SplitHostPort(address)
-		found, _ := p.config.lookUp(ctx, host) // connecting reports a name that does not resolve
+		found, _ := net.DefaultResolver.LookupHost(ctx, host) // connecting reports a name that does not resolve
 		for _, ip := range found {
 			names[address] = append(names[address], net.JoinHostPort(ip, port))
 		}
