@@ -28,6 +28,10 @@ const (
 	balancedAge        = 10 * time.Minute
 	pingAfter          = 20 * time.Second
 	pingTimeout        = 5 * time.Second
+
+	// With windows that adapt, gRPC sends a ping behind nearly every reply to a lone call.
+	streamWindowBytes     = 4 << 20
+	connectionWindowBytes = 16 << 20
 )
 
 // A channel is one connection. It takes calls once it is ready, and is replaced when it breaks.
@@ -75,6 +79,8 @@ func connect(ctx context.Context, n *node, settings *tls.Config) (*grpc.ClientCo
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(idleMax),
+		grpc.WithStaticStreamWindowSize(streamWindowBytes),
+		grpc.WithStaticConnWindowSize(connectionWindowBytes),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
 	)

@@ -70,7 +70,13 @@ const (
 
 func (c Consistency) isStrong() bool { return c == Linearizable || c == Quorum || c == All }
 
+// noOptions spares most calls an allocation. Nobody changes it.
+var noOptions callOptions
+
 func gather(method string, allowed scope, options []Option) (*callOptions, error) {
+	if len(options) == 0 {
+		return &noOptions, nil
+	}
 	o := &callOptions{}
 	for _, option := range options {
 		if option.scope&allowed == 0 {

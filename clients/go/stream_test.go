@@ -113,3 +113,19 @@ func TestALockIsLostWhenItsKeyChangesAndALeaseWhenTheClientCloses(t *testing.T) 
 	c.Close()
 	wantError(t, context.Cause(lease.Context()), ErrLeaseLost)
 }
+
+func TestATransactionThatIsCancelledBeforeItsCommitIsNotInDoubt(t *testing.T) {
+	c := clientOf(t, script{method.Interact: answering(func(int, *kvpb.InteractRequest) (proto.Message, error) {
+		return &kvpb.InteractResponse{}, nil
+	})})
+	ctx, cancel := context.WithCancel(t.Context())
+
+	err := c.Transact(ctx, func(tx *Tx) error {
+		for range tx.Scan(Keys{}) {
+		}
+		cancel()
+		return tx.Put("a", nil)
+	})
+
+	wantError(t, err, ErrCanceled)
+}

@@ -102,6 +102,9 @@ func (tx *Tx) commitByConditions() error {
 
 // commitOnStream is for what conditions cannot say: that no key has appeared in a scanned range.
 func (tx *Tx) commitOnStream() error {
+	if stop := tx.client.life.check(tx.ctx); stop != nil {
+		return interrupted(stop, "before the commit")
+	}
 	reply, began := &kvpb.InteractResponse{}, time.Now()
 	f := tx.exchange(commitStep(), reply)
 	if f == nil && !reply.Committed {
