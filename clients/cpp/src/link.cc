@@ -1,0 +1,82 @@
+#include "link.h"
+
+namespace kvstore::detail {
+
+Result<Client> Link::open(Settings settings) {
+    auto engine = Engine::start(std::move(settings));
+    KVSTORE_CHECK(engine);
+    return Client(std::make_shared<Link>(*std::move(engine), nullptr));
+}
+
+Status Link::check(const Request& request, const CallOptions& options) const {
+    if (is_closed_) {
+        return closed_error();
+    }
+    if (options.stop.stop_requested()) {
+        return Error{.code = Code::kCancelled, .message = "the call was cancelled"};
+    }
+    if (options.timeout && options.timeout->count() <= 0 && !request.stream) {
+        return Error{.code = Code::kDeadlineExceeded,
+                     .message = "the time was up before the call was sent"};
+    }
+    if (options.max_staleness.count() < 0) {
+        return invalid("max_staleness must not be negative");
+    }
+    if (request.body.size() > kMessageBytesMax) {
+        return Error{.code = Code::kTooLarge,
+                     .message = "the request has " + std::to_string(request.body.size()) +
+                                " bytes, and the limit is " + std::to_string(kMessageBytesMax) +
+                                "; send less at once"};
+    }
+    return {};
+}
+
+void Link::start(Request request, const CallOptions& options, OnEnd on_end) const {
+    if (const Status status = check(request, options); !status.ok()) {
+        on_end({.reply = status.error()});
+        return;
+    }
+    request.header.consistency = options.consistency;
+    request.header.max_staleness = options.max_staleness;
+    request.header.request_id = options.request_id;
+    request.deadline = deadline(options.timeout);
+    request.stop = options.stop;
+    request.session = session_;
+    // The callback may destroy this link before submit() has returned.
+    std::shared_ptr(engine_)->submit(std::move(request), std::move(on_end));
+}
+
+Ending Link::call(Request request, const CallOptions& options) const {
+    return wait<Ending>([&](OnEnd done) { start(std::move(request), options, std::move(done)); });
+}
+
+void Link::close() {
+    is_closed_ = true;
+    if (!session_) {
+        engine_->close();
+    }
+}
+
+Ending Channel::ask(Request request, const CallOptions& options) {
+    request.stream = stream_;
+    request.header.sessions = sessions_;
+    Ending ending = link_->call(std::move(request), options);
+    if (ending.reply.ok()) {
+        stream_ = stream_ ? stream_ : std::move(ending.stream);
+        if (link_->session() != nullptr) {
+            sessions_ = ending.reply->session.empty() ? ending.sessions
+                                                      : std::vector{ending.reply->session};
+        }
+    } else if (ending.fault || !ending.reply.is(Code::kDeadlineExceeded)) {
+        close();
+    }
+    return ending;
+}
+
+void Channel::close() {
+    if (stream_) {
+        link_->engine()->post([stream = std::exchange(stream_, {})] { stream->cancel(); });
+    }
+}
+
+}  // namespace kvstore::detail

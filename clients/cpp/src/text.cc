@@ -1,0 +1,66 @@
+#include "text.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+
+#include <openssl/evp.h>
+
+namespace kvstore::detail {
+
+std::optional<std::string_view> cut(std::string_view& text, char mark) {
+    const std::size_t at = text.find(mark);
+    if (at == std::string_view::npos) {
+        return std::nullopt;
+    }
+    const std::string_view rest = text.substr(at + 1);
+    text = text.substr(0, at);
+    return rest;
+}
+
+std::vector<std::string_view> split(std::string_view text, char mark) {
+    std::vector<std::string_view> parts;
+    for (std::optional rest = text; rest && !text.empty();) {
+        rest = cut(parts.emplace_back(*rest), mark);
+    }
+    return parts;
+}
+
+std::optional<std::string> percent_decoded(std::string_view text) {
+    std::string decoded;
+    while (const auto rest = cut(text, '%')) {
+        const auto byte = parse_number<std::uint8_t>(rest->substr(0, 2), 16);
+        if (!byte || rest->size() < 2) {
+            return std::nullopt;
+        }
+        decoded.append(text).push_back(static_cast<char>(*byte));
+        text = rest->substr(2);
+    }
+    return decoded.append(text);
+}
+
+std::string to_base64(std::string_view bytes) {
+    std::string text((bytes.size() + 2) / 3 * 4, '\0');
+    EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
+                    reinterpret_cast<const unsigned char*>(bytes.data()),
+                    static_cast<int>(bytes.size()));
+    return text;
+}
+
+std::string from_base64(std::string text) {
+    const std::size_t digits = std::min(text.find('='), text.size());
+    text.resize((digits + 3) / 4 * 4, '=');
+    std::string bytes(text.size(), '\0');
+    const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(bytes.data()),
+                                     reinterpret_cast<const unsigned char*>(text.data()),
+                                     static_cast<int>(text.size()));
+    bytes.resize(size < 0 ? 0 : digits * 3 / 4);
+    return bytes;
+}
+
+std::string variable(const char* name) {
+    const char* value = std::getenv(name);
+    return value != nullptr ? value : "";
+}
+
+}  // namespace kvstore::detail
