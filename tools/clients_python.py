@@ -15,7 +15,7 @@ FOLDER = BUILD / "clients/python"
 PYTHON = str(FOLDER / "venv/bin/python")
 GENERATED = "clients/python/src/kvstore/_pb"
 PROTOS = [f"kvstore/v1/{name}.proto" for name in ("cluster", "kv", "lease", "transaction", "types", "watch")]
-INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile")
+INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
 # Protobuf promises only one major version back, so these runs are the promise of pyproject.toml.
 OLDER = (("protobuf==4.25.0", "grpcio==1.60.0"), ("protobuf==5.29.*",), ("protobuf==6.33.*",))
 STYLES = {"python": "blocking", "python-aio": "aio"}

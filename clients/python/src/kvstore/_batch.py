@@ -6,7 +6,7 @@ from contextlib import closing
 from ._errors import KVStoreError
 from ._failure import Failure
 from ._link import BATCH, EXECUTE, Link
-from ._operations import Condition, Operation
+from ._operations import Condition, Operation, messages_of
 from ._pb import kv_pb2, transaction_pb2, types_pb2
 from ._results import Outcome, Result, record_of
 from ._scope import Scope
@@ -31,8 +31,8 @@ async def execute(
 ) -> Outcome:
     request = transaction_pb2.ExecuteRequest(
         conditions=[each.message for each in conditions],
-        then=[each.message for each in then],
-        otherwise=[each.message for each in otherwise],
+        then=messages_of(then),
+        otherwise=messages_of(otherwise),
     )
     write = scope.write(request, request_id)
 

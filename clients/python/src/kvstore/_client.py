@@ -12,7 +12,18 @@ from ._join import Joiner
 from ._leases import Keeper, L, Lease
 from ._link import DELETE, GET, PUT
 from ._locks import Lock, acquire
-from ._operations import Condition, Consistency, Data, LeaseLike, Operation, bytes_of, key_of, only_if, range_of
+from ._operations import (
+    Condition,
+    Consistency,
+    Data,
+    LeaseLike,
+    Operation,
+    bytes_of,
+    key_of,
+    messages_of,
+    only_if,
+    range_of,
+)
 from ._pb import kv_pb2, types_pb2, watch_pb2
 from ._results import Outcome, Record, Result, Written, record_of
 from ._runtime import Runtime
@@ -204,7 +215,7 @@ class KVStoreClient:
     ) -> list[Result]:
         """Does independent operations in one request. Each has its own `error`; what fails them all may be raised."""
         deadline = self._core.deadline(timeout)
-        request, write = kv_pb2.BatchRequest(operations=[each.message for each in operations]), None
+        request, write = kv_pb2.BatchRequest(operations=messages_of(operations)), None
         if all(each.HasField("read") for each in request.operations):
             self._scope.read(request, consistency)
         else:

@@ -1,6 +1,7 @@
 """Arguments of calls: checked, and turned into messages."""
 
 import math
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal, Protocol
 
@@ -42,7 +43,7 @@ def key_of(key: Data) -> bytes:
     raise InvalidArgumentError("the key is empty; it needs at least one byte")
 
 
-def whole(number: int, name: str, least: int = 0) -> int:
+def whole(number: object, name: str, least: int = 0) -> int:
     if isinstance(number, int) and not isinstance(number, bool) and least <= number < least + 2**64:
         return number
     raise InvalidArgumentError(f"{name} must be an int from {least} to {least + 2**64 - 1}, not {number!r}")
@@ -59,7 +60,7 @@ def ttl_ms_of(seconds: float | None) -> int:
 
 
 def lease_id_of(lease: LeaseLike | int | None) -> int:
-    return 0 if lease is None else whole(lease if isinstance(lease, int) else lease.id, "lease")
+    return 0 if lease is None else whole(getattr(lease, "id", lease), "lease")
 
 
 def only_if(if_absent: bool, if_revision: int | None) -> types_pb2.Test | None:
@@ -82,6 +83,13 @@ class Operation:
     """A step of `batch` or `execute`, made by `get`, `put`, `delete` or `increment`."""
 
     message: types_pb2.Operation
+
+
+def messages_of(operations: Iterable[Operation]) -> list[types_pb2.Operation]:
+    listed = list(operations)
+    if not all(isinstance(each, Operation) for each in listed):
+        raise WrongTypeError("make operations with kvstore.get, kvstore.put, kvstore.delete or kvstore.increment")
+    return [each.message for each in listed]
 
 
 def get(key: Data) -> Operation:

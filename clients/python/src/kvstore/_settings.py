@@ -49,7 +49,7 @@ class Address(NamedTuple):
     def parse(cls, text: str) -> "Address":
         found = ADDRESS.fullmatch(text) if isinstance(text, str) else None
         if found is None or not 0 < (port := int(found[3] or DEFAULT_PORT)) < 65536:
-            shown = "an endpoint with a login" if "@" in str(text) else f"the endpoint {text!r}"
+            shown = "an endpoint" if re.search("[@/]", str(text)) else f"the endpoint {text!r}"  # may hold a password
             raise InvalidArgumentError(f"{shown} is not HOST, HOST:PORT or [IPV6]:PORT; give URLs to from_url")
         return cls(found[1] or found[2], port)
 

@@ -1,0 +1,139 @@
+"""What is sent again after which failure, and what the caller is told."""
+
+import time
+import uuid
+from typing import Any
+from unittest import mock
+
+from servers import BREAK, HANG, PATIENCE, FakeTestCase, refusal, until
+
+import kvstore
+from kvstore._pb import types_pb2
+
+SERVER_MS = 4_000_000_000_000
+TOO_OLD = refusal("OUT_OF_RANGE", message=f"too old; the server's time is {SERVER_MS} ms since 1970")
+
+
+class Writes(FakeTestCase):
+    def test_all_attempts_of_a_write_share_one_id(self) -> None:
+        node = self.fake(Put=[BREAK, refusal("UNAVAILABLE", "UNKNOWN"), {}])
+        client = self.client(node)
+        client.put("a", "1")
+        client.put("a", "1")
+
+        *first, second = node.ids("Put")
+        self.assertEqual(first, [first[0]] * 3)
+        self.assertNotIn(second, first)
+        self.assertEqual(uuid.UUID(second).version, 7)
+
+    def test_a_later_refusal_does_not_make_an_unknown_outcome_known(self) -> None:
+        for later in (TOO_OLD, *map(refusal, ("UNAVAILABLE", "PERMISSION_DENIED", "UNIMPLEMENTED", "NO_LEASE"))):
+            with self.subTest(later), mock.patch("kvstore._core.DOUBT_SECONDS_MAX", 0.3):
+                node = self.fake(Put=[BREAK, later])
+                with self.assertRaises(kvstore.UnknownOutcomeError) as caught:
+                    self.client(node, timeout=3600).put("a", "1")
+                self.assertEqual(set(node.ids("Put")), {caught.exception.request_id})
+
+    def test_a_wrong_clock_is_corrected_by_the_servers(self) -> None:
+        node = self.fake(Put=[TOO_OLD, {}])
+        self.client(node).put("a", "1")
+        self.assertAlmostEqual(uuid.UUID(node.ids("Put")[1]).int >> 80, SERVER_MS, delta=PATIENCE * 1000)
+
+    def test_the_callers_id_is_never_changed_or_dropped(self) -> None:
+        node = self.fake(Put=[TOO_OLD, refusal("UNIMPLEMENTED"), {}])
+        for error in (kvstore.UnknownOutcomeError, kvstore.UnsupportedError):
+            self.assertRaises(error, self.client(node).put, "a", "1", request_id="mine")
+        self.assertEqual(node.ids("Put"), ["mine"] * 2)
+
+    def test_without_ids_a_write_that_may_be_done_is_not_repeated(self) -> None:
+        node = self.fake(Put=[refusal("UNIMPLEMENTED"), {}, BREAK, {}])
+        client = self.client(node)
+        client.put("a", "1", consistency="all")
+
+        self.assertRaises(kvstore.UnknownOutcomeError, client.put, "a", "2")
+        self.assertEqual(node.ids("Put")[1:], ["", ""])
+        self.assertEqual(node.requests["Put"][1].call.consistency, types_pb2.CONSISTENCY_ALL)
+
+    def test_a_busy_server_gets_the_pause_that_it_names(self) -> None:
+        client, begin = self.client(self.fake(Put=[refusal("OVERLOADED", retry_after_ms=300), {}])), time.monotonic()
+        client.put("a", "1")
+        self.assertGreaterEqual(time.monotonic() - begin, 0.3)
+
+    def test_a_refused_token_is_renewed_once(self) -> None:
+        node = self.fake(Put=[refusal("UNAUTHENTICATED")])
+        self.assertRaises(kvstore.UnauthenticatedError, self.client(node, api_key=iter("abc").__next__).put, "a", "1")
+        self.assertEqual(node.logins, ["Bearer a", "Bearer b"])
+
+    def test_each_operation_of_a_batch_has_its_own_certainty(self) -> None:
+        def reply(*errors: Any) -> dict[str, Any]:
+            return {"outcomes": [{"index": i, "error": error} for i, error in enumerate(errors)][::-1]}
+
+        full = refusal("DISK_FULL")
+        node = self.fake(Batch=[reply(None, refusal("UNAVAILABLE", "UNKNOWN"), full), reply(full, full, full)])
+        errors = [type(each.error) for each in self.client(node).batch(map(kvstore.increment, "abc"))]
+
+        self.assertEqual(errors, [type(None), kvstore.UnknownOutcomeError, kvstore.BusyError])
+        self.assertEqual(*node.requests["Batch"])
+
+    def test_a_batch_that_is_partly_done_gets_no_new_id(self) -> None:
+        node = self.fake(Batch=[{"outcomes": [{}, {"index": 1, "error": TOO_OLD}]}])
+        self.client(node).batch(map(kvstore.increment, "ab"))
+        self.assertEqual(len(node.requests["Batch"]), 1)
+
+
+class LostCommits(FakeTestCase):
+    def runs(self, *answers: Any) -> int:
+        body = mock.Mock(side_effect=lambda tx: (tx.scan("a"), tx.put("b", "1")))
+        self.client(self.fake(Interact=[{}, BREAK, *answers])).transact(body)
+        return body.call_count
+
+    def test_one_that_was_done_does_not_run_again(self) -> None:
+        self.assertEqual(self.runs({"committed": True, "repeated_request": True}), 1)
+
+    def test_one_that_never_arrived_or_met_a_conflict_runs_again(self) -> None:
+        self.assertEqual(self.runs({"committed": True}), 2)
+        self.assertEqual(self.runs(refusal("CONFLICT"), {"committed": True}), 2)
+
+    def test_a_lost_question_is_not_taken_for_the_commit(self) -> None:
+        self.assertRaises(kvstore.UnknownOutcomeError, self.runs, BREAK, {"committed": True, "repeated_request": True})
+
+
+class Streams(FakeTestCase):
+    def test_half_a_transaction_is_not_handed_over_twice(self) -> None:
+        a, b = {"record": {"key": b"a"}}, {"record": {"key": b"b"}}
+        first = {"position": "1"}
+        node = self.fake(Watch=[(first, {"events": [a]}, BREAK), (first, {"events": [a, b], "position": "2"}, HANG)])
+        states: list[str] = []
+        watch = self.client(node).watch(on_state=states.append)
+
+        self.assertEqual([(each.key, each.position) for each in (next(watch), next(watch))], [(b"a", "1"), (b"b", "2")])
+        self.assertEqual(node.requests["Watch"][1].start.position, "1")
+        self.assertEqual(states, ["connected", "waiting", "connected"])
+
+    def test_a_scan_without_snapshots_goes_on_at_its_cursor(self) -> None:
+        empty = ({"rest": {"cursor": 7}}, BREAK)
+        node = self.fake(Scan=[empty, empty, {"records": [{"key": b"a"}]}], Snapshot=[refusal("UNIMPLEMENTED")])
+
+        self.assertEqual([each.key for each in self.client(node).scan()], [b"a"])
+        self.assertEqual(node.requests["Scan"][-1].range.cursor, 7)
+
+    def test_a_scan_ends_with_its_loop(self) -> None:
+        node = self.fake(Scan=[({"records": [{}], "rest": {}}, HANG)])
+        for _ in self.client(node).scan(snapshot=False):
+            until(lambda: node.hanging)
+            break
+        until(lambda: not node.hanging)
+
+    def test_a_session_with_too_many_tokens_reads_linearizably(self) -> None:
+        node = self.fake(Get=[{"session": "merged"}])
+        session = self.client(node).session(",".join(map(str, range(33))))
+        session.get("a", consistency="causal")
+
+        self.assertEqual(node.requests["Get"][0].call.consistency, types_pb2.CONSISTENCY_LINEARIZABLE)
+        self.assertEqual(session.token, "32,merged")
+
+    def test_a_lost_lease_fails_its_block(self) -> None:
+        for answer, ttl, words in (({"gone": [7]}, 4, "has ended it"), (HANG, 0.3, "not renewed")):
+            client = self.client(self.fake(GrantLease=[{"lease": 7}], KeepLease=[answer]))
+            with self.assertRaisesRegex(kvstore.LeaseLostError, words), client.lease(ttl) as lease:
+                self.assertTrue(lease.wait_lost(PATIENCE))
