@@ -139,6 +139,10 @@ void Call::on_fault(Fault fault) {
     end_attempt();
     if (fault.server_ms) {
         engine_.set_server_time(*fault.server_ms);
+        // The user may be asking about an earlier call, which the server has forgotten.
+        if (!owns_id_ && !request_.stream && fault.message.find("too old") != std::string::npos) {
+            fault.may_be_done = has_lost_reply_ = true;
+        }
     }
     if (fault.is_verdict) {
         doubt_since_.reset();

@@ -55,7 +55,7 @@ bool refuse(const Status& status, Callback<T>& done) {
 
 template <class T, class Convert>
 detail::OnEnd deliver(Callback<T> done, Convert convert) {
-    return [done = std::move(done), convert](Ending ending) {
+    return [done = std::move(done), convert](auto&& ending) {
         done(ending.reply.ok() ? Result<T>(convert(ending)) : ending.reply.error());
     };
 }

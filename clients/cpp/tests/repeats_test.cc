@@ -60,6 +60,13 @@ TEST(Repeats, TakeTheServersTimeForANewId) {
     EXPECT_EQ(node.seen("Put").at(1).request_id().substr(0, 7), "1000000");
 }
 
+TEST(Repeats, ByTheUserThatComeTooLateStayUnknown) {
+    FakeNode node;
+    node.on("Put", {refusal("OUT_OF_RANGE", R"(message: "too old; the server's time is 5 ms")")});
+
+    EXPECT_EQ(verdict(node.client().put("k", "v", {.request_id = "mine"})), "UnknownOutcome");
+}
+
 TEST(Repeats, StopWhereTheKeyspaceRefusesIds) {
     FakeNode node;
     node.on("Put",

@@ -82,7 +82,7 @@ public:
     template <class Function>
     auto transact(Function function, const TransactOptions& options = {}) const {
         using Returned = std::invoke_result_t<Function&, Transaction&>;
-        using Answer = typename detail::AsResult<Returned>::Type;
+        using Answer = detail::AsResult<Returned>::Type;
         std::optional<Answer> answer;
         const auto run = [&](Transaction& transaction) {
             if constexpr (std::is_void_v<Returned>) {
