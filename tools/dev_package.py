@@ -1,0 +1,52 @@
+"""./dev package: makes all packages in build/packages. check() installs them in fresh roots."""
+
+import hashlib
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+
+import clients_cpp
+import dev_clients
+from dev_common import BUILD, ROOT, Counts, say
+from dev_setup import setup
+from dev_test import run_reporting
+from package_debian import make_debs
+from package_release import BUILT_IN, Release
+from package_tarball import make_tarball
+
+FOLDER = BUILD / "packages"
+TOOLS = ["patchelf", *BUILT_IN]
+
+
+def packages() -> list[str]:
+    """The Debian packages that check() needs."""
+    return [*TOOLS, "mmdebstrap"]
+
+
+def package() -> None:
+    setup(verbose=False, more=TOOLS)
+    libraries = dev_clients.libraries()
+    dev_clients.provide_server()
+    release = Release(pathlib.Path(os.environ["KVSTORE_BIN"]))
+    shutil.rmtree(FOLDER, ignore_errors=True)
+    FOLDER.mkdir(parents=True)
+    with tempfile.TemporaryDirectory(dir=BUILD) as work:
+        make_tarball(release, pathlib.Path(work), FOLDER)
+        make_debs(release, clients_cpp.build_release(), pathlib.Path(work), FOLDER)
+    for library in libraries.values():
+        library.package(FOLDER)
+    files = sorted(path for path in FOLDER.iterdir() if path.is_file())
+    sums = (f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in files)
+    (FOLDER / "SHA256SUMS").write_text("".join(sums))
+    for path in files:
+        say(f"{path.stat().st_size / 1e6:6.2f} MB  {path.relative_to(ROOT)}")
+
+
+def check() -> Counts:
+    setup(verbose=False, more=packages())
+    package()
+    command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/packages/test_packages.py")]
+    paths = {"PYTHONPATH": f"{ROOT}/tests/packages:{ROOT}/tools"}
+    return run_reporting("packages", command, paths, "./dev package --check")

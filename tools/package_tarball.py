@@ -1,0 +1,48 @@
+"""The tarball: the server with all libraries but those of the C and C++ runtimes."""
+
+import pathlib
+import re
+import shutil
+
+from dev_common import ROOT, Failure, run
+from package_help import output_of
+from package_manual import write
+from package_release import BUILT_IN, Release, notices
+
+RUNTIME = re.compile(r"lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+)\.so\.\d+")
+# The newest symbol versions of Ubuntu 22.04, the oldest system that the tarball is for.
+NEWEST = {"GLIBC": (2, 35), "GLIBCXX": (3, 4, 30), "CXXABI": (1, 3, 13), "GCC": (12, 0, 0)}
+
+
+def check_portable(file: pathlib.Path) -> None:
+    needs = output_of("objdump", "-p", file).partition("Version References:")[2]
+    for family, version in re.findall(rf" ({'|'.join(NEWEST)})_(\S+)", needs):
+        if not version[0].isdigit() or tuple(map(int, version.split("."))) > NEWEST[family]:
+            raise Failure(f"{file} needs {family}_{version}, which Ubuntu 22.04 lacks; `objdump -T` names the symbol")
+
+
+def bundle_libraries(program: pathlib.Path, folder: pathlib.Path) -> list[str]:
+    """Returns: the Debian packages that they come from."""
+    folder.mkdir()
+    patterns = []
+    for name, path in re.findall(r"(\S+) => (/\S+)", output_of("ldd", program)):
+        if not RUNTIME.fullmatch(name):
+            check_portable(shutil.copyfile(path, folder / name))
+            patterns.append("*" + path.removeprefix("/usr"))  # dpkg knows it with or without /usr
+    return sorted({line.split(":")[0] for line in output_of("dpkg-query", "-S", *patterns).splitlines()})
+
+
+def make_tarball(release: Release, work: pathlib.Path, folder: pathlib.Path) -> None:
+    top = work / f"kvstore-linux-{release.architecture}"
+    check_portable(release.program)
+    release.install(top, top / "share")
+    bundled = bundle_libraries(release.program, top / "lib")
+    # Unlike RUNPATH, RPATH also holds for the libraries that these libraries need.
+    run(["patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/lib", top / "kvstore"])
+    shutil.copy(ROOT / "deploy/tarball/dev-config.yaml", top)
+    write(top / "LICENSE", notices([*BUILT_IN, *bundled]))
+    shutil.copytree("/usr/share/common-licenses", top / "share/common-licenses", symlinks=True)
+    run([
+        "tar", "--sort=name", f"--mtime=@{release.epoch}", "--owner=0", "--group=0", "--numeric-owner",
+        "--mode=u+w,go=rX", "-C", work, "-czf", folder / f"{top.name}.tar.gz", top.name,
+    ])  # fmt: skip
