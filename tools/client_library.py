@@ -1,4 +1,4 @@
-"""What ./dev needs from a client library. Each tools/clients_LANGUAGE.py has these functions at its top level."""
+"""What ./dev needs from a client library. Each module clients_LANGUAGE has these functions at its top level."""
 
 import pathlib
 from typing import Protocol

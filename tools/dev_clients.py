@@ -14,10 +14,10 @@ import dev_readme
 import dev_setup
 from client_library import Library
 from dev_build import build
-from dev_common import BUILD, ROOT, Counts, Failure, run
+from dev_common import BUILD, ROOT, Counts, Failure, git_lines, run
 from dev_test import run_reporting
 
-LANGUAGES = tuple(sorted(path.stem.removeprefix("clients_") for path in ROOT.glob("tools/clients_*.py")))
+LANGUAGES = ("cpp", "go", "js", "python")
 HARNESS_SETTINGS = {"PYTHONPATH": str(ROOT / "tests/integration")}
 
 
@@ -73,6 +73,12 @@ def for_each(languages: Sequence[str], name: str, step: Callable[[str, Library],
         except Failure as failure:
             counts.failures.append((f"{language} {name}: {failure}", f"./dev clients {name} {language}"))
     return counts
+
+
+def changed(base: str | None) -> list[str]:
+    """The languages whose files differ from the commit `base`, by default from ten commits back."""
+    folders = {each: [f"clients/{each}", *(["lib"] if each == "cpp" else [])] for each in LANGUAGES}
+    return [each for each in LANGUAGES if git_lines("diff", "--name-only", base or "HEAD~10", "--", *folders[each])]
 
 
 def lint(languages: Sequence[str] = LANGUAGES) -> Counts:

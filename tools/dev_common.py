@@ -59,7 +59,7 @@ def say(text: str) -> None:
     print(text, flush=True)
 
 
-def show(command, env=None):
+def show(command, env=None) -> None:
     """Prints a command the way a person would type it, with those settings that are ours."""
     ours = {key: value for key, value in (env or {}).items() if key.startswith("KVSTORE_")}
     settings = [f"{key}={shlex.quote(value)}" for key, value in ours.items()]

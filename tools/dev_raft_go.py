@@ -29,7 +29,7 @@ class Unavailable(Failure):
     """What judges the core is not here and cannot be fetched. CI names it as a skip."""
 
 
-def any_go():
+def any_go() -> str:
     """Some Go: the one on the path, or Debian's, installed if need be."""
     found = shutil.which("go") or shutil.which("go", path=PLACES)
     if found is None:
@@ -43,7 +43,7 @@ def any_go():
     return found
 
 
-def version_of(tool):
+def version_of(tool: str) -> tuple[int, int]:
     _, output = run_captured([tool, "env", "GOVERSION"], 30)
     return parse_version(output)
 
@@ -67,7 +67,7 @@ def new_enough_go() -> str:
     return str(kept / "bin" / "go")
 
 
-def keep_toolchain(fetched, kept):
+def keep_toolchain(fetched: pathlib.Path, kept: pathlib.Path) -> None:
     """Copies a toolchain out of the module cache, where nothing is writable or executable."""
     fresh = kept.with_name(".go.new")
     shutil.rmtree(fresh, ignore_errors=True)
@@ -81,7 +81,7 @@ def keep_toolchain(fetched, kept):
     fresh.rename(kept)
 
 
-def download(tool, module, version):
+def download(tool: str, module: str, version: str) -> pathlib.Path:
     """The folder of a module, fetched by Go's own client into its own cache."""
     command = [tool, "mod", "download", "-json", f"{module}@{version}"]
     show(command)

@@ -12,6 +12,8 @@ import tempfile
 import time
 
 START_SECONDS = 60
+# The demo is ready once its last sample key is there.
+READY = {"server": "/readyz", "demo": "/v1/keys/visits"}
 
 
 def main(server: str, commands: str, report: str) -> None:
@@ -21,7 +23,7 @@ def main(server: str, commands: str, report: str) -> None:
     env |= {"TMPDIR": tempfile.mkdtemp(dir=os.getcwd()), "XDG_CONFIG_HOME": os.getcwd()}
     process = subprocess.Popen([os.environ["KVSTORE_BIN"], server], env=env, stdout=subprocess.DEVNULL)
     end = time.monotonic() + START_SECONDS
-    while subprocess.call(["curl", "-sfo", os.devnull, "localhost:8080/readyz"], env=env) != 0:
+    while subprocess.call(["curl", "-sfo", os.devnull, f"localhost:8080{READY[server]}"], env=env) != 0:
         assert process.poll() is None and time.monotonic() < end, f"kvstore {server} did not become ready"
         time.sleep(0.1)
     outputs = []

@@ -125,7 +125,7 @@ class Play:
         request |= {field: f"{request[field]}-{self._number}" for field in NAMING_FIELDS if field in request}
         if action == "next" and request["handle"] in self._early_errors:
             return self._early_errors[request["handle"]]
-        allowed_ms = request.get("cancel_ms") or request.get("timeout_ms", TIMEOUT_MS)
+        allowed_ms = request.get("cancel_ms") or request.get("timeout_ms") or TIMEOUT_MS
         answer = await runner.ask(request, allowed_ms / 1000 + SLACK_SECONDS)
         if error := answer.get("error"):
             assert error not in CODES or answer.get("code") == CODES[error], f"{error} has code {answer.get('code')}"

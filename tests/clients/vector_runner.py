@@ -34,7 +34,7 @@ class Runner:
     async def ask(self, request: dict[str, Any], seconds: float) -> dict[str, Any]:
         assert not self._reading.done(), "the runner has ended"
         number = next(self._numbers)
-        answer = self._waiting[number] = asyncio.get_running_loop().create_future()
+        answer = self._waiting[number] = asyncio.Future[dict[str, Any]]()
         self._input.write(json.dumps({"id": number, **request}).encode() + b"\n")
         await asyncio.wait([answer], timeout=seconds)
         assert answer.done(), f"the call hangs: no answer after {seconds:.1f} s"
