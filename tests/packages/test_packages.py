@@ -122,7 +122,7 @@ class UnitAndManual(InRoot):
         commands = re.findall(r"^  (\S+)", self.root.run("kvstore --help"), re.MULTILINE)
         self.assertIn("server", commands)
         for name in commands:
-            both = f"kvstore {name} --help; printf '\\0'; zcat /usr/share/man/*/kvstore-{name}.1.gz | mandoc -Owidth=900"
+            both = f"kvstore {name} --help; printf '\\0'; zcat /usr/share/man/*/kvstore-{name}.* | mandoc -Owidth=900"
             usage, page = re.sub(".\b", "", self.root.run(both)).split("\0")
             self.assertEqual(set(usage.split()) - set(page.split()), {"Usage:"}, name)
 
