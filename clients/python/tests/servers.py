@@ -67,6 +67,7 @@ class Fake(grpc.GenericRpcHandler):
     def __init__(self, address: str, scripts: dict[str, list[Any]]) -> None:
         self.scripts = scripts
         self.requests: dict[str, list[Any]] = defaultdict(list)
+        self.methods: list[str] = []
         self.logins: list[str] = []
         self.peers: set[str] = set()
         self.hanging: set[threading.Event] = set()
@@ -80,6 +81,7 @@ class Fake(grpc.GenericRpcHandler):
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> Any:
         method = handler_call_details.method.rpartition("/")[2]
+        self.methods.append(method)
 
         def answer(requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
             self.logins.append(dict(context.invocation_metadata()).get("authorization", ""))

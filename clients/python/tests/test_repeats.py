@@ -84,7 +84,8 @@ class Writes(FakeTestCase):
 class LostCommits(FakeTestCase):
     def runs(self, *answers: Any) -> int:
         body = mock.Mock(side_effect=lambda tx: (tx.scan("a"), tx.put("b", "1")))
-        self.client(self.fake(Interact=[{}, BREAK, *answers])).transact(body)
+        self.node = self.fake(Interact=[{}, BREAK, *answers])
+        self.client(self.node).transact(body)
         return body.call_count
 
     def test_one_that_was_done_does_not_run_again(self) -> None:
@@ -93,6 +94,10 @@ class LostCommits(FakeTestCase):
     def test_one_that_never_arrived_or_met_a_conflict_runs_again(self) -> None:
         self.assertEqual(self.runs({"committed": True}), 2)
         self.assertEqual(self.runs(refusal("CONFLICT"), {"committed": True}), 2)
+
+    def test_the_question_waits_for_a_connection_that_answers(self) -> None:
+        self.runs({"committed": True, "repeated_request": True})
+        self.assertEqual([each for each in self.node.methods if each != "ListNodes"], ["Check", "Interact"] * 2)
 
     def test_a_lost_question_is_not_taken_for_the_commit(self) -> None:
         self.assertRaises(kvstore.UnknownOutcomeError, self.runs, BREAK, {"committed": True, "repeated_request": True})

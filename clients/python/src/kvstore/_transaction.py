@@ -179,10 +179,12 @@ class Transaction:
 
         async def attempt(link: Link, seconds: float) -> InteractResponse:
             nonlocal is_ambiguous
+            # The connection may be the one that just broke, and a question that is lost there spoils the next.
+            await link.prove(seconds / 2)
             with closing(self._open(link)) as stream:
                 stream.send(COMMIT)
                 try:
-                    reply = await stream.read(seconds)
+                    reply = await stream.read(min(seconds, self._deadline - monotonic()))
                 except Failure as failure:
                     is_ambiguous |= failure.may_be_done
                     raise
