@@ -14,6 +14,7 @@ import dev_coverage
 import dev_grpc
 import dev_lint
 import dev_new
+import dev_package
 import dev_raft
 import dev_setup
 import dev_sim
@@ -44,9 +45,9 @@ def parser():
     add.add_argument("--preset", default="dev", choices=["dev", "asan", "tsan", "fuzz"])
     add.add_argument("--repeat", type=int, default=1, help="run them this many times")
     add.add_argument("--cores", type=int, help=CORES_HELP)
-    add = command("lint", "layers, source rules, promises, format; --tidy adds clang-tidy")
+    add = command("lint", "layers, source rules, promises, format, changed clients; --tidy adds clang-tidy")
     add.add_argument("--tidy", action="store_true", help="clang-tidy on new files and changed lines")
-    add.add_argument("--all", action="store_true", help="clang-tidy on every file")
+    add.add_argument("--all", action="store_true", help="clang-tidy on every file, and all clients")
     add.add_argument("--base", help="what --tidy compares with [ten commits back]")
     add.add_argument("--minutes", type=int, default=8, help="at most so long for --tidy")
     add.add_argument("paths", nargs="*", help="files for --tidy")
@@ -76,6 +77,8 @@ def parser():
     add.add_argument("words", nargs="+")
     dev_raft.add_commands(command)
     dev_clients.add_commands(command)
+    add = command("package", "make the packages of server and clients")
+    add.add_argument("--check", action="store_true", help="also install them in fresh roots, and use them there")
     command("ci", "every gate, cheapest first")
     return top
 
@@ -95,6 +98,7 @@ def parse(words):
 
 def lint(options):
     counts = dev_lint.lint()
+    counts.add(dev_clients.lint(dev_clients.LANGUAGES if options.all else dev_clients.changed(options.base)))
     if options.tidy or options.all:
         paths, base = options.paths, options.base
         counts.add(dev_lint.tidy(options.all, base, paths, options.minutes))
@@ -149,6 +153,7 @@ def dispatch(options):
     actions = {
         "setup": set_up_clients,
         "clients": lambda: dev_clients.check(options),
+        "package": lambda: dev_package.check() if options.check else dev_package.package(),
         "generate": lambda: dev_clients.generate(options.check),
         "lint": lambda: lint(options),
         "format": lambda: dev_lint.format_sources(options.paths),

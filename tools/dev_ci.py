@@ -5,8 +5,10 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 
+import dev_clients
 import dev_grpc
 import dev_lint
+import dev_package
 import dev_raft
 import dev_sim
 import dev_tidy
@@ -77,7 +79,7 @@ def run_stages(stages: Iterable[tuple[str, Callable[[], Counts]]]) -> Counts:
 
 def stage_setup():
     """Also for later stages: no header may change under the builds that run beside them."""
-    setup(more=dev_grpc.packages())
+    setup(more=[*dev_grpc.packages(), *dev_clients.packages(), *dev_package.packages()])
     return Counts()
 
 
@@ -147,6 +149,8 @@ def real_faults() -> Counts:
 
 FIRST_STAGES = (("setup", stage_setup), ("lint", dev_lint.lint))
 STAGES = (
+    ("clients: generated code", lambda: dev_clients.generate(only_check=True)),
+    ("clients: linters and types", dev_clients.lint),
     ("dev build, proofs and tests", stage_dev),
     ("gRPC: buf and the official clients", dev_grpc.check),
     ("consensus core: etcd/raft's corpus, lock-step, planted bugs, small worlds", dev_raft.gates),
@@ -154,4 +158,6 @@ STAGES = (
     ("address sanitizer and fuzz smoke", stage_asan),
     ("thread sanitizer", stage_tsan),
     ("release build, real-process faults and simulated clusters", stage_faults),
+    ("clients: unit tests, vectors and READMEs", dev_clients.test),
+    ("packages in fresh roots", dev_package.check),
 )
