@@ -1,6 +1,7 @@
 """Which nodes get calls, how many are under way, and what is left behind."""
 
 import asyncio
+import gc
 import os
 import threading
 import time
@@ -8,7 +9,8 @@ import unittest
 from typing import Any
 from unittest import mock
 
-from servers import BREAK, HANG, PATIENCE, Fake, FakeTestCase, until
+import grpc.aio
+from servers import BREAK, HANG, PATIENCE, Fake, FakeTestCase, refusal, until
 
 import kvstore
 from kvstore import aio
@@ -116,6 +118,24 @@ class InTasks(FakeTestCase, unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(asyncio.CancelledError):
             await calls
         await asyncio.to_thread(until, lambda: not node.hanging and not client._core.gate.calls)
+
+    async def test_no_call_keeps_its_socket_until_garbage_is_collected(self) -> None:
+        gc.collect()
+        gc.disable()
+        self.addCleanup(gc.enable)
+        node = self.fake(Interact=[{}, refusal("CONFLICT"), {}, BREAK, {"committed": True}], Get=[BREAK, HANG])
+        node.scripts |= {"Batch": [HANG], "Watch": [({}, BREAK), ({}, HANG)]}
+        async with self.connect(node) as client:
+            await client.transact(lambda tx: tx.scan("a"))
+            node.scripts["Interact"] = [HANG]
+            work = *map(client.get, "abc"), client.watch().poll(), client.transact(lambda tx: tx.get("a"))
+            calls = asyncio.gather(*work, return_exceptions=True)
+            await asyncio.to_thread(until, lambda: len(node.hanging) == 4)
+        self.assertEqual({type(each) for each in await calls}, {kvstore.ClosedError})
+
+        await asyncio.to_thread(
+            until, lambda: not any(grpc.aio.Call in type(each).__mro__ for each in gc.get_objects())
+        )
 
     async def test_closing_leaves_a_write_unknown(self) -> None:
         node = self.fake(Put=[HANG])

@@ -138,8 +138,7 @@ class Repeats:
         self._count += 1
         self._node = str(node.address)
         self._reasons[self._node] = failure.message
-        failure.__context__ = failure.__traceback__ = None  # They hold the call, and with it a socket.
-        self._last = failure
+        self._last = failure.with_traceback(None)
         # A node that took the call tells more than one that could not be reached.
         if self._count == 1 or failure.told or failure.may_be_done or not failure.may_pass:
             self._telling = failure

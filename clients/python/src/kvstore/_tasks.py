@@ -78,7 +78,8 @@ class TaskStream:
             return reply if isinstance(reply, bytes) else None
         except grpc.RpcError as error:
             raise failure_of(error) from None
-        except asyncio.CancelledError:
+        except asyncio.CancelledError as error:
+            error.__traceback__ = None
             if self._call is not None or is_cancelling():
                 raise
             raise (Failure.late() if self._is_late else Failure.broken("the stream was closed")) from None
@@ -123,12 +124,14 @@ class TaskChannel:
             return reply
         except grpc.RpcError as error:
             raise failure_of(error) from None
-        except asyncio.CancelledError:
+        except asyncio.CancelledError as error:
+            error.__traceback__ = None
             if not self._is_closed or is_cancelling():
                 raise
             raise Failure.broken("the connection was closed") from None
         finally:
             self._calls.remove(call)
+            del call  # An error may keep this frame.
 
     def open(self, path: str, request: bytes | None, seconds: float | None, metadata: Metadata) -> TaskStream:
         if self._is_closed:

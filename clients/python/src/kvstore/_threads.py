@@ -31,6 +31,7 @@ def finish(work: Coroutine[Any, Any, T]) -> T:
 
 
 def failure_of(error: Any) -> Failure:
+    error.__traceback__ = None  # It holds the call, and with it a socket.
     if isinstance(error, ValueError):  # of a closed channel
         return Failure.broken(str(error))
     return Failure.of_status(error.code(), error.details() or "", error.trailing_metadata() or ())
