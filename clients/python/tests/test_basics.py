@@ -77,6 +77,11 @@ class Basics(unittest.TestCase):
         with self.client.lock("job", 60):
             self.assertRaises(kvstore.DeadlineExceededError, self.client.lock, "job", timeout=0.3)
 
+    def test_a_lock_is_lost_when_its_key_is_deleted(self) -> None:
+        with self.assertRaisesRegex(kvstore.LeaseLostError, "deleted"), self.client.lock("freed", 5) as lock:
+            self.client.delete("freed")
+            lock.wait_lost(PATIENCE)
+
     def test_a_transaction_cannot_outlive_its_function(self) -> None:
         async def later(tx: kvstore.Transaction) -> None:
             tx.put("a", "v")

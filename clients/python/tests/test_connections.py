@@ -89,6 +89,11 @@ class Choice(FakeTestCase):
         read(client, 1)
         self.assertEqual(len(self.first.peers), 2)
 
+    def test_a_dropped_client_ends_its_thread(self) -> None:
+        with mock.patch("kvstore._upkeep.TICK_SECONDS", 0.02):
+            kvstore.KVStoreClient(self.first.address, timeout=PATIENCE).get("a")
+            until(lambda: all(each.name != "kvstore" for each in threading.enumerate()))
+
     def test_many_streams_get_a_further_connection(self) -> None:
         node = self.fake(Watch=[({}, HANG)])
         client = self.client(node)
@@ -136,6 +141,14 @@ class InTasks(FakeTestCase, unittest.IsolatedAsyncioTestCase):
         await asyncio.to_thread(
             until, lambda: not any(grpc.aio.Call in type(each).__mro__ for each in gc.get_objects())
         )
+
+    async def test_cancelled_waits_keep_the_stream_of_a_watch(self) -> None:
+        node = self.fake(Watch=[({}, HANG)])
+        async with self.connect(node).watch() as watch:
+            for _ in range(5):
+                with self.assertRaises(asyncio.TimeoutError):
+                    await asyncio.wait_for(anext(watch), 0.05)
+        self.assertEqual(len(node.requests["Watch"]), 1)
 
     async def test_closing_leaves_a_write_unknown(self) -> None:
         node = self.fake(Put=[HANG])

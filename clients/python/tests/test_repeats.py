@@ -115,6 +115,18 @@ class Streams(FakeTestCase):
         self.assertEqual(node.requests["Watch"][1].start.position, "1")
         self.assertEqual(states, ["connected", "waiting", "connected"])
 
+    def test_brief_polls_get_events_and_keep_their_stream_until_the_watch_is_dropped(self) -> None:
+        node = self.fake(Watch=[({}, BREAK), ({}, {"events": [{}], "position": "2"}, HANG)])
+        watches = [self.client(node).watch()]
+        until(lambda: watches[0].poll(0.0002))
+        streams = len(node.requests["Watch"])
+
+        self.assertEqual([watches[0].poll(0.02) for _ in range(5)], [None] * 5)
+        self.assertEqual(len(node.requests["Watch"]), streams)
+        until(lambda: node.hanging)
+        watches.clear()
+        until(lambda: not node.hanging)
+
     def test_a_scan_without_snapshots_goes_on_at_its_cursor(self) -> None:
         empty = ({"rest": {"cursor": 7}}, BREAK)
         node = self.fake(Scan=[empty, empty, {"records": [{"key": b"a"}]}], Snapshot=[refusal("UNIMPLEMENTED")])
@@ -136,6 +148,11 @@ class Streams(FakeTestCase):
 
         self.assertEqual(node.requests["Get"][0].call.consistency, types_pb2.CONSISTENCY_LINEARIZABLE)
         self.assertEqual(session.token, "32,merged")
+
+    def test_a_lock_is_awaited_in_a_keyspace_without_history(self) -> None:
+        puts = [refusal("CONFLICT"), {"revision": 9}]
+        node = self.fake(GrantLease=[{"lease": 7}], Put=puts, Watch=[refusal("INVALID_ARGUMENT")])
+        self.assertEqual(self.client(node).lock("job", 600).token, 9)
 
     def test_a_lost_lease_fails_its_block(self) -> None:
         for answer, ttl, words in (({"gone": [7]}, 4, "has ended it"), (HANG, 0.3, "not renewed")):

@@ -1,5 +1,6 @@
 """Takes a call to its end: deadline, repeats and the final error."""
 
+import weakref
 from collections.abc import Awaitable, Callable
 from time import monotonic
 from typing import TypeVar
@@ -53,8 +54,11 @@ class Core:
         """Makes all that a forked process must not share with its parent."""
         self.gate = Gate(self.runtime)
         self.closing = self.runtime.flag()
-        self.nodes: Nodes = Nodes(self.runtime, self.settings, lambda: self.runtime.spawn(self.upkeep.run))
-        self.upkeep: Upkeep = Upkeep(self.runtime, self.settings, self.nodes, self.closing)
+        # The upkeep must not keep this object alive.
+        runtime, owner = self.runtime, weakref.ref(self)
+        self.nodes: Nodes = Nodes(runtime, self.settings, lambda: runtime.spawn(lambda: upkeep.run(owner)))
+        upkeep: Upkeep = Upkeep(runtime, self.settings, self.nodes, self.closing)
+        self.upkeep: Upkeep = upkeep
 
     def deadline(self, timeout: float | None) -> float:
         """Begins every call."""

@@ -90,6 +90,9 @@ class Lease:
         with suppress(KVStoreError):
             await self.release()
 
+    async def _verify(self, deadline: float) -> None:
+        """Runs after each renewal, for what else can end it."""
+
     def _time_of(self, share: float) -> float:
         return self._sent_at + share * self._ttl
 
@@ -192,3 +195,7 @@ class Keeper:
                 lease._last_error = str(error)
         for lease in by_id.values():
             self._plan(lease, max(lease._time_of(RENEW_AT), monotonic() + lease._ttl * EARLY))
+        renewed_at = monotonic()
+        for lease in by_id.values():
+            with suppress(KVStoreError):
+                await lease._verify(renewed_at + lease._ttl * RENEW_AT)

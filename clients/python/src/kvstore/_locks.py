@@ -6,7 +6,14 @@ from contextlib import closing, suppress
 from time import monotonic
 
 from ._core import PASSING_ERRORS, REPEAT_SECONDS_MIN, backoff
-from ._errors import CompactedError, ConflictError, DeadlineExceededError, LeaseLostError, UnknownOutcomeError
+from ._errors import (
+    CompactedError,
+    ConflictError,
+    DeadlineExceededError,
+    InvalidArgumentError,
+    LeaseLostError,
+    UnknownOutcomeError,
+)
 from ._leases import Keeper, Lease
 from ._link import GET, PUT
 from ._pb import kv_pb2, watch_pb2
@@ -19,6 +26,17 @@ class Lock(Lease):
 
     token = 0
     """Higher for each holder. Let what the lock protects refuse tokens below the highest that it has seen."""
+    _name = b""
+
+    async def _verify(self, deadline: float) -> None:
+        """Whoever deletes the key frees the lock, though its lease goes on."""
+        if not self._name or self.lost:
+            return
+        request = kv_pb2.GetRequest(key=self._name)
+        self._scope.read(request)
+        reply = await self._scope.core.call(lambda link, seconds: link.call(GET, request, seconds), deadline, None)
+        if reply.record.revision != self.token:
+            self._end("its key was deleted or replaced")
 
 
 async def acquire(scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float) -> Lock:
@@ -52,7 +70,7 @@ async def _try(scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, de
             core.runtime.spawn(lock._release_quietly)
         raise
     scope.note(request, reply)
-    lock.token = reply.revision
+    lock.token, lock._name = reply.revision, name
     return lock
 
 
@@ -63,7 +81,11 @@ async def _wait_until_free(scope: Scope, name: bytes, deadline: float) -> None:
     scope.read(read)
     soon = min(deadline, core.deadline(None))
     with closing(Watch(core, watched, None)) as watch, suppress(CompactedError):
-        await watch._connect(soon)
+        try:
+            await watch._connect(soon)
+        except InvalidArgumentError:  # A keyspace without history has no watches.
+            await core.closing.wait(min(backoff(4), deadline - monotonic()))
+            return
         reply = await core.call(lambda link, seconds: link.call(GET, read, seconds), soon)
         if reply.HasField("record") and (left := deadline - monotonic()) > 0:
             await watch.poll(left)

@@ -180,6 +180,7 @@ class Tasks:
         return {str(each[4][0]) for each in found}
 
     async def stop(self) -> None:
+        await asyncio.sleep(0)  # A task that is cancelled before its start would skip its cleanup.
         for task in self._tasks:
             task.cancel()
         if self._tasks:

@@ -1,6 +1,7 @@
 """Finds nodes and closes idle connections, in the background, for as long as a client has a connection."""
 
 import threading
+from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from time import monotonic
 
@@ -31,11 +32,14 @@ class Upkeep:
         self._resolved: dict[Address, set[str]] = {}
         self._may_list = True
 
-    async def run(self) -> None:
+    async def run(self, owner: Callable[[], object]) -> None:
+        """`owner` gives None once the application has dropped the client and all that it made."""
         look_at = 0.0
         with suppress(ClosedError):
             while True:
                 with self.busy if self._runtime.is_blocking else nullcontext():
+                    if owner() is None:
+                        await self._nodes.close()
                     if not await self._nodes.sweep(monotonic()):
                         return
                     if self._settings.discover and (monotonic() >= look_at or self._nodes.has_failed):

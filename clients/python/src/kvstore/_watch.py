@@ -14,17 +14,39 @@ from ._link import WATCH, Link, Stream
 from ._nodes import CLOSED
 from ._pb import watch_pb2
 from ._results import Event, EventKind
+from ._runtime import Runtime
 
 State = Literal["connected", "waiting"]
 OnState = Callable[[State], object]
 
 LOG = logging.getLogger("kvstore")
+# A reader that polls briefly must still give a new stream the time to begin.
+RECONNECT_SECONDS_MIN = 0.5
+NAP_SECONDS = 60
 KINDS: dict[int, EventKind] = {
     watch_pb2.Event.KIND_PUT: "put",
     watch_pb2.Event.KIND_DELETE: "delete",
     watch_pb2.Event.KIND_EXPIRE: "expire",
     watch_pb2.Event.KIND_CLEAR: "clear",
 }
+
+
+class Reading:
+    """One read in the background. gRPC ends a stream whose read is given up, so a reader gives up only this wait."""
+
+    def __init__(self, runtime: Runtime, stream: Stream[watch_pb2.WatchResponse]) -> None:
+        self.done = runtime.flag()
+        self.result: watch_pb2.WatchResponse | Failure = Failure.broken("the stream was closed")
+        self._stream = stream
+        runtime.spawn(self._run)
+
+    async def _run(self) -> None:
+        try:
+            self.result = await self._stream.read(None)
+        except Failure as failure:
+            self.result = failure.with_traceback(None)
+        finally:
+            self.done.set()
 
 
 class Watch:
@@ -39,6 +61,7 @@ class Watch:
         self._on_state = on_state
         self._state: State = "waiting"
         self._stream: Stream[watch_pb2.WatchResponse] | None = None
+        self._reading: Reading | None = None
         # Of a transaction that has not arrived whole. A new stream sends them again.
         self._held: list[watch_pb2.Event] = []
         self._ready: deque[Event] = deque()
@@ -68,7 +91,7 @@ class Watch:
     async def poll(self, timeout: float | None = None) -> Event | None:
         """Returns the next event, or None when the watch is closed or after `timeout` seconds.
 
-        Running out of time costs a new stream, and loses no event.
+        While the watch connects anew, it may take half a second longer.
         """
         end = None if timeout is None else self._core.deadline(timeout)
         await self.__aenter__()
@@ -88,24 +111,34 @@ class Watch:
         if stream := self._stream:
             stream.close()
 
+    __del__ = close
+
     async def _read(self, stream: Stream[watch_pb2.WatchResponse], end: float | None) -> None:
+        runtime, result = self._core.runtime, None
+        if self._reading or end is not None or not runtime.is_blocking:
+            self._reading = self._reading or Reading(runtime, stream)
+            if not await self._reading.done.wait(NAP_SECONDS if end is None else end - monotonic()):
+                return
+            result, self._reading = self._reading.result, None
         try:
-            self._take(await stream.read(None if end is None else end - monotonic()))
+            if isinstance(result, Failure):
+                raise result
+            self._take(result or await stream.read(None))
             self._breaks = 0
         except BaseException as failure:
             stream.close()
-            self._stream = None
+            self._stream = result = None
             if not isinstance(failure, Failure):
                 raise
             # An expired token is renewed by connecting.
             if not failure.may_pass and failure.kind is not UnauthenticatedError:
                 raise failure.error() from None
-            if not self._is_closed and not self._core.is_closed and (end is None or monotonic() < end):
+            if not self._is_closed and not self._core.is_closed:
                 self._breaks += 1
                 self._tell("waiting")
 
     async def _reconnect(self, end: float | None) -> None:
-        deadline = min(self._core.deadline(self._timeout), end or math.inf)
+        deadline = min(self._core.deadline(self._timeout), max(end or math.inf, monotonic() + RECONNECT_SECONDS_MIN))
         if self._breaks > 1:
             await self._core.closing.wait(min(backoff(self._breaks), (deadline - monotonic()) / 2))
         try:
