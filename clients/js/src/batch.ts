@@ -1,5 +1,5 @@
 import type { Call } from "./call.js";
-import { type Failure, garbled, refusal } from "./failure.js";
+import { type Failure, garbled, keepDoubt, refusal } from "./failure.js";
 import { methods } from "./methods.js";
 import type * as pb from "./pb.js";
 import { failedResult, resultOf } from "./replies.js";
@@ -22,7 +22,7 @@ export class Part {
 }
 
 /** Throws if the request has failed as a whole. */
-export async function runBatch(call: Call, ops: Op[]): Promise<Result[]> {
+export async function runBatch(call: Call, ops: Op[], givenId?: string): Promise<Result[]> {
   const parts = ops.map((op) => new Part(op));
   try {
     await call.run((link) => sendBatch(link, call, parts));
@@ -31,9 +31,10 @@ export async function runBatch(call: Call, ops: Op[]): Promise<Result[]> {
       throw error;
     }
   }
-  return parts.map(({ outcome, failure, doubtful }) =>
-    outcome ? resultOf(outcome) : failedResult(call.report(failure, doubtful)),
-  );
+  return parts.map(({ op, outcome, failure, doubtful }) => {
+    if (outcome) return resultOf(outcome);
+    return failedResult(keepDoubt(call.report(failure, doubtful), isWrite(op) ? givenId : undefined));
+  });
 }
 
 /**

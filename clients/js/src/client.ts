@@ -128,7 +128,9 @@ export class KVStoreClient {
       requestId: options.requestId,
       size: sizeOf(ops),
     };
-    return this.#core.room.run(scope, traits.size, () => runBatch(new Call(this.#core, scope, traits), ops));
+    return this.#core.room.runRequest(scope, traits, () =>
+      runBatch(new Call(this.#core, scope, traits), ops, traits.requestId),
+    );
   }
 
   /**

@@ -16,10 +16,8 @@ export interface CheckedPlan {
 
 export function runPlan(core: Core, scope: Scope, plan: CheckedPlan, requestId?: string): Promise<Outcome> {
   const ops = [...plan.then, ...plan.otherwise];
-  const size = sizeOf(ops, plan.conditions);
-  return core.room.run(scope, size, () =>
-    sendPlan(new Call(core, scope, { write: ops.some(isWrite), requestId, size }), plan),
-  );
+  const traits = { write: ops.some(isWrite), requestId, size: sizeOf(ops, plan.conditions) };
+  return core.room.runRequest(scope, traits, () => sendPlan(new Call(core, scope, traits), plan));
 }
 
 /** The outcome has one result for each operation of the list that was done. */

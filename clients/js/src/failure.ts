@@ -3,7 +3,9 @@ import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { AnySchema, anyUnpack } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
 import {
+  AbortError,
   BusyError,
+  ClosedError,
   CompactedError,
   ConflictError,
   DeadlineExceededError,
@@ -42,7 +44,7 @@ export class Failure extends Error {
     facts: Partial<Failure> = {},
   ) {
     super(
-      type === UnsupportedError
+      type === UnsupportedError && !message.includes("quorum keyspace")
         ? `${message}; this client is version ${VERSION}, and \`kvstore cluster upgrade\` shows the servers'`
         : message,
     );
@@ -160,6 +162,13 @@ export function errorInStatus(packed: Uint8Array): pb.Error | undefined {
 /** Whether a later call may succeed where a read has failed so. */
 export function isPassing(error: unknown): error is KVStoreError {
   return error instanceof UnavailableError || error instanceof DeadlineExceededError || error instanceof BusyError;
+}
+
+/** A write with the caller's id may have been sent before, so an error that is no answer leaves its outcome unknown. */
+export function keepDoubt<T>(error: T, givenId: string | undefined): T | KVStoreError {
+  if (!givenId) return error;
+  const isNoAnswer = isPassing(error) || error instanceof AbortError || error instanceof ClosedError;
+  return isNoAnswer ? inDoubt(error, givenId) : error;
 }
 
 /** Returns the error of a write that may have been done. */

@@ -15,15 +15,15 @@ export function runOne(core: Core, joiner: Joiner, op: Op, options: GetOptions &
   const level = levelOf(options);
   const requestId = textOf("requestId", options.requestId);
   const position = textOf("position", options.position);
-  const size = sizeOf([op]);
-  return core.room.run(scope, size, async () => {
+  const traits = { level, write: isWrite(op), requestId, size: sizeOf([op]) };
+  return core.room.runRequest(scope, traits, async () => {
     let result: Result | undefined;
     if (requestId.startsWith(JOINED_PREFIX)) {
       result = await joiner.askAgain(core, scope, op, requestId);
     } else if (core.room.isCrowded && core.config.join && !requestId && !position && !scope.isOver() && mayJoin(op)) {
       result = await joiner.join(core, scope, op, level);
     }
-    result ??= await runAlone(new Call(core, scope, { level, write: isWrite(op), requestId, size }), op, position);
+    result ??= await runAlone(new Call(core, scope, traits), op, position);
     if (result.error) throw result.error;
     return result;
   });

@@ -37,7 +37,9 @@ export class KeptLease implements Lease {
   async release(options: CallOptions = {}): Promise<void> {
     checkOptions("release", options, CALL_OPTIONS);
     this.lose("it was released");
-    const call = new Call(this.#core, scopeOf(this.#core, options)); // harmless to do twice
+    // The lease's own signal has just aborted, and so have those that follow it.
+    const signal = options.signal?.reason === this.signal.reason ? undefined : options.signal;
+    const call = new Call(this.#core, scopeOf(this.#core, { ...options, signal })); // harmless to do twice
     try {
       await call.unary(methods.revokeLease, { call: call.header, lease: this.id });
     } catch (error) {

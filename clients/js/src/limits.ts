@@ -1,4 +1,5 @@
 import { BusyError } from "./errors.js";
+import { keepDoubt } from "./failure.js";
 import { checkSize } from "./input.js";
 import { Latch, type Scope } from "./waiting.js";
 
@@ -15,6 +16,12 @@ const REPEATS_PER_CALL = 0.1;
 const REPEATS_PER_SECOND = 10;
 /** Enough for every call under way to leave a node that has died. */
 const REPEATS_SAVED_MAX = CALLS_MAX;
+
+interface RequestTraits {
+  size: number;
+  write: boolean;
+  requestId?: string;
+}
 
 /** Bounds the calls under way. Others wait in the order of their arrival. */
 export class Room {
@@ -34,6 +41,15 @@ export class Room {
     } finally {
       this.#leave(size);
     }
+  }
+
+  /** Like `run`, for a request that may be a write with the caller's id. */
+  runRequest<T>(scope: Scope, { size, write, requestId }: RequestTraits, work: () => Promise<T>): Promise<T> {
+    const result = this.run(scope, size, work);
+    if (!write || !requestId) return result;
+    return result.catch((error: unknown) => {
+      throw keepDoubt(error, requestId);
+    });
   }
 
   async #queue(scope: Scope, size: number): Promise<void> {

@@ -20,10 +20,14 @@ export async function takeSnapshot(core: Core, options: KeyRange & CallOptions):
 
 export async function* scanRecords(core: Core, options: ScanOptions): AsyncGenerator<KVRecord, void> {
   checkOptions("scan", options, SCAN_OPTIONS);
+  const scope = scopeOf(core, options);
   const scanner = new Scanner(core, options);
   try {
     for (let page: pb.ScanResponse | undefined = await scanner.first(); page; page = await scanner.behind(page)) {
-      for (const record of page.records) yield recordOf(record);
+      for (const record of page.records) {
+        if (scope.isInterrupted()) throw scope.error("while scanning");
+        yield recordOf(record);
+      }
     }
   } catch (error) {
     if (scanner.needsSnapshot && (error instanceof CompactedError || error instanceof PermissionDeniedError)) {

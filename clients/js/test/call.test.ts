@@ -111,3 +111,44 @@ test("wrong options are refused before anything is sent", async (t) => {
 
   assert.deepEqual(puts, []);
 });
+
+test("a question by id without an answer leaves the outcome unknown", async (t) => {
+  const { client } = await failingPuts(t);
+  const options = { requestId: "mine", signal: AbortSignal.abort() };
+  const unknown = { name: "UnknownOutcomeError", requestId: "mine" };
+
+  await assert.rejects(client.put("a", "", options), unknown);
+  await assert.rejects(client.batch([{ op: "delete", key: "a" }], options), unknown);
+  await assert.rejects(client.execute({ then: [{ op: "delete", key: "a" }] }, options), unknown);
+  await assert.rejects(client.batch([{ op: "get", key: "a" }], options), AbortError);
+});
+
+test("what a quorum keyspace lacks is not blamed on versions", async (t) => {
+  const message = "a quorum keyspace has no leader";
+  const { client } = await failingPuts(t, refusedWith(pb.Reason.UNIMPLEMENTED, message));
+
+  await assert.rejects(client.put("a", "", { requestId: "mine" }), { message });
+});
+
+test("a lease is released under its own signal", async (t) => {
+  const node = await FakeNode.start(t);
+  node.on(pb.LeaseService.method.grantLease, ({ send }) => send({ lease: 1n }));
+  const revoked = node.on(pb.LeaseService.method.revokeLease, ({ send }) => send({}));
+  const lease = await node.client.lease(3600);
+
+  await lease.release({ signal: lease.signal });
+
+  assert.equal(revoked.length, 1);
+});
+
+test("a scan yields nothing behind its abort", async (t) => {
+  const node = await FakeNode.start(t);
+  node.on(pb.KvService.method.scan, ({ send }) => send({ revision: 1n, records: [{}, {}] }));
+  const stop = new AbortController();
+  const scan = node.client.scan({ signal: stop.signal });
+  await scan.next();
+
+  stop.abort();
+
+  await assert.rejects(scan.next(), AbortError);
+});
