@@ -16,6 +16,12 @@
 namespace kvstore::detail {
 namespace {
 
+// By default exit() frees OpenSSL's state, while the thread of a client may still use it.
+// Only the first use of OpenSSL in a process can turn that off.
+[[gnu::constructor(101)]] void keep_openssl_at_exit() {
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, /*settings=*/nullptr);
+}
+
 Error broken(std::string why) {
     return {.code = Code::kUnavailable, .message = std::move(why)};
 }

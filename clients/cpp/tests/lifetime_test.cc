@@ -1,3 +1,4 @@
+#include <cstdlib>
 #include <filesystem>
 #include <future>
 
@@ -21,7 +22,24 @@ std::ptrdiff_t entries_of(const char* folder) {
     return std::distance(std::filesystem::directory_iterator(folder), {});
 }
 
+bool can_set_up_tls() {
+    return Client::connect("kvstore://localhost?tls=on").ok();  // only a call would connect
+}
+
+// The handler is older than any of OpenSSL, so it runs later, like the destructor of a global.
+[[noreturn]] void use_tls_before_and_during_exit() {
+    (void)std::atexit([] { std::_Exit(can_set_up_tls() ? 0 : 1); });
+    (void)can_set_up_tls();
+    std::exit(2);  // NOLINT(concurrency-mt-unsafe): it is what the test is about
+}
+
 }  // namespace
+
+TEST(Lifetime, TlsStillWorksWhileTheProgramExits) {
+    GTEST_FLAG_SET(death_test_style, "threadsafe");
+
+    EXPECT_EXIT(use_tls_before_and_during_exit(), testing::ExitedWithCode(0), "");
+}
 
 TEST(Lifetime, CancellingTellsWhetherAWriteWasSent) {
     FakeNode node;
