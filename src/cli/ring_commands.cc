@@ -71,7 +71,7 @@ std::string repair_text(const boost::json::object& answer) {
            " were repaired\n";
 }
 
-template <RingText kText>
+template <RingText Text>
 async::Task<ExitCode> run_ring(ClientSession* session) {
     const bool is_named = !session->arguments.words().empty();
     http::ClientRequest request;
@@ -92,11 +92,11 @@ async::Task<ExitCode> run_ring(ClientSession* session) {
         co_return report_failure(*session, {Code::kInternal, "the answer is no JSON object"});
     }
     const bool is_json = session->format == OutputFormat::kJson;
-    write_output(is_json ? boost::json::serialize(body) + "\n" : kText(body.as_object()));
+    write_output(is_json ? boost::json::serialize(body) + "\n" : Text(body.as_object()));
     co_return ExitCode::kOk;
 }
 
-template <RingText kText>
+template <RingText Text>
 constexpr ClientCommand ring_command_of(std::string_view name, std::string_view help) {
     return {.name = name,
             .usage = "[KEYSPACE] [flags]",
@@ -104,7 +104,7 @@ constexpr ClientCommand ring_command_of(std::string_view name, std::string_view 
             .flags = {},
             .words_min = 0,
             .words_max = 1,
-            .run = run_ring<kText>};
+            .run = run_ring<Text>};
 }
 
 }  // namespace

@@ -113,7 +113,7 @@ private:
             take(deal, worst_of(deal));
         }
         while (Node* const heir =
-                   deal.nodes.size() < wanted_ ? find_heir(deal, nullptr) : nullptr) {
+                   deal.nodes.size() < wanted_ ? find_heir(deal, /*leaving=*/nullptr) : nullptr) {
             give(deal, *heir);
         }
         const bool has_zones =

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "async/deadline.h"
 #include "env/timer.h"
 #include "quorum/tally.h"
 #include "replication/quorum/codec.h"

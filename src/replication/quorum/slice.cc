@@ -197,9 +197,10 @@ Duration Slice::patience_at_one(Token token) {
     if (store.holding(token) == Holding::kFull) {
         return Rounds::kAway;
     }
-    const bool is_any_there = ring_->part_of(token).readers().count([this](NodeId node) {
-        return node != shared.self() && !shared.peers.is_silent(node, Rounds::kAway);
-    }) > 0;
+    const bool is_any_there =
+        std::ranges::any_of(ring_->part_of(token).readers().nodes, [this](NodeId node) {
+            return node != shared.self() && !shared.peers.is_silent(node, Rounds::kAway);
+        });
     return is_any_there ? Rounds::kAway : Duration();
 }
 

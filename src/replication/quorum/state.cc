@@ -65,7 +65,10 @@ Result<bool> State::load() {
                 .copied = Epoch(from.varint()),
                 .life = from.fixed<std::uint64_t>()};
     }
-    return from.at_end() ? Result<bool>(true) : unreadable("the list of parts");
+    if (!from.at_end()) {
+        return unreadable("the list of parts");
+    }
+    return true;
 }
 
 void State::begin(RingHandle ring, Holding holding, std::uint64_t random) {

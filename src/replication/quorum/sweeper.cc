@@ -38,7 +38,7 @@ async::Task<Status> Sweeper::empty_parts(RingHandle ring) {
         const auto is_other_member = [&](NodeId node) {
             return node != self && ring->find_member(node) != nullptr;
         };
-        if (part.is_on(self) && part.readers().count(is_other_member) == 0) {
+        if (part.is_on(self) && std::ranges::none_of(part.readers().nodes, is_other_member)) {
             co_await slice_.set_holding(part.epoch, range.first, Holding::kDoubted, 0);
             continue;
         }
