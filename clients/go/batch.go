@@ -90,7 +90,7 @@ func (b *batch) send(ctx context.Context, ch *channel) error {
 			p.outcome = outcome
 		}
 		if p.isSettled() {
-			b.call.partlyDone = true
+			b.call.partlyDone = b.call.partlyDone || isWrite(b.ops[i])
 			continue
 		}
 		p.inDoubt = p.inDoubt || isWrite(b.ops[i]) && p.failure.maybeDone
@@ -100,11 +100,6 @@ func (b *batch) send(ctx context.Context, ch *channel) error {
 	}
 	if worst == nil {
 		return nil
-	}
-	if b.call.write && b.call.partlyDone && b.call.header.RequestId == "" {
-		final := *worst
-		final.repeatable = false
-		return &final
 	}
 	return worst
 }
@@ -140,5 +135,8 @@ func (b *batch) result(i int) Result {
 	if p.outcome != nil {
 		return resultOf(p.outcome)
 	}
-	return Result{Err: b.call.report(p.failure, p.inDoubt || isWrite(b.ops[i]) && b.call.isForgotten(p.failure))}
+	if !isWrite(b.ops[i]) {
+		return Result{Err: b.call.report(p.failure, false)}
+	}
+	return Result{Err: keepDoubt(b.call.report(p.failure, p.inDoubt || b.call.isForgotten(p.failure)), b.call.givenID)}
 }

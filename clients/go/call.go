@@ -31,10 +31,10 @@ type call struct {
 	deadline   time.Time
 	size       int
 	write      bool
-	givenID    bool // the caller may have sent it before
-	partlyDone bool // so the id must stay
-	vital      bool // exempt from the budget for repeats
-	joined     bool // it ends at the first trouble, unless it is in doubt; see flight
+	givenID    string // the caller may have sent it before
+	partlyDone bool   // so the id must stay
+	vital      bool   // exempt from the budget for repeats
+	joined     bool   // it ends at the first trouble, unless it is in doubt; see flight
 
 	began       time.Time
 	sentAt      time.Time // of the last attempt
@@ -66,8 +66,8 @@ func (c *Client) newRead(deadline time.Time, level freshness) *call {
 // newWrite makes an id if none is given.
 func (c *Client) newWrite(deadline time.Time, level freshness, id string) *call {
 	k := c.newRead(deadline, level)
-	k.write, k.givenID, k.header.RequestId = true, id != "", id
-	if !k.givenID && !c.ids.areRefused() {
+	k.write, k.givenID, k.header.RequestId = true, id, id
+	if id == "" && !c.ids.areRefused() {
 		k.header.RequestId = c.ids.next()
 	}
 	return k
@@ -104,18 +104,18 @@ func (k *call) run(ctx context.Context, send attempt) error {
 			}
 			return nil
 		}
-		if k.mustDisband() {
+		if k.mustDisband() || k.header.RequestId == "" && (k.isInDoubt() || k.partlyDone) {
 			break
 		}
 		if k.repair(f, header) {
 			continue
 		}
-		if !f.repeatable || k.isInDoubt() && k.header.RequestId == "" {
+		if !f.repeatable {
 			break
 		}
 		k.pause(ctx, f)
 	}
-	return k.report(k.last, k.isInDoubt())
+	return keepDoubt(k.report(k.last, k.isInDoubt()), k.givenID)
 }
 
 func (k *call) isInDoubt() bool { return !k.doubtSince.IsZero() }
@@ -124,7 +124,7 @@ func (k *call) mustDisband() bool { return k.joined && !k.isInDoubt() }
 
 // isForgotten reports whether f refuses an id that the caller may have sent before.
 func (k *call) isForgotten(f *failure) bool {
-	return k.givenID && f != nil && strings.Contains(f.message, "request id is too old")
+	return k.givenID != "" && f != nil && strings.Contains(f.message, "request id is too old")
 }
 
 // shareOf returns the time for one attempt, so that a hung node does not take all that is left.
@@ -196,7 +196,7 @@ func (k *call) repair(f *failure, login *string) bool {
 		k.newLogin = true
 		return k.client.login.discard(login)
 	}
-	if k.header.RequestId == "" || k.givenID || k.partlyDone || k.isInDoubt() {
+	if k.header.RequestId == "" || k.givenID != "" || k.partlyDone || k.isInDoubt() {
 		return false
 	}
 	if now, told := f.serverTime(); told && !k.newClock {

@@ -80,6 +80,12 @@ func TestAWriteInDoubtIsNotRepeatedBeyondTheWindow(t *testing.T) {
 	want(t, len(ids), 0)
 }
 
+func TestWhatAQuorumKeyspaceLacksIsNotBlamedOnVersions(t *testing.T) {
+	const message = "a quorum keyspace has no order"
+
+	want(t, refusal(told(kvpb.Reason_REASON_UNIMPLEMENTED, message)).message, message)
+}
+
 func TestAnUnknownReasonIsFinal(t *testing.T) {
 	c, _ := failingPuts(t, refused(999, "new"))
 
@@ -118,4 +124,79 @@ func TestWrongOptionsAreRefusedBeforeAnythingIsSent(t *testing.T) {
 	}
 	wantError(t, c.Put(t.Context(), "a", make([]byte, messageBytesMax)), ErrTooLarge)
 	want(t, len(ids), 0)
+}
+
+func TestAQuestionByIDWithoutAnAnswerLeavesTheOutcomeUnknown(t *testing.T) {
+	c, _ := failingPuts(t)
+	ctx, cancel := context.WithDeadline(t.Context(), time.Now())
+	defer cancel()
+
+	for _, c.room.calls = range []int{0, callsMax} {
+		want(t, wantError(t, c.Put(ctx, "a", nil, WithRequestID("mine")), ErrUnknownOutcome).RequestID, "mine")
+		_, err := c.BatchWith(ctx, []Op{DeleteOp("a")}, WithRequestID("mine"))
+		wantError(t, err, ErrUnknownOutcome)
+		_, err = c.BatchWith(ctx, []Op{GetOp("a")}, WithRequestID("mine"))
+		want(t, isPassing(err), true)
+	}
+}
+
+func TestANewTokenDoesNotRepeatAPartlyDoneBatchWithoutAnID(t *testing.T) {
+	var sent atomic.Int64
+	c := clientOf(t, script{method.Batch: answering(func(int, *kvpb.BatchRequest) (proto.Message, error) {
+		sent.Add(1)
+		return &kvpb.BatchResponse{Outcomes: []*kvpb.Outcome{{Number: 1}}}, refused(kvpb.Reason_REASON_UNAUTHENTICATED, "expired")
+	})}, WithTokenSource(func(context.Context) (string, error) { return "token", nil }))
+	c.ids.noteRefused()
+
+	results, err := c.Batch(t.Context(), IncrementOp("a", 1), IncrementOp("b", 1))
+
+	wantError(t, err, nil)
+	wantError(t, results[1].Err, ErrUnauthenticated)
+	want(t, sent.Load(), 1)
+}
+
+func TestALeaseIsReleasedUnderItsOwnContext(t *testing.T) {
+	c := clientOf(t, script{
+		method.GrantLease: answering(func(int, *kvpb.GrantLeaseRequest) (proto.Message, error) {
+			return &kvpb.GrantLeaseResponse{Lease: 1}, nil
+		}),
+		method.RevokeLease: answering(func(int, *kvpb.RevokeLeaseRequest) (proto.Message, error) {
+			return &kvpb.RevokeLeaseResponse{}, nil
+		}),
+	})
+	lease, err := c.Lease(t.Context(), time.Hour)
+	wantError(t, err, nil)
+
+	wantError(t, lease.Release(lease.Context()), nil)
+}
+
+func TestAScanYieldsNothingBehindItsCancellation(t *testing.T) {
+	c := clientOf(t, script{method.Scan: answering(func(int, *kvpb.ScanRequest) (proto.Message, error) {
+		return &kvpb.ScanResponse{Revision: 1, Records: []*kvpb.Record{{}, {}}}, nil
+	})})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	var last error
+	for _, last = range c.Scan(ctx, Keys{}) {
+		cancel()
+	}
+
+	wantError(t, last, ErrCanceled)
+}
+
+func TestAWatchYieldsNothingBehindItsCancellation(t *testing.T) {
+	c := clientOf(t, script{method.Watch: answering(func(int, *kvpb.WatchRequest) (proto.Message, error) {
+		return &kvpb.WatchResponse{Position: "p", Events: []*kvpb.Event{{}, {}}}, nil
+	})})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	var errs []error
+	for _, err := range c.Watch(ctx, Keys{}) {
+		cancel()
+		errs = append(errs, err)
+	}
+
+	wantError(t, errs[1], ErrCanceled)
 }

@@ -86,6 +86,16 @@ func (e *Error) inDoubt(id string) *Error {
 	return e
 }
 
+// keepDoubt takes the error of a write. With an id of the caller it may have been sent before, so an
+// error that is no answer leaves its outcome unknown.
+func keepDoubt(err error, givenID string) error {
+	e, ok := err.(*Error)
+	if ok && givenID != "" && e.Kind != ErrUnknownOutcome && (isPassing(e) || e.Kind == ErrCanceled || e.Kind == ErrClosed) {
+		return e.inDoubt(givenID)
+	}
+	return err
+}
+
 // isPassing reports whether a later call may succeed where a read has failed with err.
 func isPassing(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrDeadlineExceeded) || errors.Is(err, ErrBusy)

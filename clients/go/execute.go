@@ -85,11 +85,15 @@ func (c *Client) Execute(ctx context.Context, conditions []Condition, then ThenO
 // admit waits for room, and returns the call for ops. The caller must leave the room.
 func (c *Client) admit(ctx context.Context, o *callOptions, size int, ops []*kvpb.Operation) (*call, error) {
 	deadline := deadlineOf(ctx, c.config.timeout)
+	writes := slices.ContainsFunc(ops, isWrite)
 	if _, err := c.room.enter(ctx, c.life, deadline, size); err != nil {
+		if writes {
+			err = keepDoubt(err, o.requestID)
+		}
 		return nil, err
 	}
 	var k *call
-	if slices.ContainsFunc(ops, isWrite) {
+	if writes {
 		k = c.newWrite(deadline, o.level, o.requestID)
 	} else {
 		k = c.newRead(deadline, o.level)

@@ -45,6 +45,9 @@ func garbled(what string) *failure {
 }
 
 func unsupported(message string) string {
+	if strings.Contains(message, "quorum keyspace") {
+		return message // no upgrade helps
+	}
 	return fmt.Sprintf("%s; this client is version %s, and `kvstore cluster upgrade` shows the servers'", message, Version)
 }
 

@@ -54,7 +54,7 @@ func (c *Client) do(ctx context.Context, op Op) Result {
 	deadline, size := deadlineOf(ctx, c.config.timeout), sizeOf(op.message)
 	crowded, err := c.room.enter(ctx, c.life, deadline, size)
 	if err != nil {
-		return Result{Err: err}
+		return Result{Err: keepDoubt(err, op.options.requestID)}
 	}
 	defer c.room.leave(size)
 	var result Result

@@ -60,6 +60,9 @@ func (l *Lease) Release(ctx context.Context) error {
 	c := l.client
 	c.keeper.lose(l, "it was released")
 	k := c.newRead(deadlineOf(ctx, c.config.timeout), freshness{}) // harmless to do twice
+	if errors.Is(context.Cause(ctx), context.Cause(l.ctx)) {
+		ctx = context.WithoutCancel(ctx) // it stems from the lease's own, which has just ended
+	}
 	err := k.unary(ctx, method.RevokeLease, &kvpb.RevokeLeaseRequest{Call: k.header, Lease: l.id}, &kvpb.RevokeLeaseResponse{})
 	if errors.Is(err, ErrLeaseLost) {
 		return nil

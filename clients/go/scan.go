@@ -106,6 +106,9 @@ func (s *scanner) drain(ctx context.Context, page *kvpb.ScanResponse, err error,
 		s.client.session.note(append([]string{s.token}, s.stream.call.header.Sessions...), page.Session)
 		s.token = page.Session
 		for _, record := range page.Records {
+			if stop := s.client.life.check(ctx); stop != nil {
+				return interrupted(stop, "while scanning")
+			}
 			if !yield(recordOf(record)) {
 				return nil
 			}

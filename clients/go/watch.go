@@ -67,7 +67,15 @@ func (c *Client) Watch(ctx context.Context, keys Keys, options ...Option) iter.S
 		w := watcher{client: c, keys: keys, position: o.position, onState: o.onState}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		return w.run(ctx, yield)
+		var stop error
+		err = w.run(ctx, func(event Event) bool {
+			stop = c.life.check(ctx)
+			return stop == nil && yield(event)
+		})
+		if stop != nil {
+			return interrupted(stop, "while watching")
+		}
+		return err
 	})
 }
 
