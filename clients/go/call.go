@@ -33,6 +33,7 @@ type call struct {
 	write      bool
 	givenID    string // the caller may have sent it before
 	partlyDone bool   // so the id must stay
+	isUnary    bool   // its attempts leave no stream to cancel
 	vital      bool   // exempt from the budget for repeats
 	joined     bool   // it ends at the first trouble, unless it is in doubt; see flight
 
@@ -74,6 +75,7 @@ func (c *Client) newWrite(deadline time.Time, level freshness, id string) *call 
 }
 
 func (k *call) unary(ctx context.Context, name string, request, reply proto.Message) error {
+	k.isUnary = true
 	err := k.run(ctx, func(ctx context.Context, ch *channel) error { return ch.Invoke(ctx, name, request, reply) })
 	if told, ok := reply.(interface{ GetSession() string }); ok && err == nil {
 		k.note(told.GetSession())
@@ -165,11 +167,9 @@ func (k *call) try(ctx context.Context, ch *channel, send attempt) *failure {
 	} else if k.write {
 		share = left // there is no second attempt to save time for
 	}
-	limited, cancel := context.WithDeadline(ctx, began.Add(min(left, share+time.Duration(k.size)*timePerByte)))
-	defer cancel()
 	k.attempts++
 	k.node, k.sentAt = ch.node.address, began
-	err := send(limited, ch)
+	err := k.sendUntil(ctx, began.Add(min(left, share+time.Duration(k.size)*timePerByte)), ch, send)
 	if err == nil {
 		k.client.pool.release(ch, nil, false)
 		return nil

@@ -7,6 +7,7 @@ package kvstore
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
@@ -31,6 +32,7 @@ type shared struct {
 	joiner joiner
 	doubts doubts
 	keeper keeper
+	alarms sync.Pool
 }
 
 // NewClient returns a client for the nodes at endpoints, each of the form "host:port".
