@@ -45,6 +45,32 @@ class Writes(FakeTestCase):
             self.assertRaises(error, self.client(node).put, "a", "1", request_id="mine")
         self.assertEqual(node.ids("Put"), ["mine"] * 2)
 
+    def test_a_write_with_the_callers_id_stays_unknown_until_a_node_answers(self) -> None:
+        node = self.fake()
+        node.server.stop(0).wait()
+        unreachable, full, closed = (self.client(node, timeout=0.1) for _ in range(3))
+        full._inner._core.gate.try_enter(1 << 30)
+        closed.close()
+        calls = {"put": ("a", "1"), "delete": ("a",), "increment": ("a",), "batch": ([kvstore.increment("a")],)}
+
+        for client in (unreachable, full, closed):
+            for name, arguments in calls.items():
+                with self.assertRaises(kvstore.KVStoreError) as caught:
+                    getattr(client, name)(*arguments)
+                self.assertNotIsInstance(caught.exception, kvstore.UnknownOutcomeError)
+                with self.assertRaises(kvstore.UnknownOutcomeError) as unknown:
+                    getattr(client, name)(*arguments, request_id="mine")
+                self.assertEqual(unknown.exception.request_id, "mine")
+
+    def test_an_unserved_write_of_a_batch_with_the_callers_id_stays_unknown(self) -> None:
+        node = self.fake(Batch=[{"outcomes": [{}, {"index": 1, "error": refusal("DISK_FULL")}]}])
+        results = self.client(node).batch(map(kvstore.increment, "ab"), request_id="mine")
+        self.assertEqual([type(each.error) for each in results], [type(None), kvstore.UnknownOutcomeError])
+
+    def test_what_a_quorum_keyspace_lacks_is_not_blamed_on_a_version(self) -> None:
+        node = self.fake(Put=[refusal("UNIMPLEMENTED", message="not in a quorum keyspace")])
+        self.assertRaisesRegex(kvstore.UnsupportedError, "keyspace$", self.client(node).put, "a", "1")
+
     def test_without_ids_a_write_that_may_be_done_is_not_repeated(self) -> None:
         node = self.fake(Put=[refusal("UNIMPLEMENTED"), {}, BREAK, {}])
         client = self.client(node)
@@ -133,6 +159,13 @@ class Streams(FakeTestCase):
 
         self.assertEqual([each.key for each in self.client(node).scan()], [b"a"])
         self.assertEqual(node.requests["Scan"][-1].range.cursor, 7)
+
+    def test_a_scan_ends_with_its_client(self) -> None:
+        client = self.client(self.fake(Scan=[{"records": [{}, {}]}]))
+        scan = client.scan(snapshot=False)
+        next(scan)
+        client.close()
+        self.assertRaises(kvstore.ClosedError, next, scan)
 
     def test_a_scan_ends_with_its_loop(self) -> None:
         node = self.fake(Scan=[({"records": [{}], "rest": {}}, HANG)])

@@ -10,7 +10,7 @@ from ._operations import Condition, Operation, messages_of
 from ._pb import kv_pb2, transaction_pb2, types_pb2
 from ._results import Outcome, Result, record_of
 from ._scope import Scope
-from ._writes import Write
+from ._writes import Write, keep_doubt
 
 
 def result_of(outcome: types_pb2.Outcome, write: Write | None) -> Result:
@@ -109,9 +109,11 @@ class Batch:
     def _error(self, index: int, of_call: KVStoreError) -> KVStoreError:
         failure = self._failures[index]
         is_doubted = index in self._doubted or (self._write is not None and self._write.is_forgotten(failure))
-        if self._write and is_doubted and not self._request.operations[index].HasField("read"):
+        if not self._write or self._request.operations[index].HasField("read"):
+            error = failure.error()
+        elif is_doubted:
             error = self._write.unknown(failure, failure.message)
         else:
-            error = failure.error()
+            error = keep_doubt(failure.error(), self._write.given_id)
         error.request_id, error.attempts, error.node = of_call.request_id, of_call.attempts, of_call.node
         return error

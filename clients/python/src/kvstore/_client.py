@@ -164,7 +164,7 @@ class KVStoreClient:
         timeout: float | None = None,
     ) -> Written:
         """Replaces the key's value, time to live and lease. Raises ConflictError if a condition does not hold."""
-        deadline = self._core.deadline(timeout)
+        deadline = self._core.deadline(timeout, request_id)
         key, value = key_of(key), bytes_of(value, "value")
         request = kv_pb2.PutRequest(key=key, value=value)
         if ttl_seconds is not None or lease is not None:
@@ -189,7 +189,7 @@ class KVStoreClient:
         timeout: float | None = None,
     ) -> bool:
         """Returns whether the key existed."""
-        deadline = self._core.deadline(timeout)
+        deadline = self._core.deadline(timeout, request_id)
         request = kv_pb2.DeleteRequest(key=key_of(key), only_if=only_if(False, if_revision))
         size, write = len(request.key), self._scope.write(request, request_id, consistency)
         reply = await self._core.call(lambda link, seconds: link.call(DELETE, request, seconds), deadline, size, write)
@@ -214,12 +214,12 @@ class KVStoreClient:
         timeout: float | None = None,
     ) -> list[Result]:
         """Does independent operations in one request. Each has its own `error`; what fails them all may be raised."""
-        deadline = self._core.deadline(timeout)
         request, write = kv_pb2.BatchRequest(operations=messages_of(operations)), None
         if all(each.HasField("read") for each in request.operations):
             self._scope.read(request, consistency)
         else:
             write = self._scope.write(request, request_id, consistency)
+        deadline = self._core.deadline(timeout, request_id if write else None)
         return await Batch(self._scope, request, write).run(deadline) if request.operations else []
 
     async def execute(
@@ -232,7 +232,9 @@ class KVStoreClient:
         timeout: float | None = None,
     ) -> Outcome:
         """Tests the conditions and does one of the lists, atomically. An operation that fails undoes no other."""
-        return await execute(self._scope, conditions, then, otherwise, self._core.deadline(timeout), request_id)
+        return await execute(
+            self._scope, conditions, then, otherwise, self._core.deadline(timeout, request_id), request_id
+        )
 
     async def transact(
         self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float = LONG_TIMEOUT_SECONDS

@@ -15,7 +15,7 @@ from ._runtime import Runtime
 from ._settings import Settings
 from ._upkeep import Upkeep
 from ._version import __version__
-from ._writes import RequestIds, Write
+from ._writes import RequestIds, Write, keep_doubt
 
 T = TypeVar("T")
 # Gets a connection and its seconds. Raises Failure.
@@ -60,18 +60,24 @@ class Core:
         upkeep: Upkeep = Upkeep(runtime, self.settings, self.nodes, self.closing)
         self.upkeep: Upkeep = upkeep
 
-    def deadline(self, timeout: float | None) -> float:
-        """Begins every call."""
+    def deadline(self, timeout: float | None, given_id: str | None = None) -> float:
+        """Begins every call. `given_id` is the caller's id of a write."""
         if self.is_closed:
-            raise errors.ClosedError(CLOSED)
-        self.runtime.check()
+            raise keep_doubt(errors.ClosedError(CLOSED), given_id)
+        try:
+            self.runtime.check()
+        except errors.ClosedError as error:
+            raise keep_doubt(error, given_id) from None
         return monotonic() + (self.settings.timeout if timeout is None else seconds_of(timeout, "timeout"))
 
     async def call(self, attempt: Attempt[T], deadline: float, size: int | None = 0, write: Write | None = None) -> T:
         """With None for its `size` in bytes, the call takes none of the client's places."""
         gate, nodes, repeats, user = self.gate, self.nodes, None, object()
         if size is not None and not gate.try_enter(size):
-            await gate.enter(size, deadline)
+            try:
+                await gate.enter(size, deadline)
+            except errors.BusyError as error:
+                raise keep_doubt(error, write.given_id if write else None) from None
         try:
             while True:
                 now = monotonic()
@@ -80,10 +86,10 @@ class Core:
                 node = nodes.pick(now, repeats.tried if repeats else None)
                 try:
                     link = nodes.link(node)
-                except errors.ClosedError:
+                except errors.ClosedError as error:
                     if self.is_closed:
                         continue
-                    raise
+                    raise keep_doubt(error, write.given_id if write else None) from None
                 link.users.add(user)
                 link.used_at = now
                 try:
@@ -193,7 +199,7 @@ class Repeats:
             error = errors.ClosedError(why) if self._core.is_closed else failure.error(why)
         error.attempts, error.node = self._count, self._node
         error.request_id = (write.call.request_id or None) if write else None
-        return error
+        return keep_doubt(error, write.given_id if write else None)
 
     def _why(self) -> str:
         failure = self._telling
@@ -202,7 +208,7 @@ class Repeats:
         if failure.may_pass:
             reasons = "; ".join(f"{node}: {reason}" for node, reason in self._reasons.items())
             return f"gave up after {monotonic() - self._begin:.2f} s and attempt {self._count} ({reasons})"
-        if failure.kind is errors.UnsupportedError:
+        if failure.kind is errors.UnsupportedError and "quorum keyspace" not in failure.message:
             return f"{failure.message} (client {__version__}; `kvstore status` shows the version of {self._node})"
         if failure.kind is errors.UnauthenticatedError and self._core.settings.user:
             return f"{failure.message} (user {self._core.settings.user!r})"

@@ -5,9 +5,10 @@ from contextlib import closing, suppress
 from time import monotonic
 
 from ._core import share_of
-from ._errors import CompactedError, UnsupportedError
+from ._errors import ClosedError, CompactedError, UnsupportedError
 from ._failure import Failure
 from ._link import SCAN, SNAPSHOT, Link, Stream
+from ._nodes import CLOSED
 from ._pb import kv_pb2, transaction_pb2, types_pb2
 from ._results import Record, record_of
 from ._scope import Scope
@@ -39,6 +40,8 @@ class Scan:
             except CompactedError as error:
                 error.args = (f"{error}. Give the keyspace a longer history, or scan with snapshot=False",)
                 raise
+        if self._scope.core.is_closed:
+            raise ClosedError(CLOSED)
         return record_of(self._records.popleft())
 
     async def __aenter__(self) -> "Scan":

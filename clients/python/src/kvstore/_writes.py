@@ -4,12 +4,32 @@ import os
 import re
 from time import monotonic, time_ns
 
-from ._errors import InvalidArgumentError, KVStoreError, UnknownOutcomeError, UnsupportedError
+from ._errors import (
+    BusyError,
+    ClosedError,
+    DeadlineExceededError,
+    InvalidArgumentError,
+    KVStoreError,
+    UnavailableError,
+    UnknownOutcomeError,
+    UnsupportedError,
+)
 from ._failure import Failure
 from ._pb import types_pb2
 
 WITHOUT_IDS_SECONDS = 60
 SERVER_TIME = re.compile(r"the server's time is (\d{1,14}) ms")
+
+
+def keep_doubt(error: KVStoreError, given_id: str | None) -> KVStoreError:
+    """A write with the caller's id may have been sent before, so an error that is no answer leaves it unknown."""
+    if not given_id or not isinstance(error, UnavailableError | DeadlineExceededError | BusyError | ClosedError):
+        return error
+    unknown = UnknownOutcomeError(
+        f"the write may have been done: {error}. Repeat it with request_id={given_id!r} to find out"
+    )
+    unknown.request_id, unknown.attempts, unknown.node = given_id, error.attempts, error.node
+    return unknown
 
 
 class RequestIds:
@@ -32,14 +52,14 @@ class RequestIds:
 class Write:
     """What is known of one write over its attempts. It keeps the id in `call`."""
 
-    __slots__ = ("_ids", "_is_given", "_mends", "call", "doubt_since", "has_id")
+    __slots__ = ("_ids", "_mends", "call", "doubt_since", "given_id", "has_id")
 
     def __init__(self, ids: RequestIds, call: types_pb2.Call, given: str | None) -> None:
         self.call = call
         self.doubt_since = 0.0
         self.has_id = True
         self._ids = ids
-        self._is_given = given is not None
+        self.given_id = given
         self._mends = 2
         if given is not None:
             if not given or not isinstance(given, str):
@@ -55,14 +75,14 @@ class Write:
 
     def is_forgotten(self, failure: Failure) -> bool:
         """Whether the application may have sent this id before, too long ago for the server to tell."""
-        return self._is_given and SERVER_TIME.search(failure.message) is not None
+        return self.given_id is not None and SERVER_TIME.search(failure.message) is not None
 
     def mend(self, failure: Failure) -> bool:
         """Changes or drops a refused id, if no attempt with it can have been done. Returns: whether it did."""
         is_mistimed = self._ids.set_clock(failure)
         if self.is_forgotten(failure):
             self.doubt()
-        if self._is_given or self.doubt_since or not self.has_id or not self._mends:
+        if self.given_id or self.doubt_since or not self.has_id or not self._mends:
             return False
         self._mends -= 1
         if is_mistimed:
