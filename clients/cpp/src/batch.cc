@@ -15,7 +15,8 @@ OpResult result_of(OpReply op, const Error& context) {
     return op.fault->may_be_done ? unknown_outcome(error) : error;
 }
 
-Batch::Batch(std::span<const Op> ops) {
+Batch::Batch(std::span<const Op> ops, const CallOptions& options)
+    : has_given_id_(!options.request_id.empty()) {
     for (const Op& op : ops) {
         places_.push_back({.is_write = op.kind != Op::Kind::kGet});
     }
@@ -59,8 +60,9 @@ Result<std::vector<OpResult>> Batch::take_results(const Ending& ending) {
     std::vector<OpResult> results;
     for (Place& place : places_) {
         if (!place.is_settled()) {
+            const bool stays_unknown = has_given_id_ && is_passing(place.outcome->fault->code);
             place.outcome->fault->may_be_done =
-                place.is_write && (place.may_be_done || ending.has_lost_reply);
+                place.is_write && (place.may_be_done || ending.has_lost_reply || stays_unknown);
         }
         results.push_back(result_of(*std::move(place.outcome), ending.context));
     }

@@ -15,7 +15,7 @@ OpResult result_of(OpReply op, const Error& context);
 // with the same id, and each shard that has done its part answers from memory.
 class Batch {
 public:
-    explicit Batch(std::span<const Op> ops);
+    Batch(std::span<const Op> ops, const CallOptions& options);
 
     // Takes the outcomes of one attempt. Returns: a fault if some are not settled.
     std::optional<Fault> judge(Reply& reply);
@@ -33,6 +33,7 @@ private:
     };
 
     std::vector<Place> places_;
+    bool has_given_id_;  // so the user may have sent it before
 };
 
 }  // namespace kvstore::detail

@@ -150,9 +150,10 @@ void Call::on_fault(Fault fault) {
         doubt_since_ = Clock::now();
     }
     fault_ = std::move(fault);
-    if (!request_.stream && try_to_mend(*fault_)) {
+    const bool can_repeat = !request_.stream && (!doubt_since_ || can_repeat_blindly());
+    if (can_repeat && try_to_mend(*fault_)) {
         attempt();
-    } else if (!request_.stream && fault_->may_pass && (!doubt_since_ || can_repeat_blindly())) {
+    } else if (can_repeat && fault_->may_pass) {
         const Duration pause = attempts_ == 1 ? Duration() : backoff(attempts_ - 2);
         set_timer(Clock::now() + std::max<Duration>(pause, fault_->pause), &Call::repeat);
     } else {

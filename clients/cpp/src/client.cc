@@ -173,7 +173,7 @@ void Client::async_batch(std::span<const Op> ops,
                          const CallOptions& options,
                          Callback<std::vector<OpResult>> done) const {
     if (!refuse(check_ops(ops), done)) {
-        const auto batch = std::make_shared<detail::Batch>(ops);
+        const auto batch = std::make_shared<detail::Batch>(ops, options);
         const auto judge = [batch](detail::Reply& reply) {
             return batch->judge(reply);
         };

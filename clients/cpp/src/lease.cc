@@ -40,8 +40,15 @@ public:
         return tenure_->lost.stop_requested();
     }
 
-    Status release(const CallOptions& options) {
-        const auto reply = link_->call(let_go(), options).reply;
+    Status release(CallOptions options) {
+        const bool was_stopped = options.stop.stop_requested();
+        Request revoke = let_go();
+        // That has stopped the lease's own token, and those that follow it.
+        if (options.stop == tenure_->lost.get_token() ||
+            (!was_stopped && options.stop.stop_requested())) {
+            options.stop = {};
+        }
+        const auto reply = link_->call(std::move(revoke), options).reply;
         return reply.ok() || reply.is(Code::kLeaseLost) ? Status() : reply.error();
     }
 

@@ -1,6 +1,25 @@
 #include "link.h"
 
 namespace kvstore::detail {
+namespace {
+
+// A write with the user's id may have been sent before, so an error that is no answer
+// leaves its outcome unknown.
+OnEnd keep_doubt(OnEnd on_end, std::string given_id) {
+    return [on_end = std::move(on_end), id = std::move(given_id)](Ending ending) {
+        if (!ending.reply.ok()) {
+            Error error = ending.reply.error();
+            if (is_passing(error.code) || error.code == Code::kCancelled ||
+                error.code == Code::kClosed) {
+                error.request_id = id;
+                ending.reply = unknown_outcome(std::move(error));
+            }
+        }
+        on_end(std::move(ending));
+    };
+}
+
+}  // namespace
 
 Result<Client> Link::open(Settings settings) {
     auto engine = Engine::start(std::move(settings));
@@ -32,6 +51,10 @@ Status Link::check(const Request& request, const CallOptions& options) const {
 }
 
 void Link::start(Request request, const CallOptions& options, OnEnd on_end) const {
+    // The id of a transaction is the client's own.
+    if (request.is_write && !options.request_id.empty() && request.method != Method::kInteract) {
+        on_end = keep_doubt(std::move(on_end), options.request_id);
+    }
     if (const Status status = check(request, options); !status.ok()) {
         on_end({.reply = status.error()});
         return;

@@ -16,6 +16,10 @@ public:
             }
             KVSTORE_CHECK(load_page());
         }
+        if (options_.stop.stop_requested()) {
+            channel_.close();
+            return Error{.code = Code::kCancelled, .message = "the scan was cancelled"};
+        }
         return std::move(page_[page_at_++]);
     }
 

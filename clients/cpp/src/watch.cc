@@ -29,6 +29,10 @@ public:
             }
             KVSTORE_CHECK(status);
         }
+        if (options_.stop.stop_requested()) {
+            channel_.close();
+            return Error{.code = Code::kCancelled, .message = "the watch was cancelled"};
+        }
         return std::move(ready_[ready_at_++]);
     }
 

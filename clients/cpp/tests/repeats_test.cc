@@ -67,6 +67,55 @@ TEST(Repeats, ByTheUserThatComeTooLateStayUnknown) {
     EXPECT_EQ(verdict(node.client().put("k", "v", {.request_id = "mine"})), "UnknownOutcome");
 }
 
+TEST(Repeats, ByTheUserStayUnknownUntilANodeAnswers) {
+    std::optional<FakeNode> node(std::in_place);
+    const Client client = node->client({}, {.endpoints = {}, .timeout = Milliseconds(100)});
+    node.reset();
+
+    EXPECT_EQ(verdict(client.put("k", "v")), "Unavailable");
+    EXPECT_EQ(verdict(client.get("k", {.request_id = "mine"})), "Unavailable");
+    EXPECT_EQ(verdict(client.put("k", "v", {.request_id = "mine"})), "UnknownOutcome");
+    client.close();
+    const auto removed = client.remove("k", {.request_id = "mine"});
+    ASSERT_EQ(verdict(removed), "UnknownOutcome");
+    EXPECT_EQ(removed.error().request_id, "mine");
+}
+
+TEST(Repeats, ByTheUserLeaveTheUnservedWritesOfABatchUnknown) {
+    FakeNode node;
+    const std::string full = " error {reason: REASON_DISK_FULL effect: EFFECT_NONE}}";
+    node.on("Batch",
+            {reply("outcomes {} outcomes {index: 1" + full + " outcomes {index: 2" + full)});
+
+    const auto results = *node.client().batch({Op::remove("a"), Op::remove("b"), Op::get("c")},
+                                              {.request_id = "mine"});
+
+    EXPECT_EQ(verdict(results.at(1)), "UnknownOutcome");
+    EXPECT_EQ(verdict(results.at(2)), "Busy");
+}
+
+TEST(Repeats, WithANewTokenSpareAPartlyDoneBatchWithoutAnId) {
+    FakeNode node;
+    node.on("Batch",
+            {refusal("UNIMPLEMENTED"),
+             reply("outcomes {} outcomes {index: 1 error {reason: REASON_UNAUTHENTICATED effect: "
+                   "EFFECT_NONE}}")});
+    const auto source = [] {
+        return "token";
+    };
+    const Client client = node.client({}, {.endpoints = {}, .token_source = source});
+
+    EXPECT_EQ(verdict(client.batch({Op::remove("a"), Op::remove("b")})->at(1)), "Unauthenticated");
+    EXPECT_EQ(node.seen("Batch").size(), 2U);
+}
+
+TEST(Refusals, OfAQuorumKeyspaceNameNoVersion) {
+    FakeNode node;
+    node.on("Get", {refusal("UNIMPLEMENTED", "message: 'not in a quorum keyspace'")});
+
+    EXPECT_EQ(node.client().get("k").error().message, "not in a quorum keyspace");
+}
+
 TEST(Repeats, StopWhereTheKeyspaceRefusesIds) {
     FakeNode node;
     node.on("Put",

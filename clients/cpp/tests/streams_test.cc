@@ -87,6 +87,32 @@ TEST(Watches, WithoutAListenerReportAnOutageAndGoOn) {
     EXPECT_FALSE(watch.next(Milliseconds(0))->has_value());
 }
 
+TEST(Streams, HandOverNothingAfterAStop) {
+    FakeNode node;
+    node.on("Scan", {reply("records {} records {}")});
+    node.on("Watch", {streamed({"events {} events {} position: '1'"})});
+    const Client client = node.client();
+    const std::stop_source source;
+    Scan scan = client.scan({}, {.stop = source.get_token()});
+    Watch watch = client.watch({}, {}, {.stop = source.get_token()});
+    scan.next().value();
+    watch.next().value();
+
+    source.request_stop();
+
+    EXPECT_EQ(verdict(scan.next()), "Cancelled");
+    EXPECT_EQ(verdict(watch.next()), "Cancelled");
+}
+
+TEST(Leases, AreReleasedUnderTheirOwnToken) {
+    FakeNode node;
+    node.on("GrantLease", {reply("lease: 7")});
+    Lease lease = *node.client().lease(Milliseconds(600'000));
+
+    EXPECT_EQ(verdict(lease.release({.stop = lease.lost()})), "ok");
+    EXPECT_EQ(node.seen("RevokeLease").size(), 1U);
+}
+
 TEST(Leases, AreLostBeforeTheirTimeWhenRenewalsHang) {
     FakeNode node;
     node.on("GrantLease", {reply("lease: 7")});
