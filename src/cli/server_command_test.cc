@@ -104,6 +104,9 @@ std::string sample_of(const server::Setting& setting) {
     if (setting.name == "security.plain_clients") {
         return "allow";
     }
+    if (setting.name == "quorum.stale_after") {
+        return "2h";
+    }
     if (setting.name == "audit.keys") {
         return "plain";
     }

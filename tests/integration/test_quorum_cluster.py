@@ -51,6 +51,7 @@ class Away(QuorumTestCase):
     def test_a_node_serves_alone_after_all_were_killed_and_a_session_sees_no_less_than_before(self) -> None:
         a, b, c = self.quorum_cluster(3)
         self.write(a, {"k": "old"}, "all")
+        self.cli(c, "save")  # a node may not know a keyspace of the last moment before its crash
         with self.away(c):
             token = {"Kvstore-Session": self.ask(a, "PUT", "/v1/keys/k", {"value": "new"}).headers["kvstore-session"]}
             a.kill()
