@@ -210,8 +210,9 @@ class OwnCertificates(TlsTestCase):
         self.issue("lower", "upper")
         self.issue("leaf", "lower")
         valid = self.run_tool("openssl", "x509", "-in", self.file("upper.crt"))
-        expired = self.run_tool("openssl", "x509", "-in", self.file("upper.crt"), "-days", "-1",
-                                "-CA", self.file("ca.crt"), "-CAkey", self.file("ca.key"))  # fmt: skip
+        request = self.run_tool("openssl", "req", "-new", "-key", self.file("upper.key"), "-subj", "/CN=upper")
+        expired = self.run_tool("openssl", "x509", "-req", "-days", "-1",
+                                "-CA", self.file("ca.crt"), "-CAkey", self.file("ca.key"), given=request)  # fmt: skip
         chain = pathlib.Path(self.file("leaf.crt"))
         chain.write_text(chain.read_text().replace(valid.strip(), expired.strip()))
         node = self.started("--tls-cert", self.file("leaf.crt"), "--tls-key", self.file("leaf.key"))
