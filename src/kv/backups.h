@@ -1,0 +1,130 @@
+// What front ends may ask of backups. The module `backup` implements it.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "async/task.h"
+#include "base/bytes.h"
+#include "base/status.h"
+#include "base/time.h"
+
+namespace kvstore::kv {
+
+struct Position;
+
+// A repository and the way into it.
+struct RepositoryPlace {
+    std::string url{};           // a folder, or s3://BUCKET/PREFIX; empty: the cluster's own
+    std::string key{};           // where the external key is; empty: none
+    std::string recovery_key{};  // opens it without the external key; never stored
+};
+
+struct BackupSchedule {
+    Duration every = std::chrono::hours(24);  // between bases
+    Duration keep = std::chrono::hours(30 * 24);
+};
+
+// Long work. A cluster does one job at a time, and goes on with it when a node dies.
+struct BackupOrder {
+    enum class Kind : std::uint8_t {
+        kCreate = 1,    // `name`, `is_incremental`
+        kDelete = 2,    // `name`
+        kVerify = 3,    // `from`, and `name` or `time_ms`
+        kRestore = 4,   // all but `is_incremental`
+        kRewrite = 5,   // every object under the newest key, and without what was erased
+        kSaveFile = 6,  // `name` of a file on the asked node, `keyspace`
+        kLoadFile = 7,  // `name` of such a file; otherwise as kRestore
+    };
+
+    Kind kind = Kind::kCreate;
+    std::string name{};
+    RepositoryPlace from{};
+    std::uint64_t time_ms = 0;  // since 1970; 0: the newest moment
+    std::string keyspace{};     // empty: all
+    std::string as{};           // another name for the only keyspace
+    Bytes prefix{};             // only these keys
+    bool is_incremental = false;
+    bool replaces = false;
+    bool keeps_time_left = false;
+    bool has_users = false;
+};
+
+struct BackupJob {
+    enum class State : std::uint8_t { kRunning = 1, kDone = 2, kFailed = 3, kCancelled = 4 };
+
+    std::uint64_t id = 0;
+    BackupOrder order{};
+    State state = State::kRunning;
+    // Why it failed; kCorruption: the repository is damaged. While it runs: why it waits.
+    Status trouble{};
+    std::uint64_t bytes_done = 0;
+    std::uint64_t bytes_total = 0;  // 0: not known
+    std::uint64_t key_count = 0;
+    std::uint64_t time_ms = 0;         // the moment that was saved, proved or restored
+    std::vector<std::string> notes{};  // sentences for people: results, and each damaged object
+};
+
+// Known without asking the repository.
+struct BackupStatus {
+    std::string url{};  // empty: there is no repository
+    bool is_encrypted = false;
+    std::optional<BackupSchedule> schedule{};  // none: changes are not archived
+    std::uint64_t archived_ms = 0;  // every keyspace can be restored up to here; 0: never
+    std::uint64_t gap_count = 0;    // since `backup init`
+    std::string trouble{};          // empty: the last round went well
+    std::vector<BackupJob> jobs{};  // the last few, newest first
+};
+
+struct BackupListing {
+    // Any second of it can be restored. Between two spans of a keyspace lies a gap.
+    struct Span {
+        std::string keyspace;
+        std::uint64_t from_ms = 0;
+        std::uint64_t to_ms = 0;
+        bool has_bases_only = false;  // a quorum keyspace
+        std::string end{};            // why it ended; empty: it goes on
+    };
+    struct Named {
+        std::string name;
+        std::uint64_t time_ms = 0;
+    };
+
+    std::vector<Span> spans;  // by keyspace, then oldest first
+    std::vector<Named> named;
+    std::uint64_t bytes = 0;
+};
+
+// Any node answers. Callers have been judged.
+//
+// Runs on  The home core.
+// Errors   kInvalidArgument, kConflict, kNotFound: the message says what to do. kUnimplemented: the
+//          cluster is below level 2. Those of the system shard and of the repository.
+class Backups {
+public:
+    // Makes `place` the cluster's repository. Returns: the recovery key, if one was made.
+    virtual async::Task<Result<std::string>> init(RepositoryPlace place) = 0;
+    // New objects get a new key, wrapped by `place.key` (empty: the same external key). A given
+    // recovery key stays valid. Returns: the new recovery key, if one was made.
+    virtual async::Task<Result<std::string>> rotate_key(RepositoryPlace place) = 0;
+    // Starts continuous archiving, or stops it.
+    virtual async::Task<Status> set_schedule(std::optional<BackupSchedule> schedule) = 0;
+    virtual async::Task<Result<BackupStatus>> status() = 0;
+    virtual async::Task<Result<BackupListing>> list(RepositoryPlace place) = 0;
+    // Returns: the new job, or the running one if it has the same order. Follow it by status().
+    virtual async::Task<Result<BackupJob>> begin(BackupOrder order) = 0;
+    virtual async::Task<Status> cancel(std::uint64_t job) = 0;
+    // No restore brings back what the prefix held at `erased`, which outlives the call.
+    // Returns: false: the cluster has no repository.
+    virtual async::Task<Result<bool>> note_erasure(std::string keyspace,
+                                                   Bytes prefix,
+                                                   const Position* erased) = 0;
+
+protected:
+    ~Backups() = default;
+};
+
+}  // namespace kvstore::kv
