@@ -326,8 +326,16 @@ async::Task<Result<KeyspaceHandle>> Kv::Catalog::create(std::string name,
                                                         KeyspaceOptions options,
                                                         std::vector<Bytes> split_at,
                                                         async::Deadline deadline) {
+    KVSTORE_CO_TRY_OK(check_keyspace_name(name));
     auto work = create_alone(name, options, std::move(split_at));
-    return in_turn(std::move(name), std::move(work), deadline);
+    co_return co_await in_turn(std::move(name), std::move(work), deadline);
+}
+
+async::Task<Result<KeyspaceHandle>> Kv::Catalog::create_aside(std::string name,
+                                                              KeyspaceOptions options,
+                                                              std::vector<Bytes> split_at) {
+    auto work = create_alone(name, options, std::move(split_at));
+    return in_turn(std::move(name), std::move(work), {});
 }
 
 async::Task<Result<KeyspaceInfo>> Kv::Catalog::change(std::string name,
@@ -402,7 +410,6 @@ std::vector<std::vector<NodeId>> Kv::Catalog::choose_voters(std::uint32_t replic
 async::Task<Result<KeyspaceHandle>> Kv::Catalog::create_alone(std::string name,
                                                               KeyspaceOptions options,
                                                               std::vector<Bytes> split_at) {
-    KVSTORE_CO_TRY_OK(check_keyspace_name(name));
     KVSTORE_CO_TRY_OK(prepare_quorum(options, split_at, kv_.level()));
     KVSTORE_CO_TRY_OK(check_options(options));
     KVSTORE_CO_TRY_OK(check_split_points(split_at, kv_.options_.limits));

@@ -29,6 +29,7 @@
 #include "kv/internal/ring_keeper.h"
 #include "kv/keyspace_record.h"
 #include "kv/kv.h"
+#include "kv/staging.h"
 #include "kv/system_store.h"
 
 namespace kvstore::kv {
@@ -73,6 +74,13 @@ public:
     // Errors: those of a write. kAlreadyExists: the cluster has records.
     async::Task<Status> found(std::vector<cluster::NodeRecord> nodes, std::vector<NodeId> voters);
 
+    // ---- keyspaces aside (catalog_shelf.cc); staging.h has the contracts ----
+    async::Task<Result<KeyspaceHandle>> create_aside(std::string name,
+                                                     KeyspaceOptions options,
+                                                     std::vector<Bytes> split_at);
+    async::Task<Status> publish(Publication publication);
+    async::Task<Status> tend_shelf();
+
     async::Task<void> stop();
 
 private:
@@ -108,6 +116,10 @@ private:
     async::Task<Status> create_ring(KeyspaceInfo info);
     async::Task<Result<KeyspaceInfo>> change_ring(KeyspaceInfo info, Bytes stored);
     async::Task<Status> drop_ring(KeyspaceInfo info);
+
+    async::Task<Status> swap(ShardId shelved);
+    async::Task<Status> tend_shelved(ShardId shelved);
+    [[nodiscard]] KeyspaceHandle find_by_id(ShardId id) const;
 
     // ---- changes ----
     async::Task<Status> write_records(std::vector<cluster::MetadataChange> changes);

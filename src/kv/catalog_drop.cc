@@ -46,9 +46,11 @@ bool Kv::Catalog::is_closed(const Keyspace& keyspace) const {
     if (const quorum::RingHandle ring = view().metadata.find_ring(keyspace.info().shard)) {
         return ring->is_closed;
     }
-    return std::ranges::any_of(keyspace.shards(), [](const ShardHandle& shard) {
-        return shard->group().has_replica() && shard->group().facts().is_closed();
-    });
+    const bool has_closed_shard =
+        std::ranges::any_of(keyspace.shards(), [](const ShardHandle& shard) {
+            return shard->group().has_replica() && shard->group().facts().is_closed();
+        });
+    return has_closed_shard && !is_shelved(view(), keyspace.info().shard);
 }
 
 async::Task<bool> Kv::Catalog::is_being_dropped(KeyspaceHandle keyspace) {
@@ -113,6 +115,10 @@ async::Task<Status> Kv::Catalog::drop_alone(std::string name, ShardId begun) {
         }
         if (!is_there) {
             co_return Status(Code::kNotFound, "no keyspace '" + name + "'");
+        }
+        // By older records, the closing of a keyspace that a restore replaces looks like a drop.
+        if (i == 0 && begun != ShardId() && is_shelved(view(), begun)) {
+            co_return Status(Code::kUnavailable, "keyspace '" + name + "' is being restored");
         }
         if (known->is_quorum()) {
             co_return co_await drop_ring(known->info());

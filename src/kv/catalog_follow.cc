@@ -116,8 +116,10 @@ void Kv::Catalog::stop_showing(std::string_view name) {
 
 void Kv::Catalog::forget(const std::vector<ShardId>& gone) {
     for (const ShardId shard : gone) {
-        shards_.erase(shard);
-        kv_.host_.forget_route(shard);
+        if (view().map->find(shard) == nullptr) {  // else its keyspace has a new name
+            shards_.erase(shard);
+            kv_.host_.forget_route(shard);
+        }
     }
 }
 

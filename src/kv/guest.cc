@@ -98,8 +98,11 @@ void Guest::show_keyspace(Keyspace& keyspace,
 
 void Guest::forget(const std::vector<ShardId>& gone) {
     for (const ShardId shard : gone) {
-        shards_.erase(shard);
-        core_shards_.close(shard);
+        const ShardHandle shown = find_shard(shard);
+        if (shown == nullptr || shown->is_gone()) {  // else its keyspace has a new name
+            shards_.erase(shard);
+            core_shards_.close(shard);
+        }
     }
 }
 

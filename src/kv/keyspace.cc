@@ -134,6 +134,7 @@ std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts
                                 : std::make_shared<KeyspaceShard>(info_.name, part.id, part.group);
         shard->range_start_ = std::move(part.range_start);
         shard->range_end_ = std::move(part.range_end);
+        shard->restoration_ = info_.restoration;
         shards_.push_back(std::move(shard));
     }
     std::vector<ShardId> gone;

@@ -41,12 +41,24 @@ struct KeyspaceChange {
     quorum::Settings quorum{};
 };
 
+// How a keyspace came out of a backup; all 0 if it did not.
+struct Restoration {
+    Revision whole_at{};  // a replica below it shows only a part
+    // The shards of the keyspace that it replaced.
+    ShardId replaced{};
+    std::uint64_t replaced_count = 0;
+};
+
+// Stands in the names of keyspaces that a restore fills or has replaced. Users cannot choose it.
+inline constexpr char kAsideSign = '@';
+
 struct KeyspaceInfo {
     std::string name;
     KeyspaceOptions options;
     // The first of its shards when it was made. Tells a keyspace from one of the same name that was
     // dropped before.
     ShardId shard;
+    Restoration restoration{};
 };
 
 [[nodiscard]] inline Status dropped_status(const std::string& keyspace) {
@@ -65,6 +77,7 @@ public:
 
     [[nodiscard]] ShardId id() const { return id_; }
     [[nodiscard]] const std::string& keyspace_name() const { return keyspace_; }
+    [[nodiscard]] const Restoration& restoration() const { return restoration_; }
     // Inclusive; empty: from the first key.
     [[nodiscard]] const Bytes& range_start() const { return range_start_; }
     // Exclusive; empty: to the last key.
@@ -97,6 +110,7 @@ private:
     ShardId id_;
     Bytes range_start_;
     Bytes range_end_;
+    Restoration restoration_;
     replication::Group* group_;
 };
 using ShardHandle = std::shared_ptr<KeyspaceShard>;

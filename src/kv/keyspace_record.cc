@@ -12,6 +12,8 @@ constexpr std::uint64_t kFormat = 1;
 constexpr int kKnownFields = 5;  // behind the format
 constexpr std::size_t kNameBytesMax = 128;
 
+constexpr std::string_view kRestoredSign = "rs";
+
 bool is_name_character(char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
            c == '_' || c == '-' || c == '/';
@@ -37,6 +39,12 @@ Bytes encode_keyspace(const KeyspaceInfo& info) {
     Bytes stored;
     put_varint(stored, kFormat);
     put_fields(info, stored);
+    if (const Restoration& restored = info.restoration; restored.whole_at != Revision()) {
+        stored += kRestoredSign;
+        put_varint(stored, restored.whole_at.value());
+        put_varint(stored, restored.replaced.value());
+        put_varint(stored, restored.replaced_count);
+    }
     return stored;
 }
 
@@ -78,6 +86,11 @@ Result<KeyspaceInfo> decode_keyspace(std::string_view name, ByteView stored) {
     info.options.replication_factor = static_cast<std::uint32_t>(factor);
     info.options.engine = static_cast<replication::EngineKind>(engine);
     info.options.history = std::chrono::milliseconds(history_ms);
+    if (decoder.bytes(kRestoredSign.size()) == kRestoredSign) {
+        info.restoration = {.whole_at = Revision(decoder.varint()),
+                            .replaced = ShardId(decoder.varint()),
+                            .replaced_count = decoder.varint()};
+    }
     return info;
 }
 

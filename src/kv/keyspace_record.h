@@ -6,6 +6,7 @@
 //     varint  replication factor
 //     varint  engine
 //     varint  history in milliseconds
+//     "rs" and the three varints of a Restoration, if it has one
 //
 // Fields are only ever added at the end, and only by a level of the cluster (base/level.h) above
 // the first: that release takes what it knows, and loses the rest when it changes the record.

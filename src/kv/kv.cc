@@ -219,7 +219,11 @@ async::Task<Status> Kv::renew(const CallContext* context, KeyspaceHandle* keyspa
         co_return why;
     }
     const std::string name = (*keyspace)->info().name;
-    const auto newest = co_await find_newest_keyspace(*context, name);
+    auto newest = co_await find_newest_keyspace(*context, name);
+    if (newest.ok() && (*newest)->info().shard == shard) {
+        KVSTORE_CO_TRY_OK(co_await wait_for_successor(this, *newest, context->deadline));
+        newest = co_await find_newest_keyspace(*context, name);
+    }
     if (newest.ok() && (*newest)->info().shard != shard) {
         *keyspace = *newest;
         co_return Status();

@@ -364,6 +364,7 @@ private:
     async::Task<Result<Holders>> count_holders_here(ShardHandle shard, HoldersQuestion question);
     void on_ask(ShardId shard, rpc::Received request, rpc::Responder responder) override;
     void tend_ledger(ShardId id) override;
+    Revision history_floor(ShardId id, std::uint64_t bytes) override;
     async::Task<void> serve(ShardId shard, Bytes request, rpc::Responder responder);
     async::Task<Result<RemoteAnswer>> answer(ShardId shard, Bytes request);
 

@@ -244,7 +244,8 @@ storage::Lookup Kv::find(const CallContext& context,
     if (!group.has_replica()) {
         return storage::Lookup::kMustWait;
     }
-    if (!suits_level(context, id, group) || seen_by(context, id) > group.revision() ||
+    if (!suits_level(context, id, group) ||
+        seen_by(context, *keyspace.shard_of(key)) > group.revision() ||
         !check_replica(group).ok()) {
         return storage::Lookup::kMustWait;
     }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "kv/excerpt.h"
 #include "kv/inside.h"
 #include "kv/internal/inquiry.h"
 #include "kv/kv.h"
@@ -142,7 +143,11 @@ async::Task<Result<RemoteAnswer>> Kv::answer(ShardId shard, Bytes request) {
         KVSTORE_CO_TRY(*context.session, SessionToken::parse(read.session));
     }
     const std::shared_ptr<SessionToken> session = context.session;
-    if (!read.inquiry.empty()) {
+    if (is_excerpt_question(read.inquiry)) {
+        KVSTORE_CO_TRY(
+            answer.finding,
+            co_await answer_excerpt_question(this, shard, read.inquiry, context.deadline));
+    } else if (!read.inquiry.empty()) {
         KVSTORE_CO_TRY(const Inquiry inquiry, decode_inquiry(read.inquiry));
         KVSTORE_CO_TRY(const Finding finding, co_await inquire_in(&context, handle, &inquiry));
         answer.finding = encode_finding(finding);

@@ -33,7 +33,7 @@ replication::ShardDescription description_of(const ShardRecord& record) {
     description.id = record.id;
     description.engine = static_cast<replication::EngineKind>(record.engine);
     description.history_ms = record.history_ms;
-    description.keyspace = record.keyspace;
+    description.keyspace = record.keyspace.substr(0, record.keyspace.find(kAsideSign));
     return description;
 }
 

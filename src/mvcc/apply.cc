@@ -19,7 +19,7 @@ Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
     : engine_(engine), state_(state), ledger_(ledger), writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 23> kKinds = {{
+    static constexpr std::array<Kind, 28> kKinds = {{
         {},
         {.handler = &Applier::get, .on_one_key = true},
         {.handler = &Applier::put, .on_one_key = true},
@@ -43,8 +43,13 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::postpone_lease},
         {.handler = &Applier::erase_leased},
         {.handler = &Applier::drop_lease},
+        {.handler = &Applier::tell_digest},
+        {.handler = &Applier::begin_load},
+        {.handler = &Applier::load},
+        {.handler = &Applier::end_load},
+        {.handler = &Applier::reopen},
     }};
-    static_assert(kKinds.size() == static_cast<std::size_t>(OperationKind::kDropLease) + 1);
+    static_assert(kKinds.size() == static_cast<std::size_t>(OperationKind::kReopen) + 1);
     const auto at = static_cast<std::size_t>(kind);
     KVSTORE_ASSERT(at < kKinds.size());
     KVSTORE_ASSERT(kKinds[at].handler != nullptr);

@@ -23,7 +23,7 @@ Status transaction_over() {
 bool can_be_kept(const Operation& operation) {
     std::vector<txn::Claim> claims;
     add_claims(operation, claims);
-    return !claims.empty() && !claims.front().is_range;
+    return claims.empty() ? operation.kind == OperationKind::kTellDigest : !claims.front().is_range;
 }
 
 // Passes on an outcome that was stored, with one more result behind those of its operations.

@@ -262,7 +262,7 @@ Status Applier::configure(const Operation& operation) {
         return {};
     }
     if (state_.is_closed()) {
-        refuse(Code::kNotFound);  // nothing opens it again
+        refuse(Code::kNotFound);  // only kReopen opens it again
         return {};
     }
     writer_.keep_history(static_cast<std::uint64_t>(operation.delta));

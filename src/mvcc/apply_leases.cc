@@ -36,7 +36,7 @@ Status Applier::grant_lease(const Operation& operation) {
     const auto ttl_ms = static_cast<std::uint64_t>(operation.delta);
     if (!is_lease(operation.lease) || operation.delta <= 0) {
         refuse(Code::kInvalidArgument);
-    } else if (ledger_.leases.find(operation.lease) != nullptr) {
+    } else if (ledger_.leases.find(operation.lease) != nullptr && !ledger_.is_loading()) {
         refuse(Code::kAlreadyExists);
     } else if (ledger_.leases.all().size() >= Leases::kCountMax) {
         refuse(Code::kOverloaded);

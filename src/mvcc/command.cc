@@ -154,7 +154,7 @@ bool take_enums(unsigned kind, unsigned flags, Operation& operation) {
     operation.expiry_mode = static_cast<ExpiryMode>(mode);
     operation.expiry_condition = static_cast<ExpiryCondition>(condition);
     return kind >= static_cast<unsigned>(OperationKind::kGet) &&
-           kind <= static_cast<unsigned>(OperationKind::kDropLease) &&
+           kind <= static_cast<unsigned>(OperationKind::kReopen) &&
            mode <= static_cast<unsigned>(ExpiryMode::kAt) &&
            condition <= static_cast<unsigned>(ExpiryCondition::kOnlyIfSomeAndLess) &&
            (flags & ~kKnownFlags) == 0;
@@ -262,6 +262,10 @@ void collect_keys_of(const std::vector<Operation>& operations, std::vector<Bytes
             case OperationKind::kLookAtLease:
             case OperationKind::kRevokeLease:
             case OperationKind::kPostponeLease:
+            case OperationKind::kTellDigest:
+            case OperationKind::kBeginLoad:
+            case OperationKind::kEndLoad:
+            case OperationKind::kReopen:
             case OperationKind::kDropLease: break;
             case OperationKind::kMove:
             case OperationKind::kCopy: keys.emplace_back(operation.argument); [[fallthrough]];
@@ -338,6 +342,15 @@ bool is_prepare(ByteView encoded) {
     Command command;
     return encoded_level(encoded) > kFirstLevel && decode_command(encoded, command).ok() &&
            command.control && command.control->step == Step::kPrepare;
+}
+
+bool is_reopening(const Command& command) {
+    return command.operations.size() == 1 && command.operations[0].kind == OperationKind::kReopen;
+}
+
+bool is_reopening(ByteView encoded) {
+    Command command;
+    return decode_command(encoded, command).ok() && is_reopening(command);
 }
 
 ByteView first_key(ByteView encoded) noexcept {

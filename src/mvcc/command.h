@@ -51,6 +51,14 @@ enum class OperationKind : std::uint8_t {
     kPostponeLease = 20,  // a guest that is due at `expires_at_ms` is due in `delta` ms
     kDeleteLeased = 21,   // deletes `key` if it is tied to the lease, and that has ended
     kDropLease = 22,      // forgets one that has ended and has no keys
+    // ---- of level 2, for backups (apply_load.cc) ----
+    kTellDigest = 23,  // the result's number
+    // An empty shard jumps to revision `delta`, and nothing in it runs out until kEndLoad. The
+    // result's number is the stamp at which that began, also for a repeat.
+    kBeginLoad = 24,
+    kLoad = 25,     // stores the whole record in `argument`, which is older than the beginning
+    kEndLoad = 26,  // takes a revision, and keeps history for `delta` ms
+    kReopen = 27,   // takes back a closing, and keeps history for `delta` ms
 };
 
 // The `delta` of a kPut with a lease. With 0, a lease that is not alive in this shard refuses the
@@ -172,6 +180,9 @@ Status decode_command(ByteView encoded, Command& command);
 
 // Whether it is a prepare. False for bytes that are no command.
 [[nodiscard]] bool is_prepare(ByteView encoded);
+// Whether it is the only command that a closed shard takes.
+[[nodiscard]] bool is_reopening(const Command& command);
+[[nodiscard]] bool is_reopening(ByteView encoded);
 
 // A key that applying it reads first, most likely; empty where that takes more than a look. For
 // fetching ahead.

@@ -128,6 +128,10 @@ public:
     // The replica on this core leads, and its ledger may have something that is due. Called about
     // ten times a second then.
     virtual void tend_ledger(ShardId /*shard*/) {}
+    // The revision up to which the shard's history, of so many bytes, may be compacted at most.
+    virtual Revision history_floor(ShardId /*shard*/, std::uint64_t /*bytes*/) {
+        return Revision(UINT64_MAX);
+    }
 
 protected:
     ~AskServer() = default;

@@ -78,6 +78,10 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
             if (AskServer* const server = routes_.ask_server()) {
                 server->tend_ledger(id);
             }
+        },
+        [this, id](std::uint64_t bytes) {
+            AskServer* const server = routes_.ask_server();
+            return server != nullptr ? server->history_floor(id, bytes) : Revision(UINT64_MAX);
         });
     replicas_.emplace(id,
                       Replica{.description = std::move(description),

@@ -34,10 +34,21 @@ Hold::~Hold() {
     let_go();
 }
 
-void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
-    mvcc::Control control = ticket_.control(mvcc::Step::kPrepare);
+void Hold::prepare(ShardId shard, mvcc::Command command) {
+    mvcc::Control& control = command.control.emplace(ticket_.control(mvcc::Step::kPrepare));
     control.seniority = std::numeric_limits<std::uint32_t>::max();
     control.patience_ms = patience_ms_;
+    shards_.push_back(shard);
+    prepares_.push_back(inner_.propose_own(shard, command, deadline_));
+}
+
+void Hold::add_whole(ShardId shard) {
+    prepare(shard,
+            {.conditions = {{.condition = {.kind = mvcc::ConditionKind::kRange}}},
+             .operations = {{.kind = mvcc::OperationKind::kTellDigest}}});
+}
+
+void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
     Bytes end;
     std::vector<txn::Claim> held(claims.begin(), claims.end());
     if (held.size() > kHeldKeysMax) {
@@ -45,7 +56,7 @@ void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
         end = Bytes(last.key) + '\0';
         held = {{.key = first.key, .end = end, .is_range = true}};
     }
-    mvcc::Command command{.control = control};
+    mvcc::Command command;
     for (const txn::Claim& claim : held) {
         // No stored key is longer, so the claim covers the same.
         command.conditions.push_back(
@@ -54,8 +65,7 @@ void Hold::add(ShardId shard, std::span<const txn::Claim> claims) {
                  .kind = claim.is_range ? mvcc::ConditionKind::kRange : mvcc::ConditionKind::kNone,
                  .value = claim.end.substr(0, mvcc::kKeyBytesMax + 1)}});
     }
-    shards_.push_back(shard);
-    prepares_.push_back(inner_.propose_own(shard, command, deadline_));
+    prepare(shard, std::move(command));
 }
 
 async::Task<Result<std::vector<Revision>>> Hold::wait() {
@@ -66,6 +76,9 @@ async::Task<Result<std::vector<Revision>>> Hold::wait() {
             co_return as_harmless(prepared.status());
         }
         revisions.push_back(prepared->revision);
+        for (const OperationOutcome& told : prepared->operations) {
+            digests_.push_back(static_cast<std::uint64_t>(told.number));
+        }
     }
     co_return revisions;
 }

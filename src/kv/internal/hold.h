@@ -23,13 +23,18 @@ public:
 
     // Asks a shard to hold these. Requires: they only read, and are at least one.
     void add(ShardId shard, std::span<const txn::Claim> claims);
+    // Asks a shard to hold all its keys, and to tell its digest.
+    void add_whole(ShardId shard);
     // Returns: the revision of each shard, in the order of add().
     // Errors:  all without effect; kLocked is worth another try.
     async::Task<Result<std::vector<Revision>>> wait();
+    // Of the shards of add_whole(), after wait().
+    [[nodiscard]] const std::vector<std::uint64_t>& digests() const { return digests_; }
     // Returns: whether all held without a gap, and so all at one moment.
     async::Task<bool> release();
 
 private:
+    void prepare(ShardId shard, mvcc::Command command);
     std::vector<Pending> let_go();
 
     Inner& inner_;
@@ -38,6 +43,7 @@ private:
     async::Deadline deadline_;
     std::vector<ShardId> shards_;
     std::vector<Pending> prepares_;
+    std::vector<std::uint64_t> digests_;
 };
 
 // For the failure of a step that cannot have shown to anybody: the same without an effect. If trying

@@ -80,6 +80,12 @@ async::Task<Result<std::vector<Finding>>> Inner::inquire_all(std::vector<ShardHa
     co_return findings;
 }
 
+async::Task<Result<RemoteAnswer>> Inner::ask(const CallContext* context,
+                                             ShardHandle shard,
+                                             RemoteRead* read) {
+    return kv_.ask(context, std::move(shard), read);
+}
+
 async::Task<Result<Finding>> Kv::inquire_in(const CallContext* context,
                                             ShardHandle shard,
                                             const Inquiry* inquiry) {

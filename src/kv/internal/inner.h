@@ -33,8 +33,9 @@ public:
     [[nodiscard]] env::Env& env() const { return kv_.env_; }
     [[nodiscard]] async::Gate& gate() const { return kv_.gate_; }
     [[nodiscard]] Inside enter() const { return Inside(kv_.gate_, kv_.exclusion_); }
-    // Both are for the home core.
+    // These three are for the home core.
     [[nodiscard]] cluster::Directory& directory() const { return kv_.directory(); }
+    [[nodiscard]] Kv::Catalog& catalog() const { return *kv_.catalog_; }
     [[nodiscard]] std::uint32_t core_count() const {
         return kv_.guests_ != nullptr ? kv_.env_.cores.count() : 1;
     }
@@ -72,6 +73,9 @@ public:
     async::Task<Result<std::vector<Finding>>> inquire_all(std::vector<ShardHandle> shards,
                                                           Inquiry inquiry,
                                                           async::Deadline deadline);
+    async::Task<Result<RemoteAnswer>> ask(const CallContext* context,
+                                          ShardHandle shard,
+                                          RemoteRead* read);
     async::Task<Result<Records>> get_many(const CallContext* context,
                                           ShardHandle shard,
                                           std::vector<Bytes>* keys,

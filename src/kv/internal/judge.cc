@@ -90,6 +90,11 @@ private:
             case Kind::kRevokeLease:
             case Kind::kPostponeLease:
             case Kind::kDeleteLeased:
+            case Kind::kTellDigest:
+            case Kind::kBeginLoad:
+            case Kind::kEndLoad:
+            case Kind::kReopen:
+            case Kind::kLoad:
             case Kind::kDropLease: break;
         }
         of_node(key);

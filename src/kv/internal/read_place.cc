@@ -1,5 +1,7 @@
 #include "kv/internal/read_place.h"
 
+#include <algorithm>
+
 #include "base/planted_bug.h"
 #include "kv/readable.h"
 #include "kv/shard_records.h"
@@ -37,6 +39,21 @@ Status unconfirmed(const Status& why, const replication::Group& group) {
                 "(Redis: CLIENT CONSISTENCY eventual); a write always needs the majority"};
 }
 
+// Whether a causal read would silently lose what its session has seen before a restore.
+bool has_seen_replaced(const CallContext& context, const KeyspaceShard& shard) {
+    const Restoration& restored = shard.restoration();
+    if (restored.replaced_count == 0 || context.consistency != Consistency::kCausal ||
+        context.session == nullptr || context.session->seen(shard.id()) != Revision()) {
+        return false;
+    }
+    for (std::uint64_t i = 0; i < restored.replaced_count; ++i) {
+        if (context.session->seen(restored.replaced.plus(i)) != Revision()) {
+            return true;
+        }
+    }
+    return false;
+}
+
 }  // namespace
 
 bool suits_level(const CallContext& context, ShardId shard, const replication::Group& group) {
@@ -58,10 +75,14 @@ bool suits_level(const CallContext& context, ShardId shard, const replication::G
     return false;
 }
 
-Revision seen_by(const CallContext& context, ShardId shard) {
+Revision seen_by(const CallContext& context, const KeyspaceShard& shard) {
+    if (has_seen_replaced(context, shard)) {
+        return Revision(UINT64_MAX);
+    }
     const bool is_session =
         context.session != nullptr && !planted_bug(PlantedBug::kKvIgnoresSession);
-    return is_session ? context.session->seen(shard) : Revision();
+    return std::max(shard.restoration().whole_at,
+                    is_session ? context.session->seen(shard.id()) : Revision());
 }
 
 Status check_is_here(const KeyspaceShard& shard) {
@@ -87,8 +108,8 @@ async::Task<Status> begin_read(env::Env* env,
         KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
     }
-    if (seen_by(*context, shard->id()) > shard->group().revision()) {
-        const Revision wanted = seen_by(*context, shard->id());
+    if (seen_by(*context, *shard) > shard->group().revision()) {
+        const Revision wanted = seen_by(*context, *shard);
         const Status applied = co_await shard->group().wait_applied(wanted, context->deadline);
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
         KVSTORE_CO_TRY_OK(applied);
@@ -101,6 +122,11 @@ async::Task<Result<Place>> find_place(Kv* kv,
                                       const CallContext* context,
                                       ShardHandle shard,
                                       Revision as_of) {
+    if (has_seen_replaced(*context, *shard)) {
+        co_return Status(Code::kFutureRevision,
+                         "a restore has replaced what this session has seen of keyspace '" +
+                             shard->keyspace_name() + "'; begin a new session");
+    }
     if (!is_elsewhere(*kv, *shard)) {
         const Status ready = co_await begin_read(&kv->env(), context, shard, as_of);
         if (ready.ok()) {

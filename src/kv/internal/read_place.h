@@ -15,7 +15,8 @@ namespace kvstore::kv {
 [[nodiscard]] bool suits_level(const CallContext& context,
                                ShardId shard,
                                const replication::Group& group);
-[[nodiscard]] Revision seen_by(const CallContext& context, ShardId shard);
+// The revision that a replica must show to this call.
+[[nodiscard]] Revision seen_by(const CallContext& context, const KeyspaceShard& shard);
 
 // A replica may move away while a read waits for it.
 Status check_is_here(const KeyspaceShard& shard);

@@ -151,6 +151,13 @@ private:
     Status erase_leased(const Operation& operation);
     Status drop_lease(const Operation& operation);
 
+    // ---- backups (apply_load.cc) ----
+    Status tell_digest(const Operation& operation);
+    Status begin_load(const Operation& operation);
+    Status load(const Operation& operation);
+    Status end_load(const Operation& operation);
+    Status reopen(const Operation& operation);
+
     storage::Engine& engine_;
     ShardState& state_;
     Ledger& ledger_;

@@ -200,6 +200,24 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     }
 }
 
+void RecordWriter::load(ByteView key, const Found& nothing, const Record& record) {
+    KVSTORE_ASSERT(!nothing.exists);
+    const RecordHead head(record);
+    ++state_.key_count;
+    state_.digest += entry_hash(nothing.key_hash, head.bytes(), record.value);
+    move_expiry(key, 0, record.expires_at_ms);
+    engine_.put(Table::kCurrent, key, head.bytes(), record.value);
+    written_bytes_ += record.value.size();
+    move_lease(key, 0, record.lease);
+}
+
+void RecordWriter::jump_to(Revision revision) {
+    KVSTORE_ASSERT(revision > state_.revision);
+    state_.revision = Revision(revision.value() - 1);
+    changed_ = false;
+    begin_change();
+}
+
 void RecordWriter::erase_all() {
     begin_change();
     if (keeps_files()) {

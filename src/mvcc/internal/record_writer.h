@@ -67,6 +67,12 @@ public:
     // Requires: there are records. With history, none is of the command's own revision.
     void erase_all();
 
+    // ---- a restore; both require a shard without history ----
+    // Stores `record` as it is, and takes no revision. Requires: nothing was found at `key`.
+    void load(ByteView key, const Found& nothing, const Record& record);
+    // The command takes this revision. Requires: it is above the shard's.
+    void jump_to(Revision revision);
+
     // ---- transactions over shards ----
     // Puts and erasures go to `kept` from now on, and change nothing else. Null: not any more.
     void keep_in(KeptRecords* kept) { kept_ = kept; }

@@ -12,6 +12,9 @@ bool load_ledger_row(Ledger& ledger, ByteView key, ByteView value) {
     switch (kind) {
         case RowKind::kFloor: return ledger.verdicts.load_floor(name, value);
         case RowKind::kHorizon: return ledger.requests.load_horizon(value);
+        case RowKind::kLoading:
+            ledger.loading_since = Version(Decoder(value).varint());
+            return ledger.is_loading();
         case RowKind::kLease: return ledger.leases.load(name, value);
         case RowKind::kLeasedKey: return ledger.leases.load_key(name);
         case RowKind::kPart: return ledger.parts.load(name, value);

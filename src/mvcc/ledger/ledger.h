@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "base/hlc.h"
 #include "base/status.h"
 #include "mvcc/ledger/deleted_keys.h"
 #include "mvcc/ledger/deletions.h"
@@ -39,6 +40,9 @@ struct Ledger {
         return requests.has_old(now_ms) || !verdicts.find_old(now_ms).empty();
     }
 
+    [[nodiscard]] bool is_loading() const { return loading_since != Version(); }
+
+    Version loading_since;  // from kBeginLoad to kEndLoad
     LedgerRows rows;
     Parts parts{rows};
     Verdicts verdicts{rows};

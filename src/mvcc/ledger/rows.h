@@ -13,6 +13,7 @@ namespace kvstore::mvcc {
 enum class RowKind : char {
     kFloor = 'f',
     kHorizon = 'h',
+    kLoading = 'i',
     kLease = 'l',
     kLeasedKey = 'm',
     kPart = 'p',

@@ -9,6 +9,7 @@
 #include "replication/read_view.h"
 #include "replication/strong/awaited_proposal.h"
 #include "replication/strong/expiry_times.h"
+#include "storage/history/change_log.h"
 
 namespace kvstore::replication {
 namespace {
@@ -35,11 +36,13 @@ mvcc::Operation moved_end(const mvcc::DatedKey& key, std::int64_t ahead_ms) {
 Maintenance::Maintenance(env::Env& env,
                          RaftGroup& group,
                          MaintenanceOptions options,
-                         Callback<void()> tend_ledger)
+                         Callback<void()> tend_ledger,
+                         Callback<Revision(std::uint64_t)> history_floor)
     : env_(env),
       group_(group),
       options_(options),
       tend_ledger_(std::move(tend_ledger)),
+      history_floor_(std::move(history_floor)),
       gate_(env.scheduler),
       expiry_nap_(env),
       compaction_nap_(env),
@@ -100,6 +103,9 @@ async::Task<void> Maintenance::expire_loop() {
             &expiry_nap_, is_due ? options_.expiry_interval : options_.quiet_interval);
         if (!go_on) {
             co_return;
+        }
+        if (group_.shard().ledger().is_loading()) {
+            continue;
         }
         if (group_.is_leader()) {
             co_await keep_time();
@@ -281,6 +287,8 @@ async::Task<void> Maintenance::compact_history() {
     if (history == 0 || history >= now) {
         co_return;
     }
+    const storage::ChangeLog* const files = group_.engine().changes();
+    const std::uint64_t history_bytes = files != nullptr ? files->size_bytes() : 0;
     auto found = co_await group_.revision_before(now - history);
     if (!found.ok()) {
         if (!is_stopping_) {
@@ -289,13 +297,14 @@ async::Task<void> Maintenance::compact_history() {
         }
         co_return;
     }
-    if (!found->has_value() || **found <= group_.shard().state().compacted_revision) {
+    const Revision until = std::min(found->value_or(Revision()), history_floor_(history_bytes));
+    if (until <= group_.shard().state().compacted_revision) {
         co_return;
     }
     mvcc::Command command;
     mvcc::Operation operation;
     operation.kind = mvcc::OperationKind::kCompact;
-    operation.delta = static_cast<std::int64_t>((*found)->value());
+    operation.delta = static_cast<std::int64_t>(until.value());
     command.operations.push_back(operation);
     const Status done = co_await propose_and_wait(&command);
     if (!done.ok() && !is_stopping_) {

@@ -31,11 +31,12 @@ struct MaintenanceOptions {
 // Never     Touches the engine after request_stop(), but for what is under way.
 class Maintenance {
 public:
-    // `tend_ledger`: see AskServer::tend_ledger().
+    // For the callbacks see AskServer.
     Maintenance(env::Env& env,
                 RaftGroup& group,
                 MaintenanceOptions options,
-                Callback<void()> tend_ledger);
+                Callback<void()> tend_ledger,
+                Callback<Revision(std::uint64_t)> history_floor);
     Maintenance(const Maintenance&) = delete;
     Maintenance& operator=(const Maintenance&) = delete;
     ~Maintenance() = default;
@@ -94,6 +95,7 @@ private:
     RaftGroup& group_;
     MaintenanceOptions options_;
     Callback<void()> tend_ledger_;
+    Callback<Revision(std::uint64_t)> history_floor_;
     async::Gate gate_;
     Nap expiry_nap_;
     Nap compaction_nap_;

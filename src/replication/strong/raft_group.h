@@ -278,7 +278,7 @@ private:
         return !queue_.is_idle() || !parts().locks().empty();
     }
     void expect_earlier_locks();
-    Status admit(std::size_t command_size);
+    Status admit(ByteView command);
     [[nodiscard]] Status not_leader() const;
     Status gather(ByteView command, Proposal* proposal);
     void propose_gathered();

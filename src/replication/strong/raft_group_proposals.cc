@@ -18,12 +18,13 @@ constexpr std::size_t kKeptScratchMax = 1U << 20U;
 
 }  // namespace
 
-Status RaftGroup::admit(std::size_t command_size) {
+Status RaftGroup::admit(ByteView command) {
+    const std::size_t command_size = command.size();
     KVSTORE_ASSERT(life_ != Life::kRecovering);
     if (!health_.ok()) {
         return Status(health_.code(), Effect::kNone, std::string(health_.message()));
     }
-    if (shard_->state().is_closed()) {
+    if (shard_->state().is_closed() && !mvcc::is_reopening(command)) {
         return closed_status();
     }
     if (life_ >= Life::kEnding) {
@@ -78,7 +79,7 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
     const mvcc::Operation& proposed = settled ? *settled : operation;
     if (!node_ && apply_.can_apply_at_once() &&
         operation.kind != mvcc::OperationKind::kDeleteRange) {
-        KVSTORE_TRY_OK(admit(0));
+        KVSTORE_TRY_OK(admit({}));
         apply_.apply_at_once(stamp, proposed, proposal);
         return {};
     }
@@ -92,10 +93,10 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
 
 Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     const bool has_step = command.control && command.control->step != mvcc::Step::kNone;
-    if (!has_step && !may_meet_locks()) {
+    if ((!has_step && !may_meet_locks()) || mvcc::is_reopening(command)) {
         return propose_now(command, proposal);
     }
-    KVSTORE_TRY_OK(admit(0));
+    KVSTORE_TRY_OK(admit({}));
     return queue_.propose(command, proposal);
 }
 
@@ -144,7 +145,7 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
 }
 
 Status RaftGroup::gather(ByteView command, Proposal* proposal) {
-    KVSTORE_TRY_OK(admit(command.size()));
+    KVSTORE_TRY_OK(admit(command));
     if (node_ && pending_.empty()) {
         batch_began_ = shared_.env.clock.now();
     }

@@ -227,7 +227,8 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
     if (is_refusing_) {
         return refusal_;
     }
-    if (replica_ != nullptr && replica_->shard().state().is_closed()) {
+    if (replica_ != nullptr && replica_->shard().state().is_closed() &&
+        !mvcc::is_reopening(command)) {
         return closed_status();
     }
     KVSTORE_TRY_OK(check_somewhere());

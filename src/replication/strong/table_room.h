@@ -28,6 +28,10 @@ namespace kvstore::replication {
         case mvcc::OperationKind::kLookAtLease:
         case mvcc::OperationKind::kRevokeLease:
         case mvcc::OperationKind::kPostponeLease:
+        case mvcc::OperationKind::kTellDigest:
+        case mvcc::OperationKind::kBeginLoad:
+        case mvcc::OperationKind::kEndLoad:
+        case mvcc::OperationKind::kReopen:
         case mvcc::OperationKind::kDropLease: break;
         case mvcc::OperationKind::kDeleteLeased:
         case mvcc::OperationKind::kDelete:

@@ -1,0 +1,95 @@
+// What a backup reads of a shard, through any node: how it stands, its records and its changes.
+// All reads are linearizable, and need level 2.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "async/deadline.h"
+#include "async/task.h"
+#include "base/bytes.h"
+#include "base/id.h"
+#include "base/status.h"
+
+namespace kvstore::kv {
+
+class Kv;
+
+// A shard at one revision.
+struct ShardPoint {
+    Revision revision{};
+    std::uint64_t digest = 0;
+    std::int64_t clock_ahead_ms = 0;
+
+    static auto fields(auto& it) { return std::tie(it.revision, it.digest, it.clock_ahead_ms); }
+    friend bool operator==(const ShardPoint&, const ShardPoint&) = default;
+};
+
+struct ExcerptQuestion {
+    // Above the kinds of an Inquiry, in whose place it travels.
+    enum class Kind : std::uint8_t {
+        kPoint = 64,
+        kRecords = 65,  // from the key `from` on
+        kChanges = 66,  // whole revisions behind `after`, up to `through` at most
+    };
+
+    Kind kind = Kind::kPoint;
+    Bytes from{};
+    Revision after{};
+    Revision through{};
+    std::uint64_t bytes = 0;  // about so many
+
+    static auto fields(auto& it) {
+        return std::tie(it.kind, it.from, it.after, it.through, it.bytes);
+    }
+};
+
+struct Excerpt {
+    ShardPoint point{};           // of kRecords: the state that they show
+    bool is_unsettled = false;    // a transaction or a long delete is half done there
+    Bytes rows{};                 // mvcc/packed_rows.h
+    std::optional<Bytes> next{};  // kRecords: the next key
+    Revision through{};           // kChanges: the last revision in `rows`
+    std::uint64_t last_hash = 0;  // kChanges: of that revision's rows
+
+    static auto fields(auto& it) {
+        return std::tie(it.point, it.is_unsettled, it.rows, it.next, it.through, it.last_hash);
+    }
+};
+
+// Errors: kCompacted: the history does not tell the first change. kNotFound: the keyspace is gone.
+//         Those of Kv::get().
+async::Task<Result<Excerpt>> load_excerpt(Kv* kv,
+                                          ShardId id,
+                                          ExcerptQuestion question,
+                                          async::Deadline deadline);
+
+// The same for another node, as bytes.
+[[nodiscard]] bool is_excerpt_question(ByteView inquiry);
+async::Task<Result<Bytes>> answer_excerpt_question(Kv* kv,
+                                                   ShardId id,
+                                                   Bytes question,
+                                                   async::Deadline deadline);
+
+// One moment of all these keyspaces, each given as its shards. No transaction is half in it. If two
+// or more shards are being written, their writes wait for two commits.
+// Returns: the points of each keyspace; none of one that did not answer.
+// Errors:  kLocked, and those of a write, all without effect.
+async::Task<Result<std::vector<std::vector<ShardPoint>>>> take_cluster_cut(
+    Kv* kv, std::vector<std::vector<ShardId>> keyspaces);
+
+// While this row is in the system shard, history waits for the archive.
+inline constexpr std::string_view kHistoryFloorsKey = "backup/floors";
+struct HistoryFloors {
+    std::uint64_t bytes_max = 0;  // a larger history does not wait
+    // How far each may be compacted. Other shards keep everything.
+    std::vector<std::pair<ShardId, Revision>> shards{};
+
+    static auto fields(auto& it) { return std::tie(it.bytes_max, it.shards); }
+};
+
+}  // namespace kvstore::kv
