@@ -136,7 +136,11 @@ async::Task<Status> Kv::Catalog::publish(Publication publication) {
         co_return Status(Code::kConflict,
                          "keyspace '" + publication.name + "' has changed meanwhile");
     }
+    if (view().rows.find(publication.permit.first) != publication.permit.second) {
+        co_return Status(Code::kConflict, "the job has changed meanwhile");
+    }
     RowChanges changes(view());
+    changes.set(publication.permit.first, publication.permit.second);
     if (old == nullptr) {
         changes.publish(staged->info(), publication);
     } else {

@@ -6,6 +6,7 @@
 
 #include "kv/catalog.h"
 #include "kv/internal/inner.h"
+#include "kv/internal/lease_home.h"
 #include "kv/internal/own_rows.h"
 
 namespace kvstore::kv {
@@ -43,6 +44,10 @@ async::Task<Result<std::int64_t>> execute_aside(Kv* kv,
         number = result.number;
     }
     co_return number;
+}
+
+ShardId home_of_lease(const Keyspace& keyspace, std::uint64_t lease) {
+    return home_of(keyspace, lease)->id();
 }
 
 async::Task<Status> publish_keyspace(Kv* kv, Publication publication) {

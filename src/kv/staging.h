@@ -35,12 +35,17 @@ async::Task<Result<std::int64_t>> execute_aside(Kv* kv,
                                                 ShardId shard,
                                                 std::vector<mvcc::Operation> operations);
 
+// The shard that grants a lease. Requires: the keyspace is not dropped.
+[[nodiscard]] ShardId home_of_lease(const Keyspace& keyspace, std::uint64_t lease);
+
 struct Publication {
     std::string staged;
     std::string name;
     Duration history{};
     Revision whole_at;
     ShardId replaces;  // the strong keyspace that has the name; 0: none has
+    // It begins only while this row of the system shard is as given.
+    std::pair<Bytes, Bytes> permit{};
 };
 
 // Gives a keyspace its name in one write. After an error, tend_shelf() may still finish it.

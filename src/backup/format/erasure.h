@@ -1,0 +1,54 @@
+// What was erased, by fingerprints: the list names no key.
+#pragma once
+
+#include <map>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "backup/format/index.h"
+#include "base/hash.h"
+#include "mvcc/packed_rows.h"
+
+namespace kvstore::backup {
+
+using Fingerprint = std::pair<std::uint64_t, std::uint64_t>;
+
+[[nodiscard]] inline Fingerprint fingerprint_of(const Seeds& seeds, ByteView key) {
+    return {hash64(key, seeds.first), hash64(key, seeds.second)};
+}
+[[nodiscard]] Fingerprint fingerprint_of(const Seeds& seeds, const mvcc::PackedRow& row);
+
+struct Erasure {
+    std::string name{};
+    ShardId keyspace{};  // earlier keyspaces of the name lose the prefix altogether
+    std::uint64_t prefix_size = 0;
+    Fingerprint prefix{};
+    std::vector<std::pair<ShardId, Revision>> until{};  // later writes stay
+
+    static auto fields(auto& it) {
+        return std::tie(it.name, it.keyspace, it.prefix_size, it.prefix, it.until);
+    }
+    friend bool operator==(const Erasure&, const Erasure&) = default;
+};
+
+// The erasures of one shard of a trail. Immutable.
+class ErasedKeys {
+public:
+    ErasedKeys(Seeds seeds,
+               std::span<const Erasure> erasures,
+               const Trail& trail,
+               std::size_t shard);
+
+    [[nodiscard]] bool empty() const { return by_size_.empty(); }
+    [[nodiscard]] bool contains(const mvcc::PackedRow& row) const;
+    // The same rows, with stand-ins that keep the digests right. Errors: kCorruption.
+    [[nodiscard]] Result<Bytes> blank_out(ByteView packed) const;
+
+private:
+    Seeds seeds_;
+    std::map<std::uint64_t, std::map<Fingerprint, Revision>> by_size_;
+};
+
+}  // namespace kvstore::backup

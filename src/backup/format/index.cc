@@ -1,0 +1,247 @@
+#include "backup/format/index.h"
+
+#include <algorithm>
+#include <array>
+#include <ctime>
+#include <set>
+
+namespace kvstore::backup {
+namespace {
+
+constexpr std::uint64_t kSecondMs = 1'000;
+
+template <typename List, typename Id, typename Member>
+auto* find_in(List& list, const Id& id, Member member) {
+    const auto found = std::ranges::find(list, id, member);
+    return found != list.end() ? &*found : nullptr;
+}
+
+std::uint64_t next_whole_second(std::uint64_t time_ms) {
+    return (time_ms + kSecondMs - 1) / kSecondMs * kSecondMs;
+}
+
+// Whether its keyspace lives on, and has no later base that was proved.
+bool is_last_resort(const ArchiveIndex& index, const Base& base) {
+    const auto is_same_keyspace = [keyspace =
+                                       index.find(base.trail)->keyspace](const Trail& trail) {
+        return trail.keyspace == keyspace;
+    };
+    return std::ranges::any_of(
+               index.trails,
+               [&](const Trail& trail) { return trail.is_open && is_same_keyspace(trail); }) &&
+           std::ranges::none_of(index.bases, [&](const Base& later) {
+               return later.id > base.id && later.is_proved &&
+                      is_same_keyspace(*index.find(later.trail));
+           });
+}
+
+// Both clocks must agree, so a date that jumps ahead deletes nothing.
+bool has_expired(const ArchiveIndex& index, const Base& base, std::uint64_t now_ms) {
+    if (base.is_open || base.first_cut == CutNumber()) {
+        return !base.is_open;
+    }
+    const auto pins = [&base](const Label& label) {
+        return base.covers(label.cut.number);
+    };
+    return index.age_ms >= base.last_age_ms + index.keep_ms &&
+           now_ms >= base.last_ms + index.keep_ms && std::ranges::none_of(index.labels, pins) &&
+           !is_last_resort(index, base);
+}
+
+// The parts of a span that bases still cover.
+std::vector<Span> kept_parts(const ArchiveIndex& index, const Span& span) {
+    std::vector<Span> parts;
+    for (const Base& base : index.bases) {
+        if (base.trail != span.trail || base.last_cut < span.first.number ||
+            base.first_cut > span.last.number) {
+            continue;
+        }
+        if (parts.empty() || parts.back().last.number.next() < base.first_cut) {
+            const Cut first{.number = base.first_cut, .time_ms = base.first_ms};
+            parts.push_back({.trail = span.trail,
+                             .first = first.number > span.first.number ? first : span.first});
+        }
+        if (Span& part = parts.back(); base.last_cut >= span.last.number) {
+            part.last = span.last;
+            part.end = span.end;
+        } else if (base.last_cut > part.last.number) {
+            part.last = {.number = base.last_cut, .time_ms = base.last_ms};
+            part.end = "what followed is no longer kept";
+        }
+    }
+    return parts;
+}
+
+}  // namespace
+
+const Trail* ArchiveIndex::find(TrailId id) const {
+    return find_in(trails, id, &Trail::id);
+}
+
+Trail* ArchiveIndex::find(TrailId id) {
+    return find_in(trails, id, &Trail::id);
+}
+
+Base* ArchiveIndex::find(BaseId id) {
+    return find_in(bases, id, &Base::id);
+}
+
+Trail* ArchiveIndex::find_open_trail(ShardId keyspace) {
+    return find_in(trails, keyspace, [](const Trail& trail) {
+        return trail.is_open ? trail.keyspace : ShardId();
+    });
+}
+
+const Label* ArchiveIndex::find_label(std::string_view name) const {
+    return find_in(labels, name, &Label::name);
+}
+
+const Base* ArchiveIndex::find_base(TrailId trail, CutNumber cut) const {
+    const Base* best = nullptr;
+    for (const Base& base : bases) {
+        if (base.trail == trail && base.covers(cut) && (best == nullptr || base.is_proved)) {
+            best = &base;
+        }
+    }
+    return best;
+}
+
+ChapterRef ref_of(const Chapter& chapter, ObjectRef object) {
+    ChapterRef ref{.number = chapter.number, .object = std::move(object)};
+    if (!chapter.cuts.empty()) {
+        const auto [earliest, latest] = std::ranges::minmax(chapter.cuts, {}, &Cut::time_ms);
+        ref.last_cut = chapter.cuts.back().number;
+        ref.earliest_ms = earliest.time_ms;
+        ref.latest_ms = latest.time_ms;
+    }
+    return ref;
+}
+
+std::vector<ChapterRef> ArchiveIndex::all_chapters() const {
+    std::vector<ChapterRef> all = chapters;
+    all.push_back(ref_of(open, {}));
+    return all;
+}
+
+bool ArchiveIndex::needs(ChapterNumber chapter, const Piece& piece) const {
+    return std::ranges::any_of(bases, [&](const Base& base) {
+        if (base.trail != piece.trail || piece.shard >= base.shards.size() ||
+            !base.reaches(chapter)) {
+            return false;
+        }
+        return piece.base != BaseId() ? piece.base == base.id
+                                      : piece.through > base.shards[piece.shard].began;
+    });
+}
+
+std::vector<ObjectRef> ArchiveIndex::objects_of(const Chapter& chapter) const {
+    std::vector<ObjectRef> objects;
+    std::set<Serial> known;
+    const auto add = [&](const ObjectRef& object) {
+        if (object.is_set() && known.insert(object.serial).second) {
+            objects.push_back(object);
+        }
+    };
+    for (const Piece& piece : chapter.pieces) {
+        if (needs(chapter.number, piece)) {
+            add(piece.object);
+        }
+    }
+    for (const Standing& standing : chapter.standings) {
+        add(standing.leases_before);
+        add(standing.leases_after);
+    }
+    for (const auto& [cut, rules] : chapter.rules) {
+        add(rules);
+    }
+    return objects;
+}
+
+void ArchiveIndex::end_trail(TrailId id, const std::string& why) {
+    Trail& trail = *find(id);
+    trail.is_open = false;
+    trail.leases = {};
+    for (Base& base : bases) {
+        base.is_open = base.is_open && base.trail != id;
+    }
+    for (Span& span : spans) {
+        if (span.trail == id && span.end.empty()) {
+            span.end = why;
+        }
+    }
+}
+
+bool ArchiveIndex::expire(std::uint64_t now_ms) {
+    std::set<BaseId> expired;
+    for (const Base& base : bases) {
+        if (has_expired(*this, base, now_ms)) {
+            expired.insert(base.id);
+        }
+    }
+    if (expired.empty()) {
+        return false;
+    }
+    std::erase_if(bases, [&expired](const Base& base) { return expired.contains(base.id); });
+    std::erase_if(spans, [this](const Span& span) { return kept_parts(*this, span).empty(); });
+    std::erase_if(trails, [this](const Trail& trail) {
+        return !trail.is_open && find_in(bases, trail.id, &Base::trail) == nullptr;
+    });
+    std::erase_if(chapters, [this](const ChapterRef& chapter) {
+        return std::ranges::none_of(bases,
+                                    [&](const Base& base) { return base.reaches(chapter.number); });
+    });
+    return true;
+}
+
+kv::BackupListing ArchiveIndex::listing() const {
+    kv::BackupListing shown;
+    shown.bytes = bytes;
+    for (const Span& span : spans) {
+        for (const Span& part : kept_parts(*this, span)) {
+            const std::uint64_t from_ms = next_whole_second(part.first.time_ms);
+            shown.spans.push_back({.keyspace = find(span.trail)->name,
+                                   .from_ms = from_ms,
+                                   .to_ms = std::max(from_ms, part.last.time_ms),
+                                   .has_bases_only = find(span.trail)->is_quorum(),
+                                   .end = part.end});
+        }
+    }
+    std::ranges::sort(
+        shown.spans, {}, [](const auto& span) { return std::tie(span.keyspace, span.from_ms); });
+    for (const Label& label : labels) {
+        shown.named.push_back({.name = label.name, .time_ms = label.cut.time_ms});
+    }
+    return shown;
+}
+
+Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
+    KVSTORE_TRY(ArchiveIndex index,
+                decode_fields<ArchiveIndex>(content, "the index of the backup"));
+    const auto is_possible = [](const Trail& trail) {
+        using Engine = decltype(trail.options.engine);
+        return (trail.is_quorum() ? trail.shards.size() == 1
+                                  : trail.options.replication == kv::Replication::kStrong &&
+                                        !trail.shards.empty()) &&
+               (trail.options.engine == Engine::kLsm || trail.options.engine == Engine::kMemory);
+    };
+    const auto fits = [&index](const Base& base) {
+        const Trail* const trail = index.find(base.trail);
+        return trail != nullptr && trail->shards.size() == base.shards.size() &&
+               base.shards_done <= base.shards.size();
+    };
+    if (!std::ranges::all_of(index.trails, is_possible) ||
+        !std::ranges::all_of(index.bases, fits)) {
+        return Status(Code::kCorruption, "the index of the backup contradicts itself");
+    }
+    return index;
+}
+
+std::string cut_time_text(std::uint64_t time_ms) {
+    const auto seconds = static_cast<std::time_t>(next_whole_second(time_ms) / kSecondMs);
+    std::tm parts{};
+    ::gmtime_r(&seconds, &parts);
+    std::array<char, 40> text{};
+    return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &parts)};
+}
+
+}  // namespace kvstore::backup

@@ -1,0 +1,296 @@
+// What a repository holds. The newest index names every other object, directly or through its
+// chapters. All structs are stored as their fields (base/fields.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "backup/format/object.h"
+#include "base/fields.h"
+#include "kv/backups.h"
+#include "kv/excerpt.h"
+#include "kv/keyspace.h"
+
+template <>
+struct kvstore::Fields<kvstore::kv::KeyspaceOptions> {
+    static auto of(auto& it) {
+        return std::tie(it.replication,
+                        it.replication_factor,
+                        it.engine,
+                        it.history,
+                        it.quorum.r,
+                        it.quorum.w,
+                        it.quorum.virtual_nodes,
+                        it.quorum.slices,
+                        it.quorum.grace_ms);
+    }
+};
+
+namespace kvstore::backup {
+
+// Cuts are ordered by their numbers, since clocks may jump.
+using CutNumber = StrongId<struct CutNumberTag>;
+using ChapterNumber = StrongId<struct ChapterNumberTag>;
+using TrailId = StrongId<struct TrailIdTag>;
+using BaseId = StrongId<struct BaseIdTag>;
+
+// The changes of one keyspace without a gap.
+struct Trail {
+    struct Shard {
+        ShardId id{};
+        Bytes range_start{};
+        Revision archived{};
+        // Tells whether the shard still has the same past: the hash of the archived revision's
+        // changes, or while none is archived the shard's digest.
+        std::uint64_t proof = 0;
+        bool has_changes = false;
+
+        static auto fields(auto& it) {
+            return std::tie(it.id, it.range_start, it.archived, it.proof, it.has_changes);
+        }
+    };
+
+    TrailId id{};
+    std::string name{};
+    ShardId keyspace{};
+    kv::KeyspaceOptions options{};
+    std::vector<Shard> shards{};  // a quorum keyspace has one, without changes
+    ObjectRef leases{};           // a LeaseList of the last round
+    std::uint64_t leases_hash = 0;
+    bool is_open = true;
+
+    [[nodiscard]] bool is_quorum() const { return options.replication == kv::Replication::kQuorum; }
+    static auto fields(auto& it) {
+        return std::tie(it.id,
+                        it.name,
+                        it.keyspace,
+                        it.options,
+                        it.shards,
+                        it.leases,
+                        it.leases_hash,
+                        it.is_open);
+    }
+};
+
+// Each lease with its time to live in ms.
+using LeaseList = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
+
+// The records of a keyspace, read page by page while it changed. With the changes of its trail
+// behind `began` it gives the state at any revision from `ended` on.
+struct Base {
+    struct Shard {
+        Revision began{};
+        Revision ended{};
+
+        static auto fields(auto& it) { return std::tie(it.began, it.ended); }
+    };
+
+    BaseId id{};
+    TrailId trail{};
+    std::vector<Shard> shards{};
+    std::uint64_t began_ms = 0;
+
+    // How far it is written.
+    std::uint64_t shards_done = 0;
+    Bytes next_key{};
+    std::uint64_t cursor = 0;  // these two of a quorum keyspace
+    std::uint64_t digest = 0;
+
+    CutNumber first_cut{};  // that it restores; 0: none yet
+    CutNumber last_cut{};
+    ChapterNumber first_chapter{};
+    ChapterNumber last_chapter{};
+    std::uint64_t first_ms = 0;
+    std::uint64_t last_ms = 0;
+    std::uint64_t last_age_ms = 0;  // Index::age_ms at the last cut
+    std::uint64_t key_count = 0;    // at its proof
+    bool is_proved = false;         // it was read back, and its digests were right
+    bool is_open = true;            // later cuts may use it
+
+    [[nodiscard]] bool is_whole() const { return shards_done == shards.size(); }
+    [[nodiscard]] bool covers(CutNumber cut) const { return first_cut <= cut && cut <= last_cut; }
+    [[nodiscard]] bool reaches(ChapterNumber chapter) const {
+        return first_chapter <= chapter && (is_open || chapter <= last_chapter);
+    }
+    static auto fields(auto& it) {
+        return std::tie(it.id,
+                        it.trail,
+                        it.shards,
+                        it.began_ms,
+                        it.shards_done,
+                        it.next_key,
+                        it.cursor,
+                        it.digest,
+                        it.first_cut,
+                        it.last_cut,
+                        it.first_chapter,
+                        it.last_chapter,
+                        it.first_ms,
+                        it.last_ms,
+                        it.last_age_ms,
+                        it.key_count,
+                        it.is_proved,
+                        it.is_open);
+    }
+};
+
+// An object of packed rows.
+struct Piece {
+    TrailId trail{};
+    std::uint64_t shard = 0;  // its place in the trail
+    BaseId base{};            // 0: the changes behind `after`, up to `through`
+    Revision after{};
+    Revision through{};
+    ObjectRef object{};
+
+    static auto fields(auto& it) {
+        return std::tie(it.trail, it.shard, it.base, it.after, it.through, it.object);
+    }
+};
+
+struct Cut {
+    CutNumber number{};
+    std::uint64_t time_ms = 0;  // when it had been taken
+
+    static auto fields(auto& it) { return std::tie(it.number, it.time_ms); }
+};
+
+// How a keyspace stood at some cuts in a row.
+struct Standing {
+    std::string name{};
+    CutNumber first{};
+    CutNumber last{};
+    TrailId trail{};  // 0: it existed, and cannot be restored
+    std::vector<kv::ShardPoint> points{};
+    ObjectRef leases_before{};
+    ObjectRef leases_after{};
+
+    static auto fields(auto& it) {
+        return std::tie(
+            it.name, it.first, it.last, it.trail, it.points, it.leases_before, it.leases_after);
+    }
+};
+
+// A stretch of the archive. Each list is oldest first.
+struct Chapter {
+    ChapterNumber number{1};
+    std::vector<Piece> pieces{};
+    std::vector<Cut> cuts{};
+    std::vector<Standing> standings{};
+    std::vector<std::pair<CutNumber, ObjectRef>> rules{};  // users and roles from that cut on
+
+    static auto fields(auto& it) {
+        return std::tie(it.number, it.pieces, it.cuts, it.standings, it.rules);
+    }
+};
+
+struct ChapterRef {
+    ChapterNumber number{};
+    CutNumber last_cut{};  // 0: it has no cuts
+    std::uint64_t earliest_ms = 0;
+    std::uint64_t latest_ms = 0;
+    ObjectRef object{};
+
+    static auto fields(auto& it) {
+        return std::tie(it.number, it.last_cut, it.earliest_ms, it.latest_ms, it.object);
+    }
+};
+
+// Cuts of one trail that follow each other closely.
+struct Span {
+    TrailId trail{};
+    Cut first{};
+    Cut last{};
+    std::string end{};  // empty: it goes on
+
+    static auto fields(auto& it) { return std::tie(it.trail, it.first, it.last, it.end); }
+};
+
+// A cut that stays until it is deleted.
+struct Label {
+    std::string name{};
+    Cut cut{};
+    std::uint64_t job = 0;
+
+    static auto fields(auto& it) { return std::tie(it.name, it.cut, it.job); }
+};
+
+// Random numbers of one repository, for the fingerprints of keys.
+using Seeds = std::pair<std::uint64_t, std::uint64_t>;
+
+struct ArchiveIndex {
+    std::uint64_t cluster = 0;
+    Seeds seeds{};
+    std::uint64_t last_id = 0;  // of trails and bases
+    Cut last_cut{};
+    Revision highest_revision{};
+    std::uint64_t age_ms = 0;  // for how long it was archived to, by no wall clock
+    std::uint64_t keep_ms = 0;
+    std::uint64_t bytes = 0;
+    std::uint64_t gap_count = 0;
+
+    std::vector<Trail> trails{};
+    std::vector<Base> bases{};
+    std::vector<Span> spans{};
+    std::vector<Label> labels{};
+    std::vector<ChapterRef> chapters{};
+    Chapter open{};
+    ObjectRef erasures{};  // a list of Erasure
+
+    // The last job that changed it, so that another node can go on with that.
+    std::uint64_t job = 0;
+    BaseId job_base{};            // `create` needs a base from this one on
+    ChapterNumber job_chapter{};  // a rewrite has done those before it
+
+    // Null: there is none. Pointers last until the lists change.
+    [[nodiscard]] const Trail* find(TrailId id) const;
+    [[nodiscard]] Trail* find(TrailId id);
+    [[nodiscard]] Base* find(BaseId id);
+    [[nodiscard]] Trail* find_open_trail(ShardId keyspace);
+    [[nodiscard]] const Label* find_label(std::string_view name) const;
+    // The one to restore from.
+    [[nodiscard]] const Base* find_base(TrailId trail, CutNumber cut) const;
+
+    // `chapters`, and one without an object for `open`.
+    [[nodiscard]] std::vector<ChapterRef> all_chapters() const;
+    [[nodiscard]] bool needs(ChapterNumber chapter, const Piece& piece) const;
+    // Those of a chapter that a kept cut may need, each once.
+    [[nodiscard]] std::vector<ObjectRef> objects_of(const Chapter& chapter) const;
+
+    void end_trail(TrailId id, const std::string& why);
+    // Forgets the bases that no kept cut needs, and what only they need. Returns: whether any went.
+    bool expire(std::uint64_t now_ms);
+    [[nodiscard]] kv::BackupListing listing() const;
+
+    // Errors: kCorruption.
+    static Result<ArchiveIndex> decode(ByteView content);
+    static auto fields(auto& it) {
+        return std::tie(it.cluster,
+                        it.seeds,
+                        it.last_id,
+                        it.last_cut,
+                        it.highest_revision,
+                        it.age_ms,
+                        it.keep_ms,
+                        it.bytes,
+                        it.gap_count,
+                        it.trails,
+                        it.bases,
+                        it.spans,
+                        it.labels,
+                        it.chapters,
+                        it.open,
+                        it.erasures,
+                        it.job,
+                        it.job_base,
+                        it.job_chapter);
+    }
+};
+
+[[nodiscard]] ChapterRef ref_of(const Chapter& chapter, ObjectRef object);
+// "2026-12-18T14:05:00Z", rounded up, so that a restore to it finds the cut.
+[[nodiscard]] std::string cut_time_text(std::uint64_t time_ms);
+
+}  // namespace kvstore::backup

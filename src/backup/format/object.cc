@@ -1,0 +1,151 @@
+#include "backup/format/object.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include <lz4.h>
+
+#include "backup/object_store.h"
+#include "base/coding.h"
+#include "crypto/aead.h"
+#include "crypto/digest.h"
+#include "crypto/kdf.h"
+#include "security/secrets.h"
+
+namespace kvstore::backup {
+namespace {
+
+constexpr std::string_view kObjectMagic = "kvsbak\n";
+constexpr std::uint8_t kObjectFormat = 1;
+constexpr std::size_t kObjectHashSize = 16;
+constexpr std::array<std::string_view, 7> kKindFolders{
+    "none/", "keys/", "index/", "cuts/", "base/", "log/", "lists/"};
+
+// It seals one object, so one nonce serves all.
+crypto::SecretKey key_of_object(const DataKey& key, ByteView salt) {
+    return crypto::derive_key(key.secret, {.salt = salt, .purpose = "kvstore backup object"});
+}
+
+std::string hex_number(std::uint64_t number) {
+    Bytes bytes;
+    put_big_endian64(bytes, number);
+    return security::hex_text(bytes);
+}
+
+Status damaged_object(const ObjectRef& ref, std::string_view how) {
+    return {Code::kCorruption, "object " + ref.name() + " " + std::string(how)};
+}
+
+}  // namespace
+
+std::optional<Bytes> parse_hex(std::string_view text) {
+    constexpr int kBase = 16;
+    Bytes bytes;
+    for (; text.size() >= 2; text.remove_prefix(2)) {
+        std::uint8_t byte = 0;
+        if (std::from_chars(text.begin(), text.begin() + 2, byte, kBase).ptr != text.begin() + 2) {
+            return std::nullopt;
+        }
+        put_fixed(bytes, byte);
+    }
+    return text.empty() ? std::optional(bytes) : std::nullopt;
+}
+
+Bytes object_hash(ByteView stored) {
+    return crypto::sha256(stored).substr(0, kObjectHashSize);
+}
+
+std::string folder_of(ObjectKind kind) {
+    const auto at = static_cast<std::size_t>(kind);
+    return std::string(kKindFolders[at < kKindFolders.size() ? at : 0]);
+}
+
+std::string ObjectRef::name() const {
+    return folder_of(kind) + hex_number(serial.term) + "-" + hex_number(serial.number) + "-" +
+           security::hex_text(hash);
+}
+
+std::optional<ObjectRef> ObjectRef::parse(std::string_view name) {
+    const std::string_view folder = name.substr(0, name.find('/') + 1);
+    std::string digits(name.substr(folder.size()));
+    std::erase(digits, '-');
+    const Bytes bytes = parse_hex(digits).value_or(Bytes());
+    Decoder from(bytes);
+    const ObjectRef ref{.kind = static_cast<ObjectKind>(std::ranges::find(kKindFolders, folder) -
+                                                        kKindFolders.begin()),
+                        .serial = {.term = from.big_endian64(), .number = from.big_endian64()},
+                        .hash = Bytes(from.bytes(kObjectHashSize))};
+    return from.at_end() && ref.is_set() && ref.name() == name ? std::optional(ref) : std::nullopt;
+}
+
+SealedObject seal_object(
+    ObjectKind kind, Serial serial, ByteView content, const DataKeys& keys, ByteView salt) {
+    KVSTORE_ASSERT(content.size() < kObjectBytesMax);
+    KVSTORE_ASSERT(salt.size() == kObjectSaltSize);
+    Bytes head(kObjectMagic);
+    put_fixed(head, kObjectFormat);
+    put_fixed(head, kind);
+    put_fixed(head, keys.empty() ? std::uint64_t{0} : keys.back().id);
+    head += salt;
+    put_fixed(head, static_cast<std::uint32_t>(content.size()));
+
+    const int room = LZ4_compressBound(static_cast<int>(content.size()));
+    Bytes stored = head;
+    stored.resize(head.size() + static_cast<std::size_t>(room) + crypto::kTagSize);
+    char* const body = stored.data() + head.size();
+    auto size = static_cast<std::size_t>(
+        LZ4_compress_default(content.begin(), body, static_cast<int>(content.size()), room));
+    KVSTORE_ASSERT(size > 0);
+    if (!keys.empty()) {
+        crypto::Aead(key_of_object(keys.back(), salt)).seal({}, head, ByteView(body, size), body);
+        size += crypto::kTagSize;
+    }
+    stored.resize(head.size() + size);
+    return {
+        .ref = {.kind = kind, .serial = serial, .hash = object_hash(stored), .size = stored.size()},
+        .stored = std::move(stored)};
+}
+
+Result<Bytes> open_object(const ObjectRef& ref, ByteView stored, const DataKeys& keys) {
+    Decoder from(stored);
+    if (object_hash(stored) != ref.hash || from.bytes(kObjectMagic.size()) != kObjectMagic) {
+        return damaged_object(ref, "is damaged, or another one has taken its place");
+    }
+    if (from.fixed<std::uint8_t>() != kObjectFormat) {
+        return Status(Code::kUnimplemented,
+                      "a newer kvstore has written this backup; use that version");
+    }
+    const auto kind = from.fixed<ObjectKind>();
+    const auto key_id = from.fixed<std::uint64_t>();
+    const ByteView salt = from.bytes(kObjectSaltSize);
+    const auto size = from.fixed<std::uint32_t>();
+    ByteView body = from.rest();
+    if (!from.ok() || kind != ref.kind || size >= kObjectBytesMax) {
+        return damaged_object(ref, "has a wrong head");
+    }
+    Bytes opened;
+    if (key_id != 0 || !keys.empty()) {
+        const auto key = std::ranges::find(keys, key_id, &DataKey::id);
+        if (key == keys.end()) {
+            return Status(Code::kUnauthenticated,
+                          "object " + ref.name() + " was not written with this key");
+        }
+        opened.resize(body.size() - std::min(body.size(), crypto::kTagSize));
+        const ByteView head = stored.substr(0, stored.size() - body.size());
+        if (opened.empty() ||
+            !crypto::Aead(key_of_object(*key, salt)).open({}, head, body, opened.data())) {
+            return damaged_object(ref, "was changed");
+        }
+        body = opened;
+    }
+    Bytes content(size, '\0');
+    const int made = LZ4_decompress_safe(
+        body.begin(), content.data(), static_cast<int>(body.size()), static_cast<int>(size));
+    if (made != static_cast<int>(size)) {
+        return damaged_object(ref, "cannot be unpacked");
+    }
+    return content;
+}
+
+}  // namespace kvstore::backup

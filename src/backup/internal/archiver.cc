@@ -1,0 +1,301 @@
+#include "backup/internal/archiver.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "kv/staging.h"
+
+namespace kvstore::backup {
+namespace {
+
+constexpr Duration kBetweenCuts = std::chrono::seconds(1);
+constexpr std::size_t kShardsCopiedAtOnce = 8;
+// Between two cuts. From there on a base takes only a small share of the time.
+constexpr std::uint64_t kBusyChanges = 10'000;
+// A round begins early for so many, since a long one would add to the lag.
+constexpr std::uint64_t kRoundChanges = 200'000;
+// Of all cuts that wait for the store. Beyond it every second cut goes.
+constexpr std::size_t kWaitingPointsMax = 500'000;
+
+Status deposed_status() {
+    return {Code::kLocked, "another node archives now"};
+}
+
+}  // namespace
+
+Archiver::Archiver(Desk& desk, Plan plan)
+    : desk_(desk),
+      kv_(desk.kv()),
+      clock_(kv_.env().clock),
+      plan_(std::move(plan)),
+      work_(kv_.env(), plan_.file.empty() ? Duration::max() : Duration()),
+      rounds_(kv_.env().scheduler, 1),
+      chores_(kv_.env().scheduler, 1),
+      copies_(kv_.env().scheduler, kShardsCopiedAtOnce) {}
+
+async::Task<void> Archiver::run() {
+    async::Gate loops(kv_.env().scheduler);
+    if (plan_.follows) {
+        loops.spawn(guard(cut_loop()));
+    }
+    auto opening = plan_.file.empty() ? open() : open_file();
+    co_await guard(std::move(opening));
+    if (!work_.is_stopped()) {
+        aged_at_ = clock_.now();
+        committed_ = std::make_shared<const ArchiveIndex>(index_);
+        loops.spawn(guard(round_loop()));
+        loops.spawn(guard(chore_loop()));
+    }
+    co_await loops.close();
+}
+
+async::Task<void> Archiver::guard(async::Task<Status> loop) {
+    const Status ended = co_await std::move(loop);
+    if (!ended.ok() && !work_.is_stopped()) {
+        failure_ = ended;
+        work_.stop();
+    }
+}
+
+async::Task<Status> Archiver::with(async::Semaphore* turn, async::Task<Status> task) {
+    co_await turn->acquire();
+    Status done = co_await std::move(task);
+    turn->release();
+    co_return done;
+}
+
+Status Archiver::trouble() const {
+    Status first = failure_.ok() ? work_.trouble() : failure_;
+    for (const auto& [what, why] : troubles_) {
+        first = first.ok() && !why.ok() ? why.with_context(what) : first;
+    }
+    return first;
+}
+
+async::Task<Status> Archiver::open() {
+    // Twice only where the system shard was set back, and has forgotten terms.
+    for (std::uint64_t stored_term = 0; term_ <= stored_term;) {
+        std::uint64_t term = 0;
+        Desk::Edit claim = [&](DeskRow& row) {
+            term = row.term = std::max(row.term, stored_term) + 1;
+            return Status();
+        };
+        KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(claim)));
+        term_ = term;
+        const auto open_own = [this] {
+            return desk_.open(&work_, {});
+        };
+        KVSTORE_CO_TRY(OpenedRepository opened, co_await work_.insist(open_own));
+        if (!opened.loaded.passed_over.ok()) {
+            log_error("the archive goes on from an older index",
+                      {{"reason", opened.loaded.passed_over.to_string()}});
+        }
+        repository_ = std::move(opened.repository);
+        index_ = std::move(opened.loaded.index);
+        newest_ = opened.loaded.ref;
+        KVSTORE_CO_TRY(const auto stored, co_await repository_->list_few(ObjectKind::kIndex));
+        stored_term = std::max(newest_.serial.term, stored.empty() ? 0 : stored[0].serial.term);
+    }
+    if (index_.cluster != kv_.options().cluster_id) {
+        co_return Status(Code::kConflict,
+                         "the repository belongs to the cluster from before the recovery; it can "
+                         "still be restored. Give `kvstore backup init` an empty folder");
+    }
+    repository_->begin_term(term_);
+    index_.keep_ms = plan_.schedule ? whole_ms(plan_.schedule->keep) : index_.keep_ms;
+    co_return co_await repository_->put_fixtures(index_.cluster);
+}
+
+async::Task<Status> Archiver::open_file() {
+    KVSTORE_CO_TRY(auto store, co_await desk_.outside().open_file(plan_.file, Opening::kNew));
+    repository_ = std::make_unique<Repository>(work_, std::move(store));
+    index_ = desk_.first_index();
+    co_return co_await repository_->put_fixtures(index_.cluster);
+}
+
+// ---- cuts ----
+
+std::vector<kv::KeyspaceInfo> Archiver::keyspaces() const {
+    std::vector<kv::KeyspaceInfo> all = kv_.keyspaces();
+    std::erase_if(all, [this](const kv::KeyspaceInfo& info) {
+        return plan_.keyspace.empty() ? kv::is_aside(info.name) : info.name != plan_.keyspace;
+    });
+    return all;
+}
+
+async::Task<Status> Archiver::cut_loop() {
+    for (;;) {
+        const MonotonicTime next = clock_.now() + kBetweenCuts;
+        const bool is_wanted = std::exchange(wants_cut_, false);
+        const Status taken = co_await take_cut();
+        troubles_["the last cut"] = taken;
+        wants_round_ = wants_round_ || is_wanted;
+        while (clock_.now() < next && !wants_cut_) {
+            KVSTORE_CO_TRY_OK(co_await work_.pause(std::min(kNap, next - clock_.now())));
+        }
+        KVSTORE_CO_TRY_OK(work_.check());
+    }
+}
+
+async::Task<Status> Archiver::take_cut() {
+    TakenCut cut{.began = clock_.now()};
+    const std::vector<kv::KeyspaceInfo> known = keyspaces();
+    std::vector<std::vector<ShardId>> shards(known.size());
+    for (std::size_t i = 0; i < known.size(); ++i) {
+        for (const cluster::ShardRecord& shard : kv_.view()->map->shards(known[i].name)) {
+            shards[i].push_back(shard.id);
+        }
+    }
+    KVSTORE_CO_TRY(auto points, co_await kv::take_cluster_cut(&kv_, std::move(shards)));
+    cut.time_ms = kv_.now_ms() + 1;
+    // A keyspace that was made meanwhile may have writes from before the cut.
+    KVSTORE_CO_TRY_OK(co_await kv_.refresh_keyspaces(work_.deadline()));
+    for (const kv::KeyspaceInfo& info : keyspaces()) {
+        cut.keyspaces.push_back({.name = info.name, .id = info.shard});
+        const auto asked = std::ranges::find(known, info.shard, &kv::KeyspaceInfo::shard);
+        if (info.options.replication == kv::Replication::kQuorum) {
+            cut.keyspaces.back().points.emplace_back();
+        } else if (asked != known.end()) {
+            cut.keyspaces.back().points =
+                std::move(points[static_cast<std::size_t>(asked - known.begin())]);
+        }
+    }
+    keep_cut(std::move(cut));
+    co_return Status();
+}
+
+void Archiver::keep_cut(TakenCut cut) {
+    std::uint64_t changes = 0;
+    const std::map<ShardId, Revision> before = std::exchange(last_revisions_, {});
+    for (const TakenCut::Keyspace& keyspace : cut.keyspaces) {
+        for (std::size_t i = 0; i < keyspace.points.size(); ++i) {
+            const Revision revision = last_revisions_[keyspace.id.plus(i)] =
+                keyspace.points[i].revision;
+            const auto known = before.find(keyspace.id.plus(i));
+            changes += known != before.end() ? revision.value() - known->second.value() : 0;
+            wants_round_ = wants_round_ || known == before.end();
+        }
+    }
+    is_busy_ = changes >= kBusyChanges;
+    waiting_changes_ += changes;
+    if (cuts_.size() * (last_revisions_.size() + cut.keyspaces.size()) > kWaitingPointsMax) {
+        bool goes = true;
+        std::erase_if(cuts_, [&goes](const TakenCut& /*each*/) { return goes = !goes; });
+    }
+    cuts_.push_back(std::move(cut));
+}
+
+// ---- the index ----
+
+async::Task<Status> Archiver::round_loop() {
+    for (MonotonicTime next = clock_.now();;) {
+        const bool is_due =
+            wants_round_ || clock_.now() >= next || waiting_changes_ >= kRoundChanges;
+        if (is_due && !cuts_.empty()) {
+            next = clock_.now() + desk_.settings().interval;
+            wants_round_ = false;
+            waiting_changes_ = 0;
+            KVSTORE_CO_TRY_OK(co_await with(&rounds_, round()));
+        } else if (plan_.file.empty() && !desk_.seen().erasures.empty()) {
+            KVSTORE_CO_TRY_OK(co_await with(&rounds_, commit()));
+        }
+        KVSTORE_CO_TRY_OK(co_await work_.pause(kNap));
+    }
+}
+
+// A refusal that waiting does not mend ends the archiver, whichever loop meets it.
+async::Task<Result<ObjectRef>> Archiver::put(ObjectKind kind, Bytes content) {
+    Result<ObjectRef> stored = co_await repository_->put(kind, std::move(content));
+    if (!stored.ok() && !work_.is_stopped()) {
+        failure_ = stored.status();
+        work_.stop();
+    }
+    if (stored.ok() && kind != ObjectKind::kIndex) {
+        index_.bytes += stored->size;
+        written_bytes_ += stored->size;
+    }
+    co_return stored;
+}
+
+async::Task<Status> Archiver::seal_chapter() {
+    const Chapter full = std::exchange(index_.open, {.number = index_.open.number.next()});
+    KVSTORE_CO_TRY(ObjectRef object, co_await put(ObjectKind::kChapter, encode_fields(full)));
+    index_.chapters.push_back(ref_of(full, std::move(object)));
+    co_return Status();
+}
+
+async::Task<Status> Archiver::archive_erasures(std::vector<Erasure> erasures) {
+    KVSTORE_CO_TRY(auto all,
+                   co_await repository_->load_fields<std::vector<Erasure>>(index_.erasures));
+    for (Erasure& erasure : erasures) {
+        if (std::ranges::find(all, erasure) == all.end()) {
+            all.push_back(std::move(erasure));
+        }
+    }
+    KVSTORE_CO_TRY(index_.erasures, co_await put(ObjectKind::kList, encode_fields(all)));
+    co_return Status();
+}
+
+async::Task<Status> Archiver::commit() {
+    constexpr std::size_t kChapterRefBytes = 48;
+    const std::vector<Erasure> erasures =
+        plan_.file.empty() ? desk_.seen().erasures : std::vector<Erasure>();
+    if (!erasures.empty()) {
+        KVSTORE_CO_TRY_OK(co_await archive_erasures(erasures));
+    }
+    // Chapters grow with their number, so an index grows with the square root of the archive.
+    if (encode_fields(index_.open).size() >=
+        std::max(desk_.settings().chapter_bytes, kChapterRefBytes * index_.chapters.size())) {
+        KVSTORE_CO_TRY_OK(co_await seal_chapter());
+    }
+    const std::uint64_t passed_ms = whole_ms(clock_.now() - aged_at_);
+    aged_at_ += std::chrono::milliseconds(passed_ms);
+    index_.age_ms += passed_ms;
+    auto index = std::make_shared<const ArchiveIndex>(index_);
+    KVSTORE_CO_TRY(const ObjectRef ref, co_await put(ObjectKind::kIndex, encode_fields(*index)));
+    if (plan_.file.empty()) {
+        KVSTORE_CO_TRY_OK(co_await publish(ref, erasures));
+    }
+    committed_ = std::move(index);
+    const ObjectRef outdated = std::exchange(former_, std::exchange(newest_, ref));
+    if (outdated.is_set()) {
+        static_cast<void>(
+            co_await repository_->store().remove(outdated.name()));  // or a sweep does
+    }
+    co_return Status();
+}
+
+async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasures) {
+    std::vector<std::pair<ShardId, Revision>> floors;
+    for (const Trail& trail : index_.trails) {
+        for (std::size_t i = 0; trail.is_open && i < trail.shards.size(); ++i) {
+            // The next archiver reads the last archived revision once more.
+            floors.emplace_back(trail.shards[i].id,
+                                std::max<std::uint64_t>(trail.shards[i].archived.value(), 1) - 1);
+        }
+    }
+    bool is_deposed = false;
+    Desk::Edit name_it = [&](DeskRow& row) {
+        is_deposed = row.term != term_;
+        if (!is_deposed) {
+            row.index = ref;
+            row.floors = floors;
+            row.gap_count = index_.gap_count;
+            row.archived_ms = whole_cut_.time_ms != 0 ? whole_cut_.time_ms : row.archived_ms;
+            row.trouble = trouble().ok() ? "" : row.trouble;
+            std::erase_if(row.erasures, [&](const Erasure& each) {
+                return std::ranges::count(erasures, each) != 0;
+            });
+        }
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(name_it)));
+    if (is_deposed) {
+        failure_ = deposed_status();
+        work_.stop();
+    }
+    co_return failure_;
+}
+
+}  // namespace kvstore::backup

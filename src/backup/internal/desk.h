@@ -1,0 +1,199 @@
+// What the nodes of a cluster know about its backups: one row of the system shard.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/internal/repository.h"
+#include "base/callback.h"
+#include "kv/kv.h"
+
+template <>
+struct kvstore::Fields<kvstore::kv::BackupSchedule> {
+    static auto of(auto& it) { return std::tie(it.every, it.keep); }
+};
+
+// Without the recovery key.
+template <>
+struct kvstore::Fields<kvstore::kv::BackupOrder> {
+    static auto of(auto& it) {
+        return std::tie(it.kind,
+                        it.name,
+                        it.from.url,
+                        it.from.key,
+                        it.time_ms,
+                        it.keyspace,
+                        it.as,
+                        it.prefix,
+                        it.is_incremental,
+                        it.replaces,
+                        it.keeps_time_left,
+                        it.has_users);
+    }
+};
+
+template <>
+struct kvstore::Fields<kvstore::kv::BackupJob> {
+    static auto of(auto& it) {
+        return std::tie(it.id,
+                        it.order,
+                        it.state,
+                        it.trouble,
+                        it.bytes_done,
+                        it.bytes_total,
+                        it.key_count,
+                        it.time_ms,
+                        it.notes);
+    }
+};
+
+namespace kvstore::backup {
+
+inline constexpr std::string_view kDeskKey = "backup/desk";
+
+using JobKind = kv::BackupOrder::Kind;
+using JobState = kv::BackupJob::State;
+
+// How far a restore has come.
+struct RestoreProgress {
+    CutNumber cut{};  // 0: it is not chosen yet
+    Revision first_revision{};
+    std::uint64_t began_ms = 0;
+    std::uint64_t shards_done = 0;  // of all keyspaces, in order
+    std::uint64_t keys_done = 0;    // in those
+    std::uint64_t steps_done = 0;   // of the next shard's merge
+    std::uint64_t published = 0;    // keyspaces
+
+    static auto fields(auto& it) {
+        return std::tie(it.cut,
+                        it.first_revision,
+                        it.began_ms,
+                        it.shards_done,
+                        it.keys_done,
+                        it.steps_done,
+                        it.published);
+    }
+};
+
+struct JobRecord {
+    kv::BackupJob job{};
+    NodeId node{};  // has its file or its recovery key; 0: the leader of the system shard does it
+    bool has_recovery_key = false;
+    std::uint64_t claim = 0;  // rises when a node takes it up
+    RestoreProgress restore{};
+
+    static auto fields(auto& it) {
+        return std::tie(it.job, it.node, it.has_recovery_key, it.claim, it.restore);
+    }
+};
+
+struct DeskRow {
+    std::uint64_t format = 1;
+
+    std::string url{};
+    std::string key{};
+    KeyBox box{};
+    Seeds seeds{};
+    std::optional<kv::BackupSchedule> schedule{};
+
+    // Only the archiver of this term may write what follows.
+    std::uint64_t term = 0;
+    ObjectRef index{};
+    std::vector<std::pair<ShardId, Revision>> floors{};
+    std::uint64_t archived_ms = 0;
+    std::uint64_t gap_count = 0;
+    std::string trouble{};
+
+    std::vector<Erasure> erasures{};  // that the repository does not know yet
+    std::vector<ShardId> lent{};      // keyspaces that have history only for the archive
+    std::vector<JobRecord> jobs{};    // newest first
+
+    [[nodiscard]] const JobRecord* running() const {
+        return !jobs.empty() && jobs[0].job.state == JobState::kRunning ? jobs.data() : nullptr;
+    }
+    [[nodiscard]] bool is_running(JobKind kind) const {
+        return running() != nullptr && running()->job.order.kind == kind;
+    }
+    // Whether changes go to the repository.
+    [[nodiscard]] bool follows() const {
+        return schedule.has_value() || is_running(JobKind::kCreate);
+    }
+    [[nodiscard]] bool needs_history() const { return follows() || is_running(JobKind::kSaveFile); }
+    // Errors: kConflict.
+    [[nodiscard]] Status check_has_repository() const;
+
+    static auto fields(auto& it) {
+        return std::tie(it.format,
+                        it.url,
+                        it.key,
+                        it.box,
+                        it.seeds,
+                        it.schedule,
+                        it.term,
+                        it.index,
+                        it.floors,
+                        it.archived_ms,
+                        it.gap_count,
+                        it.trouble,
+                        it.erasures,
+                        it.lent,
+                        it.jobs);
+    }
+};
+
+struct OpenedRepository {
+    std::unique_ptr<Repository> repository;
+    LoadedIndex loaded{};
+    std::vector<Erasure> new_erasures{};
+    bool is_followed = false;  // this cluster is archiving to it
+};
+
+// Lifetime  Owned by the service.
+// Runs on   The home core.
+class Desk {
+public:
+    using Edit = Callback<Status(DeskRow& row)>;
+
+    Desk(kv::Kv& kv, Outside& outside, Settings settings)
+        : kv_(kv), outside_(outside), settings_(settings) {}
+
+    [[nodiscard]] kv::Kv& kv() const { return kv_; }
+    [[nodiscard]] Outside& outside() const { return outside_; }
+    [[nodiscard]] const Settings& settings() const { return settings_; }
+
+    // As this node last heard of it. Lasts until the caller suspends.
+    [[nodiscard]] const DeskRow& seen();
+    // Linearizable.
+    async::Task<Result<DeskRow>> load();
+    // Changes the newest row. `change` may run several times, also on its own result.
+    // Errors: those of `change`; of a write, once `work` gives up.
+    async::Task<Status> edit(Work* work, Edit change);
+
+    // With its newest index. Errors: those of a Repository.
+    async::Task<Result<OpenedRepository>> open(Work* work, kv::RepositoryPlace place);
+    async::Task<Result<OpenedRepository>> open_file(Work* work, std::string name);
+    // Still locked.
+    async::Task<Result<std::unique_ptr<Repository>>> reach(Work* work,
+                                                           std::string url,
+                                                           Opening opening);
+    // The index of a new repository.
+    [[nodiscard]] ArchiveIndex first_index() const;
+
+    // Gives a minute of history to a keyspace without any, and takes all such minutes back.
+    async::Task<Status> lend_history(Work* work, kv::KeyspaceInfo keyspace);
+    async::Task<Status> take_history_back(Work* work);
+
+private:
+    async::Task<Status> edit_once(Edit* change);
+    [[nodiscard]] std::optional<Bytes> floors_of(const DeskRow& row) const;
+
+    kv::Kv& kv_;
+    Outside& outside_;
+    Settings settings_;
+    DeskRow seen_;
+    cluster::MapVersion seen_version_;
+};
+
+}  // namespace kvstore::backup

@@ -1,0 +1,164 @@
+#include "backup/internal/loader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "async/all_of.h"
+#include "kv/staging.h"
+
+namespace kvstore::backup {
+namespace {
+
+// Other shards of the core wait while one command is applied.
+constexpr std::size_t kLoadRowsMax = 1'000;
+constexpr std::size_t kLoadBytes = 512U << 10U;
+constexpr std::size_t kLoadsAtOnce = 16;
+
+}  // namespace
+
+Loader::Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal)
+    : kv_(kv),
+      work_(work),
+      record_(record),
+      goal_(std::move(goal)),
+      prefix_(record.job.order.prefix),
+      later_ms_(record.job.order.keeps_time_left
+                    ? static_cast<std::int64_t>(record.restore.began_ms - record.job.time_ms)
+                    : 0),
+      sending_(kv.env().scheduler, goal_.keyspace->is_quorum() ? 1 : kLoadsAtOnce) {}
+
+void Loader::take(const mvcc::PackedRow& row) {
+    if (!row.key.starts_with(prefix_) || goal_.erased.contains(row)) {
+        return;
+    }
+    mvcc::Record record = mvcc::decode_record(row.record).value_or(mvcc::Record());
+    // A stamp from a clock that was ahead would stop the time of the new shard.
+    record.version = std::min(record.version, began_);
+    if (record.expires_at_ms != 0) {
+        const std::uint64_t end_ms = record.expires_at_ms + static_cast<std::uint64_t>(later_ms_) -
+                                     static_cast<std::uint64_t>(goal_.clock_ahead_ms);
+        const bool has_wrapped = later_ms_ < goal_.clock_ahead_ms && end_ms > record.expires_at_ms;
+        record.expires_at_ms = has_wrapped ? 1 : std::clamp<std::uint64_t>(end_ms, 1, INT64_MAX);
+        if (later_ms_ != 0 && mvcc::wall_time_of(record.lease) != 0) {
+            record.lease = mvcc::lease_of_wall_time(0);
+        }
+    }
+    if (batches_.empty() || batch_rows_ == kLoadRowsMax || batches_.back().size() >= kLoadBytes) {
+        batches_.emplace_back();
+        batch_rows_ = 0;
+    }
+    mvcc::pack_record(batches_.back(), row.key, record);
+    digest_ += mvcc::digest_of(row.key, record);
+    ++batch_rows_;
+    ++key_count_;
+}
+
+async::Task<Status> Loader::put_leaderless(const std::vector<mvcc::Operation>* puts) {
+    kv::CallContext context;
+    context.deadline = work_.deadline();
+    KVSTORE_CO_TRY(const kv::BatchOutcome outcome,
+                   co_await kv_.execute_batch(context, goal_.keyspace, puts));
+    for (const Result<kv::OperationOutcome>& put : outcome.operations) {
+        KVSTORE_CO_TRY_OK(put.status());
+        if (put->code != Code::kOk) {
+            co_return Status(put->code, "the quorum keyspace refused a key");
+        }
+    }
+    co_return Status();
+}
+
+async::Task<Status> Loader::send(Bytes batch) {
+    KVSTORE_CO_TRY(const std::vector<mvcc::PackedRow> rows, mvcc::unpack_rows(batch));
+    co_await sending_.acquire();
+    std::vector<mvcc::Operation> operations;
+    operations.reserve(rows.size());
+    for (const mvcc::PackedRow& row : rows) {
+        operations.push_back(
+            {.kind = mvcc::OperationKind::kLoad, .key = row.key, .argument = row.record});
+    }
+    Status sent;
+    if (goal_.keyspace->is_quorum()) {
+        for (mvcc::Operation& put : operations) {
+            const mvcc::Record record = mvcc::decode_record(put.argument).value_or(mvcc::Record());
+            put.kind = mvcc::OperationKind::kPut;
+            put.argument = record.value;
+            put.expires_at_ms = record.expires_at_ms;
+            put.expiry_mode =
+                record.expires_at_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear;
+        }
+        const auto put = [&] {
+            return put_leaderless(&operations);
+        };
+        sent = co_await work_.insist(put);
+    } else {
+        const auto load = [&] {
+            return kv::execute_aside(&kv_, goal_.keyspace, goal_.shard, operations);
+        };
+        const Result<std::int64_t> loaded = co_await work_.insist(load);
+        sent = loaded.status();
+    }
+    sending_.release();
+    co_return sent;
+}
+
+async::Task<Status> Loader::compare_digest() {
+    const auto look = [this] {
+        return kv::load_excerpt(&kv_, goal_.shard, {}, work_.deadline());
+    };
+    KVSTORE_CO_TRY(const kv::Excerpt seen, co_await work_.insist(look));
+    if (seen.point.digest != digest_) {
+        co_return Status(Code::kConflict,
+                         "keyspace '" + goal_.keyspace->info().name +
+                             "' does not hold what was restored; it was written or erased "
+                             "meanwhile. Restore again");
+    }
+    co_return Status();
+}
+
+async::Task<Status> Loader::fill(Merge* merge) {
+    RestoreProgress& progress = record_.restore;
+    const bool is_strong = !goal_.keyspace->is_quorum();
+    if (is_strong) {
+        const auto begin = [&] {
+            return kv::execute_aside(
+                &kv_,
+                goal_.keyspace,
+                goal_.shard,
+                {{.kind = mvcc::OperationKind::kBeginLoad,
+                  .delta = static_cast<std::int64_t>(progress.first_revision.value())}});
+        };
+        KVSTORE_CO_TRY(const std::int64_t stamp, co_await work_.insist(begin));
+        began_ = Version(static_cast<std::uint64_t>(stamp));
+    }
+    const std::uint64_t bytes_before = record_.job.bytes_done;
+    // The rows of one step are sent while the next is merged.
+    for (std::uint64_t merged = 0; !merge->is_done() || !batches_.empty(); ++merged) {
+        std::vector<async::Task<Status>> tasks;
+        for (Bytes& batch : std::exchange(batches_, {})) {
+            if (merged > progress.steps_done || !is_strong) {
+                tasks.push_back(send(std::move(batch)));
+            }
+        }
+        if (!merge->is_done()) {
+            tasks.insert(tasks.begin(),
+                         merge->step([this](const mvcc::PackedRow& row) { take(row); }));
+        }
+        const std::vector<Status> outcomes =
+            co_await async::all_of(&kv_.env().scheduler, std::move(tasks));
+        for (const Status& outcome : outcomes) {
+            KVSTORE_CO_TRY_OK(outcome);
+        }
+        progress.steps_done = std::max(progress.steps_done, merged);
+        record_.job.key_count = progress.keys_done + key_count_;
+        record_.job.bytes_done = bytes_before + merge->bytes_read();
+    }
+    if (is_strong) {
+        KVSTORE_CO_TRY_OK(co_await compare_digest());
+    }
+    progress.steps_done = 0;
+    progress.keys_done += key_count_;
+    ++progress.shards_done;
+    co_return Status();
+}
+
+}  // namespace kvstore::backup

@@ -1,0 +1,49 @@
+// Fills one shard of a keyspace that is being restored.
+#pragma once
+
+#include <vector>
+
+#include "backup/internal/desk.h"
+#include "backup/internal/merge.h"
+
+namespace kvstore::backup {
+
+// Lifetime  Within what it is given. It keeps its progress in the job's record.
+class Loader {
+public:
+    struct Goal {
+        kv::KeyspaceHandle keyspace;
+        ShardId shard;
+        ErasedKeys erased;
+        std::int64_t clock_ahead_ms = 0;  // of the shard that was archived
+    };
+
+    Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal);
+
+    // Steps that the record counts as done are merged again, and not sent.
+    // Errors: kCorruption: the backup or the new shard has a wrong digest. kDiskFull, kMemoryFull.
+    async::Task<Status> fill(Merge* merge);
+
+private:
+    // Runs off the core.
+    void take(const mvcc::PackedRow& row);
+    async::Task<Status> send(Bytes batch);
+    async::Task<Status> put_leaderless(const std::vector<mvcc::Operation>* puts);
+    async::Task<Status> compare_digest();
+
+    kv::Kv& kv_;
+    Work& work_;
+    JobRecord& record_;
+    const Goal goal_;
+    const Bytes prefix_;
+    const std::int64_t later_ms_;  // by so much the ends of keys move
+    Version began_;
+
+    std::vector<Bytes> batches_;  // packed rows, each for one command
+    std::size_t batch_rows_ = 0;
+    std::uint64_t digest_ = 0;
+    std::uint64_t key_count_ = 0;
+    async::Semaphore sending_;
+};
+
+}  // namespace kvstore::backup

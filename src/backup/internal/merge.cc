@@ -1,0 +1,111 @@
+#include "backup/internal/merge.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "async/all_of.h"
+
+namespace kvstore::backup {
+
+Merge::Merge(Repository& repository, Seeds seeds, ShardPlan plan, std::size_t keys_max)
+    : repository_(repository),
+      seeds_(std::move(seeds)),
+      plan_(std::move(plan)),
+      keys_max_(keys_max) {}
+
+async::Task<Status> Merge::load_ahead() {
+    constexpr std::size_t kObjectsAtOnce = 4;
+    std::vector<async::Task<Result<Bytes>>> loads;
+    for (std::size_t i = next_; i < std::min(next_ + kObjectsAtOnce, plan_.pieces.size()); ++i) {
+        loads.push_back(repository_.load(plan_.pieces[i].object));
+    }
+    auto loaded = co_await async::all_of(&repository_.work().env().scheduler, std::move(loads));
+    std::ranges::move(loaded, std::back_inserter(loaded_));
+    co_return repository_.work().check();
+}
+
+async::Task<Status> Merge::step(Sink sink) {
+    KVSTORE_ASSERT(!is_done());
+    if (next_ < plan_.pieces.size()) {
+        if (loaded_.empty()) {
+            KVSTORE_CO_TRY_OK(co_await load_ahead());
+        }
+        KVSTORE_CO_TRY(const Bytes packed, std::move(loaded_.front()));
+        loaded_.pop_front();
+        Status sifted;
+        Callback<void()> work = [&] {
+            sifted = sift(packed, sink);
+        };
+        co_await repository_.work().env().disk.run_blocking(std::move(work));
+        KVSTORE_CO_TRY_OK(sifted);
+        bytes_read_ += from_ == 0 ? plan_.pieces[next_].object.size : 0;
+        ++next_;
+    }
+    while (seen_count_ > keys_max_ && to_ - from_ > 1) {
+        leave_buckets((from_ + to_) / 2);
+    }
+    if (next_ == plan_.pieces.size()) {
+        const std::size_t end = to_;
+        leave_buckets(from_);
+        to_ = std::min(end + (end - from_), kBuckets);
+        from_ = end;
+        next_ = 0;
+        loaded_.clear();
+    }
+    if (is_done() && digest_ != plan_.point.digest) {
+        co_return Status(Code::kCorruption,
+                         "the backup of " + plan_.name +
+                             " does not give the digest that the shard had at revision " +
+                             std::to_string(plan_.point.revision.value()));
+    }
+    co_return Status();
+}
+
+void Merge::leave_buckets(std::size_t first) {
+    for (; to_ > first; --to_) {
+        Bucket& bucket = buckets_[to_ - 1];
+        seen_count_ -= bucket.seen.size();
+        bucket = {.seen = {}, .given_until = std::max(bucket.given_until, next_)};
+    }
+}
+
+bool Merge::decides(const mvcc::PackedRow& row, bool is_change) {
+    const Fingerprint key = fingerprint_of(seeds_, row);
+    const std::size_t number = key.first % kBuckets;
+    if (number < from_ || number >= to_) {
+        return false;
+    }
+    Bucket& bucket = buckets_[number];
+    const bool is_first = is_change ? bucket.seen.insert(key).second : !bucket.seen.contains(key);
+    seen_count_ += is_first && is_change ? 1 : 0;
+    return is_first && next_ >= bucket.given_until;
+}
+
+Status Merge::sift(ByteView packed, Sink& sink) {
+    KVSTORE_TRY(std::vector<mvcc::PackedRow> rows, mvcc::unpack_rows(packed));
+    const bool is_change = plan_.pieces[next_].base == BaseId();
+    if (is_change) {
+        std::ranges::reverse(rows);
+    }
+    for (const mvcc::PackedRow& row : rows) {
+        if (is_change && row.revision > plan_.point.revision) {
+            continue;
+        }
+        if (row.kind == mvcc::PackedRow::Kind::kClear) {
+            plan_.pieces.resize(next_ + 1);
+            break;
+        }
+        if (!decides(row, is_change)) {
+            continue;
+        }
+        KVSTORE_TRY(const std::uint64_t digest, mvcc::digest_of(row));
+        digest_ += digest;
+        key_count_ += row.kind == mvcc::PackedRow::Kind::kPut ? 1 : 0;
+        if (row.kind == mvcc::PackedRow::Kind::kPut && sink) {
+            sink(row);
+        }
+    }
+    return {};
+}
+
+}  // namespace kvstore::backup

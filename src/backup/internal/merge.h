@@ -1,0 +1,66 @@
+// The records that a shard had at a cut, out of a base and changes.
+//
+// Changes are read from the newest back, then the base. The first row of a key decides, so only the
+// fingerprints of changed keys are kept. If they become too many, half of them wait for another
+// pass over the objects.
+#pragma once
+
+#include <array>
+#include <deque>
+
+#include <boost/unordered/unordered_flat_set.hpp>
+
+#include "backup/internal/moment.h"
+#include "base/callback.h"
+
+namespace kvstore::backup {
+
+// Lifetime  Within its repository.
+// Runs on   The home core, one call at a time.
+class Merge {
+public:
+    // Gets each record once, and always in the same order. It runs off the core.
+    using Sink = Callback<void(const mvcc::PackedRow& row)>;
+
+    Merge(Repository& repository, Seeds seeds, ShardPlan plan, std::size_t keys_max);
+
+    [[nodiscard]] bool is_done() const { return from_ == kBuckets; }
+    // Reads one more object. The last step compares the digest; no record is good before that.
+    // Requires: not is_done(). Errors: kCorruption; those of the repository.
+    async::Task<Status> step(Sink sink);
+
+    [[nodiscard]] std::uint64_t key_count() const { return key_count_; }
+    // Of the plan's objects, each counted once.
+    [[nodiscard]] std::uint64_t bytes_read() const { return bytes_read_; }
+
+private:
+    static constexpr std::size_t kBuckets = 256;
+
+    struct Bucket {
+        boost::unordered_flat_set<Fingerprint> seen;
+        std::size_t given_until = 0;  // an earlier pass gave the records of so many pieces
+    };
+
+    async::Task<Status> load_ahead();
+    Status sift(ByteView packed, Sink& sink);
+    // Whether the row tells the state of its key, and was not given before.
+    bool decides(const mvcc::PackedRow& row, bool is_change);
+    // Leaves the buckets from `first` on to a later pass.
+    void leave_buckets(std::size_t first);
+
+    Repository& repository_;
+    Seeds seeds_;
+    ShardPlan plan_;
+    std::size_t keys_max_;
+    std::array<Bucket, kBuckets> buckets_;
+    std::size_t from_ = 0;  // the buckets of this pass
+    std::size_t to_ = kBuckets;
+    std::size_t seen_count_ = 0;
+    std::size_t next_ = 0;              // piece
+    std::deque<Result<Bytes>> loaded_;  // from next_ on
+    std::uint64_t digest_ = 0;
+    std::uint64_t key_count_ = 0;
+    std::uint64_t bytes_read_ = 0;
+};
+
+}  // namespace kvstore::backup

@@ -1,0 +1,312 @@
+#include "backup/internal/requests.h"
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "kv/keyspace_record.h"
+#include "kv/position.h"
+
+namespace kvstore::backup {
+namespace {
+
+constexpr std::size_t kJobsKept = 8;
+constexpr std::size_t kLabelBytesMax = 128;
+constexpr std::size_t kOrderBytesMax = 128U << 10U;
+constexpr std::size_t kWaitingErasuresMax = 10'000;
+
+Status check_is_idle(const DeskRow& row) {
+    if (row.running() == nullptr) {
+        return {};
+    }
+    return {Code::kConflict,
+            "job " + std::to_string(row.running()->job.id) +
+                " is running; see `kvstore backup status`, or end it with `kvstore backup cancel`"};
+}
+
+void trim_url(std::string& url) {
+    while (url.size() > 1 && url.ends_with('/') && !url.ends_with("://")) {
+        url.pop_back();
+    }
+}
+
+// An `init` that was cut short leaves keys and an index of term 0, and no marker.
+async::Task<Status> clear_for_init(Repository* repository, std::string url) {
+    std::vector<std::string> leftovers;
+    for (std::string after;; after = leftovers.back()) {
+        KVSTORE_CO_TRY(const std::vector<std::string> names,
+                       co_await repository->list_page("", after));
+        if (names.empty() || names.back() <= after) {
+            break;
+        }
+        for (const std::string& name : names) {
+            const ObjectRef ref = ObjectRef::parse(name).value_or(ObjectRef());
+            if (ref.kind != ObjectKind::kKeys &&
+                (ref.kind != ObjectKind::kIndex || ref.serial.term != 0)) {
+                co_return Status(Code::kConflict,
+                                 url + " is not empty; give the backup a folder of its own");
+            }
+            leftovers.push_back(name);
+        }
+    }
+    for (const std::string& name : leftovers) {
+        static_cast<void>(co_await repository->store().remove(name));
+    }
+    co_return Status();
+}
+
+// Returns: the recovery key, if it is new.
+async::Task<Result<std::string>> add_key(Desk* desk,
+                                         Repository* repository,
+                                         kv::RepositoryPlace place) {
+    env::Entropy& entropy = desk->kv().env().entropy;
+    const std::string drawn = place.recovery_key.empty() ? draw_recovery_key(entropy) : "";
+    place.recovery_key += drawn;
+    KVSTORE_CO_TRY(KeyBox box,
+                   co_await make_key_box(&desk->outside(), &entropy, place, repository->keys()));
+    KVSTORE_CO_TRY_OK(co_await repository->unlock(&desk->outside(), std::move(box), place));
+    co_return drawn;
+}
+
+Status check_order(const kv::BackupOrder& order, std::uint64_t now_ms) {
+    constexpr std::uint64_t kClockSlackMs = 2'000;
+    const auto is_plain = [](unsigned char c) {
+        return std::isalnum(c) != 0 ||
+               std::string_view("._-:").find(static_cast<char>(c)) != std::string_view::npos;
+    };
+    const auto wrong = [](const char* why) {
+        return Status(Code::kInvalidArgument, why);
+    };
+    if (order.kind == JobKind::kCreate &&
+        (order.name.size() > kLabelBytesMax || !std::ranges::all_of(order.name, is_plain))) {
+        return wrong("the name of a backup is 1 to 128 of a-z A-Z 0-9 . _ - :");
+    }
+    if (order.name.empty() &&
+        (order.kind == JobKind::kDelete || order.kind >= JobKind::kSaveFile)) {
+        return wrong("a name is needed");
+    }
+    if (!order.name.empty() && order.time_ms != 0) {
+        return wrong("give the name of a backup or a time, not both");
+    }
+    if (order.time_ms > now_ms + kClockSlackMs) {
+        return {Code::kInvalidArgument,
+                "that time is still to come; the cluster's clock says " + cut_time_text(now_ms)};
+    }
+    if (!order.prefix.empty() && order.replaces) {
+        return wrong(
+            "--replace with --prefix would leave only the prefix in the keyspace; restore it "
+            "beside with --as NAME");
+    }
+    if (encode_fields(order).size() > kOrderBytesMax) {
+        return {Code::kTooLarge, "the names and the prefix of a job have at most 128 KiB"};
+    }
+    return order.as.empty() ? Status() : kv::check_keyspace_name(order.as);
+}
+
+}  // namespace
+
+async::Task<Result<std::string>> init_repository(Desk* desk,
+                                                 Work* work,
+                                                 kv::RepositoryPlace place) {
+    trim_url(place.url);
+    if (place.key.empty() && !place.recovery_key.empty()) {
+        co_return Status(Code::kInvalidArgument, "a recovery key goes with --key");
+    }
+    KVSTORE_CO_TRY_OK(co_await desk->edit(work, &check_is_idle));
+    KVSTORE_CO_TRY(const auto repository, co_await desk->reach(work, place.url, Opening::kNew));
+    LoadedIndex loaded{.ref = {}, .index = desk->first_index()};
+    std::string recovery_key;
+    const Result<Bytes> marker = co_await repository->load_raw(std::string(kMarkerName));
+    if (marker.ok() && *marker != marker_text(loaded.index.cluster)) {
+        co_return Status(Code::kConflict,
+                         place.url +
+                             " belongs to another cluster; restore from it with --from, and give "
+                             "this cluster an empty folder");
+    }
+    if (marker.ok()) {
+        place.recovery_key.clear();
+        KVSTORE_CO_TRY_OK(co_await repository->unlock_stored(&desk->outside(), place));
+        KVSTORE_CO_TRY(loaded, co_await repository->load_index(ObjectRef()));
+    } else {
+        KVSTORE_CO_TRY_OK(marker.status().code() == Code::kNotFound ? Status() : marker.status());
+        KVSTORE_CO_TRY_OK(co_await clear_for_init(repository.get(), place.url));
+        if (!place.key.empty()) {
+            KVSTORE_CO_TRY(recovery_key, co_await add_key(desk, repository.get(), place));
+        }
+        KVSTORE_CO_TRY(loaded.ref,
+                       co_await repository->put(ObjectKind::kIndex, encode_fields(loaded.index)));
+        KVSTORE_CO_TRY_OK(co_await repository->put_fixtures(loaded.index.cluster));
+    }
+    Desk::Edit adopt = [&](DeskRow& row) {
+        if (row.seeds != loaded.index.seeds) {
+            row = {.box = repository->box(),
+                   .seeds = loaded.index.seeds,
+                   .schedule = row.schedule,
+                   .term = row.term,
+                   .index = loaded.ref,
+                   .gap_count = loaded.index.gap_count,
+                   .lent = row.lent,
+                   .jobs = row.jobs};
+        }
+        row.url = place.url;
+        row.key = place.key;
+        ++row.term;
+        return check_is_idle(row);
+    };
+    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(adopt)));
+    co_return recovery_key;
+}
+
+async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, kv::RepositoryPlace place) {
+    KVSTORE_CO_TRY(const DeskRow before, co_await desk->load());
+    KVSTORE_CO_TRY_OK(before.check_has_repository());
+    KVSTORE_CO_TRY_OK(check_is_idle(before));
+    if (before.box.generation == 0) {
+        co_return Status(
+            Code::kConflict,
+            "the repository is not encrypted; make a new one with `kvstore backup init … --key`");
+    }
+    const kv::RepositoryPlace own{.recovery_key = place.recovery_key};
+    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(work, own));
+    Repository& repository = *opened.repository;
+    place.key = place.key.empty() ? before.key : place.key;
+    KVSTORE_CO_TRY(const std::string recovery_key, co_await add_key(desk, &repository, place));
+    KVSTORE_CO_TRY_OK(co_await repository.put_fixtures(opened.loaded.index.cluster));
+    Desk::Edit adopt = [&](DeskRow& row) {
+        if (row.box != before.box && row.box != repository.box()) {
+            return Status(Code::kConflict, "the keys have changed meanwhile; try again");
+        }
+        row.box = repository.box();
+        row.key = place.key;
+        ++row.term;
+        return Status();
+    };
+    const Status adopted = co_await desk->edit(work, std::move(adopt));
+    if (!adopted.ok()) {
+        co_return Status(adopted.code(),
+                         Effect::kUnknown,
+                         std::string(adopted.message()) +
+                             "; the old recovery key may have ended, so rotate again");
+    }
+    for (const SealedObject& copy : before.box.objects()) {
+        static_cast<void>(co_await repository.store().remove(copy.ref.name()));  // or a sweep does
+    }
+    co_return recovery_key;
+}
+
+async::Task<Status> change_schedule(Desk* desk,
+                                    Work* work,
+                                    std::optional<kv::BackupSchedule> schedule) {
+    return desk->edit(work, [schedule](DeskRow& row) {
+        if (schedule && std::min(schedule->every, schedule->keep) < std::chrono::seconds(1)) {
+            return Status(Code::kInvalidArgument, "--every and --keep are at least 1s");
+        }
+        row.schedule = schedule;
+        row.trouble = schedule ? row.trouble : "";
+        return row.check_has_repository();
+    });
+}
+
+async::Task<Result<kv::BackupStatus>> load_status(Desk* desk, Work* work) {
+    const auto load = [desk] {
+        return desk->load();
+    };
+    KVSTORE_CO_TRY(const DeskRow row, co_await work->insist(load));
+    kv::BackupStatus status{.url = row.url,
+                            .is_encrypted = row.box.generation != 0,
+                            .schedule = row.schedule,
+                            .archived_ms = row.archived_ms,
+                            .gap_count = row.gap_count,
+                            .trouble = row.trouble};
+    for (const JobRecord& record : row.jobs) {
+        status.jobs.push_back(record.job);
+    }
+    co_return status;
+}
+
+async::Task<Result<kv::BackupListing>> load_listing(Desk* desk,
+                                                    Work* work,
+                                                    kv::RepositoryPlace place) {
+    trim_url(place.url);
+    KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(work, std::move(place)));
+    co_return opened.loaded.index.listing();
+}
+
+async::Task<Result<kv::BackupJob>> add_job(Desk* desk, Work* work, kv::BackupOrder order) {
+    KVSTORE_CO_TRY_OK(check_order(order, desk->kv().now_ms()));
+    trim_url(order.from.url);
+    const bool is_of_file = order.kind >= JobKind::kSaveFile;
+    JobRecord added{.has_recovery_key = !std::exchange(order.from.recovery_key, {}).empty()};
+    added.node = is_of_file || added.has_recovery_key ? desk->kv().self() : NodeId();
+    const auto order_of = [&order](std::uint64_t id) {
+        kv::BackupOrder named = order;
+        named.name = order.kind == JobKind::kCreate && order.name.empty()
+                         ? "backup-" + std::to_string(id)
+                         : order.name;
+        return named;
+    };
+    Desk::Edit add = [&](DeskRow& row) {
+        KVSTORE_TRY_OK(is_of_file || !order.from.url.empty() ? Status()
+                                                             : row.check_has_repository());
+        for (JobRecord& known : row.jobs) {
+            const bool is_same =
+                encode_fields(known.job.order) == encode_fields(order_of(known.job.id)) &&
+                (!is_of_file || known.node == added.node);
+            if (is_same && (&known == row.running() || known.job.id == added.job.id)) {
+                known.claim += added.has_recovery_key || known.has_recovery_key ? 1U : 0U;
+                known.node = added.node;
+                known.has_recovery_key = added.has_recovery_key;
+                added.job = known.job;
+                return Status();
+            }
+        }
+        KVSTORE_TRY_OK(check_is_idle(row));
+        const std::uint64_t id = row.jobs.empty() ? 1 : row.jobs[0].job.id + 1;
+        added.job = {.id = id, .order = order_of(id)};
+        row.jobs.insert(row.jobs.begin(), added);
+        row.jobs.resize(std::min(row.jobs.size(), kJobsKept));
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(add)));
+    co_return added.job;
+}
+
+async::Task<Status> cancel_job(Desk* desk, Work* work, std::uint64_t job) {
+    return desk->edit(work, [job](DeskRow& row) {
+        if (row.jobs.empty() || row.jobs[0].job.id != job ||
+            (row.running() == nullptr && row.jobs[0].job.state != JobState::kCancelled)) {
+            return Status(Code::kNotFound, "job " + std::to_string(job) + " is not running");
+        }
+        row.jobs[0].job.state = JobState::kCancelled;
+        row.jobs[0].job.trouble = {};
+        return Status();
+    });
+}
+
+async::Task<Result<bool>> add_erasure(
+    Desk* desk, Work* work, std::string keyspace, Bytes prefix, const kv::Position* erased) {
+    Erasure erasure{
+        .name = std::move(keyspace), .keyspace = erased->keyspace, .prefix_size = prefix.size()};
+    for (const kv::Position::Place& place : erased->places) {
+        if (place.revision != Revision()) {
+            erasure.until.emplace_back(place.shard, place.revision);
+        }
+    }
+    bool has_repository = false;
+    Desk::Edit add = [&](DeskRow& row) {
+        has_repository = !row.url.empty();
+        erasure.prefix = fingerprint_of(row.seeds, prefix);
+        if (row.erasures.size() >= kWaitingErasuresMax) {
+            return Status(Code::kConflict,
+                          "too many erasures wait for the repository; see `kvstore backup status`");
+        }
+        if (has_repository && std::ranges::count(row.erasures, erasure) == 0) {
+            row.erasures.push_back(erasure);
+        }
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(add)));
+    co_return has_repository;
+}
+
+}  // namespace kvstore::backup

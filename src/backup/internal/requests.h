@@ -1,0 +1,23 @@
+// What operators ask for. Each request checks its words and changes the desk; the work follows.
+// kv/backups.h has the contracts.
+#pragma once
+
+#include "backup/internal/desk.h"
+
+namespace kvstore::backup {
+
+async::Task<Result<std::string>> init_repository(Desk* desk, Work* work, kv::RepositoryPlace place);
+async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, kv::RepositoryPlace place);
+async::Task<Status> change_schedule(Desk* desk,
+                                    Work* work,
+                                    std::optional<kv::BackupSchedule> schedule);
+async::Task<Result<kv::BackupStatus>> load_status(Desk* desk, Work* work);
+async::Task<Result<kv::BackupListing>> load_listing(Desk* desk,
+                                                    Work* work,
+                                                    kv::RepositoryPlace place);
+async::Task<Result<kv::BackupJob>> add_job(Desk* desk, Work* work, kv::BackupOrder order);
+async::Task<Status> cancel_job(Desk* desk, Work* work, std::uint64_t job);
+async::Task<Result<bool>> add_erasure(
+    Desk* desk, Work* work, std::string keyspace, Bytes prefix, const kv::Position* erased);
+
+}  // namespace kvstore::backup

@@ -1,0 +1,302 @@
+#include "backup/internal/restore.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "backup/internal/loader.h"
+#include "kv/keyspace_record.h"
+#include "kv/staging.h"
+#include "kv/warden.h"
+
+namespace kvstore::backup {
+namespace {
+
+// Beyond every revision that the lost state may have handed out.
+constexpr std::uint64_t kRevisionJump = 1'000'000'000;
+constexpr std::size_t kGrantsAtOnce = 1'000;
+
+}  // namespace
+
+Restore::Restore(Parts parts, Moment moment)
+    : parts_(std::move(parts)),
+      kv_(parts_.desk.kv()),
+      work_(parts_.work),
+      repository_(*parts_.source.repository),
+      index_(parts_.source.loaded.index),
+      job_(parts_.record.job),
+      progress_(parts_.record.restore),
+      moment_(std::move(moment)) {}
+
+std::string Restore::name_of(const Standing& standing) const {
+    return job_.order.as.empty() ? standing.name : job_.order.as;
+}
+
+std::string Restore::staged_name_of(const Standing& standing) const {
+    return name_of(standing) + std::string(kStagedSign) + std::to_string(job_.id);
+}
+
+async::Task<Status> Restore::run() {
+    if (progress_.cut == CutNumber()) {
+        KVSTORE_CO_TRY_OK(co_await begin());
+        KVSTORE_CO_TRY_OK(co_await parts_.save());
+    }
+    if (moment_.cut.time_ms != job_.time_ms) {
+        co_return Status(Code::kConflict,
+                         "the backup has changed during the restore; restore again");
+    }
+    KVSTORE_CO_TRY_OK(co_await fill_all());
+    for (; progress_.published < moment_.keyspaces.size(); ++progress_.published) {
+        KVSTORE_CO_TRY_OK(co_await parts_.save());
+        const auto give_name = [this] {
+            return publish(&moment_.keyspaces[progress_.published]);
+        };
+        KVSTORE_CO_TRY_OK(co_await work_.insist(give_name));
+    }
+    if (!job_.order.has_users) {
+        co_return Status();
+    }
+    const auto users = [this] {
+        return restore_users();
+    };
+    co_return co_await work_.insist(users);
+}
+
+async::Task<Status> Restore::begin() {
+    if (!job_.order.as.empty() && moment_.keyspaces.size() != 1) {
+        co_return Status(Code::kInvalidArgument,
+                         "the backup holds " + std::to_string(moment_.keyspaces.size()) +
+                             " keyspaces, and a new name is for one; choose it with --keyspace");
+    }
+    if (job_.order.has_users && parts_.warden.stage() == security::Stage::kOpen) {
+        co_return Status(
+            Code::kInvalidArgument,
+            "--with-users needs a secured cluster; run `kvstore security enable` first");
+    }
+    Revision highest = index_.highest_revision;
+    for (const Standing& standing : moment_.keyspaces) {
+        KVSTORE_CO_TRY_OK(kv::check_keyspace_name(name_of(standing)));
+        const auto check = [&] {
+            return check_name(name_of(standing));
+        };
+        KVSTORE_CO_TRY(const Revision in_use, co_await work_.insist(check));
+        highest = std::max(highest, in_use);
+    }
+    progress_ = {.cut = moment_.cut.number,
+                 .first_revision = highest.plus(kRevisionJump),
+                 .began_ms = kv_.now_ms()};
+    job_.time_ms = moment_.cut.time_ms;
+    co_return Status();
+}
+
+async::Task<Result<Revision>> Restore::check_name(std::string name) {
+    KVSTORE_CO_TRY_OK(co_await kv_.refresh_keyspaces(work_.deadline()));
+    const kv::KeyspaceHandle old = kv_.find_keyspace(name);
+    if (old == nullptr || kv::is_shelved(*kv_.view(), old->info().shard)) {
+        co_return Revision();
+    }
+    if (old->is_quorum()) {
+        co_return Status(
+            Code::kAlreadyExists,
+            "quorum keyspace '" + name +
+                "' exists, and cannot be replaced in one step; drop it first, or use --as NAME");
+    }
+    Revision highest = old->info().restoration.whole_at;
+    const std::vector<kv::ShardHandle> shards = old->shards();
+    for (const kv::ShardHandle& shard : shards) {
+        const auto seen =
+            co_await kv::load_excerpt(&kv_, shard->id(), kv::ExcerptQuestion(), work_.deadline());
+        if (!seen.ok() && job_.order.replaces) {
+            break;  // that may be the reason for the restore
+        }
+        KVSTORE_CO_TRY_OK(seen.status());
+        if (seen->point.digest != 0 && !job_.order.replaces) {
+            co_return Status(
+                Code::kAlreadyExists,
+                "keyspace '" + name +
+                    "' is not empty; use --as NAME to restore beside it, or --replace");
+        }
+        highest = std::max(highest, seen->point.revision);
+    }
+    co_return highest;
+}
+
+async::Task<Result<kv::KeyspaceHandle>> Restore::stage(const Standing* standing, bool must_exist) {
+    KVSTORE_CO_TRY_OK(co_await kv_.refresh_keyspaces(work_.deadline()));
+    const std::string name = staged_name_of(*standing);
+    if (kv::KeyspaceHandle known = kv_.find_keyspace(name)) {
+        co_return known;
+    }
+    if (must_exist) {
+        co_return kv::dropped_status(name);
+    }
+    if (kv_.keyspaces().size() >= kv_.limits().keyspace_count_max) {
+        co_return Status(Code::kTooLarge, "the cluster has as many keyspaces as it may; drop one");
+    }
+    const Trail& trail = *index_.find(standing->trail);
+    kv::KeyspaceOptions options = trail.options;
+    options.history = Duration();
+    std::vector<Bytes> split_at;
+    for (std::size_t i = 1; i < trail.shards.size(); ++i) {
+        split_at.push_back(trail.shards[i].range_start);
+    }
+    auto made = co_await kv::create_aside(&kv_, name, options, std::move(split_at));
+    if (made.status().code() == Code::kAlreadyExists || made.status().code() == Code::kConflict) {
+        co_return Status(Code::kUnavailable, std::string(made.status().message()));
+    }
+    co_return made;
+}
+
+async::Task<Status> Restore::fill_all() {
+    KVSTORE_CO_TRY(auto erasures,
+                   co_await repository_.load_fields<std::vector<Erasure>>(index_.erasures));
+    std::ranges::copy(parts_.source.new_erasures, std::back_inserter(erasures));
+    struct Step {
+        const Standing* standing;
+        std::size_t shard;
+        ShardPlan plan;
+    };
+    std::vector<Step> steps;
+    job_.bytes_total = job_.bytes_done = 0;
+    for (const Standing& standing : moment_.keyspaces) {
+        const Base* const base = index_.find_base(standing.trail, moment_.cut.number);
+        KVSTORE_CO_TRY(auto plans, co_await plan_shards(&repository_, &index_, base, &standing));
+        for (std::size_t i = 0; i < plans.size(); ++i) {
+            job_.bytes_total += plans[i].bytes();
+            job_.bytes_done += steps.size() < progress_.shards_done ? plans[i].bytes() : 0;
+            steps.push_back({.standing = &standing, .shard = i, .plan = std::move(plans[i])});
+        }
+    }
+    while (progress_.shards_done < steps.size()) {
+        Step& step = steps[progress_.shards_done];
+        const auto find = [&] {
+            return stage(step.standing, step.shard != 0 || progress_.steps_done != 0);
+        };
+        KVSTORE_CO_TRY(const kv::KeyspaceHandle staged, co_await work_.insist(find));
+        Loader loader(kv_,
+                      work_,
+                      parts_.record,
+                      {.keyspace = staged,
+                       .shard = staged->info().shard.plus(step.shard),
+                       .erased = ErasedKeys(
+                           index_.seeds, erasures, *index_.find(step.standing->trail), step.shard),
+                       .clock_ahead_ms = step.plan.point.clock_ahead_ms});
+        Merge merge(
+            repository_, index_.seeds, std::move(step.plan), parts_.desk.settings().merge_keys_max);
+        KVSTORE_CO_TRY_OK(co_await loader.fill(&merge));
+    }
+    co_return Status();
+}
+
+// All leases stand before any shard asks for one.
+async::Task<Status> Restore::end_load(const Standing* standing, kv::KeyspaceHandle staged) {
+    KVSTORE_CO_TRY(LeaseList leases,
+                   co_await repository_.load_fields<LeaseList>(standing->leases_before));
+    KVSTORE_CO_TRY(const LeaseList later,
+                   co_await repository_.load_fields<LeaseList>(standing->leases_after));
+    leases.insert(leases.end(), later.begin(), later.end());
+    std::ranges::sort(leases);
+    leases.erase(std::ranges::unique(leases).begin(), leases.end());
+    for (std::size_t next = 0; next < leases.size() && !staged->is_dropped();) {
+        const ShardId home = kv::home_of_lease(*staged, leases[next].first);
+        std::vector<mvcc::Operation> grants;
+        for (; next < leases.size() && grants.size() < kGrantsAtOnce &&
+               kv::home_of_lease(*staged, leases[next].first) == home;
+             ++next) {
+            grants.push_back({.kind = mvcc::OperationKind::kGrantLease,
+                              .delta = static_cast<std::int64_t>(leases[next].second),
+                              .lease = leases[next].first});
+        }
+        const auto granted = co_await kv::execute_aside(&kv_, staged, home, std::move(grants));
+        KVSTORE_CO_TRY_OK(granted.status().code() == Code::kAlreadyExists ? Status()
+                                                                          : granted.status());
+    }
+    const Duration history = index_.find(standing->trail)->options.history;
+    const std::vector<mvcc::Operation> ending{
+        {.kind = mvcc::OperationKind::kEndLoad,
+         .delta = static_cast<std::int64_t>(whole_ms(history))}};
+    const std::vector<kv::ShardHandle> shards = staged->shards();
+    for (const kv::ShardHandle& shard : shards) {
+        const auto ended = co_await kv::execute_aside(&kv_, staged, shard->id(), ending);
+        KVSTORE_CO_TRY_OK(ended.status());
+    }
+    co_return Status();
+}
+
+async::Task<Status> Restore::publish(const Standing* standing) {
+    const Trail& trail = *index_.find(standing->trail);
+    kv::Publication publication{.staged = staged_name_of(*standing),
+                                .name = name_of(*standing),
+                                .history = trail.options.history,
+                                .whole_at = progress_.first_revision.next(),
+                                .replaces = {}};
+    KVSTORE_CO_TRY_OK(co_await kv_.refresh_keyspaces(work_.deadline()));
+    if (const kv::KeyspaceHandle staged = kv_.find_keyspace(publication.staged)) {
+        const Result<Revision> checked = co_await check_name(publication.name);
+        Status done = checked.status();
+        if (done.ok() && !trail.is_quorum()) {
+            done = co_await end_load(standing, staged);
+        }
+        // The keyspace of a job that was cancelled may be half dropped.
+        if (const JobRecord* const running = parts_.desk.seen().running();
+            running == nullptr || running->job.id != job_.id) {
+            co_return Status(Code::kConflict, "the job has ended");
+        }
+        if (done.ok()) {
+            publication.permit = {Bytes(kDeskKey), encode_fields(parts_.desk.seen())};
+            const kv::KeyspaceHandle old = kv_.find_keyspace(publication.name);
+            publication.replaces = old != nullptr ? old->info().shard : ShardId();
+            done = co_await kv::publish_keyspace(&kv_, publication);
+        }
+        // An earlier try may have been finished meanwhile.
+        if (done.code() == Code::kConflict || done.code() == Code::kNotFound ||
+            (!done.ok() && staged->is_dropped())) {
+            co_return Status(Code::kUnavailable, std::string(done.message()));
+        }
+        KVSTORE_CO_TRY_OK(done);
+    }
+    const kv::KeyspaceHandle shown = kv_.find_keyspace(publication.name);
+    if (shown == nullptr || shown->info().restoration.whole_at != publication.whole_at) {
+        co_return kv_.find_keyspace(publication.staged) == nullptr
+            ? kv::dropped_status(publication.staged)
+            : Status(Code::kUnavailable, "the keyspaces have changed meanwhile");
+    }
+    std::string note = "keyspace '" + publication.name + "' is restored";
+    if (trail.is_quorum()) {
+        note += " from its base of " +
+                cut_time_text(index_.find_base(trail.id, moment_.cut.number)->began_ms) +
+                ", since a quorum keyspace has no history";
+    }
+    if (const ShardId replaced = shown->info().restoration.replaced;
+        replaced != ShardId() && job_.order.replaces) {
+        note += "; its former keys stay for a day in '" +
+                kv::shelved_name(publication.name, replaced) + "'";
+    }
+    job_.notes.push_back(std::move(note));
+    co_return Status();
+}
+
+async::Task<Status> Restore::restore_users() {
+    KVSTORE_CO_TRY(const auto rows,
+                   co_await repository_.load_fields<security::Rows>(moment_.rules));
+    KVSTORE_CO_TRY(const security::Policy saved, security::Policy::of_rows(rows));
+    std::size_t count = 0;
+    kv::RulesEdit add = [&](security::Policy& policy) {
+        count = 0;
+        policy.roles.insert(saved.roles.begin(), saved.roles.end());
+        for (auto [name, user] : saved.users) {
+            user.is_disabled = true;
+            count += policy.users.emplace(name, std::move(user)).second ? 1U : 0U;
+        }
+        return Status();
+    };
+    security::Caller owner;
+    owner.proof.kind = security::Proof::Kind::kOwner;
+    const auto changed = co_await parts_.warden.change(std::move(owner), std::move(add));
+    KVSTORE_CO_TRY_OK(changed.status());
+    job_.notes.push_back("users that are back, and disabled until `kvstore user enable`: " +
+                         std::to_string(count));
+    co_return Status();
+}
+
+}  // namespace kvstore::backup

@@ -1,0 +1,60 @@
+// A restore: every keyspace is filled aside, and only then does each get its name.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "backup/internal/desk.h"
+#include "backup/internal/moment.h"
+
+namespace kvstore::kv {
+class Warden;
+}  // namespace kvstore::kv
+
+namespace kvstore::backup {
+
+// In the name of a keyspace that is being filled, before the number of its job.
+inline constexpr std::string_view kStagedSign = "@restoring-";
+
+// Lifetime  Within its parts. It keeps its progress in the record, from which another can go on.
+class Restore {
+public:
+    struct Parts {
+        Desk& desk;
+        kv::Warden& warden;
+        Work& work;
+        OpenedRepository& source;
+        JobRecord& record;
+        // Stores the record. Errors: the job is no longer this node's.
+        Callback<async::Task<Status>()> save;
+    };
+
+    Restore(Parts parts, Moment moment);
+
+    // Errors: kAlreadyExists, kInvalidArgument: before anything is done. kCorruption, kDiskFull,
+    //         kMemoryFull; those of the repository.
+    async::Task<Status> run();
+
+private:
+    [[nodiscard]] std::string name_of(const Standing& standing) const;
+    [[nodiscard]] std::string staged_name_of(const Standing& standing) const;
+    async::Task<Status> begin();
+    // Returns: the highest revision of the keyspace that has the name. Errors: it must stay.
+    async::Task<Result<Revision>> check_name(std::string name);
+    async::Task<Result<kv::KeyspaceHandle>> stage(const Standing* standing, bool must_exist);
+    async::Task<Status> fill_all();
+    async::Task<Status> end_load(const Standing* standing, kv::KeyspaceHandle staged);
+    async::Task<Status> publish(const Standing* standing);
+    async::Task<Status> restore_users();
+
+    Parts parts_;
+    kv::Kv& kv_;
+    Work& work_;
+    Repository& repository_;
+    const ArchiveIndex& index_;
+    kv::BackupJob& job_;
+    RestoreProgress& progress_;
+    Moment moment_;
+};
+
+}  // namespace kvstore::backup

@@ -1,0 +1,217 @@
+#include "backup/internal/runner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "backup/internal/verify.h"
+#include "base/log.h"
+#include "base/parse.h"
+
+namespace kvstore::backup {
+namespace {
+
+constexpr Duration kJobStepPatience = std::chrono::minutes(5);
+constexpr Duration kBetweenSaves = std::chrono::seconds(1);
+// A cut that is further from the wanted time is pointed out.
+constexpr std::uint64_t kNearEnoughMs = 2'000;
+
+Status not_ours_status() {
+    return {Code::kConflict, "the job has ended, or another node does it"};
+}
+
+}  // namespace
+
+Runner::Runner(Desk& desk,
+               kv::Warden& warden,
+               std::shared_ptr<Archiver> archiver,
+               std::uint64_t job,
+               std::string recovery_key)
+    : desk_(desk),
+      warden_(warden),
+      archiver_(std::move(archiver)),
+      id_(job),
+      recovery_key_(std::move(recovery_key)),
+      work_(desk.kv().env(), kJobStepPatience) {}
+
+async::Task<Status> Runner::claim() {
+    return desk_.edit(&work_, [this](DeskRow& row) {
+        if (row.running() == nullptr || row.running()->job.id != id_) {
+            return not_ours_status();
+        }
+        ++row.jobs[0].claim;
+        record_ = row.jobs[0];
+        record_.job.trouble = {};
+        return Status();
+    });
+}
+
+async::Task<Status> Runner::save() {
+    Desk::Edit store = [this](DeskRow& row) {
+        if (row.running() == nullptr || row.running()->job.id != id_ ||
+            row.running()->claim != record_.claim) {
+            return not_ours_status();
+        }
+        row.jobs[0] = record_;
+        kv::BackupJob& job = row.jobs[0].job;
+        job.bytes_total = job.bytes_total != 0 ? std::max(job.bytes_total, job.bytes_done) : 0;
+        if (job.state == JobState::kRunning && job.trouble.ok()) {
+            job.trouble = archiver_ != nullptr ? archiver_->trouble() : work_.trouble();
+        }
+        return Status();
+    };
+    const Status saved = co_await desk_.edit(&work_, std::move(store));
+    if (!saved.ok()) {
+        work_.stop();
+    }
+    co_return saved;
+}
+
+async::Task<void> Runner::save_loop() {
+    while (!work_.is_stopped()) {
+        static_cast<void>(co_await work_.pause(kBetweenSaves));
+        static_cast<void>(co_await save());
+    }
+}
+
+async::Task<void> Runner::run() {
+    const Status claimed = co_await claim();
+    if (!claimed.ok()) {
+        co_return;
+    }
+    async::Gate saving(work_.env().scheduler);
+    saving.spawn(save_loop());
+    const Status outcome = co_await perform();
+    if (!work_.is_stopped()) {
+        kv::BackupJob& job = record_.job;
+        job.state = outcome.ok() ? JobState::kDone : JobState::kFailed;
+        job.trouble = outcome;
+        job.bytes_total = outcome.ok() ? job.bytes_done : job.bytes_total;
+        log_info("a job of backups has ended", {{"job", id_}, {"outcome", outcome.to_string()}});
+        static_cast<void>(co_await save());
+    }
+    work_.stop();
+    co_await saving.close();
+}
+
+async::Task<Status> Runner::use_archiver(Archiver* archiver) {
+    kv::BackupJob* const job = &record_.job;
+    job->notes.clear();
+    auto step = &Archiver::create;
+    step = job->order.kind == JobKind::kDelete ? &Archiver::remove_label : step;
+    step = job->order.kind == JobKind::kRewrite ? &Archiver::rewrite : step;
+    const Status done = co_await (archiver->*step)(&work_, job);
+    if (done.ok() || !archiver->is_stopped()) {
+        co_return done;
+    }
+    if (archiver->failure().ok() || archiver->failure().code() == Code::kLocked) {
+        work_.stop();
+        co_return done;
+    }
+    co_return archiver->failure();
+}
+
+async::Task<Status> Runner::save_file() {
+    Archiver archiver(
+        desk_,
+        {.follows = true, .file = record_.job.order.name, .keyspace = record_.job.order.keyspace});
+    async::Gate running(work_.env().scheduler);
+    running.spawn(archiver.run());
+    const Status done = co_await use_archiver(&archiver);
+    archiver.stop();
+    co_await running.close();
+    KVSTORE_CO_TRY_OK(done);
+    KVSTORE_CO_TRY_OK(co_await save());
+    co_return co_await archiver.finish_file();
+}
+
+// Waits for a time that has passed and is not archived yet.
+async::Task<Result<OpenedRepository>> Runner::open_source() {
+    const kv::BackupOrder& order = record_.job.order;
+    if (order.kind == JobKind::kLoadFile) {
+        co_return co_await desk_.open_file(&work_, order.name);
+    }
+    while (record_.has_recovery_key && recovery_key_.empty()) {
+        record_.job.trouble = Status(Code::kUnavailable,
+                                     "the node was restarted, and a recovery key is never stored; "
+                                     "run the same command again");
+        KVSTORE_CO_TRY_OK(co_await work_.pause(kJobStepPatience));
+    }
+    kv::RepositoryPlace place = order.from;
+    place.recovery_key = recovery_key_;
+    const MonotonicTime until =
+        work_.env().clock.now() + desk_.settings().interval + std::chrono::seconds(5);
+    for (;;) {
+        KVSTORE_CO_TRY(OpenedRepository source, co_await desk_.open(&work_, place));
+        if (!source.is_followed || source.loaded.index.last_cut.time_ms >= order.time_ms ||
+            work_.env().clock.now() > until) {
+            co_return source;
+        }
+        KVSTORE_CO_TRY_OK(co_await work_.pause(kBetweenSaves));
+    }
+}
+
+async::Task<Result<Moment>> Runner::choose_moment(OpenedRepository* source) {
+    kv::BackupJob& job = record_.job;
+    const ArchiveIndex& index = source->loaded.index;
+    MomentWish wish{
+        .cut = record_.restore.cut, .time_ms = job.order.time_ms, .keyspace = job.order.keyspace};
+    if (wish.cut != CutNumber()) {
+        co_return co_await find_moment(source->repository.get(), &index, wish);
+    }
+    if (job.order.kind == JobKind::kLoadFile && !index.labels.empty()) {
+        wish.cut = index.labels.back().cut.number;
+    } else if (const Label* const label = index.find_label(job.order.name)) {
+        wish.cut = label->cut.number;
+    } else if (!job.order.name.empty()) {
+        KVSTORE_CO_TRY_OK(source->loaded.passed_over);
+        co_return Status(Code::kNotFound,
+                         "no backup is named '" + job.order.name + "'; see `kvstore backup list`");
+    }
+    KVSTORE_CO_TRY(Moment moment, co_await find_moment(source->repository.get(), &index, wish));
+    if (!source->loaded.passed_over.ok()) {
+        job.notes.push_back("an older index is used, since " +
+                            std::string(source->loaded.passed_over.message()));
+    }
+    if (wish.time_ms > moment.cut.time_ms + kNearEnoughMs) {
+        const auto earlier = std::chrono::round<std::chrono::seconds>(
+            std::chrono::milliseconds(wish.time_ms - moment.cut.time_ms));
+        job.notes.push_back("the last cut before the time that was asked for is " +
+                            format_duration(earlier) + " earlier");
+    }
+    co_return moment;
+}
+
+async::Task<Status> Runner::perform() {
+    kv::BackupJob& job = record_.job;
+    if (needs_archiver(job.order.kind)) {
+        co_return co_await use_archiver(archiver_.get());
+    }
+    if (record_.restore.cut == CutNumber()) {
+        job = {.id = job.id, .order = job.order};
+    }
+    if (job.order.kind == JobKind::kSaveFile) {
+        co_return co_await save_file();
+    }
+    KVSTORE_CO_TRY(OpenedRepository source, co_await open_source());
+    Verifier verifier(*source.repository, source.loaded.index, desk_.settings(), job);
+    if (job.order.kind == JobKind::kVerify && job.order.name.empty() && job.order.time_ms == 0) {
+        co_return co_await verifier.verify_all(source.loaded.passed_over);
+    }
+    KVSTORE_CO_TRY(Moment moment, co_await choose_moment(&source));
+    if (job.order.kind == JobKind::kVerify) {
+        co_return co_await verifier.verify_moment(&moment);
+    }
+    Restore restore({.desk = desk_,
+                     .warden = warden_,
+                     .work = work_,
+                     .source = source,
+                     .record = record_,
+                     .save =
+                         [this] {
+                             return save();
+                         }},
+                    std::move(moment));
+    co_return co_await restore.run();
+}
+
+}  // namespace kvstore::backup

@@ -1,0 +1,260 @@
+#include "backup/service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "backup/internal/requests.h"
+#include "backup/internal/runner.h"
+#include "base/log.h"
+#include "kv/staging.h"
+
+namespace kvstore::backup {
+namespace {
+
+constexpr Duration kRequestPatience = std::chrono::seconds(3);
+constexpr Duration kBetweenDuties = std::chrono::milliseconds(100);
+constexpr Duration kBetweenTidyings = std::chrono::milliseconds(500);
+constexpr Duration kAfterFailedArchiver = std::chrono::seconds(5);
+
+// It has no timer until the cluster has a desk.
+class NodeService final : public Service {
+public:
+    explicit NodeService(const Parts& parts)
+        : kv_(parts.kv),
+          warden_(parts.warden),
+          desk_(parts.kv, parts.outside, parts.settings),
+          work_(kv_.env(), kRequestPatience),
+          gate_(kv_.env().scheduler),
+          archived_(parts.registry.add_gauge(
+              "kvstore_backup_last_success_seconds",
+              "The date up to which every keyspace can be restored; 0: never.")),
+          scheduled_(parts.registry.add_gauge("kvstore_backup_scheduled",
+                                              "1 while changes are to be archived.")),
+          gaps_(parts.registry.add_counter("kvstore_backup_gaps_total",
+                                           "Gaps in the archive that needed a new base.")) {
+        kv::follow_records(kv_,
+                           [self = std::weak_ptr(self_)](const cluster::ClusterView& /*view*/) {
+                               if (const auto alive = self.lock()) {
+                                   (*alive)->wake();
+                               }
+                           });
+        wake();
+    }
+
+    async::Task<void> stop() override {
+        self_.reset();
+        work_.stop();
+        if (runner_ != nullptr) {
+            runner_->stop();
+        }
+        if (archiver_ != nullptr) {
+            archiver_->stop();
+        }
+        co_await gate_.close();
+    }
+
+    async::Task<Result<std::string>> init(kv::RepositoryPlace place) override {
+        return inside(init_repository(&desk_, &work_, std::move(place)));
+    }
+    async::Task<Result<std::string>> rotate_key(kv::RepositoryPlace place) override {
+        return inside(rotate_keys(&desk_, &work_, std::move(place)));
+    }
+    async::Task<Status> set_schedule(std::optional<kv::BackupSchedule> schedule) override {
+        return inside(change_schedule(&desk_, &work_, schedule));
+    }
+    async::Task<Result<kv::BackupStatus>> status() override {
+        return inside(load_status(&desk_, &work_));
+    }
+    async::Task<Result<kv::BackupListing>> list(kv::RepositoryPlace place) override {
+        return inside(load_listing(&desk_, &work_, std::move(place)));
+    }
+    async::Task<Result<kv::BackupJob>> begin(kv::BackupOrder order) override {
+        Result<kv::BackupJob> job = co_await inside(add_job(&desk_, &work_, order));
+        if (job.ok() && !order.from.recovery_key.empty()) {
+            recovery_key_ = {job->id, std::move(order.from.recovery_key)};
+            if (runner_ != nullptr) {
+                runner_->stop();
+            }
+        }
+        co_return job;
+    }
+    async::Task<Status> cancel(std::uint64_t job) override {
+        return inside(cancel_job(&desk_, &work_, job));
+    }
+    async::Task<Result<bool>> note_erasure(std::string keyspace,
+                                           Bytes prefix,
+                                           const kv::Position* erased) override {
+        return inside(add_erasure(&desk_, &work_, std::move(keyspace), std::move(prefix), erased));
+    }
+
+private:
+    template <typename T>
+    async::Task<T> inside(async::Task<T> request) {
+        const async::GateGuard guard(gate_);
+        KVSTORE_CO_TRY_OK(work_.check());
+        co_return co_await std::move(request);
+    }
+
+    [[nodiscard]] bool leads() const {
+        return kv_.options().cluster.directory == nullptr || kv_.metadata().is_leader();
+    }
+
+    void wake() {
+        if (!is_awake_ && kv_.view()->rows.find(kDeskKey).has_value()) {
+            is_awake_ = true;
+            gate_.spawn(duty_loop());
+            gate_.spawn(tidy_loop());
+        }
+    }
+
+    async::Task<void> duty_loop() {
+        constexpr std::uint64_t kMsOfASecond = 1'000;
+        for (;;) {
+            const Status paused = co_await work_.pause(kBetweenDuties);
+            if (!paused.ok()) {
+                co_return;
+            }
+            steer_archiver(desk_.seen());
+            steer_runner(desk_.seen());
+            const DeskRow& row = desk_.seen();
+            archived_.set(static_cast<std::int64_t>(row.archived_ms / kMsOfASecond));
+            scheduled_.set(row.schedule ? 1 : 0);
+            const std::uint64_t known =
+                std::exchange(gap_count_, row.gap_count).value_or(row.gap_count);
+            gaps_.add(row.gap_count - std::min(known, row.gap_count));
+        }
+    }
+
+    void steer_archiver(const DeskRow& row) {
+        const bool has_job =
+            row.running() != nullptr && needs_archiver(row.running()->job.order.kind);
+        const bool is_wanted = leads() && (row.follows() || has_job || !row.erasures.empty());
+        const Archiver::Plan plan{.follows = row.follows(), .schedule = row.schedule};
+        if (archiver_ != nullptr) {
+            if (!is_wanted || encode_fields(plan) != encode_fields(archiver_->plan()) ||
+                (archiver_->term() != 0 && row.term > archiver_->term())) {
+                archiver_->stop();
+            }
+        } else if (is_wanted && (has_job || kv_.env().clock.now() >= archive_again_at_)) {
+            archiver_ = std::make_shared<Archiver>(desk_, plan);
+            gate_.spawn(run_archiver());
+        }
+    }
+
+    void steer_runner(const DeskRow& row) {
+        const JobRecord* const job = row.running();
+        const bool is_ours =
+            job != nullptr && (job->node != NodeId() ? job->node == kv_.self() : leads());
+        if (job == nullptr && !row.jobs.empty() && row.jobs[0].job.id >= recovery_key_.first) {
+            recovery_key_ = {};
+        }
+        if (runner_ != nullptr) {
+            if (!is_ours || job->job.id != runner_->job()) {
+                runner_->stop();
+            }
+            return;
+        }
+        const bool uses_archiver = is_ours && needs_archiver(job->job.order.kind);
+        if (is_ours && (!uses_archiver || archiver_ != nullptr)) {
+            runner_ = std::make_unique<Runner>(
+                desk_,
+                warden_,
+                uses_archiver ? archiver_ : nullptr,
+                job->job.id,
+                recovery_key_.first == job->job.id ? recovery_key_.second : "");
+            gate_.spawn(run_runner());
+        }
+    }
+
+    async::Task<void> run_archiver() {
+        co_await archiver_->run();
+        const Status failure = archiver_->failure();
+        if (!failure.ok() && failure.code() != Code::kLocked) {
+            archive_again_at_ = kv_.env().clock.now() + kAfterFailedArchiver;
+            co_await tell_trouble(failure);
+        }
+        archiver_.reset();
+    }
+
+    async::Task<void> run_runner() {
+        co_await runner_->run();
+        runner_.reset();
+    }
+
+    // The archiver takes it back with its next good round.
+    async::Task<void> tell_trouble(Status trouble) {
+        if (trouble.ok() || desk_.seen().trouble == trouble.message()) {
+            co_return;
+        }
+        log_warning("the backup is behind", {{"reason", trouble.to_string()}});
+        Desk::Edit note = [&trouble](DeskRow& row) {
+            row.trouble = trouble.message();
+            return Status();
+        };
+        static_cast<void>(co_await desk_.edit(&work_, std::move(note)));
+    }
+
+    // Whatever fails here is tried at the next look.
+    async::Task<void> tidy_loop() {
+        for (;;) {
+            const Status paused = co_await work_.pause(kBetweenTidyings);
+            if (!paused.ok()) {
+                co_return;
+            }
+            const Status tended = co_await kv::tend_shelf(&kv_);
+            if (archiver_ != nullptr && !archiver_->is_stopped()) {
+                co_await tell_trouble(archiver_->trouble());
+            }
+            if (leads() && tended.ok()) {
+                co_await drop_unfinished();
+            }
+            if (leads() && !desk_.seen().needs_history() && !desk_.seen().lent.empty()) {
+                static_cast<void>(co_await desk_.take_history_back(&work_));
+            }
+        }
+    }
+
+    // A view that shows such a keyspace also shows its job.
+    async::Task<void> drop_unfinished() {
+        for (const kv::KeyspaceInfo& keyspace : kv_.keyspaces()) {
+            const std::size_t sign = keyspace.name.find(kStagedSign);
+            const JobRecord* const job = desk_.seen().running();
+            if (sign == std::string::npos ||
+                (job != nullptr &&
+                 keyspace.name.substr(sign + kStagedSign.size()) == std::to_string(job->job.id))) {
+                continue;
+            }
+            const kv::KeyspaceHandle goal = kv_.find_keyspace(keyspace.name.substr(0, sign));
+            if (!work_.is_stopped() &&
+                (goal == nullptr || !kv::is_shelved(*kv_.view(), goal->info().shard))) {
+                static_cast<void>(co_await kv_.drop_keyspace(kv::CallContext(), keyspace.name));
+            }
+        }
+    }
+
+    kv::Kv& kv_;
+    kv::Warden& warden_;
+    Desk desk_;
+    Work work_;
+    async::Gate gate_;
+    std::shared_ptr<NodeService*> self_ = std::make_shared<NodeService*>(this);
+    bool is_awake_ = false;
+
+    std::shared_ptr<Archiver> archiver_;
+    MonotonicTime archive_again_at_{};
+    std::unique_ptr<Runner> runner_;
+    std::pair<std::uint64_t, std::string> recovery_key_;  // with its job
+
+    metrics::Gauge& archived_;
+    metrics::Gauge& scheduled_;
+    metrics::Counter& gaps_;
+    std::optional<std::uint64_t> gap_count_;  // at the last look
+};
+
+}  // namespace
+
+std::unique_ptr<Service> Service::start(const Parts& parts) {
+    return std::make_unique<NodeService>(parts);
+}
+
+}  // namespace kvstore::backup
