@@ -10,6 +10,7 @@
 
 #include "async/sync.h"
 #include "base/assert.h"
+#include "env/duplex_handler.h"
 #include "env/timer.h"
 
 namespace kvstore::http {
@@ -34,8 +35,10 @@ void append_request(Bytes& to, const ClientRequest& request, const env::Address&
     to += method_name(request.method);
     to += ' ';
     to += request.target;
-    to += " HTTP/1.1\r\nHost: ";
-    to += server.to_string();
+    to += " HTTP/1.1";
+    if (!find_header(request.headers, "Host")) {
+        to += "\r\nHost: " + server.to_string();
+    }
     for (const auto& [name, value] : request.headers) {
         to += "\r\n" + name + ": " + value;
     }
@@ -83,6 +86,8 @@ public:
 
 private:
     void finish(Result<Response> result);
+    void expect_head();
+    [[nodiscard]] Duration time_of_bodies() const;
     void fail_at(async::Deadline deadline);
     [[nodiscard]] Response head() const;
     void finish_body();
@@ -95,7 +100,8 @@ private:
     Answer* answer_ = nullptr;               // null while nothing is awaited
     env::Timer timer_;
     Body body_ = Body::kWhole;
-    Bytes unread_;  // of the stream
+    std::size_t sent_bytes_ = 0;  // of the request's body
+    Bytes unread_;                // of the stream
     Status stream_end_;
     async::Event has_news_;  // for read()
     bool is_paused_ = false;
@@ -103,7 +109,8 @@ private:
     bool has_ended_ = false;
 };
 
-class Client::Handler final : public env::ConnectionHandler {
+// Duplex, because a server may refuse a large body before it has read it.
+class Client::Handler final : public env::DuplexHandler {
 public:
     explicit Handler(std::shared_ptr<Link> link) : link_(std::move(link)) {}
     void on_input(env::Connection& /*connection*/) override { link_->on_input(); }
@@ -126,21 +133,36 @@ void Client::Link::begin(const ClientRequest& request,
     body_ = body;
     unread_.clear();
     stream_end_ = Status();
-    parser_.emplace();
-    parser_->eager(true);
-    parser_->header_limit(static_cast<std::uint32_t>(options_.header_bytes_max));
-    parser_->body_limit(options_.body_bytes_max);
+    sent_bytes_ = request.body.size();
+    expect_head();
     append_request(connection_->output(), request, server);
     connection_->flush_later();
     fail_at(deadline);
 }
 
+void Client::Link::expect_head() {
+    parser_.emplace();
+    parser_->header_limit(static_cast<std::uint32_t>(options_.header_bytes_max));
+    parser_->body_limit(options_.body_bytes_max);
+}
+
+Duration Client::Link::time_of_bodies() const {
+    const std::size_t bytes = sent_bytes_ + (parser_ ? parser_->get().body().size() : 0);
+    return options_.time_of_a_byte * static_cast<Duration::rep>(bytes);
+}
+
 void Client::Link::fail_at(async::Deadline deadline) {
-    if (deadline.at != MonotonicTime::max()) {
-        timer_.start(deadline.at, [this] {
-            fail(Status(Code::kDeadlineExceeded, Effect::kUnknown, "no answer in time"));
-        });
+    if (deadline.at == MonotonicTime::max()) {
+        return;
     }
+    const Duration granted = time_of_bodies();
+    timer_.start(deadline.at + granted, [this, deadline, granted] {
+        if (time_of_bodies() > granted) {
+            fail_at(deadline);
+        } else {
+            fail(Status(Code::kDeadlineExceeded, Effect::kUnknown, "no answer in time"));
+        }
+    });
 }
 
 void Client::Link::fail(Status why) {
@@ -197,8 +219,10 @@ Response Client::Link::head() const {
 }
 
 void Client::Link::finish_body() {
-    // A stream may have left the input paused, so its connection is not used again.
-    const bool is_kept = parser_->keep_alive() && !is_streaming();
+    // A stream may have left the input paused, so its connection is not used again. Nor is one on
+    // which the answer has overtaken the request.
+    const bool is_kept = parser_->keep_alive() && !is_streaming() && connection_ != nullptr &&
+                         connection_->output_size() == 0;
     Response response = head();
     response.body = std::move(parser_->get().body());
     finish(std::move(response));
@@ -234,10 +258,16 @@ bool Client::Link::parse() {
     if (input.empty()) {
         return false;
     }
+    // An eager parser overlooks a Content-Length above the limit when the body follows at once.
+    parser_->eager(parser_->is_header_done() || body_ == Body::kStream);
     boost::system::error_code error;
     const std::size_t used =
         parser_->put(boost::asio::const_buffer(input.data(), input.size()), error);
     connection_->consume(used);
+    if (error == beast::error::body_limit) {
+        fail(Status(Code::kTooLarge, Effect::kUnknown, "the answer is too large"));
+        return false;
+    }
     if (error && error != beast::error::need_more) {
         fail(lost("the answer is no HTTP: " + error.message()));
         return false;
@@ -246,8 +276,7 @@ bool Client::Link::parse() {
     if (parser_->is_done()) {
         // "100 Continue" and its kind come before the answer.
         if (parser_->get().result_int() / 100 == 1) {
-            parser_.emplace();
-            parser_->eager(true);
+            expect_head();
             return true;
         }
         finish_body();

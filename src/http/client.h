@@ -20,7 +20,7 @@ namespace kvstore::http {
 struct ClientRequest {
     Method method = Method::kGet;
     std::string target{};  // "/v1/keys?prefix=a", percent-encoded already
-    Headers headers{};     // others than Host and Content-Length
+    Headers headers{};     // others than Content-Length; Host is added where it is missing
     Bytes body{};
 };
 
@@ -30,6 +30,8 @@ struct ClientOptions {
     // How long connecting may take, if that is less than the deadline allows.
     std::optional<Duration> connect_timeout{};
     std::string authorization{};  // the header of every request; empty: none
+    // Each byte of the request's body and of the answer's moves the deadline of request() so far.
+    Duration time_of_a_byte{};
 };
 
 // Lifetime  Owned by its user; no request is under way when it is destroyed. The env outlives it.
@@ -49,6 +51,7 @@ public:
     // Errors:   kUnavailable with effect none: no connection could be made. With effect unknown:
     //             the connection ended before the answer was complete, or the answer was no HTTP.
     //           kDeadlineExceeded: as above, none before the request was sent, unknown after it.
+    //           kTooLarge with effect unknown: the answer is above `body_bytes_max`.
     async::Task<Result<Response>> request(ClientRequest request, async::Deadline deadline);
 
     // As request(), but an answer of status 200 comes without its body, which read() gives. The
