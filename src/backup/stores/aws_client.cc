@@ -1,0 +1,204 @@
+#include "backup/stores/aws_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/parse.h"
+#include "crypto/digest.h"
+
+namespace kvstore::backup {
+namespace {
+
+constexpr int kAwsTriesMax = 5;
+constexpr int kAwsTimeoutsMax = 2;
+constexpr Duration kAwsFirstPause = std::chrono::milliseconds(100);
+constexpr Duration kAwsConnectTime = std::chrono::seconds(5);
+constexpr Duration kAwsTimeOfAByte = std::chrono::microseconds(8);  // a megabit a second
+constexpr Duration kLineIdleMax = std::chrono::seconds(15);  // a firewall may forget an idle one
+constexpr std::size_t kLineAnswersMax = 100;
+constexpr Duration kLineDistrust = std::chrono::minutes(10);
+constexpr auto kAwsClockSlack = std::chrono::minutes(1);
+
+env::Env with_network(env::Env& env, env::Network& network) {
+    return {.scheduler = env.scheduler,
+            .clock = env.clock,
+            .disk = env.disk,
+            .network = network,
+            .entropy = env.entropy,
+            .cores = env.cores};
+}
+
+Status explain_lost_call(const Status& why) {
+    const std::string text(why.message());
+    switch (why.code()) {
+        case Code::kUnauthenticated:
+            return {Code::kPermissionDenied,
+                    text + "; name its authority in backup.s3.ca_file or AWS_CA_BUNDLE"};
+        case Code::kInvalidArgument:
+        case Code::kPermissionDenied:
+        case Code::kTooLarge: return why;
+        default: return {Code::kUnavailable, Effect::kUnknown, text};
+    }
+}
+
+}  // namespace
+
+async::Task<Result<std::unique_ptr<AwsClient>>> AwsClient::open(env::Env* env, Options options) {
+    Result<AwsRoute> route = AwsRoute();
+    Result<std::shared_ptr<const crypto::TlsContext>> tls(nullptr);
+    const auto load = [&] {
+        route = load_aws_route(options.settings, options.sources, options.service, options.bucket);
+        if (route.ok() && route->endpoint.has_tls) {
+            tls = crypto::TlsContext::make(
+                {.counterpart = crypto::Counterpart::kServer, .authorities = route->authorities});
+        }
+    };
+    co_await env->disk.run_blocking(load);
+    KVSTORE_CO_TRY_OK(route.status());
+    KVSTORE_CO_TRY_OK(tls.status());
+    co_return std::make_unique<AwsClient>(*env, std::move(options), *std::move(route), *tls);
+}
+
+AwsClient::AwsClient(env::Env& env,
+                     Options options,
+                     AwsRoute route,
+                     std::shared_ptr<const crypto::TlsContext> tls)
+    : options_(std::move(options)),
+      route_(std::move(route)),
+      proxy_(env, route_.proxy),
+      proxy_env_(with_network(env, proxy_)),
+      tls_(proxy_env_),
+      env_(with_network(env, tls_)),
+      free_lines_(env.scheduler, kLineCount) {
+    tls_.set_context(std::move(tls));
+}
+
+async::Task<Result<Bytes>> AwsClient::call(AwsRequest request, ByteView body, Judge judge) {
+    int timeouts = 0;
+    Duration pause = kAwsFirstPause;
+    for (int tries = 1;; ++tries, pause *= 2) {
+        const auto offset_before = clock_offset_;
+        auto answer = co_await try_once(request, body);
+        const Status outcome = answer.ok() ? judge(*answer) : explain_lost_call(answer.status());
+        if (outcome.ok()) {
+            co_return std::move(answer->body);
+        }
+        if (answer.ok()) {
+            follow_clock(*answer);
+        }
+        timeouts += answer.status().code() == Code::kDeadlineExceeded ? 1 : 0;
+        const bool may_pass = outcome.code() == Code::kUnavailable || clock_offset_ != offset_before;
+        if (!may_pass || is_cancelled_ || tries == kAwsTriesMax || timeouts == kAwsTimeoutsMax) {
+            co_return outcome;
+        }
+        co_await back_off(pause);
+    }
+}
+
+async::Task<Result<http::Response>> AwsClient::try_once(AwsRequest request, ByteView body) {
+    co_await free_lines_.acquire();
+    Line* const line = std::ranges::find(lines_, false, &Line::is_busy);
+    line->is_busy = true;
+    auto answer = co_await exchange(line, std::move(request), body);
+    line->is_busy = false;
+    free_lines_.release();
+    co_return answer;
+}
+
+// Reads the credentials for every request, so that they can rotate.
+async::Task<Result<http::ClientRequest>> AwsClient::prepare(AwsRequest request, ByteView body) {
+    http::ClientRequest prepared{.method = request.method, .target = request.target()};
+    Result<AwsCredentials> credentials = AwsCredentials();
+    Bytes digest;
+    const auto work = [&] {
+        credentials = load_aws_credentials(options_.settings, options_.sources);
+        digest = crypto::sha256(body);
+        prepared.body = body;
+    };
+    co_await env_.disk.run_blocking(work);
+    KVSTORE_CO_TRY_OK(credentials.status());
+    request.headers["host"] = route_.endpoint.authority();
+    if (sends_checksums_ && request.method == http::Method::kPut) {
+        request.headers["x-amz-sdk-checksum-algorithm"] = "SHA256";
+        request.headers["x-amz-checksum-sha256"] = base64_encode(digest);
+    }
+    sign_request(request,
+                 digest,
+                 *credentials,
+                 {.service = signing_name(options_.service),
+                  .region = route_.region,
+                  .time = env_.clock.wall_now() + clock_offset_});
+    prepared.headers.assign(request.headers.begin(), request.headers.end());
+    co_return prepared;
+}
+
+// HTTP/1.1 pairs answers with requests by order alone, so a repeated answer could acknowledge an
+// upload that was never stored. A connection is kept only while its answers have distinct ids.
+async::Task<Result<http::Response>> AwsClient::exchange(Line* line,
+                                                        AwsRequest request,
+                                                        ByteView body) {
+    KVSTORE_CO_TRY(http::ClientRequest prepared, co_await prepare(std::move(request), body));
+    if (is_cancelled_) {
+        co_return Status(Code::kUnavailable, "cancelled");
+    }
+    const MonotonicTime now = env_.clock.now();
+    if (line->client == nullptr || !line->client->is_connected() ||
+        now - line->used_at > kLineIdleMax) {
+        const http::ClientOptions options{.body_bytes_max = options_.answer_bytes_max,
+                                          .connect_timeout = kAwsConnectTime,
+                                          .time_of_a_byte = kAwsTimeOfAByte};
+        line->client = std::make_unique<http::Client>(env_, route_.endpoint.address, options);
+        line->answer_ids.clear();
+    }
+    const auto deadline = async::Deadline::after(now, options_.settings.timeout);
+    KVSTORE_CO_TRY(auto answer, co_await line->client->request(std::move(prepared), deadline));
+    line->used_at = env_.clock.now();
+    const std::string id(http::find_header(answer.headers, "x-amz-request-id").value_or(""));
+    if (std::ranges::find(line->answer_ids, id) != line->answer_ids.end()) {
+        line->client.reset();
+        keeps_lines_from_ = now + kLineDistrust;
+        co_return Status(Code::kUnavailable, "it has repeated an earlier answer");
+    }
+    line->answer_ids.push_back(id);
+    // After a failure a new connection may reach a healthier server.
+    if (id.empty() || now < keeps_lines_from_ || answer.status >= 500 ||
+        line->answer_ids.size() == kLineAnswersMax) {
+        line->client.reset();
+    }
+    co_return answer;
+}
+
+void AwsClient::follow_clock(const http::Response& answer) {
+    const auto told = parse_http_date(http::find_header(answer.headers, "Date").value_or(""));
+    if (told && std::chrono::abs(*told - env_.clock.wall_now() - clock_offset_) > kAwsClockSlack) {
+        clock_offset_ = *told - env_.clock.wall_now();
+    }
+}
+
+// Waits between half of `span` and all of it.
+async::Task<void> AwsClient::back_off(Duration span) {
+    const auto percent = static_cast<int>(50 + (env_.entropy.next() % 51));
+    const MonotonicTime end = env_.clock.now() + (span * percent / 100);
+    while (!is_cancelled_ && env_.clock.now() < end) {
+        co_await env_.clock.sleep(std::min(kAwsFirstPause, end - env_.clock.now()));
+    }
+}
+
+void AwsClient::cancel() {
+    is_cancelled_ = true;
+    for (const Line& line : lines_) {
+        if (line.client != nullptr) {
+            line.client->cancel();
+        }
+    }
+}
+
+std::string describe_aws_error(unsigned status, std::string_view code) {
+    const auto is_letter = [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+    };
+    const bool is_shown = !code.empty() && code.size() < 64 && std::ranges::all_of(code, is_letter);
+    return std::to_string(status) + (is_shown ? " " + std::string(code) : "");
+}
+
+}  // namespace kvstore::backup

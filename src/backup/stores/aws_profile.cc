@@ -1,0 +1,204 @@
+#include "backup/stores/aws_profile.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <utility>
+
+#include "base/text_encoding.h"
+
+namespace kvstore::backup {
+namespace {
+
+constexpr std::string_view kHostLabelLetters = "abcdefghijklmnopqrstuvwxyz0123456789-";
+
+std::string_view without_white_space(std::string_view text) {
+    text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
+    return text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+}
+
+// The setting, or else the first of the variables that is not empty.
+std::string first_given(std::string setting,
+                        const AwsSources& sources,
+                        std::initializer_list<const char*> variables) {
+    for (const char* const name : variables) {
+        if (setting.empty() && sources.find_variable != nullptr) {
+            const char* const value = sources.find_variable(name);
+            setting = without_white_space(value != nullptr ? value : "");
+        }
+    }
+    return setting;
+}
+
+std::string profile_name(const AwsSettings& settings, const AwsSources& sources) {
+    const std::string name = first_given(settings.profile, sources, {"AWS_PROFILE"});
+    return name.empty() ? "default" : name;
+}
+
+std::string usual_aws_file(const AwsSources& sources, const char* variable, std::string_view name) {
+    const std::string path = first_given("", sources, {variable});
+    return path.empty() ? first_given("", sources, {"HOME"}) + "/.aws/" + std::string(name) : path;
+}
+
+Result<Bytes> load_aws_file(const AwsSources& sources, const std::string& path) {
+    if (sources.read_file == nullptr) {
+        return Status(Code::kInvalidArgument, "this program cannot read " + path);
+    }
+    KVSTORE_TRY(const Bytes content, sources.read_file(path));
+    return to_plain_text(content).value_or("");
+}
+
+Result<std::string> load_aws_region(const AwsSettings& settings, const AwsSources& sources) {
+    std::string region = first_given(settings.region, sources, {"AWS_REGION", "AWS_DEFAULT_REGION"});
+    if (region.empty()) {
+        const auto text = load_aws_file(sources, usual_aws_file(sources, "AWS_CONFIG_FILE", "config"));
+        const std::string profile = profile_name(settings, sources);
+        const std::string section = profile == "default" ? profile : "profile " + profile;
+        region = text.ok() ? find_profile_value(*text, {.section = section, .name = "region"}) : "";
+    }
+    if (!region.empty() && !is_aws_region(region)) {
+        return Status(Code::kInvalidArgument, "the AWS region is no name such as eu-central-1");
+    }
+    return region.empty() ? "us-east-1" : region;
+}
+
+Status load_tls_route(AwsRoute& route, const AwsSettings& settings, const AwsSources& sources) {
+    const std::string ca_file = first_given(settings.ca_file, sources, {"AWS_CA_BUNDLE"});
+    if (!ca_file.empty()) {
+        KVSTORE_TRY(route.authorities, load_aws_file(sources, ca_file));
+        if (route.authorities.find("-----BEGIN CERTIFICATE-----") == std::string::npos) {
+            return {Code::kInvalidArgument, ca_file + " holds no certificate in PEM form"};
+        }
+    }
+    const std::string proxy = first_given("", sources, {"https_proxy", "HTTPS_PROXY"});
+    const std::string direct = first_given("", sources, {"no_proxy", "NO_PROXY"});
+    if (!proxy.empty() && !http::is_reached_directly(route.endpoint.address, direct)) {
+        KVSTORE_TRY(route.proxy, http::parse_proxy(proxy));
+    }
+    return {};
+}
+
+Result<AwsCredentials> checked_credentials(AwsCredentials found, const std::string& source) {
+    const auto is_visible = [](char c) {
+        return c > ' ' && c <= '~';
+    };
+    if (found.id.empty() || found.secret.empty() ||
+        !std::ranges::all_of(found.id + found.token, is_visible)) {
+        return Status(Code::kInvalidArgument,
+                      "the credentials in " + source + " are incomplete or malformed");
+    }
+    return found;
+}
+
+}  // namespace
+
+std::string AwsEndpoint::authority() const {
+    const std::string text = address.to_string();
+    return address.port == (has_tls ? 443 : 80) ? text.substr(0, text.rfind(':')) : text;
+}
+
+Result<AwsEndpoint> parse_aws_endpoint(std::string_view url) {
+    const bool has_tls = url.starts_with("https://");
+    if (has_tls || url.starts_with("http://")) {
+        url.remove_prefix(url.find("//") + 2);
+        if (const auto address = http::parse_authority(url, has_tls ? 443 : 80)) {
+            return AwsEndpoint{.address = *address, .has_tls = has_tls};
+        }
+    }
+    return Status(Code::kInvalidArgument,
+                  "write the endpoint as https://HOST[:PORT] or http://HOST[:PORT], without a "
+                  "user, a bucket or a path");
+}
+
+bool is_aws_region(std::string_view text) {
+    const auto is_allowed = [](char c) {
+        return kHostLabelLetters.find(c) != std::string_view::npos || (c >= 'A' && c <= 'Z') ||
+               c == '_';
+    };
+    return !text.empty() && text.size() < 64 && std::ranges::all_of(text, is_allowed);
+}
+
+std::string find_profile_value(std::string_view text, ProfileKey key) {
+    const auto is_same_letter = [](char written, char lower) {
+        return written == lower || (written >= 'A' && written <= 'Z' && written - 'A' == lower - 'a');
+    };
+    std::string value;
+    bool is_inside = false;
+    while (!text.empty()) {
+        const std::size_t end = std::min(text.find('\n'), text.size() - 1) + 1;
+        const std::string_view line = without_white_space(text.substr(0, end));
+        text.remove_prefix(end);
+        const std::size_t equals = line.find('=');
+        const std::string_view name = without_white_space(line.substr(0, equals));
+        if (line.starts_with('[')) {
+            is_inside = without_white_space(line.substr(1, line.find(']') - 1)) == key.section;
+        } else if (is_inside && equals != std::string_view::npos &&
+                   std::ranges::equal(name, key.name, is_same_letter)) {
+            value = without_white_space(line.substr(equals + 1));
+        }
+    }
+    return value;
+}
+
+Result<AwsRoute> load_aws_route(const AwsSettings& settings,
+                                const AwsSources& sources,
+                                AwsService service,
+                                const std::string& bucket) {
+    AwsRoute route;
+    KVSTORE_TRY(route.region, load_aws_region(settings, sources));
+    const bool is_s3 = service == AwsService::kS3;
+    const std::string given =
+        first_given(settings.endpoint,
+                    sources,
+                    {is_s3 ? "AWS_ENDPOINT_URL_S3" : "AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL"});
+    const std::string usual = "https://" + std::string(signing_name(service)) + "." + route.region +
+                              ".amazonaws.com" + (route.region.starts_with("cn-") ? ".cn" : "");
+    KVSTORE_TRY(route.endpoint, parse_aws_endpoint(given.empty() ? usual : given));
+    if (!is_s3 && !route.endpoint.has_tls && !route.endpoint.address.is_loopback()) {
+        return Status(Code::kInvalidArgument,
+                      "plain http would show the key to the network; set AWS_ENDPOINT_URL_KMS to "
+                      "an https address");
+    }
+    const bool prefers_host = settings.addressing == Addressing::kVirtual ||
+                              (settings.addressing == Addressing::kAuto && given.empty());
+    // A wildcard certificate covers one label, so a bucket with a dot stays in the path.
+    if (is_s3 && prefers_host && bucket.find_first_not_of(kHostLabelLetters) == std::string::npos) {
+        route.endpoint.address.host.insert(0, bucket + ".");
+    } else if (is_s3) {
+        route.bucket_path = "/" + bucket;
+    }
+    if (route.endpoint.has_tls) {
+        KVSTORE_TRY_OK(load_tls_route(route, settings, sources));
+    }
+    return route;
+}
+
+Result<AwsCredentials> load_aws_credentials(const AwsSettings& settings, const AwsSources& sources) {
+    AwsCredentials given{.id = first_given("", sources, {"AWS_ACCESS_KEY_ID"}),
+                         .secret = first_given("", sources, {"AWS_SECRET_ACCESS_KEY"}),
+                         .token = first_given("", sources, {"AWS_SESSION_TOKEN"})};
+    if (settings.credentials_file.empty() && settings.profile.empty() &&
+        !(given.id.empty() && given.secret.empty())) {
+        return checked_credentials(std::move(given), "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    }
+    const std::string path =
+        settings.credentials_file.empty()
+            ? usual_aws_file(sources, "AWS_SHARED_CREDENTIALS_FILE", "credentials")
+            : settings.credentials_file;
+    const auto text = load_aws_file(sources, path);
+    if (!text.ok()) {
+        return Status(Code::kInvalidArgument,
+                      "the node has no credentials; give the server AWS_ACCESS_KEY_ID and "
+                      "AWS_SECRET_ACCESS_KEY, or a credentials file (" +
+                          std::string(text.status().message()) + ")");
+    }
+    const std::string profile = profile_name(settings, sources);
+    const auto value = [&](std::string_view name) {
+        return find_profile_value(*text, {.section = profile, .name = name});
+    };
+    return checked_credentials({.id = value("aws_access_key_id"),
+                                .secret = value("aws_secret_access_key"),
+                                .token = value("aws_session_token")},
+                               "[" + profile + "] of " + path);
+}
+
+}  // namespace kvstore::backup

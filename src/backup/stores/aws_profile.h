@@ -1,0 +1,57 @@
+// Finds endpoint, region, proxy and credentials: in the settings, then in the variables, then in
+// the files that AWS's own tools read. No message repeats a secret or a URL, which may hold one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "backup/stores/aws_settings.h"
+#include "backup/stores/sigv4.h"
+#include "env/network.h"
+#include "http/proxy_network.h"
+
+namespace kvstore::backup {
+
+enum class AwsService : std::uint8_t { kS3, kKms };
+
+[[nodiscard]] constexpr std::string_view signing_name(AwsService service) {
+    return service == AwsService::kS3 ? "s3" : "kms";
+}
+
+struct AwsEndpoint {
+    env::Address address{};
+    bool has_tls = true;
+
+    // As the header Host has it: without the scheme's usual port.
+    [[nodiscard]] std::string authority() const;
+};
+
+struct AwsRoute {
+    AwsEndpoint endpoint{};
+    std::string region{};
+    std::string bucket_path{};  // "/BUCKET"; empty where the host names the bucket
+    std::string authorities{};  // empty: those of the operating system
+    std::optional<http::Proxy> proxy{};
+};
+
+// Reads "https://HOST[:PORT]", or the same with http. Errors: kInvalidArgument.
+Result<AwsEndpoint> parse_aws_endpoint(std::string_view url);
+[[nodiscard]] bool is_aws_region(std::string_view text);
+
+struct ProfileKey {
+    std::string_view section;
+    std::string_view name;
+};
+// Reads a file such as ~/.aws/credentials. Returns: empty if the key is not there.
+[[nodiscard]] std::string find_profile_value(std::string_view text, ProfileKey key);
+
+// Both may block. `bucket` is empty for KMS. Errors: kInvalidArgument that says what to set.
+Result<AwsRoute> load_aws_route(const AwsSettings& settings,
+                                const AwsSources& sources,
+                                AwsService service,
+                                const std::string& bucket);
+Result<AwsCredentials> load_aws_credentials(const AwsSettings& settings, const AwsSources& sources);
+
+}  // namespace kvstore::backup

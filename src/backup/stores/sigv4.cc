@@ -1,0 +1,121 @@
+#include "backup/stores/sigv4.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstdint>
+
+#include "crypto/digest.h"
+
+namespace kvstore::backup {
+namespace {
+
+std::string signature_hex(ByteView bytes) {
+    constexpr std::string_view kDigits = "0123456789abcdef";
+    std::string text;
+    for (const char c : bytes) {
+        const auto byte = static_cast<unsigned char>(c);
+        text += kDigits[byte / 16U];
+        text += kDigits[byte % 16U];
+    }
+    return text;
+}
+
+// "20130524T000000Z"
+std::string signing_time(WallTime time) {
+    const auto day = std::chrono::floor<std::chrono::days>(time);
+    const std::chrono::year_month_day date(day);
+    const std::chrono::hh_mm_ss clock(time - day);
+    const auto two = [](std::int64_t number) {
+        return std::to_string(100 + number).substr(1);
+    };
+    return std::to_string(static_cast<int>(date.year())) +
+           two(static_cast<unsigned>(date.month())) + two(static_cast<unsigned>(date.day())) + "T" +
+           two(clock.hours().count()) + two(clock.minutes().count()) +
+           two(clock.seconds().count()) + "Z";
+}
+
+std::string canonical_path(const AwsRequest& request) {
+    std::string text;
+    for (const char c : request.path) {
+        text += c == '/' ? "/" : http::percent_encode({&c, 1});
+    }
+    return text;
+}
+
+std::string canonical_query(const AwsRequest& request) {
+    std::string text;
+    for (const auto& [name, value] : request.query) {
+        text += (text.empty() ? "" : "&") + name + "=" + http::percent_encode(value);
+    }
+    return text;
+}
+
+}  // namespace
+
+std::string AwsRequest::target() const {
+    return canonical_path(*this) + (query.empty() ? "" : "?") + canonical_query(*this);
+}
+
+void sign_request(AwsRequest& request,
+                  ByteView body_digest,
+                  const AwsCredentials& credentials,
+                  const SigningScope& scope) {
+    const std::string time = signing_time(scope.time);
+    request.headers["x-amz-date"] = time;
+    if (scope.service == "s3") {
+        request.headers["x-amz-content-sha256"] = signature_hex(body_digest);
+    }
+    if (!credentials.token.empty()) {
+        request.headers["x-amz-security-token"] = credentials.token;
+    }
+    std::string canonical = std::string(http::method_name(request.method)) + "\n" +
+                            canonical_path(request) + "\n" + canonical_query(request) + "\n";
+    std::string names;
+    for (const auto& [name, value] : request.headers) {
+        canonical += name + ":" + value + "\n";
+        names += (names.empty() ? "" : ";") + name;
+    }
+    canonical += "\n" + names + "\n" + signature_hex(body_digest);
+
+    // HMAC pads its key with zeros anyway, and a FIPS provider refuses a short one.
+    Bytes key = "AWS4" + credentials.secret;
+    key.resize(std::max(key.size(), crypto::kDigestSize));
+    std::string path;
+    const std::string_view day = std::string_view(time).substr(0, time.find('T'));
+    for (const ByteView part : {day, scope.region, scope.service, ByteView("aws4_request")}) {
+        key = crypto::hmac_sha256(key, part);
+        path += (path.empty() ? "" : "/") + std::string(part);
+    }
+    const std::string text =
+        "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" + signature_hex(crypto::sha256(canonical));
+    request.headers["authorization"] = "AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" +
+                                       path + ", SignedHeaders=" + names +
+                                       ", Signature=" + signature_hex(crypto::hmac_sha256(key, text));
+}
+
+std::optional<WallTime> parse_http_date(std::string_view text) {
+    namespace chrono = std::chrono;
+    constexpr std::string_view kShape = "???, 00 ??? 0000 00:00:00 GMT";
+    const auto fits = [](char c, char shape) {
+        return shape == '?' || c == shape || (shape == '0' && c >= '0' && c <= '9');
+    };
+    if (!std::ranges::equal(text, kShape, fits)) {
+        return std::nullopt;
+    }
+    const auto number_at = [text](std::size_t at) {
+        std::uint16_t number = 0;
+        std::from_chars(text.data() + at, text.data() + text.size(), number);
+        return number;
+    };
+    constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
+    const std::size_t month = std::min(kMonths.find(text.substr(8, 3)), kMonths.size());
+    const auto date = chrono::year(number_at(12)) / static_cast<int>((month / 3) + 1) / number_at(5);
+    if (month % 3 != 0 || !date.ok()) {
+        return std::nullopt;
+    }
+    return chrono::sys_days(date) + chrono::hours(number_at(17)) + chrono::minutes(number_at(20)) +
+           chrono::seconds(number_at(23));
+}
+
+}  // namespace kvstore::backup
