@@ -6,6 +6,13 @@
 #include "posix/private_files.h"
 
 namespace kvstore::cli {
+namespace {
+
+constexpr backup::AwsSources kAwsSources{
+    .find_variable = [](const char* name) -> const char* { return std::getenv(name); },
+    .read_file = posix::read_shared_file};
+
+}  // namespace
 
 std::string encryption_key_of(const Arguments& arguments) {
     const char* const variable = std::getenv("KVSTORE_ENCRYPTION_KEY");
@@ -21,6 +28,7 @@ Status DirectoryRuntime::use_key(server::EncryptionOptions options) {
     }
     posix::make_memory_private();  // a core dump would hold the keys
     options.access.read_secret = posix::read_key_file;
+    options.access.aws_sources = kAwsSources;
     if ((options.key + options.previous_key).find("https://") != std::string::npos) {
         KVSTORE_TRY(const auto context,
                     crypto::TlsContext::make({.counterpart = crypto::Counterpart::kServer}));
@@ -36,6 +44,13 @@ Status DirectoryRuntime::use_key_of(server::Config& config) {
                             .waits = true}));
     config.encryption = encryption();
     return {};
+}
+
+server::MachineAccess DirectoryRuntime::machine_access() {
+    return {.disk = &outside_.disk(),
+            .resolve_path = posix::resolve_path,
+            .read_secret = posix::read_key_file,
+            .aws = kAwsSources};
 }
 
 }  // namespace kvstore::cli

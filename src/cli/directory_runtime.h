@@ -7,6 +7,7 @@
 
 #include "base/status.h"
 #include "cli/arguments.h"
+#include "posix/outside_disk.h"
 #include "posix/runtime.h"
 #include "security/tls_env.h"
 #include "server/config.h"
@@ -30,6 +31,8 @@ public:
     Status use_key(server::EncryptionOptions options);
     // The same for a server, whose `config` is told of it.
     Status use_key_of(server::Config& config);
+    // Lets a server reach backup folders, key files and AWS credentials.
+    [[nodiscard]] server::MachineAccess machine_access();
 
     [[nodiscard]] posix::Runtime& runtime() { return runtime_; }
     [[nodiscard]] env::Env& env() { return encryption_ ? encryption_->env() : runtime_.env(); }
@@ -40,6 +43,7 @@ private:
     // First, so that its envs outlive what is left on the cores.
     std::unique_ptr<server::Encryption> encryption_;
     posix::Runtime runtime_;
+    posix::OutsideDisk outside_{runtime_.env().scheduler};
     std::optional<security::TlsEnv> vault_env_;  // for a Vault behind https
 };
 

@@ -13,10 +13,23 @@ namespace kvstore::posix {
 namespace {
 
 constexpr off_t kKeyFileBytesMax = 16 << 10;
+constexpr off_t kSharedFileBytesMax = 2 << 20;
 
 Status unreadable_key_file(const std::string& path) {
     const std::string why = std::generic_category().message(errno);
     return {Code::kInvalidArgument, "cannot read " + path + ": " + why};
+}
+
+Result<Bytes> read_opened_file(const Descriptor& file,
+                               const struct stat& entry,
+                               const std::string& path) {
+    Bytes content(static_cast<std::size_t>(entry.st_size), '\0');
+    const ssize_t size = ::read(file.value(), content.data(), content.size());
+    if (size < 0) {
+        return unreadable_key_file(path);
+    }
+    content.resize(static_cast<std::size_t>(size));
+    return content;
 }
 
 }  // namespace
@@ -36,13 +49,19 @@ Result<Bytes> read_key_file(const std::string& path) {
         return Status(Code::kPermissionDenied,
                       "other accounts may read or change " + path + "; run: chmod 600 " + path);
     }
-    Bytes content(static_cast<std::size_t>(entry.st_size), '\0');
-    const ssize_t size = ::read(file.value(), content.data(), content.size());
-    if (size < 0) {
+    return read_opened_file(file, entry, path);
+}
+
+Result<Bytes> read_shared_file(const std::string& path) {
+    const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    struct stat entry = {};
+    if (!file.is_open() || ::fstat(file.value(), &entry) != 0) {
         return unreadable_key_file(path);
     }
-    content.resize(static_cast<std::size_t>(size));
-    return content;
+    if (!S_ISREG(entry.st_mode) || entry.st_size > kSharedFileBytesMax) {
+        return Status(Code::kInvalidArgument, path + " is no regular file of at most 2 MiB");
+    }
+    return read_opened_file(file, entry, path);
 }
 
 }  // namespace kvstore::posix

@@ -12,5 +12,7 @@ namespace kvstore::posix {
 // Errors: kInvalidArgument: it is missing, unreadable, too long or no regular file.
 //         kPermissionDenied: other accounts may use it.
 [[nodiscard]] Result<Bytes> read_key_file(const std::string& path);
+// The same for a file of at most 2 MiB that other programs share, whatever its mode.
+[[nodiscard]] Result<Bytes> read_shared_file(const std::string& path);
 
 }  // namespace kvstore::posix

@@ -575,7 +575,7 @@ const std::array kSettings{
                 return std::string(kPlacements[static_cast<std::size_t>(c.connection_placement)]);
             }},
     Setting{"encryption.key",
-            "encrypts the data directory: file:PATH, pkcs11:... or vault:...",
+            "encrypts the data directory: file:PATH, awskms:KEY, pkcs11:... or vault:...",
             [](C& c, T t) { return set_text(c.encryption_key, t); },
             [](const C& c) {
                 return c.encryption_key;
@@ -668,6 +668,7 @@ std::span<const Setting> settings() {
         std::vector<Setting> all(kSettings.begin(), kSettings.end());
         std::ranges::copy(security_settings(), std::back_inserter(all));
         std::ranges::copy(tls_settings(), std::back_inserter(all));
+        std::ranges::copy(backup_settings(), std::back_inserter(all));
         return all;
     }();
     return kAll;

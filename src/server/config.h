@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backup/outside.h"
 #include "base/log.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -22,12 +23,21 @@
 #include "replication/host.h"
 #include "security/settings.h"
 #include "server/balance.h"
+#include "server/machine_access.h"
 #include "server/tls_settings.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::server {
 
 class Encryption;
+
+// The parts of a backup key's locator that no client may choose.
+struct BackupKeySettings {
+    std::string vault_addr{};
+    std::string vault_token_file{};
+    std::string pkcs11_module{};
+    std::string pkcs11_pin_file{};
+};
 
 struct Config {
     std::string id = "node1";
@@ -105,6 +115,13 @@ struct Config {
     std::string encryption_previous_key;
     Encryption* encryption = nullptr;
 
+    backup::Settings backup;
+    backup::AwsSettings backup_s3;
+    BackupKeySettings backup_keys;
+    // No settings. `backup_outside` outlives the node; null: the real one, over `machine`.
+    backup::Outside* backup_outside = nullptr;
+    MachineAccess machine;
+
     // No setting: what the machine calls itself.
     std::vector<std::string> host_names;
 
@@ -132,6 +149,8 @@ struct Setting {
 [[nodiscard]] std::span<const Setting> settings();
 // Those of TlsSettings.
 [[nodiscard]] std::span<const Setting> tls_settings();
+// Those named backup.*.
+[[nodiscard]] std::span<const Setting> backup_settings();
 // Null when there is none of this name.
 [[nodiscard]] const Setting* find_setting(std::string_view name);
 

@@ -126,6 +126,7 @@ async::Task<Status> Node::open() {
     if (config_.encryption != nullptr) {
         config_.encryption->resume();
     }
+    co_await start_backups();
     make_front_ends();
     add_metrics();
     add_budget_metrics();
@@ -314,6 +315,16 @@ void Node::start_certificates() {
         .directory = cluster_ != nullptr ? &cluster_->directory() : nullptr,
         .transport = cluster_ != nullptr ? &cluster_->transport() : nullptr});
     certificates_->start();
+}
+
+async::Task<void> Node::start_backups() {
+    co_await outside_.start();
+    backups_ = backup::Service::start(
+        {.kv = *kv_,
+         .warden = *warden_,
+         .outside = config_.backup_outside != nullptr ? *config_.backup_outside : outside_,
+         .registry = registry_,
+         .settings = config_.backup});
 }
 
 void Node::make_front_ends() {
@@ -604,6 +615,10 @@ async::Task<Status> Node::stop() {
         co_await env_.clock.sleep(notice);
     }
     is_closing_ = true;
+    if (backups_) {
+        co_await backups_->stop();
+    }
+    co_await outside_.stop();
     if (warden_) {
         warden_->begin_stop();
     }

@@ -9,6 +9,7 @@
 
 #include "async/sync.h"
 #include "async/task.h"
+#include "backup/service.h"
 #include "base/callback.h"
 #include "base/status.h"
 #include "env/env.h"
@@ -22,6 +23,7 @@
 #include "kv/warden.h"
 #include "metrics/registry.h"
 #include "replication/host.h"
+#include "server/backup_outside.h"
 #include "server/certificate_keeper.h"
 #include "server/cluster_node.h"
 #include "server/config.h"
@@ -67,6 +69,7 @@ public:
     [[nodiscard]] kv::Kv& kv() { return *kv_; }
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] kv::Kv& kv(env::CoreId core) { return kv_->of(core); }
+    [[nodiscard]] kv::Backups& backups() { return *backups_; }
     [[nodiscard]] NodeTls& tls() { return tls_; }
     [[nodiscard]] metrics::Registry& registry() { return registry_; }
 
@@ -89,6 +92,7 @@ private:
     // Marks the data directory of a node that is alone with a level.
     async::Task<Status> rise_alone(Level level);
     void start_certificates();
+    async::Task<void> start_backups();
     void make_front_ends();
     async::Task<void> start_other_cores();
     // For the front end on the core of `env`.
@@ -123,6 +127,8 @@ private:
     std::unique_ptr<kv::Kv> kv_;
     std::optional<SetBackWatch> set_back_;  // of an encrypted member
     std::unique_ptr<kv::Warden> warden_;
+    BackupOutside outside_{env_, config_};
+    std::unique_ptr<backup::Service> backups_;
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster
     std::unique_ptr<CertificateKeeper> certificates_;
     env::SharedBudget budget_;

@@ -170,7 +170,7 @@ PosixDisk::PosixDisk(std::string root, BlockingPool& pool, FileIo& io)
     : root_(root.empty() ? "." : std::move(root)), pool_(pool), io_(io) {}
 
 std::string PosixDisk::native_path(std::string_view path) const {
-    return path.empty() ? root_ : root_ + "/" + std::string(path);
+    return path.empty() ? root_ : root_ + (root_ == "/" ? "" : "/") + std::string(path);
 }
 
 async::Task<void> PosixDisk::run_blocking(Callback<void()> work) {

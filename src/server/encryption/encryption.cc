@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "backup/stores/file_shelf.h"
 #include "base/log.h"
 #include "crypto/digest.h"
 #include "env/twin_file.h"
@@ -36,6 +37,17 @@ Result<std::unique_ptr<KeyService>> service_of_setting(env::Env& env,
         return service.status().with_context(setting);
     }
     return service;
+}
+
+// They are meant for other clusters, so they cannot be sealed.
+async::Task<Status> check_has_no_saved_files(env::Disk* disk) {
+    KVSTORE_CO_TRY(const bool has_folder, co_await disk->exists(backup::kShelfFolder));
+    if (!has_folder) {
+        co_return Status();
+    }
+    co_return Status(Code::kInvalidArgument,
+                     "the folder files/ of save-to-file holds plain values; move it out of the "
+                     "data directory first");
 }
 
 }  // namespace
@@ -209,6 +221,7 @@ async::Task<Status> Encryption::enable(DataDirectory* directory) {
     KVSTORE_CO_TRY(const bool has_keys, co_await load_keys());
     if (!has_keys) {
         KVSTORE_CO_TRY_OK(co_await check_is_plain(directory));
+        KVSTORE_CO_TRY_OK(co_await check_has_no_saved_files(&sealed_.plain().disk));
         KVSTORE_CO_TRY_OK(co_await storage::check_can_be_sealed(&sealed_.plain()));
         KVSTORE_CO_TRY_OK(co_await create_keys(/*is_converting=*/true));
     }

@@ -112,11 +112,25 @@ Result<KeyLocator> parse_vault_place(std::string_view text) {
     return KeyLocator(std::move(place));
 }
 
+Result<KeyLocator> parse_kms_place(std::string_view text) {
+    constexpr std::size_t kKeyIdBytesMax = 2048;
+    constexpr std::string_view kAllowed =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_:/";
+    if (text.empty() || text.size() > kKeyIdBytesMax || text.starts_with('/') ||
+        text.find_first_not_of(kAllowed) != std::string_view::npos) {
+        return bad_locator("it names no key of KMS", "awskms:alias/NAME, awskms:ID or awskms:ARN");
+    }
+    return KeyLocator(KmsKeyPlace{.key_id = std::string(text)});
+}
+
 }  // namespace
 
 Result<KeyLocator> parse_key_locator(std::string_view text) {
     if (take_locator_prefix(text, "pkcs11:")) {
         return parse_token_place(text);
+    }
+    if (take_locator_prefix(text, "awskms:")) {
+        return parse_kms_place(text);
     }
     if (take_locator_prefix(text, "vault:")) {
         return parse_vault_place(text);
@@ -125,7 +139,8 @@ Result<KeyLocator> parse_key_locator(std::string_view text) {
         return KeyLocator(FileKeyPlace{.path = std::string(text)});
     }
     return bad_locator("it names no key",
-                       "file:PATH, " + std::string(kTokenForm) + " or " + std::string(kVaultForm));
+                       "file:PATH, awskms:alias/NAME, " + std::string(kTokenForm) + " or " +
+                           std::string(kVaultForm));
 }
 
 }  // namespace kvstore::server

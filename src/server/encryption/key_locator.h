@@ -1,6 +1,7 @@
 // Where the external key is: the text of the setting `encryption.key`.
 //
 //     file:PATH
+//     awskms:KEY        (an id, an ARN or alias/NAME)
 //     pkcs11:token=LABEL;object=LABEL?module-path=LIBRARY&pin-source=FILE     (of RFC 7512)
 //     vault:MOUNT/NAME?addr=URL&token-file=FILE
 //
@@ -35,7 +36,11 @@ struct VaultKeyPlace {
     std::string token_file;
 };
 
-using KeyLocator = std::variant<FileKeyPlace, TokenKeyPlace, VaultKeyPlace>;
+struct KmsKeyPlace {
+    std::string key_id;  // needs no escape in JSON
+};
+
+using KeyLocator = std::variant<FileKeyPlace, TokenKeyPlace, VaultKeyPlace, KmsKeyPlace>;
 
 // Errors: kInvalidArgument that says what to write. It repeats none of the text, which may be a key.
 Result<KeyLocator> parse_key_locator(std::string_view text);

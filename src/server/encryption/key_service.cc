@@ -15,6 +15,7 @@
 #include "crypto/pkcs11.h"
 #include "http/client.h"
 #include "security/secrets.h"
+#include "server/encryption/kms_key_service.h"
 
 namespace kvstore::server {
 namespace {
@@ -53,7 +54,7 @@ async::Task<Result<Bytes>> load_secret(env::Disk* disk, KeyAccess access, std::s
 class FileKeyService final : public KeyService {
 public:
     FileKeyService(env::Env& env, FileKeyPlace place, KeyAccess access)
-        : env_(env), place_(std::move(place)), access_(access) {}
+        : env_(env), place_(std::move(place)), access_(std::move(access)) {}
 
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
         Bytes wrapped = security::draw_bytes(env_.entropy, kWrapSaltSize);
@@ -111,7 +112,7 @@ private:
 class TokenKeyService final : public KeyService {
 public:
     TokenKeyService(env::Env& env, TokenKeyPlace place, KeyAccess access)
-        : env_(env), place_(std::move(place)), access_(access) {}
+        : env_(env), place_(std::move(place)), access_(std::move(access)) {}
 
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
         KVSTORE_CO_TRY(const crypto::TokenKey token, co_await load_token_key());
@@ -170,7 +171,7 @@ public:
                .entropy = env.entropy,
                .cores = env.cores},
           place_(std::move(place)),
-          access_(access) {}
+          access_(std::move(access)) {}
 
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
         co_return co_await call(kEncrypt, base64_encode(key.view()));
@@ -252,13 +253,16 @@ private:
 
 Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
                                                      KeyLocator locator,
-                                                     KeyAccess access) {
+                                                     const KeyAccess& access) {
     using Made = std::unique_ptr<KeyService>;
     if (auto* const file = std::get_if<FileKeyPlace>(&locator)) {
         return Made(std::make_unique<FileKeyService>(env, std::move(*file), access));
     }
     if (auto* const token = std::get_if<TokenKeyPlace>(&locator)) {
         return Made(std::make_unique<TokenKeyService>(env, std::move(*token), access));
+    }
+    if (auto* const kms = std::get_if<KmsKeyPlace>(&locator)) {
+        return make_kms_key_service(env, std::move(*kms), access);
     }
     auto& vault = std::get<VaultKeyPlace>(locator);
     if (vault.uses_tls && access.tls == nullptr) {

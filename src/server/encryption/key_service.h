@@ -5,6 +5,7 @@
 #include <string>
 
 #include "async/task.h"
+#include "backup/stores/aws_settings.h"
 #include "base/bytes.h"
 #include "base/status.h"
 #include "crypto/secret_key.h"
@@ -19,6 +20,8 @@ struct KeyAccess {
     Result<Bytes> (*read_secret)(const std::string& path) = nullptr;
     // Its connect() speaks TLS and checks the server. Null: https is refused.
     env::Network* tls = nullptr;
+    backup::AwsSources aws_sources{};
+    backup::AwsSettings aws_settings{};
 };
 
 // Files with secrets are read anew for each call, so a token may be renewed meanwhile.
@@ -38,6 +41,6 @@ public:
 // Errors: kInvalidArgument: it needs TLS, and `access` has none.
 Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
                                                      KeyLocator locator,
-                                                     KeyAccess access);
+                                                     const KeyAccess& access);
 
 }  // namespace kvstore::server

@@ -12,7 +12,7 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     namespace server = kvstore::server;
     const kvstore::Bytes input(data, data + size);
-    for (const char* const scheme : {"", "pkcs11:", "vault:"}) {
+    for (const char* const scheme : {"", "pkcs11:", "vault:", "awskms:"}) {
         const auto locator = server::parse_key_locator(scheme + input);
         const auto* const vault =
             locator.ok() ? std::get_if<server::VaultKeyPlace>(&*locator) : nullptr;
