@@ -326,6 +326,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         write_error("kvstore server: " + std::string(keyed.message()) + "\n");
         return ExitCode::kConfigInvalid;
     }
+    config->machine = directory.machine_access();
     posix::Runtime& runtime = directory.runtime();
     const auto stop = [&runtime] {
         runtime.stop();
