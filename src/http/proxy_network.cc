@@ -111,7 +111,8 @@ bool is_named_by_entry(const env::Address& address, std::string_view entry) {
     }
     entry.remove_prefix(std::min(entry.size(), entry.find_first_not_of("*.")));
     const auto named = parse_authority(entry, address.port);
-    return named && named->port == address.port && ("." + address.host).ends_with("." + named->host);
+    return named && named->port == address.port &&
+           ("." + address.host).ends_with("." + named->host);
 }
 
 }  // namespace
@@ -126,7 +127,8 @@ std::optional<env::Address> parse_authority(std::string_view text, std::uint16_t
     }
     const auto address = env::Address::parse(whole);
     if (!address.ok() || address->host.empty() || address->port == 0 ||
-        whole.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]") != std::string::npos) {
+        whole.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]") !=
+            std::string::npos) {
         return std::nullopt;
     }
     return *address;
@@ -139,7 +141,8 @@ Result<Proxy> parse_proxy(std::string_view url) {
     const auto login = percent_decode(url.substr(0, at == std::string_view::npos ? 0 : at));
     const auto address = parse_authority(url.substr(at + 1), 80);
     if (!login || !address || url.find("://") != std::string_view::npos) {
-        return Status(Code::kInvalidArgument, "write HTTPS_PROXY as http://[USER:PASSWORD@]HOST:PORT");
+        return Status(Code::kInvalidArgument,
+                      "write HTTPS_PROXY as http://[USER:PASSWORD@]HOST:PORT");
     }
     return Proxy{.address = *address,
                  .authorization = login->empty() ? "" : "Basic " + base64_encode(*login)};
@@ -166,7 +169,8 @@ async::Task<Result<env::Connection*>> ProxyNetwork::connect(
     const std::string shown = "the proxy " + proxy_->address.to_string();
     const auto tunnel = std::make_shared<Tunnel>(inner_.scheduler);
     auto end = std::make_unique<TunnelEnd>(tunnel);
-    const auto connected = co_await inner_.network.connect(proxy_->address, std::move(end), deadline);
+    const auto connected =
+        co_await inner_.network.connect(proxy_->address, std::move(end), deadline);
     if (!connected.ok()) {
         co_return connected.status().with_context(shown);
     }

@@ -20,7 +20,8 @@ struct OutsideDisk::State {
     PosixDisk disk{"/", pool, io};
 };
 
-OutsideDisk::OutsideDisk(async::Scheduler& scheduler) : state_(std::make_unique<State>(scheduler)) {}
+OutsideDisk::OutsideDisk(async::Scheduler& scheduler)
+    : state_(std::make_unique<State>(scheduler)) {}
 
 OutsideDisk::~OutsideDisk() {
     state_->threads.finish();

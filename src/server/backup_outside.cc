@@ -64,11 +64,11 @@ Status BackupOutside::check_has_machine() const {
 }
 
 async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_store(
-    std::string url,
-    backup::Opening opening) {
+    std::string url, backup::Opening opening) {
     KVSTORE_CO_TRY_OK(check_has_machine());
     if (url.starts_with(backup::kS3Scheme)) {
-        co_return co_await backup::open_s3_store(&env_, url, config_.backup_s3, config_.machine.aws);
+        co_return co_await backup::open_s3_store(
+            &env_, url, config_.backup_s3, config_.machine.aws);
     }
     KVSTORE_CO_TRY(const std::string root, co_await resolve_folder(std::move(url)));
     co_return co_await backup::open_folder_store(&env_, config_.machine.disk, root, opening);
@@ -102,8 +102,7 @@ async::Task<Result<std::string>> BackupOutside::resolve_folder(std::string url) 
 }
 
 async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_file(
-    std::string name,
-    backup::Opening opening) {
+    std::string name, backup::Opening opening) {
     if (opening == backup::Opening::kNew && config_.encryption != nullptr) {
         co_return Status(Code::kInvalidArgument,
                          "the data directory is encrypted, and the file would hold plain values; "
@@ -147,7 +146,8 @@ async::Task<Result<Bytes>> BackupOutside::unwrap(std::string locator, Bytes wrap
     KVSTORE_CO_TRY(const auto service, co_await open_key_service(std::move(locator)));
     KVSTORE_CO_TRY(Bytes key, co_await service->unwrap(std::move(wrapped)));
     if (key.size() != crypto::kSecretKeySize) {
-        co_return Status(Code::kUnauthenticated, "the key service has unwrapped no key of 256 bits");
+        co_return Status(Code::kUnauthenticated,
+                         "the key service has unwrapped no key of 256 bits");
     }
     co_return key;
 }

@@ -28,12 +28,10 @@ public:
     async::Task<void> stop() { return shelf_.stop(); }
 
     async::Task<Result<std::unique_ptr<backup::ObjectStore>>> open_store(
-        std::string url,
-        backup::Opening opening) override;
+        std::string url, backup::Opening opening) override;
     // Errors: also kInvalidArgument for a new file in an encrypted data directory.
     async::Task<Result<std::unique_ptr<backup::ObjectStore>>> open_file(
-        std::string name,
-        backup::Opening opening) override;
+        std::string name, backup::Opening opening) override;
     async::Task<Result<Bytes>> wrap(std::string locator, crypto::SecretKey key) override;
     async::Task<Result<Bytes>> unwrap(std::string locator, Bytes wrapped) override;
 

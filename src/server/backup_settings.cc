@@ -59,7 +59,8 @@ Result<std::string> read_s3_region(std::string_view text) {
 
 Result<std::string> read_vault_addr(std::string_view text) {
     const BackupKeySettings trial{.vault_addr = std::string(text), .vault_token_file = "token"};
-    KVSTORE_TRY_OK(text.empty() ? Status() : resolve_backup_key("vault:transit/key", trial).status());
+    KVSTORE_TRY_OK(text.empty() ? Status()
+                                : resolve_backup_key("vault:transit/key", trial).status());
     return std::string(text);
 }
 

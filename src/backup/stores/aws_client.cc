@@ -87,7 +87,8 @@ async::Task<Result<Bytes>> AwsClient::call(AwsRequest request, ByteView body, Ju
             follow_clock(*answer);
         }
         timeouts += answer.status().code() == Code::kDeadlineExceeded ? 1 : 0;
-        const bool may_pass = outcome.code() == Code::kUnavailable || clock_offset_ != offset_before;
+        const bool may_pass =
+            outcome.code() == Code::kUnavailable || clock_offset_ != offset_before;
         if (!may_pass || is_cancelled_ || tries == kAwsTriesMax || timeouts == kAwsTimeoutsMax) {
             co_return outcome;
         }

@@ -48,9 +48,11 @@ Result<Bytes> load_aws_file(const AwsSources& sources, const std::string& path) 
 }
 
 Result<std::string> load_aws_region(const AwsSettings& settings, const AwsSources& sources) {
-    std::string region = first_given(settings.region, sources, {"AWS_REGION", "AWS_DEFAULT_REGION"});
+    std::string region =
+        first_given(settings.region, sources, {"AWS_REGION", "AWS_DEFAULT_REGION"});
     if (region.empty()) {
-        const auto text = load_aws_file(sources, usual_aws_file(sources, "AWS_CONFIG_FILE", "config"));
+        const auto text =
+            load_aws_file(sources, usual_aws_file(sources, "AWS_CONFIG_FILE", "config"));
         const std::string profile = profile_name(settings, sources);
         const std::string section = profile == "default" ? profile : "profile " + profile;
         region = text.ok() ? find_profile_value(*text, {.section = section, .name = "region"}) : "";
@@ -119,7 +121,8 @@ bool is_aws_region(std::string_view text) {
 
 std::string find_profile_value(std::string_view text, ProfileKey key) {
     const auto is_same_letter = [](char written, char lower) {
-        return written == lower || (written >= 'A' && written <= 'Z' && written - 'A' == lower - 'a');
+        return written == lower ||
+               (written >= 'A' && written <= 'Z' && written - 'A' == lower - 'a');
     };
     std::string value;
     bool is_inside = false;
@@ -172,7 +175,8 @@ Result<AwsRoute> load_aws_route(const AwsSettings& settings,
     return route;
 }
 
-Result<AwsCredentials> load_aws_credentials(const AwsSettings& settings, const AwsSources& sources) {
+Result<AwsCredentials> load_aws_credentials(const AwsSettings& settings,
+                                            const AwsSources& sources) {
     AwsCredentials given{.id = first_given("", sources, {"AWS_ACCESS_KEY_ID"}),
                          .secret = first_given("", sources, {"AWS_SECRET_ACCESS_KEY"}),
                          .token = first_given("", sources, {"AWS_SESSION_TOKEN"})};

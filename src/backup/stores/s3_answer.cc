@@ -36,7 +36,9 @@ constexpr std::array kS3Meanings{
     S3Meaning{"OperationAborted", Code::kUnavailable, "the store is busy"},
 };
 
-std::pair<Code, std::string_view> find_s3_meaning(unsigned status, std::string_view code, S3Call call) {
+std::pair<Code, std::string_view> find_s3_meaning(unsigned status,
+                                                  std::string_view code,
+                                                  S3Call call) {
     for (const S3Meaning& meaning : kS3Meanings) {
         if (code.find(meaning.part) != std::string_view::npos) {
             return {meaning.code, meaning.advice};
@@ -88,7 +90,8 @@ Status judge_s3_answer(const http::Response& answer, S3Call call, std::string_vi
     }
     const std::string_view code = error.text_of("Code");
     if (code == "NoSuchKey" && (call == S3Call::kLoad || call == S3Call::kRemove)) {
-        return call == S3Call::kLoad ? Status(Code::kNotFound, "there is no such object") : Status();
+        return call == S3Call::kLoad ? Status(Code::kNotFound, "there is no such object")
+                                     : Status();
     }
     const std::string told = "it answers " + describe_aws_error(answer.status, code) + "; ";
     const std::string_view home =
@@ -125,7 +128,8 @@ Result<S3Page> parse_s3_page(std::string_view body) {
     }
     // The caller goes on behind the last name, and would miss what a later page holds before it.
     if (!page.next.empty() && !std::ranges::is_sorted(page.keys)) {
-        return Status(Code::kInvalidArgument, "it does not list objects in the order of their names");
+        return Status(Code::kInvalidArgument,
+                      "it does not list objects in the order of their names");
     }
     std::ranges::sort(page.keys);
     return page;

@@ -48,7 +48,10 @@ public:
     void cancel() override { client_->cancel(); }
 
 private:
-    async::Task<Result<Bytes>> call(S3Call kind, http::Method method, std::string name, ByteView body);
+    async::Task<Result<Bytes>> call(S3Call kind,
+                                    http::Method method,
+                                    std::string name,
+                                    ByteView body);
 
     [[nodiscard]] Status about(const std::string& name, const Status& failure) const {
         const Code code = failure.code() == Code::kTooLarge ? Code::kCorruption : failure.code();
@@ -124,7 +127,8 @@ async::Task<Result<std::vector<std::string>>> S3Store::list(std::string folder, 
 Result<S3Place> parse_s3_url(std::string_view url) {
     std::string path(url.starts_with(kS3Scheme) ? url.substr(kS3Scheme.size()) : "");
     path += path.ends_with('/') ? "" : "/";
-    S3Place place{.bucket = path.substr(0, path.find('/')), .prefix = path.substr(path.find('/') + 1)};
+    S3Place place{.bucket = path.substr(0, path.find('/')),
+                  .prefix = path.substr(path.find('/') + 1)};
     const auto has = [&path](std::string_view part) {
         return path.find(part) != std::string::npos;
     };

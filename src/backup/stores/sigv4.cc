@@ -89,9 +89,9 @@ void sign_request(AwsRequest& request,
     }
     const std::string text =
         "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" + signature_hex(crypto::sha256(canonical));
-    request.headers["authorization"] = "AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" +
-                                       path + ", SignedHeaders=" + names +
-                                       ", Signature=" + signature_hex(crypto::hmac_sha256(key, text));
+    request.headers["authorization"] =
+        "AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" + path + ", SignedHeaders=" + names +
+        ", Signature=" + signature_hex(crypto::hmac_sha256(key, text));
 }
 
 std::optional<WallTime> parse_http_date(std::string_view text) {
@@ -110,7 +110,8 @@ std::optional<WallTime> parse_http_date(std::string_view text) {
     };
     constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
     const std::size_t month = std::min(kMonths.find(text.substr(8, 3)), kMonths.size());
-    const auto date = chrono::year(number_at(12)) / static_cast<int>((month / 3) + 1) / number_at(5);
+    const auto date =
+        chrono::year(number_at(12)) / static_cast<int>((month / 3) + 1) / number_at(5);
     if (month % 3 != 0 || !date.ok()) {
         return std::nullopt;
     }

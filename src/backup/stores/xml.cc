@@ -26,7 +26,8 @@ std::optional<char> decode_xml_entity(std::string_view name) {
     const bool is_hex = name.starts_with("#x");
     const char* const end = name.data() + name.size();
     unsigned number = 0;
-    const auto read = std::from_chars(name.data() + (is_hex ? 2 : 1), end, number, is_hex ? 16 : 10);
+    const auto read =
+        std::from_chars(name.data() + (is_hex ? 2 : 1), end, number, is_hex ? 16 : 10);
     if (read.ec != std::errc() || read.ptr != end) {
         return std::nullopt;
     }

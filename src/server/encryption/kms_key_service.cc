@@ -38,7 +38,8 @@ Status explain_kms_refusal(const http::Response& answer, const std::string& regi
     }
     if (type == "NotFoundException" || type == "DisabledException" ||
         type == "KMSInvalidStateException" || type == "InvalidKeyUsageException") {
-        return {Code::kInvalidArgument, told + "; it must be an enabled symmetric key in " + region};
+        return {Code::kInvalidArgument,
+                told + "; it must be an enabled symmetric key in " + region};
     }
     return {Code::kPermissionDenied,
             told + "; the node needs valid credentials that allow kms:Encrypt and kms:Decrypt"};

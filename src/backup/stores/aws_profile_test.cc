@@ -1,0 +1,105 @@
+#include "backup/stores/aws_profile.h"
+
+#include <map>
+
+#include <gmock/gmock.h>
+
+namespace kvstore::backup {
+namespace {
+
+class AwsProfile : public ::testing::Test {
+protected:
+    AwsProfile() { machine() = {{"HOME", "/h"}}; }
+
+    // Variables by name, and files by path.
+    static std::map<std::string, std::string>& machine() {
+        static std::map<std::string, std::string> texts;
+        return texts;
+    }
+    static const char* find(const char* name) {
+        return machine().contains(name) ? machine()[name].c_str() : nullptr;
+    }
+    static Result<Bytes> read(const std::string& path) {
+        if (!machine().contains(path)) {
+            return Status(Code::kInvalidArgument, "cannot read " + path);
+        }
+        return machine()[path];
+    }
+
+    Result<AwsRoute> route(const std::string& bucket = "b") {
+        const AwsService service = bucket.empty() ? AwsService::kKms : AwsService::kS3;
+        return load_aws_route(settings_, sources_, service, bucket);
+    }
+    std::string place(const std::string& bucket = "b") {
+        return route(bucket)->endpoint.authority() + route(bucket)->bucket_path;
+    }
+    Result<AwsCredentials> credentials() { return load_aws_credentials(settings_, sources_); }
+
+    AwsSettings settings_;
+    AwsSources sources_{.find_variable = find, .read_file = read};
+};
+
+TEST_F(AwsProfile, SettingsWinOverVariablesWhichWinOverFiles) {
+    EXPECT_EQ(place(), "b.s3.us-east-1.amazonaws.com");
+    machine()["/h/.aws/config"] = "[default]\nregion=cn-north-1";
+    EXPECT_EQ(place("b.c"), "s3.cn-north-1.amazonaws.com.cn/b.c");
+    machine()["AWS_REGION"] = "eu-west-1";
+    EXPECT_EQ(place(""), "kms.eu-west-1.amazonaws.com");
+    machine()["AWS_ENDPOINT_URL"] = "http://all:80/";
+    EXPECT_EQ(place(), "all/b");
+    machine()["AWS_ENDPOINT_URL_S3"] = "https://[::1]";
+    EXPECT_EQ(place(), "[::1]/b");
+    settings_ = {.endpoint = "https://own:9000", .addressing = Addressing::kVirtual};
+    EXPECT_EQ(place(), "b.own:9000");
+}
+
+TEST_F(AwsProfile, KmsIsPlainOnlyOnThisMachine) {
+    machine()["AWS_ENDPOINT_URL"] = "http://store:9000";
+    EXPECT_FALSE(route("").ok());
+    machine()["AWS_ENDPOINT_URL_KMS"] = "http://127.0.0.1:9000";
+    EXPECT_TRUE(route("").ok());
+}
+
+TEST_F(AwsProfile, TheProxyIsUsedUnlessTheHostIsExempt) {
+    machine()["HTTPS_PROXY"] = "proxy:3128";
+    EXPECT_TRUE(route()->proxy.has_value());
+    machine()["no_proxy"] = "amazonaws.com";
+    EXPECT_FALSE(route()->proxy.has_value());
+}
+
+TEST_F(AwsProfile, AnEmptyFileOfAuthoritiesDoesNotMeanThoseOfTheSystem) {
+    settings_.ca_file = "/ca";
+    machine()["/ca"] = "";
+    EXPECT_FALSE(route().ok());
+}
+
+TEST_F(AwsProfile, CredentialsComeWholeFromOneSource) {
+    EXPECT_THAT(credentials().status().to_string(), ::testing::HasSubstr("no credentials"));
+    machine()["/h/.aws/credentials"] =
+        "\xEF\xBB\xBF[default]\r\naws_access_key_id = a\r\nAWS_SECRET_ACCESS_KEY=b=\r\n"
+        "#aws_session_token=old\r\n[ other ]\naws_access_key_id=c\naws_secret_access_key=d\n"
+        "aws_session_token=e";
+    EXPECT_EQ(credentials()->secret + credentials()->token, "b=");
+    machine()["AWS_ACCESS_KEY_ID"] = "f";
+    EXPECT_FALSE(credentials().ok());
+    machine()["AWS_SECRET_ACCESS_KEY"] = "g\n";
+    EXPECT_EQ(credentials()->secret, "g");
+    settings_.profile = "other";
+    EXPECT_EQ(credentials()->token, "e");
+}
+
+TEST_F(AwsProfile, ErrorsRepeatNoSecret) {
+    machine() = {{"AWS_ACCESS_KEY_ID", "a"},
+                 {"AWS_SECRET_ACCESS_KEY", "hidden"},
+                 {"AWS_SESSION_TOKEN", "hidden\r\nmore"},
+                 {"HTTPS_PROXY", "socks5://me:hidden@proxy"}};
+    for (const Status& refused : {credentials().status(),
+                                  route().status(),
+                                  parse_aws_endpoint("https://a:hidden@b").status()}) {
+        EXPECT_EQ(refused.code(), Code::kInvalidArgument);
+        EXPECT_EQ(refused.message().find("hidden"), std::string::npos);
+    }
+}
+
+}  // namespace
+}  // namespace kvstore::backup

@@ -1,0 +1,43 @@
+#include "backup/stores/xml.h"
+
+#include <gtest/gtest.h>
+
+namespace kvstore::backup {
+namespace {
+
+constexpr std::string_view kXmlSample =
+    "<?xml version='1.0'?>\n<s:a xmlns:s='http://x/y'><!-- <b> --><c/>"
+    "<b>&lt;&#34;&#x41;&#228;<![CDATA[<&]]></b ></s:a>";
+
+TEST(XmlOfS3, EntitiesCommentsAndPrefixesAreUnderstood) {
+    const XmlElement root = parse_xml(kXmlSample).value_or(XmlElement());
+
+    EXPECT_EQ(root.name, "a");
+    EXPECT_EQ(root.children.size(), 2U);
+    EXPECT_EQ(root.text_of("b"), "<\"A?<&");
+}
+
+TEST(XmlOfS3, ADocumentThatIsCutOffIsRefused) {
+    for (std::size_t size = 0; size < kXmlSample.size(); ++size) {
+        EXPECT_FALSE(parse_xml(kXmlSample.substr(0, size)).has_value()) << size;
+    }
+}
+
+TEST(XmlOfS3, MalformedAndDeepDocumentsAreRefused) {
+    std::string deep;
+    for (int i = 0; i < 17; ++i) {
+        deep = "<a>" + deep + "</a>";
+    }
+    for (const char* const text : {"<a></b>",
+                                   "</>",
+                                   "<a/><a/>",
+                                   "<a>&x;</a>",
+                                   "<a>&#;</a>",
+                                   "<!DOCTYPE a><a/>",
+                                   deep.c_str()}) {
+        EXPECT_FALSE(parse_xml(text).has_value()) << text;
+    }
+}
+
+}  // namespace
+}  // namespace kvstore::backup

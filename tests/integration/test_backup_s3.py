@@ -1,0 +1,193 @@
+"""Backups in S3 and keys in KMS, against moto and against a server that misbehaves."""
+
+import contextlib
+import itertools
+import os
+import re
+import ssl
+import subprocess
+import unittest
+from unittest import mock
+
+import dev_moto
+from cluster_support import ClusterTestCase
+from s3_mock import BUCKET, KEY_ID, REGION, SECRET, ConnectProxy, Fault, S3Mock
+from support import BINARY, ERROR, Http, Server, clean_environment
+
+URL = f"s3://{BUCKET}/shop"
+
+
+class AwsCase(ClusterTestCase):
+    def setUp(self) -> None:
+        """Servers see neither the credentials nor the proxy of the person who runs the tests."""
+        super().setUp()
+        kept = {name: value for name, value in os.environ.items() if not re.search("(?i)^aws_|_proxy$", name)}
+        self.enterContext(mock.patch.dict(os.environ, kept, clear=True))
+        os.environ.update(
+            HOME=str(self.folder), AWS_REGION=REGION, AWS_ACCESS_KEY_ID=KEY_ID, AWS_SECRET_ACCESS_KEY=SECRET,
+            AWS_EC2_METADATA_DISABLED="true",
+        )  # fmt: skip
+        self.start_mock()
+
+    def start_mock(self, tls: ssl.SSLContext | None = None) -> None:
+        self.s3 = S3Mock(tls)
+        self.addCleanup(self.s3.close)
+        os.environ["AWS_ENDPOINT_URL"] = self.s3.url
+
+    def refusal(self, node: Server, *words: str) -> str:
+        ended = subprocess.run(
+            [BINARY, *words, "--endpoints", f"127.0.0.1:{node.http_port}"], env=clean_environment(),
+            capture_output=True, text=True, timeout=150, check=False,
+        )  # fmt: skip
+        self.assertNotEqual(ended.returncode, 0, ended.stdout)
+        return ended.stderr
+
+    def drill(self, node: Server, *init_flags: str, url: str = URL) -> None:
+        """Backs up a base and a change, and restores both."""
+        values = {"base": os.urandom(1_500_000).hex(), "change": "telltale"}
+        with node.redis() as client:
+            client("SET", "base", values["base"])
+            self.cli(node, "backup", "init", url, *init_flags)
+            self.cli(node, "backup", "start")
+            self.cli(node, "backup", "create", "first")
+            client("SET", "change", values["change"])
+            self.cli(node, "backup", "create", "second", "--incremental")
+        self.cli(node, "backup", "verify")
+        self.cli(node, "backup", "restore", "--keyspace", "default", "--as", "copy")
+        for key, value in values.items():
+            self.assertTrue(self.cli(node, "get", key, "--keyspace", "copy").strip() == value, key)
+
+
+class BackupsInS3(AwsCase):
+    def start_moto(self) -> str:
+        """Makes the bucket and a key in KMS. Returns: the key's ARN."""
+        log = self.folder / "moto.log"
+        with log.open("wb") as output:
+            moto = subprocess.Popen([self.moto, "-H", "127.0.0.1", "-p", "0"], stdout=output, stderr=output)
+        self.addCleanup(moto.wait)
+        self.addCleanup(moto.kill)
+        address = self.eventually(lambda: re.search(r"(http://127.0.0.1:(\d+))\D", log.read_text()), 120)
+        os.environ.update(AWS_ENDPOINT_URL=address[1], AWS_REGION="us-east-1")
+        with contextlib.closing(Http(int(address[2]), timeout=120)) as client:
+            self.assertEqual(client.request("PUT", f"/{BUCKET}").status, 200)
+            headers = {
+                "X-Amz-Target": "TrentService.CreateKey",
+                "Authorization": f"AWS4-HMAC-SHA256 Credential={KEY_ID}/20260101/us-east-1/kms/aws4_request, x",
+            }
+            return client.request("POST", "/", {"Description": "backups"}, headers).json()["KeyMetadata"]["Arn"]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.moto = dev_moto.server_program()
+
+    def test_moto_holds_a_backup_and_its_key(self) -> None:
+        key = self.start_moto()
+        self.drill(self.started(), "--key", f"awskms:{key}")
+
+    def test_a_backup_survives_every_passing_fault_and_a_wrong_clock(self) -> None:
+        faults = [fault for fault in Fault if fault is not Fault.FULL]
+        turns = itertools.cycle(faults)
+        tries: dict[tuple[str, str], int] = {}
+
+        def spoil_every_fourth_try(method: str, target: str) -> Fault | None:
+            tries[method, target] = tries.get((method, target), 0) + 1
+            return next(turns) if tries[method, target] % 4 == 1 else None
+
+        self.s3.choose_fault = spoil_every_fourth_try
+        self.s3.clock_ahead_seconds = 7200
+
+        self.drill(self.started(), "--key", "awskms:alias/one")
+
+        self.assertEqual(set(self.s3.faults), set(faults))
+        self.assertFalse(any(b"telltale" in content for content in list(self.s3.objects.values())))
+
+    def test_a_locked_bucket_with_old_listings_holds_a_backup(self) -> None:
+        self.s3.has_object_lock = True
+        self.s3.old_listing = []
+        self.drill(self.started())
+
+    def test_tls_goes_through_a_proxy_to_a_trusted_virtual_host(self) -> None:
+        certificate, private = self.folder / "s3.crt", self.folder / "s3.key"
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+             "/CN=s3", "-addext", "subjectAltName=DNS:*.s3.localhost", "-keyout", private, "-out", certificate],
+            capture_output=True, check=True,
+        )  # fmt: skip
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, private)
+        self.start_mock(tls)
+        proxy = ConnectProxy(self.s3.port)
+        self.addCleanup(proxy.close)
+        os.environ["HTTPS_PROXY"] = f"http://127.0.0.1:{proxy.port}"
+        host = f"s3.localhost:{self.s3.port}"
+        node = self.started("--backup-s3-endpoint", f"https://{host}", "--backup-s3-addressing", "virtual")
+        self.assertIn("backup.s3.ca_file", self.refusal(node, "backup", "init", URL))
+        node.kill()
+
+        self.drill(node.start("--backup-s3-ca-file", str(certificate)))
+
+        self.assertEqual(proxy.asked, {f"{BUCKET}.{host}"})
+
+    def test_refusals_say_what_to_do_and_credentials_rotate(self) -> None:
+        file = self.folder / "credentials"
+        node = self.started("--backup-s3-credentials-file", str(file))
+
+        def log_in(secret: str, token: str) -> None:
+            lines = f"aws_access_key_id={KEY_ID}\naws_secret_access_key={secret}\naws_session_token={token}"
+            file.with_suffix(".new").write_text(f"[default]\n{lines}")
+            file.with_suffix(".new").replace(file)
+
+        def expect(words: str, *arguments: str) -> None:
+            said = self.refusal(node, "backup", "init", *arguments)
+            self.assertIn(words, said)
+            self.assertNotIn("hidden", said + node.log())
+
+        self.s3.logins[KEY_ID] = ("hidden-secret", "hidden-token")
+        expect("no credentials", URL)
+        log_in("hidden-secret", "hidden-old")
+        expect("renew", URL)
+        log_in("hidden-wrong", "hidden-token")
+        expect("secret key", URL)
+        log_in("hidden-secret", "hidden-token")
+        expect("create the bucket", "s3://other")
+        expect("NotFoundException", URL, "--key", "awskms:alias/none")
+        self.s3.choose_fault = lambda method, _: Fault.FULL if method == "PUT" else None
+        expect("the store is full", URL)
+        self.s3.choose_fault = lambda *_: None
+        self.cli(node, "backup", "init", URL)
+        self.cli(node, "backup", "create", "first")
+
+        self.s3.logins[KEY_ID] = ("hidden-next", "")
+        log_in("hidden-next", "")
+
+        self.cli(node, "backup", "create", "second")
+
+
+class EncryptedNodes(AwsCase):
+    def test_kms_holds_the_key_of_a_data_directory(self) -> None:
+        node = self.started("--encryption-key", "awskms:alias/one")
+        self.cli(node, "put", "a", "telltale")
+        node.kill()
+        other = self.server("--encryption-key", "awskms:alias/two")
+        self.assert_refuses_to_start(other, ERROR, "not encrypted with this key")
+
+        other.start("--encryption-previous-key", "awskms:alias/one").restart_after_kill()
+
+        self.assertIn("telltale", self.cli(other, "get", "a"))
+
+    def test_no_saved_file_stays_plain_in_an_encrypted_directory(self) -> None:
+        node = self.started()
+        self.cli(node, "save-to-file", "all.kvs")
+        node.terminate()
+        key = ("--encryption-key", "awskms:alias/one")
+        enable = [BINARY, "encryption", "enable", str(node.data_dir), *key]
+
+        self.assertIn(b"move it out", subprocess.run(enable, capture_output=True, check=False).stderr)
+        (node.data_dir / "files").rename(self.folder / "files")
+        subprocess.run(enable, capture_output=True, check=True)
+
+        self.assertIn("would hold plain values", self.refusal(node.start(*key), "save-to-file", "all.kvs"))
+
+
+if __name__ == "__main__":
+    unittest.main()
