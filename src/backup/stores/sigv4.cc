@@ -73,7 +73,7 @@ void sign_request(AwsRequest& request,
                             canonical_path(request) + "\n" + canonical_query(request) + "\n";
     std::string names;
     for (const auto& [name, value] : request.headers) {
-        canonical += name + ":" + value + "\n";
+        canonical.append(name).append(":").append(value).append("\n");
         names += (names.empty() ? "" : ";") + name;
     }
     canonical += "\n" + names + "\n" + signature_hex(body_digest);

@@ -26,7 +26,7 @@ TEST(XmlOfS3, ADocumentThatIsCutOffIsRefused) {
 TEST(XmlOfS3, MalformedAndDeepDocumentsAreRefused) {
     std::string deep;
     for (int i = 0; i < 17; ++i) {
-        deep = "<a>" + deep + "</a>";
+        deep.insert(0, "<a>").append("</a>");
     }
     for (const char* const text : {"<a></b>",
                                    "</>",
