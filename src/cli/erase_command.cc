@@ -6,6 +6,8 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "cli/backup_job.h"
+#include "cli/backup_text.h"
 #include "cli/encryption_command.h"
 #include "cli/output.h"
 #include "cli/security_calls.h"
@@ -94,6 +96,19 @@ async::Task<Result<ExitCode>> erase_on_nodes(ClientSession* session, json::objec
     co_return code;
 }
 
+// Prints the job, and adds it to `told`.
+async::Task<ExitCode> erase_in_backups(ClientSession* session, json::object* told) {
+    const auto job = co_await run_job(session, std::string(kBackupPath) + "/rewrite");
+    if (!job.ok()) {
+        co_return report_unfinished(*session, job.status());
+    }
+    (*told)["rewrite"] = *job;
+    if (session->format != OutputFormat::kJson) {
+        write_output("  backups   " + job_text(*job));
+    }
+    co_return report_job(*session, *job);
+}
+
 async::Task<ExitCode> run_erase(ClientSession* session) {
     const std::string prefix = session->arguments.value("prefix").value_or("");
     if (prefix.empty()) {
@@ -111,7 +126,17 @@ async::Task<ExitCode> run_erase(ClientSession* session) {
                      " keys, and the history of their shards\n");
     }
     const Result<ExitCode> asked = co_await erase_on_nodes(session, &*told);
-    const ExitCode code = asked.ok() ? *asked : report_unfinished(*session, asked.status());
+    ExitCode code = asked.ok() ? *asked : report_unfinished(*session, asked.status());
+    if (truth_of(*told, "has_backups") && session->arguments.has("backups")) {
+        const ExitCode rewritten = co_await erase_in_backups(session, &*told);
+        code = std::max(code, rewritten);
+    } else if (truth_of(*told, "has_backups") && session->format != OutputFormat::kJson) {
+        write_output(
+            "  backups   still hold the keys, but no restore brings them back; --backups removes "
+            "them\n");
+    } else if (session->arguments.has("backups")) {
+        write_error("kvstore erase: the cluster has no repository, so no backup was rewritten\n");
+    }
     print_answer(
         *session,
         *told,
@@ -119,7 +144,8 @@ async::Task<ExitCode> run_erase(ClientSession* session) {
         "restarts\n"
         "            answers to requests with an id of the last 5 minutes, until you erase "
         "again after that\n"
-        "            exports, copies of data directories, and disks of removed nodes\n");
+        "            exports, saved files, copies of data directories, and disks of removed "
+        "nodes\n");
     if (code != ExitCode::kOk) {
         write_error("The erasure is not complete. Remove the cause, and run the command again.\n");
     }
@@ -129,12 +155,13 @@ async::Task<ExitCode> run_erase(ClientSession* session) {
 }  // namespace
 
 const ClientCommand& erase_command() {
-    static constexpr std::array<FlagSpec, 1> kFlags{{
+    static constexpr std::array<FlagSpec, 2> kFlags{{
         {.name = "prefix", .value = "TEXT", .help = "the keys that begin with it are erased"},
+        {.name = "backups", .value = "", .help = "also write the backups anew without them"},
     }};
     static constexpr ClientCommand kCommand{
         .name = "erase",
-        .usage = "--prefix TEXT [--keyspace NAME]",
+        .usage = "--prefix TEXT [--keyspace NAME] [--backups]",
         .help =
             "Deletes the keys, and removes them from history and from the files of every node. "
             "The shards that\n"

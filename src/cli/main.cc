@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/parse.h"
+#include "cli/backup_command.h"
 #include "cli/cert_command.h"
 #include "cli/client_command.h"
 #include "cli/compact_command.h"
@@ -168,6 +169,18 @@ constexpr auto kCommands = std::to_array<Command>({
      .aliases = "",
      .help = "make everything durable without the log",
      .run = run_client<save_command>},
+    {.name = "backup",
+     .aliases = "",
+     .help = "make, verify or restore backups",
+     .run = run_client<backup_command>},
+    {.name = "save-to-file",
+     .aliases = "",
+     .help = "save keyspaces to a file on a node",
+     .run = run_client<save_to_file_command>},
+    {.name = "load-from-file",
+     .aliases = "",
+     .help = "restore keyspaces from such a file",
+     .run = run_client<load_from_file_command>},
     {.name = "compact",
      .aliases = "",
      .help = "give back the space of deleted data",
@@ -210,7 +223,7 @@ std::string help_text() {
     std::string text = "Usage: kvstore COMMAND [flags]\n\n";
     for (const Command& command : kCommands) {
         std::string line = "  " + std::string(command.name);
-        line.resize(16, ' ');
+        line.resize(18, ' ');
         text += line + std::string(command.help) + "\n";
     }
     return text +

@@ -29,6 +29,7 @@ namespace kvstore::kv {
 
 using security::Verb;
 
+class Backups;
 class Warden;
 struct Lack;
 
@@ -145,6 +146,8 @@ public:
         return kv::scrub_files(&kv_, std::move(position));
     }
     void limit_memory(std::uint64_t bytes) { kv_.limit_memory(bytes); }
+    // For BackupDesk. It outlives the calls that are under way; null: there is none.
+    void set_backups(Backups* backups) { backups_ = backups; }
 
     // ---- keyspaces ----
 
@@ -246,7 +249,7 @@ public:
 
     // ---- over time (access_streams.cc) ----
 
-    // Needs `operate`, and `write` on the prefix.
+    // Needs `operate`, and `write` on the prefix. Also notes the erasure for later restores.
     async::Task<Result<Erased>> erase(CallContext context, KeyspaceHandle keyspace, Bytes prefix);
     async::Task<Result<Position>> take_snapshot(CallContext context,
                                                 KeyspaceHandle keyspace,
@@ -277,8 +280,10 @@ public:
                                                              LeaseId after);
 
 private:
+    friend class BackupDesk;
     friend class JudgedInteraction;
     friend class JudgedWatch;
+    friend class PastDesk;
     friend class SecurityDesk;
     friend class Warden;
 
@@ -355,6 +360,7 @@ private:
     bool is_guarded_ = false;
     security::Gatekeeper gatekeeper_;
     Warden* warden_ = nullptr;  // of the home core; null: this node has none
+    Backups* backups_ = nullptr;
     std::map<std::uint64_t, RulesListener*> listeners_;
     std::uint64_t listener_count_ = 0;
     MonotonicTime refusals_since_{};

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "kv/access.h"
+#include "kv/backup_desk.h"
 #include "kv/internal/judge.h"
 #include "kv/internal/lease_home.h"
 #include "kv/snapshot.h"
@@ -89,8 +90,16 @@ async::Task<Result<Erased>> Access::erase(CallContext context,
     KVSTORE_CO_TRY_OK(judge(context, *keyspace, Verb::kWrite, range));
     KVSTORE_CO_TRY_OK(
         check(context, Verb::kOperate, "an erasure in keyspace " + keyspace->info().name));
-    co_return co_await erase_range(
-        &kv_, std::move(context), std::move(keyspace), std::move(prefix), range.to);
+    KVSTORE_CO_TRY(Erased erased, co_await erase_range(&kv_, context, keyspace, prefix, range.to));
+    BackupDesk desk(*this, std::move(context));
+    const Result<bool> noted =
+        co_await desk.note_erasure(keyspace->info().name, std::move(prefix), &erased.position);
+    if (!noted.ok()) {
+        co_return noted.status().with_unknown_effect().with_context(
+            "the keys are deleted, but a restore could bring them back; erase them again");
+    }
+    erased.has_backups = *noted;
+    co_return erased;
 }
 
 async::Task<Result<std::unique_ptr<Watch>>> Access::open_watch(CallContext context,

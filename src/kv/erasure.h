@@ -10,7 +10,8 @@ namespace kvstore::kv {
 
 struct Erased {
     std::uint64_t key_count = 0;
-    Position position;  // for scrub_files()
+    Position position;         // for scrub_files()
+    bool has_backups = false;  // they hold the range until they are rewritten
 };
 
 // Deletes the range, and gives up the history of the shards that hold it.

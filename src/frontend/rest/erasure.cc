@@ -48,8 +48,10 @@ async::Task<http::Response> RestService::erase(http::Request request, kv::CallCo
     if (!erased.ok()) {
         co_return problem(erased.status());
     }
-    co_return json_response(
-        200, json::object{{"deleted", erased->key_count}, {"position", erased->position.text()}});
+    co_return json_response(200,
+                            json::object{{"deleted", erased->key_count},
+                                         {"position", erased->position.text()},
+                                         {"has_backups", erased->has_backups}});
 }
 
 async::Task<http::Response> RestService::scrub_files(http::Request request) {

@@ -1,4 +1,5 @@
 // Every route of the HTTP API, with what its caller needs.
+#include "frontend/rest/internal/backup_routes.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/route.h"
 #include "frontend/rest/internal/watch_feed.h"
@@ -10,6 +11,7 @@ const std::vector<RestService::Route>& RestService::routes() {
     using enum http::Method;
     using enum Need;
     using S = RestService;
+    using Job = kv::BackupOrder::Kind;
     static const std::vector<Route> kRoutes{
         {kKeys, kGet, kKeysPrefix, true, &S::get_key},
         {kKeys, kPut, kKeysPrefix, true, &S::put_key},
@@ -50,6 +52,21 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kObserve, kGet, "/v1/status", false, &S::show_status},
         {kOperate, kPost, "/v1/admin/save", false, &S::save},
         {kOperate, kPost, "/v1/admin/compact", false, &S::compact},
+        {kLogin, kGet, "/v1/admin/backup", false, show_backups},
+        {kLogin, kPost, "/v1/admin/backup/init", false, init_backups},
+        {kLogin, kPost, "/v1/admin/backup/rotate-key", false, rotate_backup_key},
+        {kLogin, kPost, "/v1/admin/backup/start", false, start_backups},
+        {kLogin, kPost, "/v1/admin/backup/stop", false, stop_backups},
+        {kLogin, kPost, "/v1/admin/backup/list", false, list_backups},
+        {kLogin, kPost, "/v1/admin/backup/cancel", false, cancel_job},
+        {kLogin, kPost, "/v1/admin/backup/create", false, begin_job<Job::kCreate>},
+        {kLogin, kPost, "/v1/admin/backup/delete", false, begin_job<Job::kDelete>},
+        {kLogin, kPost, "/v1/admin/backup/verify", false, begin_job<Job::kVerify>},
+        {kLogin, kPost, "/v1/admin/backup/restore", false, begin_job<Job::kRestore>},
+        {kLogin, kPost, "/v1/admin/backup/rewrite", false, begin_job<Job::kRewrite>},
+        {kLogin, kPost, "/v1/admin/save-to-file", false, begin_job<Job::kSaveFile>},
+        {kLogin, kPost, "/v1/admin/load-from-file", false, begin_job<Job::kLoadFile>},
+        {kLogin, kGet, "/v1/time", false, &S::show_time},
         {kKeys, kPost, "/v1/erase", false, &S::erase},
         {kOperate, kPost, "/v1/erase/files", false, &S::scrub_files},
         {kObserve, kGet, "/v1/encryption", false, &S::show_encryption},

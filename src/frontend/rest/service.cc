@@ -306,6 +306,11 @@ async::Task<http::Response> RestService::show_caller(http::Request request,
     co_return json_response(200, body);
 }
 
+async::Task<http::Response> RestService::show_time(http::Request /*request*/) {
+    const boost::json::object body{{"now_ms", kv_.now_ms()}};
+    co_return json_response(200, body);
+}
+
 async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
                                                            http::Request request,
                                                            security::CallerHandle caller) {

@@ -97,6 +97,10 @@ private:
     async::Task<http::Response> increment_key(http::Request request, kv::CallContext context);
     async::Task<http::Response> list_keys(http::Request request, kv::CallContext context);
 
+    // ---- by time ----
+    async::Task<http::Response> show_time(http::Request request);
+    async::Task<http::Response> undo(http::Request request, kv::CallContext context);
+
     // ---- batches ----
     async::Task<http::Response> batch_put(http::Request request, kv::CallContext context);
     async::Task<http::Response> batch_get(http::Request request, kv::CallContext context);

@@ -28,6 +28,9 @@ std::optional<kv::Verb> cluster_verb_of(const CommandSpec& spec, Arguments argum
         // The others are judged by kv::SecurityDesk. These show the hashes of passwords, and keys.
         return is_one_of({"getuser", "log"}) ? std::optional(kv::Verb::kSecure) : std::nullopt;
     }
+    if (spec.handler == savetofile_command || spec.handler == loadfromfile_command) {
+        return kv::Verb::kBackup;
+    }
     if (spec.handler == info_command || spec.handler == lastsave_command ||
         spec.handler == pubsub_command || spec.handler == slowlog_command ||
         spec.handler == latency_command ||

@@ -1,0 +1,84 @@
+// SAVETOFILE and LOADFROMFILE: the connection's database, and a file on its node.
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "frontend/resp/internal/commands.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/session.h"
+#include "kv/backup_desk.h"
+
+namespace kvstore::resp {
+namespace {
+
+constexpr Duration kBetweenLooks = std::chrono::milliseconds(50);
+constexpr Duration kSilenceMax = std::chrono::seconds(30);
+
+// The job goes on when its client leaves.
+async::Task<Status> run_job(AwaitedCall* call, kv::BackupOrder order) {
+    using enum kv::BackupJob::State;
+    env::Clock& clock = call->hub.env().clock;
+    kv::BackupDesk desk(call->hub.kv(), call->context);
+    KVSTORE_CO_TRY(kv::BackupJob job, co_await desk.begin(std::move(order)));
+    for (MonotonicTime seen = clock.now(); job.state == kRunning;) {
+        if (call->session() == nullptr || clock.now() > seen + kSilenceMax) {
+            co_return Status(Code::kUnavailable,
+                             Effect::kUnknown,
+                             "the job cannot be followed; see `kvstore backup status`");
+        }
+        co_await clock.sleep(kBetweenLooks);
+        const Result<kv::BackupStatus> status = co_await desk.status();
+        if (!status.ok()) {
+            continue;
+        }
+        const auto found = std::ranges::find(status->jobs, job.id, &kv::BackupJob::id);
+        if (found != status->jobs.end()) {
+            job = *found;
+            seen = clock.now();
+        }
+    }
+    if (job.state == kCancelled) {
+        co_return Status(Code::kConflict, "the job was cancelled");
+    }
+    co_return job.state == kDone ? Status() : job.trouble;
+}
+
+async::Task<void> answer_after_job(AwaitedCall* call, kv::BackupOrder order) {
+    const Status done = co_await run_job(call, std::move(order));
+    if (!done.ok()) {
+        call->reply.status(done);
+        co_return;
+    }
+    // The next command is to meet the loaded keyspace.
+    (void)co_await call->hub.kv().refresh_keyspaces(call->context.deadline);
+    call->reply.ok();
+}
+
+async::Task<void> save_file(AwaitedCall* call) {
+    return answer_after_job(call,
+                            {.kind = kv::BackupOrder::Kind::kSaveFile,
+                             .name = std::string(call->arguments()[1]),
+                             .keyspace = call->keyspace->info().name});
+}
+
+async::Task<void> load_file(AwaitedCall* call) {
+    return answer_after_job(call,
+                            {.kind = kv::BackupOrder::Kind::kLoadFile,
+                             .name = std::string(call->arguments()[1]),
+                             .as = call->keyspace->info().name,
+                             .replaces = call->arguments().size() == 3});
+}
+
+}  // namespace
+
+Outcome savetofile_command(Call& call) {
+    return call.await(save_file);
+}
+
+Outcome loadfromfile_command(Call& call) {
+    const bool suits =
+        call.size() == 2 || (call.size() == 3 && equals_ignoring_case(call[2], "replace"));
+    return suits ? call.await(load_file) : call.syntax_error();
+}
+
+}  // namespace kvstore::resp
