@@ -220,6 +220,9 @@ Target ApiClient::target(std::string path) const {
     if (!options_.consistency.empty()) {
         target.add("consistency", options_.consistency);
     }
+    if (!at_.empty()) {
+        target.add("at", at_);
+    }
     return target;
 }
 

@@ -88,6 +88,11 @@ public:
     // As call(), for answers that are JSON objects. Errors: also kInternal: the answer is none.
     async::Task<Result<boost::json::object>> call_json(http::ClientRequest request);
 
+    // From now on reads show the keys as they were at `time`.
+    void read_at(std::string time) {
+        at_ = std::move(time);
+        options_.prefers_grpc = false;
+    }
     // Nullopt: absent.
     async::Task<Result<std::optional<Bytes>>> get(Bytes key);
     // The whole record as the server shows it; nullopt: absent.
@@ -126,6 +131,7 @@ private:
 
     env::Env& env_;
     ApiOptions options_;
+    std::string at_;  // empty: now
     std::size_t current_ = 0;
     std::unique_ptr<http::Client> client_;
     std::unique_ptr<grpc::Client> grpc_;

@@ -112,5 +112,6 @@ Result<std::uint64_t> parse_ttl(std::string_view text);
 [[nodiscard]] const ClientCommand& key_command();
 [[nodiscard]] const ClientCommand& audit_command();
 [[nodiscard]] const ClientCommand& erase_command();
+[[nodiscard]] const ClientCommand& undo_command();
 
 }  // namespace kvstore::cli

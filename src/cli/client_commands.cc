@@ -11,6 +11,8 @@
 #include "cli/input.h"
 #include "cli/lease_calls.h"
 #include "cli/output.h"
+#include "cli/progress_bar.h"
+#include "cli/time_flag.h"
 
 namespace kvstore::cli {
 namespace {
@@ -92,7 +94,24 @@ async::Task<ExitCode> run_put(ClientSession* session) {
 
 // ---- get ----
 
-constexpr std::array<FlagSpec, 3> kGetFlags{{
+constexpr FlagSpec kAtFlag{
+    .name = "at", .value = "TIME", .help = "as it was then: '10m ago', 14:05:00"};
+
+template <async::Task<ExitCode> (*read)(ClientSession*)>
+async::Task<ExitCode> run_at_time(ClientSession* session) {
+    const Result<std::string> time = co_await read_time_flag(session, "at");
+    if (!time.ok()) {
+        co_return report_flag_failure(*session, time.status());
+    }
+    if (!time->empty()) {
+        session->api.read_at(*time);
+        write_error(is_error_terminal() ? "as of " + *time + "\n" : "");
+    }
+    co_return co_await read(session);
+}
+
+constexpr std::array<FlagSpec, 4> kGetFlags{{
+    kAtFlag,
     {.name = "e", .value = "", .help = "exit with 3 when the key does not exist"},
     kConsistencyFlag,
     {.name = "raw", .value = "", .help = "the value alone, byte for byte: no newline behind it"},
@@ -138,7 +157,7 @@ async::Task<ExitCode> run_delete(ClientSession* session) {
 
 // ---- scan ----
 
-constexpr std::array<FlagSpec, 8> kScanFlags{{
+constexpr std::array<FlagSpec, 9> kScanFlags{{
     {.name = "prefix", .value = "TEXT", .help = "keys that begin with it"},
     {.name = "from", .value = "KEY", .help = "the first key, inclusive"},
     {.name = "to", .value = "KEY", .help = "the end, exclusive"},
@@ -146,6 +165,7 @@ constexpr std::array<FlagSpec, 8> kScanFlags{{
     {.name = "reverse", .value = "", .help = "the last key first"},
     {.name = "keys-only", .value = "", .help = "no values"},
     {.name = "count", .value = "", .help = "only how many"},
+    kAtFlag,
     kConsistencyFlag,
 }};
 
@@ -274,7 +294,7 @@ const ClientCommand& get_command() {
         .flags = kGetFlags,
         .words_min = 1,
         .words_max = 1,
-        .run = run_get,
+        .run = run_at_time<run_get>,
         .prefers_grpc = true};
     return kCommand;
 }
@@ -299,7 +319,7 @@ const ClientCommand& scan_command() {
         .flags = kScanFlags,
         .words_min = 0,
         .words_max = 1,
-        .run = run_scan,
+        .run = run_at_time<run_scan>,
         .prefers_grpc = true};
     return kCommand;
 }

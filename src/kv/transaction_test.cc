@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/internal/inner.h"
+#include "kv/past_desk.h"
 #include "kv/snapshot.h"
 #include "kv/testing/kv_fixture.h"
 #include "kv/watch.h"
@@ -67,6 +68,29 @@ protected:
         play(key, {.step = Step::kSettle, .id = id_of(number), .mark = mark}, /*writes=*/false);
     }
 
+    // ---- reads by time ----
+
+    std::uint64_t pass_time() {
+        world_.run_for(milliseconds(5));
+        const std::uint64_t time = now_ms();
+        world_.run_for(milliseconds(5));
+        return time;
+    }
+    // As "a=1 z=1 ", read in pages of one row.
+    std::string shown_at(std::uint64_t time, mvcc::ScanRequest range = {}) {
+        PastDesk desk(kv_->access(), {}, keyspace_);
+        const Moment moment = *run(desk.find_moment(range.from, range.to, time));
+        range.limit = 1;
+        for (std::string text;;) {
+            const mvcc::ScanPage page = *run(desk.scan(&moment, range));
+            text += page.rows.empty() ? "" : page.rows[0].key + "=" + page.rows[0].value + " ";
+            if (!page.has_more) {
+                return text;
+            }
+            (range.reverse ? range.to : range.from) = page.next;
+        }
+    }
+
     // ---- watches ----
 
     std::unique_ptr<Watch> watch(WatchRequest request = {}) {
@@ -101,6 +125,22 @@ protected:
 private:
     std::map<std::uint64_t, txn::Mark> marks_;
 };
+
+TEST_F(KvAcross, AReadByTimeShowsATransactionWholeFromItsCommitOn) {
+    put("y", "old");
+    prepare(1, "z");
+    prepare(1, "i");
+    const std::uint64_t undecided = pass_time();
+    commit(1, "a");
+    const std::uint64_t unsettled = pass_time();
+    put("y", "later");
+    settle(1, "z");  // and "i" is left to the recovery
+
+    EXPECT_EQ(shown_at(undecided), "y=old ");
+    EXPECT_EQ(shown_at(unsettled), "a=1 i=1 y=old z=1 ");
+    EXPECT_EQ(shown_at(unsettled, {.reverse = true}), "z=1 y=old i=1 a=1 ");
+    EXPECT_EQ(shown_at(unsettled, {.from = "z"}), "z=1 ");
+}
 
 TEST_F(KvAcross, AReadPassesAnUndecidedTransactionAndFinishesACommittedOne) {
     put("z", "old");

@@ -226,6 +226,9 @@ async::Task<Result<std::optional<Revision>>> Past::revision_before(std::uint64_t
         if (shard_.state().last_stamp.milliseconds() < before_ms) {
             found = shard_.state().revision;
         }
+        if (const std::optional<Revision> wish = shard_.engine().changes()->oldest_wish()) {
+            found = std::min(found, wish);
+        }
         if (found || shard_.state().compacted_revision >= *filed_after) {
             co_return found > shard_.state().compacted_revision ? found : std::nullopt;
         }

@@ -172,6 +172,7 @@ class Sessions:
             [b"LATENCY", b"RESET"], [b"WAIT", b"0", b"10"], [b"WAIT", b"x", b"0"],
             [b"FLUSHDB", self.chance.choice((b"ASYNC", b"SYNC", b"FOO"))], [b"FLUSHALL"], [b"BGREWRITEAOF"],
             [b"SHUTDOWN", b"FOO"], [b"RESTORE", b"a1", b"0", b"bad"], [b"COMPACTLOG"], [b"BGSAVE", b"FOO"],
+            [b"SAVETOFILE"], [b"LOADFROMFILE"],
             [b"REMOVE", b"none"],
         )  # fmt: skip
 

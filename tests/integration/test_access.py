@@ -149,7 +149,7 @@ class Access(SecurityTestCase):
                 target = re.sub(r"\{\w+\}", "2", path)
                 self.assertEqual(self.store.http(method.upper(), target).status, 200 if path in health else 401, path)
                 status = self.store.http(method.upper(), target, None, nobody).status
-                if path not in health | {"/v1/security/whoami"} and (method, path) != ("get", "/v1/keyspaces"):
+                if path not in health | {"/v1/security/whoami", "/v1/time"} and (method, path) != ("get", "/v1/keyspaces"):
                     self.assertIn(status, (400, 403), f"{method} {path}")
         self.assertEqual(self.store.http("GET", "/v1/keyspaces", None, nobody).json(), {"keyspaces": []})
         stranger, named = self.grpc_as(self.store, {}), self.grpc_as(self.store, nobody)

@@ -101,6 +101,8 @@ class HttpApi(ServerTestCase):
             ("POST", "/v1/cluster/shards/1/leader", {"node": 1}, 200),
             ("POST", "/v1/cluster/shards/1/move", {"automatic": True}, 200),
             ("POST", "/v1/admin/save", None, 200), ("POST", "/v1/admin/compact", None, 200),
+            ("GET", "/v1/time", None, 200), ("GET", "/v1/keys?at=now&limit=1", None, 200),
+            ("POST", "/v1/undo", {"prefix": "n", "to": "1s ago"}, 200),
             ("GET", "/metrics", None, 200), ("GET", "/livez", None, 200),
             ("GET", "/readyz", None, 200), ("GET", "/readyz?verbose", None, 200),
             ("GET", "/openapi.yaml", None, 200), ("POST", "/Set", pair, 200),
@@ -110,8 +112,27 @@ class HttpApi(ServerTestCase):
         ):  # fmt: skip
             with self.subTest(f"{method} {target}"):
                 self.call(method, target, body, status=status)
+        self.serve_backup_operations()
         self.serve_security_operations()
         self.assertEqual(self.contract.operations() - self.contract.seen, set())
+
+    def serve_backup_operations(self) -> None:
+        self.client = Http(self.started(data_dir=self.folder / "saved").http_port)
+        self.addCleanup(self.client.close)
+        named = {"name": "one"}
+        for path, body in (
+            ("backup/init", {"url": str(self.folder / "backups")}), ("backup/create", named), ("backup/list", None),
+            ("backup/verify", None), ("backup/restore", {"as": "restored"}), ("backup/rewrite", None),
+            ("backup/delete", named), ("backup/start", None), ("save-to-file", named),
+            ("load-from-file", named | {"as": "loaded"}), ("backup/stop", None),
+        ):  # fmt: skip
+            self.call("POST", "/v1/admin/" + path, body)
+            end = time.monotonic() + 60
+            while any(job["state"] == "running" for job in self.call("GET", "/v1/admin/backup").json()["jobs"]):
+                self.assertLess(time.monotonic(), end, path)
+                time.sleep(0.05)
+        self.call("POST", "/v1/admin/backup/rotate-key", {"key": ""}, status=400)
+        self.call("POST", "/v1/admin/backup/cancel", None, status=400)
 
     def serve_security_operations(self) -> None:
         """On a node of its own, since it is secured by them."""

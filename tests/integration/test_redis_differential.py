@@ -125,6 +125,8 @@ UNLIKE = {
     "wait": (same_type, "a cluster has replicas, the redis-server of the test has none"),
     "remove": (anything, "an older name of DEL that Redis does not know"),
     "compactlog": (anything, "Redis does not know it"),
+    "savetofile": (anything, "Redis does not know it"),
+    "loadfromfile": (anything, "Redis does not know it"),
     "bgrewriteaof": (same_type_unless_busy, "is answered when it is done, while Redis may still be at the last one"),
 }
 

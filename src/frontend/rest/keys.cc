@@ -6,10 +6,12 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/time_text.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
+#include "kv/past_desk.h"
 
 namespace kvstore::rest {
 namespace {
@@ -161,6 +163,15 @@ std::optional<Bytes> place_of(std::string_view cursor) {
     return base64_decode(text);
 }
 
+// Within the range, whoever made the cursor.
+void go_on_at(const Bytes& place, mvcc::ScanRequest& scan) {
+    if (scan.reverse) {
+        scan.to = scan.to.empty() ? place : std::min(scan.to, place);
+    } else {
+        scan.from = std::max(scan.from, place);
+    }
+}
+
 Result<mvcc::ScanRequest> read_scan(const http::Request& request,
                                     const kv::Limits& limits,
                                     bool is_quorum) {
@@ -199,22 +210,83 @@ Result<mvcc::ScanRequest> read_scan(const http::Request& request,
         static_cast<std::size_t>(limit.value_or(std::min<std::size_t>(1000, limits.scan_rows_max)));
     KVSTORE_TRY(const auto revision, number_parameter(request, "revision", 1, ~0ULL));
     scan.as_of = Revision(revision.value_or(0));
-    if (const auto cursor = request.parameter("cursor"); cursor && !cursor->empty()) {
+    if (const auto cursor = request.parameter("cursor");
+        cursor && !cursor->empty() && !request.parameter("at")) {
         const auto place = place_of(*cursor);
         const auto token = place && is_quorum ? parse_uint64(*place) : std::nullopt;
         if (!place || (is_quorum && !token)) {
             return Status(Code::kInvalidArgument, "?cursor= must be what an earlier page gave");
         }
-        // Within the range, whoever made the cursor.
         if (token) {
             scan.cursor = *token;
-        } else if (scan.reverse) {
-            scan.to = scan.to.empty() ? *place : std::min<Bytes>(scan.to, *place);
         } else {
-            scan.from = std::max<Bytes>(scan.from, *place);
+            go_on_at(*place, scan);
         }
     }
     return scan;
+}
+
+json::object page_body(const mvcc::ScanPage& page,
+                       const mvcc::ScanRequest& scan,
+                       std::uint64_t now_ms) {
+    json::array keys;
+    keys.reserve(page.rows.size());
+    for (const mvcc::ScanRow& row : page.rows) {
+        json::object item;
+        put_bytes(item, "key", row.key);
+        put_record(item, row.value, row.record, now_ms);
+        if (scan.keys_only) {
+            item.erase("value");
+        }
+        keys.push_back(std::move(item));
+    }
+    return {{"keys", std::move(keys)},
+            {"count", page.count},
+            {"has_more", page.has_more},
+            {"revision", page.revision.value()}};
+}
+
+// `?at=`; 0: there is none.
+Result<std::uint64_t> asked_time(const http::Request& request, std::uint64_t now_ms) {
+    const auto text = request.parameter("at");
+    if (!text) {
+        return 0;
+    }
+    if (request.parameter("revision") || request.parameter("position")) {
+        return Status(Code::kInvalidArgument, "?at= goes with neither ?revision= nor ?position=");
+    }
+    // An unescaped URL turns the '+' of an offset into a blank.
+    std::string time(*text);
+    constexpr std::size_t kOffsetSize = 6;
+    const std::size_t blank = time.rfind(' ');
+    if (blank != std::string::npos && time.find(':') < blank &&
+        blank + kOffsetSize == time.size() && time[blank + 3] == ':') {
+        time[blank] = '+';
+    }
+    const Result<std::uint64_t> parsed = parse_past_time(time, now_ms);
+    return parsed.ok() ? parsed : parsed.status().with_context("?at=");
+}
+
+async::Task<Result<json::object>> list_past_keys(kv::PastDesk desk,
+                                                 const http::Request* request,
+                                                 mvcc::ScanRequest scan,
+                                                 std::uint64_t now_ms) {
+    KVSTORE_CO_TRY(const std::uint64_t time_ms, asked_time(*request, now_ms));
+    kv::PastCursor cursor;
+    if (const auto given = request->parameter("cursor"); given && !given->empty()) {
+        KVSTORE_CO_TRY(cursor, kv::PastCursor::parse(*given));
+        go_on_at(cursor.next, scan);
+    } else {
+        KVSTORE_CO_TRY(cursor.moment, co_await desk.find_moment(scan.from, scan.to, time_ms));
+    }
+    KVSTORE_CO_TRY(const mvcc::ScanPage page, co_await desk.scan(&cursor.moment, scan));
+    json::object body = page_body(page, scan, cursor.moment.time_ms);
+    body["at_ms"] = cursor.moment.time_ms;
+    if (page.has_more) {
+        cursor.next = page.next;
+        body["cursor"] = cursor.text();
+    }
+    co_return body;
 }
 
 }  // namespace
@@ -256,7 +328,9 @@ async::Task<http::Response> RestService::get_key(http::Request request, kv::Call
     const Status names = check_parameters(
         request, {"keyspace", "consistency", "max_staleness", "revision", "position"});
     const auto position = position_of(request);
-    for (const Status& status : {key.status(), revision.status(), position.status(), names}) {
+    const auto time_ms = asked_time(request, kv_.now_ms());
+    for (const Status& status :
+         {key.status(), time_ms.status(), revision.status(), position.status(), names}) {
         if (!status.ok()) {
             co_return problem(status);
         }
@@ -267,7 +341,11 @@ async::Task<http::Response> RestService::get_key(http::Request request, kv::Call
     }
     const Revision as_of(revision->value_or(0));
     context.at = position->has_value() ? &**position : nullptr;
-    const auto found = co_await kv_.get(std::move(context), keyspace, *key, as_of);
+    std::optional<kv::PastDesk> past;
+    auto reading = *time_ms != 0
+                       ? past.emplace(kv_, std::move(context), keyspace).get(*key, *time_ms)
+                       : kv_.get(std::move(context), keyspace, *key, as_of);
+    const auto found = co_await std::move(reading);
     if (!found.ok()) {
         co_return problem(found.status());
     }
@@ -276,7 +354,8 @@ async::Task<http::Response> RestService::get_key(http::Request request, kv::Call
     }
     const kv::OwnedRecord& record = **found;
     const Etag etag = etag_of(*keyspace, record.shard, record.record.mod_revision);
-    co_return record_response(request, *key, record.value, record.record, etag, kv_.now_ms());
+    co_return record_response(
+        request, *key, record.value, record.record, etag, past ? *time_ms : kv_.now_ms());
 }
 
 async::Task<http::Response> RestService::put_key(http::Request request, kv::CallContext context) {
@@ -369,28 +448,17 @@ async::Task<http::Response> RestService::list_keys(http::Request request, kv::Ca
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);
     }
-    const bool keys_only = scan->keys_only;
+    if (request.parameter("at")) {
+        const kv::PastDesk desk(kv_, std::move(context), keyspace);
+        const auto past = co_await list_past_keys(desk, &request, *scan, kv_.now_ms());
+        co_return past.ok() ? json_response(200, *past) : problem(past.status());
+    }
     context.at = position->has_value() ? &**position : nullptr;
-    const auto page = co_await kv_.scan(std::move(context), keyspace, *std::move(scan));
+    const auto page = co_await kv_.scan(std::move(context), keyspace, *scan);
     if (!page.ok()) {
         co_return problem(page.status());
     }
-    const std::uint64_t now = kv_.now_ms();
-    json::array keys;
-    keys.reserve(page->rows.size());
-    for (const mvcc::ScanRow& row : page->rows) {
-        json::object item;
-        put_bytes(item, "key", row.key);
-        put_record(item, row.value, row.record, now);
-        if (keys_only) {
-            item.erase("value");
-        }
-        keys.push_back(std::move(item));
-    }
-    json::object body{{"keys", std::move(keys)},
-                      {"count", page->count},
-                      {"has_more", page->has_more},
-                      {"revision", page->revision.value()}};
+    json::object body = page_body(*page, *scan, kv_.now_ms());
     if (page->has_more) {
         body["cursor"] = cursor_of(page->cursor != 0 ? std::to_string(page->cursor) : page->next);
     }

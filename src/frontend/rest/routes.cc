@@ -23,6 +23,7 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kKeys, kPost, "/v1/batch/delete", false, &S::batch_delete},
         {kKeys, kPost, "/v1/transaction", false, &S::transact},
         {kKeys, kPost, "/v1/snapshot", false, &S::take_snapshot},
+        {kKeys, kPost, "/v1/undo", false, &S::undo},
         {kKeys, kGet, kWatchPrefix, true, &S::watch_keys},
         {kKeys, kPost, "/v1/leases", false, &S::grant_lease},
         {kKeys, kGet, "/v1/leases", false, &S::list_leases},

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/internal/past_inquiry.h"
 #include "kv/internal/read_place.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
@@ -209,6 +210,9 @@ void look_in_ledger(const mvcc::Ledger& ledger,
 async::Task<Result<Finding>> answer_inquiry(env::Env* env,
                                             ShardHandle shard,
                                             const Inquiry* inquiry) {
+    if (inquiry->kind >= Inquiry::Kind::kMoment) {
+        co_return co_await answer_past_inquiry(env, std::move(shard), inquiry);
+    }
     replication::Group& group = shard->group();
     Finding finding;
     finding.revision = group.revision();

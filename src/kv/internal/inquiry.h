@@ -27,6 +27,12 @@ struct Inquiry {
         kLeases = 5,      // a page of those behind `lease`
         kChanges = 6,     // a page of those behind `revision`; waits a moment for the first
         kUntouched = 7,   // as kUnchanged, and no key of `ranges` was deleted behind `revision`
+        // Tells the revision at the date `time_ms`, and as changes the marks of `span_ms` around it.
+        // They begin behind the finding's `compacted`.
+        kMoment = 8,
+        kCameAndWent = 9,  // those of `keys` with a record behind `revision` that has ended
+        kKeepHere = 10,    // for some minutes, this replica does not compact `revision` for its age
+        kKeep = 11,        // the same, and it tells its leader
     };
     struct Range {
         Bytes from;
@@ -42,6 +48,9 @@ struct Inquiry {
     std::vector<Bytes> keys{};
     std::vector<Range> ranges{};
     std::vector<Bytes> ending{};
+    // These travel with kMoment alone.
+    std::uint64_t time_ms = 0;
+    std::uint64_t span_ms = 0;
 };
 
 struct Finding {

@@ -36,6 +36,10 @@ Bytes encode_inquiry(const Inquiry& inquiry) {
         put_varint(bytes, range.sum);
     }
     put_key_list(bytes, inquiry.ending);
+    if (inquiry.kind == Inquiry::Kind::kMoment) {
+        put_varint(bytes, inquiry.time_ms);
+        put_varint(bytes, inquiry.span_ms);
+    }
     return bytes;
 }
 
@@ -55,8 +59,12 @@ Result<Inquiry> decode_inquiry(ByteView bytes) {
         range.sum = from.varint();
     });
     take_list(from, [&] { inquiry.ending.emplace_back(from.length_prefixed()); });
+    if (inquiry.kind == Inquiry::Kind::kMoment) {
+        inquiry.time_ms = from.varint();
+        inquiry.span_ms = from.varint();
+    }
     if (!from.at_end() || inquiry.kind < Inquiry::Kind::kUnchanged ||
-        inquiry.kind > Inquiry::Kind::kUntouched) {
+        inquiry.kind > Inquiry::Kind::kKeep) {
         return Status(Code::kCorruption, "an unreadable question of another node");
     }
     return inquiry;

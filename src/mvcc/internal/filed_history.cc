@@ -45,7 +45,7 @@ void FiledHistory::begin() {
     }
     filed_after_ = has_older ? state_.revision : Revision();
     put_filed_after(engine_, *filed_after_);
-    log_->raise_floor(state_.revision);
+    log_->raise_floor(state_.revision, state_.last_stamp.milliseconds());
 }
 
 void FiledHistory::store() {
@@ -54,7 +54,7 @@ void FiledHistory::store() {
     }
     // Without history the compacted revision rises with every change, and is not worth a row.
     if (state_.history_ms != 0 || !log_->is_empty()) {
-        log_->raise_floor(state_.compacted_revision);
+        log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
     }
     if (*filed_after_ != Revision() && state_.compacted_revision >= *filed_after_) {
         engine_.erase_range(storage::Table::kLog, {}, {});

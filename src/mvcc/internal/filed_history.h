@@ -35,7 +35,7 @@ public:
 
     // Requires: filed_after().
     void append(const storage::history::Entry& entry) {
-        log_->raise_floor(state_.compacted_revision);
+        log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
         log_->append(entry);
     }
     // Before every commit.

@@ -10,6 +10,8 @@ Bytes encode_catalog(const Catalog& catalog) {
     put_varint(to, catalog.floor.value());
     put_varint(to, catalog.next_file);
     put_varint(to, catalog.first_piece);
+    put_varint(to, catalog.floor_ms);
+    put_varint(to, catalog.last_ms);
     for (const FileFacts& file : catalog.files) {
         put_varint(to, file.number);
         put_fixed(to, file.salt);
@@ -23,10 +25,13 @@ Bytes encode_catalog(const Catalog& catalog) {
 
 Result<Catalog> decode_catalog(ByteView stored) {
     Decoder from(stored);
-    bool is_sound = from.fixed<std::uint8_t>() == kCatalogFormat;
+    const auto format = from.fixed<std::uint8_t>();
+    bool is_sound = format >= 1 && format <= kCatalogFormat;
     Catalog catalog{.floor = Revision(from.varint()),
                     .next_file = from.varint(),
                     .first_piece = from.varint(),
+                    .floor_ms = format > 1 ? from.varint() : 0,
+                    .last_ms = format > 1 ? from.varint() : 0,
                     .files = {}};
     FileFacts before;
     while (is_sound && from.ok() && !from.at_end()) {

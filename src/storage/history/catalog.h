@@ -18,12 +18,15 @@ namespace kvstore::storage::history {
 
 inline constexpr ByteView kCatalogKey = "history";
 inline constexpr ByteView kPiecePrefix = "history/";
-inline constexpr std::uint8_t kCatalogFormat = 1;
+inline constexpr std::uint8_t kCatalogFormat = 2;
 
 struct Catalog {
     Revision floor;  // see ChangeLog::floor()
     std::uint64_t next_file = 1;
     std::uint64_t first_piece = 0;
+    // From format 2 on: the floor and the last change were made by these times.
+    std::uint64_t floor_ms = 0;
+    std::uint64_t last_ms = 0;
     std::vector<FileFacts> files;  // rising
 
     friend bool operator==(const Catalog&, const Catalog&) = default;

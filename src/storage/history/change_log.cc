@@ -113,8 +113,12 @@ void ChangeLog::store() {
                     tail.substr(piece.offset - piece.file->durable_size, piece.size));
     }
     if (std::exchange(has_news_, false)) {
-        history::Catalog catalog{
-            .floor = floor_, .next_file = next_file_, .first_piece = first_piece_, .files = {}};
+        history::Catalog catalog{.floor = floor_,
+                                 .next_file = next_file_,
+                                 .first_piece = first_piece_,
+                                 .floor_ms = floor_ms_,
+                                 .last_ms = last_ms_,
+                                 .files = {}};
         for (const FilePtr& file : files_) {
             catalog.files.push_back(*file);
         }
@@ -138,6 +142,7 @@ void ChangeLog::end_piece() {
 
 void ChangeLog::give_up_to(Revision floor) {
     seal_piece();
+    floor_ms_ = floor > floor_ ? last_ms_ : floor_ms_;
     floor_ = std::max(floor_, floor);
     last_ = std::max(last_, floor_);
     has_news_ = true;
@@ -168,6 +173,19 @@ void ChangeLog::give_up_file(const history::ChangeFile& file) {
         lost_times_.resize((kLostTimesMax / 2) + 1);
     }
     give_up_to(behind != files_.end() ? (*behind)->last : last_);
+}
+
+void ChangeLog::ask_to_keep(Revision revision, Duration span) {
+    constexpr std::size_t kWishesMax = 1024;
+    wishes_[revision] = env_.clock.now() + span;
+    if (wishes_.size() > kWishesMax) {
+        wishes_.erase(std::prev(wishes_.end()));
+    }
+}
+
+std::optional<Revision> ChangeLog::oldest_wish() {
+    std::erase_if(wishes_, [this](const auto& wish) { return wish.second <= env_.clock.now(); });
+    return wishes_.empty() ? std::nullopt : std::optional(wishes_.begin()->first);
 }
 
 void ChangeLog::limit_file_bytes(std::uint64_t bytes) {
@@ -231,6 +249,8 @@ async::Task<Status> ChangeLog::recover() {
     KVSTORE_CO_TRY(const history::Catalog catalog,
                    stored ? history::decode_catalog(*stored) : history::Catalog());
     last_ = floor_ = catalog.floor;
+    floor_ms_ = catalog.floor_ms;
+    last_ms_ = catalog.last_ms;
     next_file_ = catalog.next_file;
     stored_from_ = stored_end_ = first_piece_ = catalog.first_piece;
     for (const history::FileFacts& facts : catalog.files) {
@@ -267,8 +287,9 @@ Status ChangeLog::restore_piece(ByteView row) {
     history::Span piece;
     piece.offset = file.size;
     piece.size = from.rest().size();
-    history::EntryVisitor note = [&piece](std::uint64_t /*offset*/, const history::Entry& entry) {
+    history::EntryVisitor note = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
         piece.note(entry);
+        last_ms_ = std::max(last_ms_, entry.time_ms);
     };
     const Status visited =
         history::visit_pieces(from.rest(), {.salt = file.salt, .offset = file.size}, note);

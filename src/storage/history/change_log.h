@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -83,11 +84,16 @@ public:
     // Reads of older revisions, and of its own changes, are not answered.
     [[nodiscard]] Revision floor() const { return floor_; }
     [[nodiscard]] Revision last() const { return last_; }
-    void raise_floor(Revision floor) {
+    // A floor beyond last() was made by `made_by_ms`.
+    void raise_floor(Revision floor, std::uint64_t made_by_ms = 0) {
         if (floor > floor_) {
+            last_ms_ = floor > last_ && made_by_ms > last_ms_ ? made_by_ms : last_ms_;
             give_up_to(floor);
         }
     }
+    // A reader's wish that age alone does not take `revision` for a while. It binds nothing here.
+    void ask_to_keep(Revision revision, Duration span);
+    [[nodiscard]] std::optional<Revision> oldest_wish();
     // Raises the floor until the oldest file goes.
     void give_up_oldest_file();
     // Makes files smaller than the options say, down to the size of a piece.
@@ -123,6 +129,16 @@ public:
                                                                 std::size_t bytes_max);
     // The newest revision that is known to have been made before `before_ms`.
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
+    // The last revision made up to `time_ms`. Nullopt: it may be below the floor.
+    async::Task<Result<std::optional<Revision>>> revision_at(std::uint64_t time_ms);
+    // From this time on, revision_at() has an answer.
+    async::Task<Result<std::uint64_t>> find_reach_ms();
+    // The headings behind `after`, up to at least `span_ms` after the change that follows `middle`.
+    async::Task<Result<std::vector<LoggedChange>>> read_headings(Revision after,
+                                                                 Revision middle,
+                                                                 std::uint64_t span_ms);
+    // Those of `keys` with a record that was written after `since` and has ended.
+    async::Task<Result<std::vector<Bytes>>> find_passing(std::vector<Bytes> keys, Revision since);
     // Reads every file. Errors: kCorruption with file and offset, kIoError.
     async::Task<Status> verify();
 
@@ -145,6 +161,7 @@ private:
         std::uint64_t size = 0;
     };
 
+    async::Task<Result<std::optional<Revision>>> find_in_files(std::uint64_t before_ms);
     void open_piece(const history::Entry& first);
     void seal_piece();
     void add_piece(history::ChangeFile& file, const history::Span& piece);
@@ -177,6 +194,8 @@ private:
     std::vector<std::pair<Revision, std::uint64_t>> lost_times_;
     std::uint64_t next_file_ = 1;
     Revision floor_;
+    std::uint64_t floor_ms_ = 0;  // it was made by then; the files may know an earlier time
+    std::map<Revision, MonotonicTime> wishes_;  // and their ends
     Revision last_;
     bool has_news_ = false;  // the catalogue in the engine is out of date
 

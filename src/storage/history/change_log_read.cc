@@ -326,7 +326,7 @@ async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision 
     co_return std::move(list.changes);
 }
 
-async::Task<Result<std::optional<Revision>>> ChangeLog::revision_before(std::uint64_t before_ms) {
+async::Task<Result<std::optional<Revision>>> ChangeLog::find_in_files(std::uint64_t before_ms) {
     Reader reader(*this, Revision(~std::uint64_t{0}));
     const auto is_older = [before_ms](std::uint64_t first_ms) {
         return first_ms != 0 && first_ms < before_ms;
@@ -336,10 +336,6 @@ async::Task<Result<std::optional<Revision>>> ChangeLog::revision_before(std::uin
         newest = is_older(file->first_ms) ? file.get() : newest;
     }
     std::optional<Revision> found;
-    for (const auto& [revision, time_ms] : lost_times_) {
-        found = is_older(time_ms) ? revision : found;
-    }
-    std::erase_if(lost_times_, [&found](const auto& lost) { return lost.first < found; });
     if (newest == nullptr) {
         co_return found;
     }
@@ -358,6 +354,91 @@ async::Task<Result<std::optional<Revision>>> ChangeLog::revision_before(std::uin
     };
     KVSTORE_CO_TRY_OK(co_await reader.visit(newest, std::move(is_that), std::move(note)));
     co_return found;
+}
+
+async::Task<Result<std::optional<Revision>>> ChangeLog::revision_before(std::uint64_t before_ms) {
+    std::optional<Revision> lost;
+    for (const auto& [revision, time_ms] : lost_times_) {
+        lost = time_ms < before_ms ? revision : lost;
+    }
+    std::erase_if(lost_times_, [&lost](const auto& entry) { return entry.first < lost; });
+    KVSTORE_CO_TRY(const std::optional<Revision> found, co_await find_in_files(before_ms));
+    co_return found ? found : lost;
+}
+
+async::Task<Result<std::optional<Revision>>> ChangeLog::revision_at(std::uint64_t time_ms) {
+    KVSTORE_CO_TRY(const std::optional<Revision> found, co_await find_in_files(time_ms + 1));
+    if (found >= floor_) {
+        co_return found;
+    }
+    co_return floor_ms_ <= time_ms ? std::optional(floor_) : std::nullopt;
+}
+
+async::Task<Result<std::uint64_t>> ChangeLog::find_reach_ms() {
+    Reader reader(*this, Revision(~std::uint64_t{0}));
+    const Revision floor = floor_;
+    std::uint64_t reach_ms = floor_ms_;
+    for (const FilePtr& file : reader.files()) {
+        Reader::SpanFilter holds_floor = [floor](const Span& span) {
+            return span.first <= floor && span.last >= floor;
+        };
+        history::EntryVisitor note = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
+            reach_ms = entry.kind != 0 && entry.revision == floor ? entry.time_ms : reach_ms;
+        };
+        if (file->base <= floor && file->last >= floor) {
+            KVSTORE_CO_TRY_OK(
+                co_await reader.visit(file.get(), std::move(holds_floor), std::move(note)));
+        }
+    }
+    co_return reach_ms;
+}
+
+async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_headings(Revision after,
+                                                                        Revision middle,
+                                                                        std::uint64_t span_ms) {
+    Reader reader(*this, std::max(after, middle));
+    ChangeList list;
+    std::uint64_t end_ms = ~std::uint64_t{0};
+    for (const FilePtr& file : reader.files()) {
+        Reader::SpanFilter is_near = [&](const Span& span) {
+            end_ms = span.first > middle ? std::min(end_ms, span.first_ms + span_ms) : end_ms;
+            return span.last > after && span.first_ms <= end_ms;
+        };
+        history::EntryVisitor take = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
+            if (entry.kind == history::kHeadingKind && entry.revision > after) {
+                list.add(entry);
+            }
+        };
+        if (file->last > after && file->first_ms <= end_ms) {
+            KVSTORE_CO_TRY_OK(
+                co_await reader.visit(file.get(), std::move(is_near), std::move(take)));
+        }
+    }
+    co_return std::move(list.changes);
+}
+
+async::Task<Result<std::vector<Bytes>>> ChangeLog::find_passing(std::vector<Bytes> keys,
+                                                                Revision since) {
+    Reader reader(*this, since);
+    KVSTORE_CO_TRY_OK(reader.check());
+    if (keys.empty()) {
+        co_return keys;
+    }
+    std::ranges::sort(keys);
+    const history::PastQuery query{.at = since,
+                                   .from = keys.front(),
+                                   .to = keys.back() + '\0',
+                                   .count_max = keys.size(),
+                                   .bytes_max = ~std::size_t{0},
+                                   .born_later = keys};
+    Selection selection(query);
+    for (const FilePtr& file : reader.files()) {
+        if (file->last > since) {
+            KVSTORE_CO_TRY_OK(co_await reader.search(file.get(), &selection));
+        }
+    }
+    std::erase_if(keys, [&](const Bytes& key) { return !selection.chosen().contains(key); });
+    co_return keys;
 }
 
 async::Task<Status> ChangeLog::verify() {

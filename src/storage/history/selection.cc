@@ -22,7 +22,12 @@ bool Selection::wants(ByteView first, std::optional<ByteView> last) const {
 }
 
 void Selection::offer(ByteView key, const Lifetime& lifetime, std::uint64_t file) {
-    if (lifetime.born > query_.at || lifetime.ended <= query_.at || !wants(key, key)) {
+    const bool is_asked_for =
+        query_.born_later.empty()
+            ? lifetime.born <= query_.at && lifetime.ended > query_.at
+            : lifetime.born > query_.at &&
+                  std::ranges::binary_search(query_.born_later, key, std::less<>());
+    if (!is_asked_for || !wants(key, key)) {
         return;
     }
     const Chosen news{.lifetime = lifetime, .file = file, .record = std::nullopt};

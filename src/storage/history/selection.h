@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 
 #include "base/bytes.h"
 #include "base/id.h"
@@ -23,6 +24,8 @@ struct PastQuery {
     std::size_t bytes_max = 8U << 20U;  // of keys, and of records beyond their heads
     std::size_t head_bytes_max = 0;
     bool has_heads_only = false;
+    // If there are any, it asks instead for records of these rising keys that were born after `at`.
+    std::span<const Bytes> born_later{};
 
     [[nodiscard]] std::uint64_t given_size(std::uint64_t record_size) const {
         return has_heads_only && record_size > head_bytes_max ? head_bytes_max : record_size;

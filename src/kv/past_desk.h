@@ -1,0 +1,76 @@
+// Reads by time and undo in one keyspace, for one caller. docs/reference/undo.md has the rules.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "kv/access.h"
+#include "kv/moment.h"
+
+namespace kvstore::kv {
+
+// How far paging through the past has come. Its moments keep all pages at the same state.
+struct PastCursor {
+    // Errors: kInvalidArgument: not what text() gave.
+    static Result<PastCursor> parse(std::string_view text);
+    // For URLs as it is.
+    [[nodiscard]] std::string text() const;
+
+    Moment moment;
+    std::optional<Moment> until{};  // of an undo
+    Bytes next{};
+};
+
+struct UndoOrder {
+    Bytes prefix;
+    std::uint64_t to_ms = 0;
+    // The end of the mistake. 0: not known, so no key that exists is touched.
+    std::uint64_t until_ms = 0;
+    bool is_dry_run = false;
+};
+
+struct UndoStep {
+    static constexpr std::size_t kLeftKeysMax = 10;
+
+    std::uint64_t back_count = 0;
+    std::uint64_t removed_count = 0;
+    std::uint64_t left_count = 0;   // changed meanwhile
+    std::uint64_t ended_count = 0;  // not brought back, since their lifetime or lease is over
+    std::uint64_t seen_count = 0;
+    std::uint64_t seen_bytes = 0;
+    std::vector<Bytes> left_keys;  // the first few
+    std::optional<Bytes> next;     // none: this step was the last
+};
+
+// Lifetime  Outlives its calls; the Access outlives it.
+// Errors    Those of Access and of find_moment_at(). kCompacted points to `backup restore`.
+class PastDesk {
+public:
+    PastDesk(Access& access, CallContext context, KeyspaceHandle keyspace)
+        : access_(access), context_(std::move(context)), keyspace_(std::move(keyspace)) {}
+
+    async::Task<Result<Moment>> find_moment(Bytes from, Bytes to, std::uint64_t time_ms);
+    // As Access::scan(), without the keys that had run out then. Only the last page can be empty.
+    async::Task<Result<mvcc::ScanPage>> scan(const Moment* moment, mvcc::ScanRequest request);
+    async::Task<Result<std::optional<OwnedRecord>>> get(Bytes key, std::uint64_t time_ms);
+
+    // Both need `read` on the prefix, and `write` too.
+    async::Task<Result<PastCursor>> begin_undo(UndoOrder order);
+    // Undoes a page of keys at the cursor's times, and has their history kept for some minutes.
+    // A step may be repeated, also after an error with an unknown effect.
+    async::Task<Result<UndoStep>> undo(UndoOrder order, const PastCursor* cursor);
+
+private:
+    async::Task<Result<mvcc::ScanPage>> read_page(const Moment* moment, mvcc::ScanRequest request);
+    Status judge_undo(ByteView prefix);
+
+    Access& access_;
+    CallContext context_;
+    KeyspaceHandle keyspace_;
+};
+
+}  // namespace kvstore::kv

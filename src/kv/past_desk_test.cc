@@ -1,0 +1,235 @@
+#include "kv/past_desk.h"
+
+#include <map>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/random.h"
+#include "base/time_text.h"
+#include "kv/testing/kv_fixture.h"
+
+namespace kvstore::kv {
+namespace {
+
+using namespace std::chrono_literals;
+using Contents = std::map<Bytes, Bytes>;
+
+class KvPast : public testing::KvFixture {
+protected:
+    KvPast() {
+        options_.level = kNewestLevel;
+        options_.limits.scan_rows_max = 3;
+        must_open();
+        std::vector<Bytes> split_at{"h", "p"};
+        keyspace_ =
+            *run(kv_->create_keyspace({}, "past", memory_options(30s), std::move(split_at)));
+    }
+
+    PastDesk desk() { return {kv_->access(), {}, keyspace_}; }
+    std::uint64_t pass_time() {
+        world_.run_for(5ms);
+        const std::uint64_t time = now_ms();
+        world_.run_for(5ms);
+        return time;
+    }
+    Status look_at(std::uint64_t time) { return run(desk().find_moment("", "", time)).status(); }
+
+    Contents contents_at(std::uint64_t time, mvcc::ScanRequest range = {}) {
+        const Moment moment = *run(desk().find_moment("", "", time));
+        Contents contents;
+        for (bool has_more = true; has_more;) {
+            const mvcc::ScanPage page = *run(desk().scan(&moment, range));
+            for (const mvcc::ScanRow& row : page.rows) {
+                EXPECT_TRUE(contents.emplace(row.key, row.value).second);
+            }
+            has_more = page.has_more;
+            (range.reverse ? range.to : range.from) = page.next;
+        }
+        EXPECT_EQ(run(desk().scan(&moment, {.count_only = true}))->count, contents.size());
+        return contents;
+    }
+
+    // Returns: how many keys it wrote.
+    std::uint64_t undo(const UndoOrder& order, Duration pause = {}) {
+        PastCursor cursor = *run(desk().begin_undo(order));
+        for (std::uint64_t count = 0;; world_.run_for(pause)) {
+            const UndoStep step = *run(desk().undo(order, &cursor));
+            count += step.back_count + step.removed_count;
+            if (!step.next) {
+                return count;
+            }
+            cursor.next = *step.next;
+            cursor = *PastCursor::parse(cursor.text());
+        }
+    }
+
+    void put_for(ByteView key, std::uint64_t ms, LeaseId lease = 0) {
+        mvcc::Operation operation = testing::put_of(key, "1");
+        operation.expiry_mode = ms != 0 ? mvcc::ExpiryMode::kAfter : mvcc::ExpiryMode::kClear;
+        operation.expires_at_ms = ms;
+        operation.lease = lease;
+        done(operation);
+    }
+    void delete_all() { ASSERT_TRUE(run(kv_->delete_range({}, keyspace_, "", "")).ok()); }
+};
+
+// Keeps every state of the keyspace.
+class KvPastModel : public KvPast, public ::testing::WithParamInterface<unsigned> {
+protected:
+    static constexpr std::size_t kWriteCount = 40;
+
+    KvPastModel() {
+        for (Contents contents; states_.size() < kWriteCount;) {
+            if (!states_.empty()) {
+                write_something(contents);
+            }
+            times_.push_back(pass_time());
+            states_.push_back(contents);
+        }
+    }
+
+    Bytes any_key() { return {static_cast<char>('a' + random_.below(26))}; }
+    void write_something(Contents& contents) {
+        const Bytes key = any_key();
+        const Bytes other = any_key();
+        const Bytes value = std::to_string(states_.size());
+        const std::uint64_t choice = random_.below(20);
+        if (choice == 0) {
+            delete_all();
+            contents.clear();
+        } else if (choice < 7) {
+            erase(key);
+            contents.erase(key);
+        } else {
+            const mvcc::Command both{
+                .operations = {testing::put_of(key, value), testing::put_of(other, value)}};
+            ASSERT_TRUE(execute(both).ok());
+            contents[key] = contents[other] = value;
+        }
+    }
+    // Empty: absent.
+    [[nodiscard]] Bytes value_in(std::size_t state, const Bytes& key) const {
+        return states_[state].contains(key) ? states_[state].at(key) : "";
+    }
+
+    Random random_{GetParam()};
+    std::vector<std::uint64_t> times_;
+    std::vector<Contents> states_;
+};
+INSTANTIATE_TEST_SUITE_P(Seeds, KvPastModel, ::testing::Range(1U, 9U));
+
+TEST_P(KvPastModel, EveryTimeShowsItsState) {
+    for (std::size_t i = 0; i < kWriteCount; ++i) {
+        EXPECT_EQ(contents_at(times_[i], {.reverse = i % 2 == 1}), states_[i]) << i;
+        const Bytes key = any_key();
+        EXPECT_EQ(run(desk().get(key, times_[i]))->value_or(OwnedRecord()).value, value_in(i, key));
+    }
+}
+
+TEST_P(KvPastModel, AnUndoWithoutAnEndOnlyAddsMissingKeys) {
+    const std::size_t to = random_.below(kWriteCount / 2);
+    Contents expected = states_.back();
+    expected.insert(states_[to].begin(), states_[to].end());
+
+    undo({.prefix = "", .to_ms = times_[to]});
+
+    EXPECT_EQ(contents_at(pass_time()), expected);
+}
+
+TEST_P(KvPastModel, AnUndoLeavesEveryKeyThatChangedAfterItsEnd) {
+    const std::size_t to = random_.below(kWriteCount / 2);
+    const std::size_t until = (kWriteCount / 2) + random_.below(kWriteCount / 2);
+    Contents expected;
+    for (Bytes key = "a"; key <= "z"; ++key[0]) {
+        std::size_t source = to;
+        for (std::size_t i = until; i < kWriteCount; ++i) {
+            source = value_in(i, key) != value_in(until, key) ? kWriteCount - 1 : source;
+        }
+        if (states_[source].contains(key)) {
+            expected[key] = value_in(source, key);
+        }
+    }
+    UndoOrder order{
+        .prefix = "", .to_ms = times_[to], .until_ms = times_[until], .is_dry_run = true};
+
+    const std::uint64_t announced = undo(order);
+    order.is_dry_run = false;
+
+    EXPECT_EQ(undo(order), announced);
+    EXPECT_EQ(contents_at(pass_time()), expected);
+    delete_all();
+    EXPECT_EQ(undo(order), 0U);
+}
+
+TEST_F(KvPast, AKeyIsAbsentFromItsEndOn) {
+    put_for("a", 33);
+    const std::uint64_t end = (*get("a"))->record.expires_at_ms;
+    world_.run_for(2s);
+
+    EXPECT_EQ(contents_at(end - 1).size(), 1U);
+    EXPECT_EQ(contents_at(end).size(), 0U);
+}
+
+TEST_F(KvPast, AnUndoKeepsEndsAndLivingLeases) {
+    const LeaseId living = *run(grant_lease(kv_.get(), {}, keyspace_, 60'000));
+    put_for("brief", 2000);
+    put_for("long", 60'000);
+    put_for("tied", 0, living);
+    put_for("untied", 0, *run(grant_lease(kv_.get(), {}, keyspace_, 2000)));
+    const std::uint64_t end = (*get("long"))->record.expires_at_ms;
+    const std::uint64_t before = pass_time();
+    delete_all();
+    world_.run_for(4s);
+
+    EXPECT_EQ(undo({.prefix = "", .to_ms = before}), 2U);
+
+    EXPECT_EQ((*get("long"))->record.expires_at_ms, end);
+    EXPECT_EQ((*get("tied"))->record.lease, living);
+}
+
+TEST_F(KvPast, HistoryReachesBackToTheLastCompactedChangeAlsoAfterARestart) {
+    put("a", "1");
+    const std::uint64_t lost = pass_time();
+    put("a", "2");
+    const std::uint64_t written = (*get("a"))->record.version.milliseconds();
+    world_.run_for(45s);
+    keyspace_ = nullptr;
+    reopen();
+    keyspace_ = kv_->find_keyspace("past");
+    erase("a");
+
+    EXPECT_EQ(contents_at(written), (Contents{{"a", "2"}}));
+    EXPECT_THAT(look_at(lost).to_string(), ::testing::HasSubstr("back to " + format_time(written)));
+}
+
+TEST_F(KvPast, ATimeWithoutHistoryIsRefusedAlsoWhenHistoryIsOnAgain) {
+    keyspace_ = create("bare", 0s);
+    put("a", "1");
+    const std::uint64_t lost = pass_time();
+    put("a", "2");
+    KeyspaceChange change;
+    change.history = 1h;
+    ASSERT_TRUE(run(kv_->change_keyspace({}, "bare", change)).ok());
+    const std::uint64_t kept = pass_time();
+    erase("a");
+
+    EXPECT_EQ(look_at(lost).code(), Code::kCompacted);
+    EXPECT_EQ(contents_at(kept), (Contents{{"a", "2"}}));
+}
+
+TEST_F(KvPast, HistoryWaitsForASlowUndoAndThenGoes) {
+    for (const char* key : {"a", "b", "c", "d", "z"}) {
+        put(key, "1");
+    }
+    const std::uint64_t before = pass_time();
+    delete_all();
+
+    EXPECT_EQ(undo({.prefix = "", .to_ms = before}, 60s), 5U);
+
+    world_.run_for(320s);
+    EXPECT_EQ(look_at(before).code(), Code::kCompacted);
+}
+
+}  // namespace
+}  // namespace kvstore::kv

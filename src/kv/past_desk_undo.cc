@@ -1,0 +1,290 @@
+// Undo compares three states of a page of keys: before the mistake, after it, and now. Each write
+// is on the condition that its key is still as it was read.
+#include <algorithm>
+#include <map>
+
+#include "kv/internal/inner.h"
+#include "kv/past_desk.h"
+
+namespace kvstore::kv {
+namespace {
+
+constexpr std::size_t kUndoPageRows = 5000;
+constexpr std::size_t kUndoPageBytes = 4U << 20U;
+// Other writes of a shard wait behind one batch.
+constexpr std::size_t kUndoBatchRows = 500;
+constexpr std::size_t kUndoBatchBytes = 512U << 10U;
+
+// Of one key; none: absent.
+struct KeyStates {
+    using State = std::optional<mvcc::ScanRow>;
+
+    State wanted;
+    State wrong;
+    State now;
+};
+
+Revision revision_of(const KeyStates::State& state) {
+    return state ? state->record.mod_revision : Revision();
+}
+
+LeaseId lease_in(const mvcc::ScanRow& row) {
+    return mvcc::is_lease(row.record.lease) ? row.record.lease : 0;
+}
+
+bool looks_alike(const KeyStates::State& one, const KeyStates::State& other) {
+    return revision_of(one) == revision_of(other) ||
+           (one && other && one->value == other->value && lease_in(*one) == lease_in(*other) &&
+            one->record.expires_at_ms == other->record.expires_at_ms);
+}
+
+mvcc::Operation undoing_write(const Bytes& key, const KeyStates& states) {
+    mvcc::Operation write{
+        .kind = states.wanted ? mvcc::OperationKind::kPut : mvcc::OperationKind::kDelete,
+        .key = key,
+        .condition = {.kind = mvcc::ConditionKind::kModRevision,
+                      .revision = revision_of(states.now)}};
+    if (states.wanted) {
+        write.argument = states.wanted->value;
+        write.lease = lease_in(*states.wanted);
+        write.expires_at_ms = states.wanted->record.expires_at_ms;
+        write.expiry_mode =
+            write.expires_at_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear;
+    }
+    return write;
+}
+
+// One step.
+class Undoing {
+public:
+    Undoing(Kv& kv, const CallContext& context, KeyspaceHandle keyspace, const PastCursor& cursor)
+        : kv_(kv),
+          context_(context),
+          keyspace_(std::move(keyspace)),
+          shards_(keyspace_->shards()),
+          cursor_(cursor) {}
+
+    async::Task<Result<UndoStep>> run(UndoOrder order) {
+        const mvcc::ScanRequest range{.from = std::max(order.prefix, cursor_.next),
+                                      .to = prefix_end(order.prefix),
+                                      .limit = kUndoPageRows,
+                                      .bytes_max = kUndoPageBytes};
+        KVSTORE_CO_TRY_OK(co_await keep_history());
+        KVSTORE_CO_TRY_OK(co_await read(range));
+        step_.seen_count = keys_.size();
+        std::erase_if(keys_,
+                      [this](const auto& entry) { return stays(entry.first, entry.second); });
+        KVSTORE_CO_TRY_OK(co_await leave_deleted_again());
+        KVSTORE_CO_TRY_OK(co_await drop_ended());
+        KVSTORE_CO_TRY_OK(co_await write_all(&order));
+        co_return std::move(step_);
+    }
+
+private:
+    [[nodiscard]] Result<const Position::Place*> place_in(const Moment& moment, ShardId shard) {
+        return moment.position.place_of(*keyspace_, shard, kv_.options().run);
+    }
+
+    // Also of the shards that are done, for another run.
+    async::Task<Status> keep_history() {
+        for (const ShardHandle& shard : shards_) {
+            if (const auto place = place_in(cursor_.moment, shard->id()); place.ok()) {
+                const Inquiry keep{.kind = Inquiry::Kind::kKeep, .revision = (*place)->revision};
+                const auto kept = co_await Inner::of(kv_).inquire(shard, keep, context_.deadline);
+                KVSTORE_CO_TRY_OK(kept.status());
+            }
+        }
+        co_return Status();
+    }
+
+    // The step ends where the shortest page does.
+    void take(mvcc::ScanPage page, KeyStates::State KeyStates::* state, mvcc::ScanRequest& range) {
+        for (mvcc::ScanRow& row : page.rows) {
+            KeyStates& states = keys_[row.key];
+            step_.seen_bytes += row.key.size() + row.value.size();
+            states.*state = std::move(row);
+        }
+        if (page.has_more) {
+            keys_.erase(keys_.lower_bound(page.next), keys_.end());
+            step_.next = range.to = page.next;
+        }
+    }
+
+    async::Task<Status> read(mvcc::ScanRequest range) {
+        PastDesk past(kv_.access(), context_, keyspace_);
+        KVSTORE_CO_TRY(mvcc::ScanPage page, co_await past.scan(&cursor_.moment, range));
+        take(std::move(page), &KeyStates::wanted, range);
+        if (cursor_.until) {
+            mvcc::ScanRequest names = range;
+            names.keys_only = true;
+            KVSTORE_CO_TRY(page, co_await past.scan(&*cursor_.until, names));
+            take(std::move(page), &KeyStates::wrong, range);
+        }
+        KVSTORE_CO_TRY(page, co_await kv_.access().scan(context_, keyspace_, range));
+        take(std::move(page), &KeyStates::now, range);
+        co_return Status();
+    }
+
+    void note_left(ByteView key) {
+        if (++step_.left_count <= UndoStep::kLeftKeysMax) {
+            step_.left_keys.emplace_back(key);
+        }
+    }
+
+    bool stays(const Bytes& key, const KeyStates& states) {
+        const bool was_spared =
+            cursor_.until && revision_of(states.wanted) == revision_of(states.wrong);
+        if (was_spared || looks_alike(states.wanted, states.now)) {
+            return true;
+        }
+        // A lifetime that the mistake gave is part of it, also when it ends later.
+        const bool has_run_out =
+            !states.now && states.wrong && states.wrong->record.has_expired(kv_.now_ms());
+        if (has_run_out || revision_of(states.now) == revision_of(states.wrong)) {
+            return false;
+        }
+        note_left(key);
+        return true;
+    }
+
+    // A key that was written after the mistake and deleted again looks untouched.
+    async::Task<Status> leave_deleted_again() {
+        for (const ShardHandle& shard : shards_) {
+            Inquiry inquiry{.kind = Inquiry::Kind::kCameAndWent};
+            for (const auto& [key, states] : keys_) {
+                if (cursor_.until && !states.now && shard->contains(key)) {
+                    inquiry.keys.push_back(key);
+                }
+            }
+            if (inquiry.keys.empty()) {
+                continue;
+            }
+            KVSTORE_CO_TRY(const auto* const place, place_in(*cursor_.until, shard->id()));
+            inquiry.revision = place->revision;
+            KVSTORE_CO_TRY(
+                const Finding found,
+                co_await Inner::of(kv_).inquire(shard, std::move(inquiry), context_.deadline));
+            for (const Bytes& key : found.keys) {
+                note_left(key);
+                keys_.erase(key);
+            }
+        }
+        co_return Status();
+    }
+
+    // Without the mistake, these keys would be gone by now.
+    async::Task<Status> drop_ended() {
+        std::map<LeaseId, bool> alive{{0, true}};
+        for (auto& [key, states] : keys_) {
+            const LeaseId lease = states.wanted ? lease_in(*states.wanted) : 0;
+            if (!alive.contains(lease)) {
+                const auto facts = co_await look_at_lease(&kv_, context_, keyspace_, lease);
+                KVSTORE_CO_TRY_OK(facts.status().code() == Code::kNoLease ? Status()
+                                                                          : facts.status());
+                alive[lease] = facts.ok();
+            }
+            if (states.wanted &&
+                (!alive[lease] || states.wanted->record.has_expired(kv_.now_ms()))) {
+                states.wanted.reset();
+            }
+        }
+        step_.ended_count = std::erase_if(
+            keys_, [](const auto& entry) { return !entry.second.wanted && !entry.second.now; });
+        co_return Status();
+    }
+
+    async::Task<Status> write_all(const UndoOrder* order) {
+        for (auto next = keys_.begin(); next != keys_.end();) {
+            std::vector<mvcc::Operation> batch;
+            for (std::size_t bytes = 0; next != keys_.end() && batch.size() < kUndoBatchRows;
+                 ++next) {
+                const mvcc::Operation write = undoing_write(next->first, next->second);
+                bytes += write.key.size() + write.argument.size();
+                if (bytes > kUndoBatchBytes && !batch.empty()) {
+                    break;
+                }
+                batch.push_back(write);
+            }
+            const Status written = co_await write_batch(order, &batch);
+            if (!written.ok()) {
+                co_return step_.back_count + step_.removed_count > 0 ? written.with_unknown_effect()
+                                                                     : written;
+            }
+        }
+        co_return Status();
+    }
+
+    async::Task<Status> write_batch(const UndoOrder* order,
+                                    const std::vector<mvcc::Operation>* batch) {
+        BatchOutcome outcome;
+        if (order->is_dry_run) {
+            outcome.operations.assign(batch->size(), OperationOutcome());
+        } else {
+            KVSTORE_CO_TRY(outcome,
+                           co_await kv_.access().execute_batch(context_, keyspace_, batch));
+        }
+        for (std::size_t i = 0; i < batch->size(); ++i) {
+            const Result<OperationOutcome>& done = outcome.operations[i];
+            const Code code = done.ok() ? done->code : done.status().code();
+            if (code == Code::kOk) {
+                ++((*batch)[i].kind == mvcc::OperationKind::kPut ? step_.back_count
+                                                                 : step_.removed_count);
+            } else if (code == Code::kConflict) {
+                note_left((*batch)[i].key);
+            } else if (code == Code::kNoLease) {
+                ++step_.ended_count;
+            } else {
+                co_return (done.ok() ? Status(code, "a key was refused") : done.status())
+                    .with_unknown_effect();
+            }
+        }
+        co_return Status();
+    }
+
+    Kv& kv_;
+    const CallContext& context_;
+    const KeyspaceHandle keyspace_;
+    const std::vector<ShardHandle> shards_;
+    const PastCursor& cursor_;
+    std::map<Bytes, KeyStates> keys_;
+    UndoStep step_;
+};
+
+}  // namespace
+
+Status PastDesk::judge_undo(ByteView prefix) {
+    const security::KeyRange range{.from = Bytes(prefix), .to = prefix_end(prefix)};
+    KVSTORE_TRY_OK(access_.judge(context_, *keyspace_, Verb::kRead, range));
+    KVSTORE_TRY_OK(access_.judge(context_, *keyspace_, Verb::kWrite, range));
+    KVSTORE_TRY_OK(keyspace_->check_not_dropped());
+    return keyspace_->check_strong("undo");
+}
+
+async::Task<Result<PastCursor>> PastDesk::begin_undo(UndoOrder order) {
+    KVSTORE_CO_TRY_OK(judge_undo(order.prefix));
+    if (order.until_ms != 0 && order.until_ms <= order.to_ms) {
+        co_return Status(Code::kInvalidArgument, "'until' must be later than 'to'");
+    }
+    const Bytes end = prefix_end(order.prefix);
+    PastCursor cursor;
+    KVSTORE_CO_TRY(cursor.moment, co_await find_moment(order.prefix, end, order.to_ms));
+    if (order.until_ms != 0) {
+        KVSTORE_CO_TRY(cursor.until, co_await find_moment(order.prefix, end, order.until_ms));
+    }
+    co_return cursor;
+}
+
+async::Task<Result<UndoStep>> PastDesk::undo(UndoOrder order, const PastCursor* cursor) {
+    KVSTORE_CO_TRY_OK(judge_undo(order.prefix));
+    const Inner& inner = Inner::of(access_.kv_);
+    const Inside inside = inner.enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    KVSTORE_CO_TRY_OK(inner.check_level());
+    CallContext context = context_;
+    context.consistency = Consistency::kLinearizable;
+    context.request = {};  // one id cannot name several batches
+    Undoing undoing(access_.kv_, context, keyspace_, *cursor);
+    co_return co_await undoing.run(std::move(order));
+}
+
+}  // namespace kvstore::kv
