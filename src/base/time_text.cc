@@ -12,7 +12,10 @@ namespace kvstore {
 namespace {
 
 namespace chrono = std::chrono;
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""h;
+using std::chrono_literals::operator""min;
+using std::chrono_literals::operator""ms;
+using std::chrono_literals::operator""s;
 
 constexpr std::size_t kTextBytesMax = 64;
 constexpr chrono::milliseconds kClocksDiffer = 500ms;

@@ -6,7 +6,8 @@
 namespace kvstore {
 namespace {
 
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""h;
+using std::chrono_literals::operator""y;
 using ::testing::HasSubstr;
 
 constexpr std::uint64_t kNow = 1'797'636'600'000;  // 2026-12-18 23:30 UTC

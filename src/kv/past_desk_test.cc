@@ -12,7 +12,9 @@
 namespace kvstore::kv {
 namespace {
 
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""h;
+using std::chrono_literals::operator""ms;
+using std::chrono_literals::operator""s;
 using Contents = std::map<Bytes, Bytes>;
 
 class KvPast : public testing::KvFixture {

@@ -144,12 +144,13 @@ class Access(SecurityTestCase):
     def test_every_route_and_method_needs_a_login_and_its_right(self) -> None:
         nobody = self.add_user(self.store, "nobody")
         health = {"/", "/readyz", "/livez", "/healthz", "/startupz"}
+        for_all = health | {"/v1/security/whoami", "/v1/time"}
         for path, methods in yaml.safe_load((API / "openapi.yaml").read_text())["paths"].items():
             for method in {"get", "put", "post", "patch", "delete"} & set(methods):
                 target = re.sub(r"\{\w+\}", "2", path)
                 self.assertEqual(self.store.http(method.upper(), target).status, 200 if path in health else 401, path)
                 status = self.store.http(method.upper(), target, None, nobody).status
-                if path not in health | {"/v1/security/whoami", "/v1/time"} and (method, path) != ("get", "/v1/keyspaces"):
+                if path not in for_all and (method, path) != ("get", "/v1/keyspaces"):
                     self.assertIn(status, (400, 403), f"{method} {path}")
         self.assertEqual(self.store.http("GET", "/v1/keyspaces", None, nobody).json(), {"keyspaces": []})
         stranger, named = self.grpc_as(self.store, {}), self.grpc_as(self.store, nobody)

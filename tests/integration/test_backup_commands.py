@@ -37,7 +37,8 @@ class OnANode(SecurityTestCase):
         self.assertIn("verify first: done", self.ask(node, "backup verify first"))
         self.ask(node, "backup restore first --keyspace default --as part --prefix a")
         self.assertEqual(self.ask(node, "scan --keyspace part"), "a\t1\n")
-        self.assertIn("rewrite: done", self.ask(node, "backup rotate-key --rewrite --recovery-key-file -", stdin=secret))
+        rotated = self.ask(node, "backup rotate-key --rewrite --recovery-key-file -", stdin=secret)
+        self.assertIn("rewrite: done", rotated)
         self.assertIn("rewrite: done", self.ask(node, "erase --prefix person --backups"))
 
         other = self.node("n2").start()
@@ -87,7 +88,8 @@ class OnANode(SecurityTestCase):
 
     def test_the_right_to_back_up_shows_no_value_and_reaches_no_other_place(self) -> None:
         node, place = self.secured(), str(self.folder / "backups")
-        secret = self.admin(node, "POST", "/v1/admin/backup/init", {"url": place, "key": self.new_key()})["recovery_key"]
+        made = self.admin(node, "POST", "/v1/admin/backup/init", {"url": place, "key": self.new_key()})
+        secret = made["recovery_key"]
         self.admin(node, "POST", "/v1/admin/backup/list", {"from": place, "recovery_key": secret})
         self.admin(node, "POST", "/v1/keyspaces", {"name": "redis/1"}, expect=201)
         self.admin(node, "PUT", "/v1/keys/private", {"value": "1"}, expect=201)
@@ -108,7 +110,8 @@ class OnANode(SecurityTestCase):
             (keeper, "backup/restore", {"keyspace": "default", "as": "redis/1"}, "read"),
             (keeper, "backup/restore", {"keyspace": "redis/1", "as": "default"}, "write"),
         ):
-            self.assertIn(f"lacks the right '{lacked}'", node.http("POST", "/v1/admin/" + path, body, login).data.decode())
+            answer = node.http("POST", "/v1/admin/" + path, body, login)
+            self.assertIn(f"lacks the right '{lacked}'", answer.data.decode())
         self.assertRaisesRegex(RedisError, "NOPERM", self.redis_as(node, operator), "SAVETOFILE", "a")
         client = self.redis_as(node, keeper)
         client("SAVETOFILE", "a")
@@ -128,7 +131,8 @@ class OnAScriptedServer(SecurityTestCase):
         class Script(http.server.BaseHTTPRequestHandler):
             def answer(self, body: Any) -> None:
                 data = json.dumps(body).encode()
-                self.wfile.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (len(data), data))
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % len(data))
+                self.wfile.write(data)
 
             def do_POST(self) -> None:
                 self.rfile.read(int(self.headers["Content-Length"]))

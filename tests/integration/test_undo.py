@@ -35,7 +35,7 @@ class Undo(SecurityTestCase):
         node = self.node("n1").start()
         self.make_keyspace(node, split_at=["cart:025", "cart:05", "cart:075"])
         keys = [f"cart:{number:06}" for number in range(100_000)]
-        thousands = [keys[first : first + 1000] for first in range(0, len(keys), 1000)]
+        thousands = [keys[first:first + 1000] for first in range(0, len(keys), 1000)]
         client = self.enterContext(node.redis())
         client("SELECT", 1)
         for some in thousands:
@@ -57,7 +57,7 @@ class Undo(SecurityTestCase):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             writers = [pool.submit(write, random.Random(seed)) for seed in range(2)]
             try:
-                told = self.ask(node, "undo", "--keyspace", "redis/1", "--prefix", "cart:", "--to", before, "-o", "json")
+                told = self.ask(node, "undo", "--keyspace=redis/1", "--prefix=cart:", "--to", before, "-o", "json")
             finally:
                 is_over.set()
             for each in writers:
