@@ -65,7 +65,8 @@ private:
     // The last one made up to `time_ms`. Nullopt: it is not retained, or not known.
     async::Task<Result<std::optional<Revision>>> find_revision(std::uint64_t time_ms) {
         KVSTORE_CO_TRY(std::optional<Revision> found, co_await log_.revision_at(time_ms));
-        if (!found && shard_.retained_from() < log_.floor()) {
+        // A new shard keeps its first changes in the tables.
+        if (!shard_.filed_after() || (!found && shard_.retained_from() < log_.floor())) {
             replication::ViewWork in_tables = [&](storage::View* view,
                                                   const auto& /*facts*/) -> Status {
                 KVSTORE_TRY(found, mvcc::Shard::revision_before(view, time_ms + 1));
@@ -78,6 +79,9 @@ private:
     }
 
     async::Task<Status> explain_reach() {
+        if (!shard_.filed_after()) {
+            co_return Status(Code::kCompacted, "the history does not reach so far");
+        }
         KVSTORE_CO_TRY(const std::uint64_t reach_ms, co_await log_.find_reach_ms());
         const std::chrono::seconds age((now_ms_ - std::min(now_ms_, reach_ms)) / 1000);
         co_return Status(Code::kCompacted,
@@ -109,7 +113,8 @@ async::Task<Result<Finding>> answer_past_inquiry(env::Env* env,
                                                  ShardHandle shard,
                                                  const Inquiry* inquiry) {
     auto* const group = dynamic_cast<replication::LocalGroup*>(&shard->group());
-    if (group == nullptr || group->gate().is_closing() || !group->shard().filed_after()) {
+    if (group == nullptr || group->gate().is_closing() ||
+        group->shard().engine().changes() == nullptr) {
         co_return Status(Code::kUnavailable, "the history of a shard cannot be read here yet");
     }
     ReplicaPast past(*group);
@@ -118,7 +123,8 @@ async::Task<Result<Finding>> answer_past_inquiry(env::Env* env,
     }
     Finding finding;
     if (inquiry->kind == Inquiry::Kind::kCameAndWent) {
-        const Revision since = std::max(inquiry->revision, *group->shard().filed_after());
+        const Revision since =
+            std::max(inquiry->revision, group->shard().filed_after().value_or(Revision()));
         KVSTORE_CO_TRY(finding.keys, co_await past.log().find_passing(inquiry->keys, since));
         co_return finding;
     }
