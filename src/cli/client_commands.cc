@@ -97,7 +97,7 @@ async::Task<ExitCode> run_put(ClientSession* session) {
 constexpr FlagSpec kAtFlag{
     .name = "at", .value = "TIME", .help = "as it was then: '10m ago', 14:05:00"};
 
-template <async::Task<ExitCode> (*read)(ClientSession*)>
+template <async::Task<ExitCode> (*Read)(ClientSession*)>
 async::Task<ExitCode> run_at_time(ClientSession* session) {
     const Result<std::string> time = co_await read_time_flag(session, "at");
     if (!time.ok()) {
@@ -107,7 +107,7 @@ async::Task<ExitCode> run_at_time(ClientSession* session) {
         session->api.read_at(*time);
         write_error(is_error_terminal() ? "as of " + *time + "\n" : "");
     }
-    co_return co_await read(session);
+    co_return co_await Read(session);
 }
 
 constexpr std::array<FlagSpec, 4> kGetFlags{{

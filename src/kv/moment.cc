@@ -130,7 +130,7 @@ async::Task<Result<Crossing>> ask_for_crossing(Inner* inner,
         if (next == others.end()) {
             co_return crossing;
         }
-        const ShardHandle shard = *next;
+        const ShardHandle shard = std::move(*next);
         others.erase(next);
         const Result<Finding> finding = co_await inner->inquire(shard, inquiry, deadline);
         if (finding.ok()) {

@@ -35,6 +35,8 @@ protected:
         world_.run_for(5ms);
         return time;
     }
+    // Until new shards keep their history in files, and cleared keys are swept.
+    void let_settle() { world_.run_for(6s); }
     Status look_at(std::uint64_t time) { return run(desk().find_moment("", "", time)).status(); }
 
     Contents contents_at(std::uint64_t time, mvcc::ScanRequest range = {}) {
@@ -82,6 +84,7 @@ protected:
     static constexpr std::size_t kWriteCount = 40;
 
     KvPastModel() {
+        let_settle();
         for (Contents contents; states_.size() < kWriteCount;) {
             if (!states_.empty()) {
                 write_something(contents);
@@ -155,12 +158,14 @@ TEST_P(KvPastModel, AnUndoLeavesEveryKeyThatChangedAfterItsEnd) {
     UndoOrder order{
         .prefix = "", .to_ms = times_[to], .until_ms = times_[until], .is_dry_run = true};
 
+    let_settle();
     const std::uint64_t announced = undo(order);
     order.is_dry_run = false;
 
     EXPECT_EQ(undo(order), announced);
     EXPECT_EQ(contents_at(pass_time()), expected);
     delete_all();
+    let_settle();
     EXPECT_EQ(undo(order), 0U);
 }
 
@@ -191,6 +196,7 @@ TEST_F(KvPast, AnUndoKeepsEndsAndLivingLeases) {
 }
 
 TEST_F(KvPast, HistoryReachesBackToTheLastCompactedChangeAlsoAfterARestart) {
+    let_settle();
     put("a", "1");
     const std::uint64_t lost = pass_time();
     put("a", "2");
@@ -207,6 +213,7 @@ TEST_F(KvPast, HistoryReachesBackToTheLastCompactedChangeAlsoAfterARestart) {
 
 TEST_F(KvPast, ATimeWithoutHistoryIsRefusedAlsoWhenHistoryIsOnAgain) {
     keyspace_ = create("bare", 0s);
+    let_settle();
     put("a", "1");
     const std::uint64_t lost = pass_time();
     put("a", "2");

@@ -112,6 +112,12 @@ Status narrow(storage::View& view, std::size_t count, ScanRequest& part) {
     return rows->status();
 }
 
+std::optional<Revision> within_wishes(std::optional<Revision> revision, Shard& shard) {
+    storage::ChangeLog* const log = shard.engine().changes();
+    const std::optional<Revision> wish = log != nullptr ? log->oldest_wish() : std::nullopt;
+    return wish ? std::min(revision, wish) : revision;
+}
+
 }  // namespace
 
 async::Task<Result<ScanPage>> Past::scan(ScanRequest request) {
@@ -226,9 +232,7 @@ async::Task<Result<std::optional<Revision>>> Past::revision_before(std::uint64_t
         if (shard_.state().last_stamp.milliseconds() < before_ms) {
             found = shard_.state().revision;
         }
-        if (const std::optional<Revision> wish = shard_.engine().changes()->oldest_wish()) {
-            found = std::min(found, wish);
-        }
+        found = within_wishes(found, shard_);
         if (found || shard_.state().compacted_revision >= *filed_after) {
             co_return found > shard_.state().compacted_revision ? found : std::nullopt;
         }
@@ -238,7 +242,7 @@ async::Task<Result<std::optional<Revision>>> Past::revision_before(std::uint64_t
         return {};
     };
     KVSTORE_CO_TRY_OK(co_await views_.run(std::move(find)));
-    co_return found;
+    co_return within_wishes(found, shard_);
 }
 
 }  // namespace kvstore::mvcc

@@ -123,6 +123,11 @@ async::Task<Result<Finding>> answer_past_inquiry(env::Env* env,
     }
     Finding finding;
     if (inquiry->kind == Inquiry::Kind::kCameAndWent) {
+        // The files learn of cleared records only from the sweep.
+        if (group->shard().cleared_below() > inquiry->revision.next()) {
+            co_return Status(Code::kUnavailable,
+                             "a later delete of all keys is still being logged; try again");
+        }
         const Revision since =
             std::max(inquiry->revision, group->shard().filed_after().value_or(Revision()));
         KVSTORE_CO_TRY(finding.keys, co_await past.log().find_passing(inquiry->keys, since));

@@ -15,9 +15,9 @@ DeskReply list_backups(DeskCall* call);
 DeskReply cancel_job(DeskCall* call);
 DeskReply begin_job_of(kv::BackupOrder::Kind kind, DeskCall* call);
 
-template <kv::BackupOrder::Kind kind>
+template <kv::BackupOrder::Kind Kind>
 DeskReply begin_job(DeskCall* call) {
-    return begin_job_of(kind, call);
+    return begin_job_of(Kind, call);
 }
 
 }  // namespace kvstore::rest
