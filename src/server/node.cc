@@ -325,6 +325,7 @@ async::Task<void> Node::start_backups() {
          .outside = config_.backup_outside != nullptr ? *config_.backup_outside : outside_,
          .registry = registry_,
          .settings = config_.backup});
+    kv_->access().set_backups(backups_.get());
 }
 
 void Node::make_front_ends() {
