@@ -4,9 +4,10 @@
 //
 // As text, in base64url without padding:
 //
-//     format       byte    1
+//     format       byte    1; 2 if there are heads
 //     forgotten    byte    1: marks were dropped, else 0
 //     marks        varint shard, varint revision; up to kMarksMax, the longest untouched first
+//                  in format 2, each is followed by its head, behind that one's length
 //     checksum     4 bytes, little-endian: CRC-32C of all before it
 //
 // The text is opaque to clients, and no secret: who forges one gets fresher reads, or an error.
@@ -15,15 +16,20 @@
 // the token says so: of a shard that it does not name, nothing is known then, and kv makes sure of
 // the newest state instead (a read round). So the promise holds, and costs more.
 //
+// A key of a quorum keyspace has a mark as a shard has. One time cannot say which additions and
+// which EXPIRE were seen, so such a mark also has the row's head (quorum/row.h).
+//
 // Changing this format: another format byte, and a reader for both.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
 
@@ -34,6 +40,8 @@ namespace kvstore::kv {
 class SessionToken {
 public:
     static constexpr std::size_t kMarksMax = 32;
+    // Of all heads together. The marks of the oldest are dropped beyond it.
+    static constexpr std::size_t kHeadBytesMax = 2048;
 
     // Errors: kInvalidArgument: not what text() gave.
     static Result<SessionToken> parse(std::string_view text);
@@ -48,9 +56,12 @@ public:
         }
         note_other(shard, revision);
     }
+    // The same for a key of a quorum keyspace, with its quorum::session_head().
+    void note_row(ShardId key, Revision time, ByteView head);
     // The session has written to `shard` at a revision that is not known.
     void forget(ShardId shard) {
         std::erase_if(marks_, [shard](const Mark& mark) { return mark.shard == shard; });
+        heads_.erase(shard);
         has_forgotten_ = true;
     }
     // From now on both what this has seen and what `other` has. Of a shard that either has
@@ -59,6 +70,8 @@ public:
 
     // Of a shard that was not touched: 0.
     [[nodiscard]] Revision seen(ShardId shard) const;
+    // Empty: there is none.
+    [[nodiscard]] ByteView seen_head(ShardId key) const;
     // Whether the session may have seen more of `shard` than the token tells.
     [[nodiscard]] bool has_forgotten(ShardId shard) const;
     [[nodiscard]] bool empty() const { return marks_.empty() && !has_forgotten_; }
@@ -74,9 +87,11 @@ private:
     };
 
     void note_other(ShardId shard, Revision revision);
+    [[nodiscard]] std::size_t head_bytes() const;
     [[nodiscard]] std::vector<Mark>::const_iterator find(ShardId shard) const;
 
-    std::vector<Mark> marks_;  // the last is the one that was touched last
+    std::vector<Mark> marks_;         // the last is the one that was touched last
+    std::map<ShardId, Bytes> heads_;  // of some marks; none is empty
     bool has_forgotten_ = false;
 };
 

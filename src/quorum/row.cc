@@ -238,4 +238,37 @@ void drop_late_pieces(Row& copy, const Row& stored, std::uint64_t mark_ms) {
     });
 }
 
+Bytes session_head(const Row& row) {
+    Bytes head;
+    if (!row.shares.empty() || row.end.stamp != Version()) {
+        put_head(head, row);
+    }
+    return head;
+}
+
+void merge_heads(Bytes& head, ByteView other) {
+    if (other.empty() || other == head) {
+        return;
+    }
+    Row row = decode_row(head).value_or(Row());
+    merge(row, decode_row(other).value_or(Row()));
+    head = session_head(row);
+}
+
+bool covers(const Row& row, const Row& seen, const Floor& floor) {
+    // Every holder had the pieces from below the floor, so a missing one was deleted since.
+    const auto is_old = [&floor](Version time) {
+        return time <= floor.flush || time.milliseconds() <= floor.mark_ms;
+    };
+    const auto has_share = [&](const Share& share) {
+        const auto own = std::ranges::find(row.shares, name_of(share), name_of);
+        return own != row.shares.end() ? own->last >= share.last && own->end >= share.end
+                                       : share.born <= row.stamp.time || is_old(share.born);
+    };
+    const bool has_register = row.stamp == seen.stamp
+                                  ? row.end >= seen.end
+                                  : row.stamp > seen.stamp || is_old(seen.stamp.time);
+    return has_register && std::ranges::all_of(seen.shares, has_share);
+}
+
 }  // namespace kvstore::quorum

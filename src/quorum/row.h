@@ -98,4 +98,11 @@ void trim(Row& row, const Floor& floor);
 // they were deleted since.
 void drop_late_pieces(Row& copy, const Row& stored, std::uint64_t mark_ms);
 
+// What a session keeps of a row beside its time: the head, or nothing where the time says all.
+[[nodiscard]] Bytes session_head(const Row& row);
+// Merges two such heads. One that is empty or no row adds nothing.
+void merge_heads(Bytes& head, ByteView other);
+// Whether `row` has every change of `seen`, or what has replaced it. Values do not count.
+[[nodiscard]] bool covers(const Row& row, const Row& seen, const Floor& floor);
+
 }  // namespace kvstore::quorum

@@ -47,6 +47,9 @@ void address(KeyCall& call,
         return;
     }
     call.seen = Version(context.session->seen(mark_of(call)).value());
+    if (call.seen != Version()) {
+        call.seen_head = context.session->seen_head(mark_of(call));
+    }
     if (!call.change && context.consistency == Consistency::kCausal &&
         context.session->has_forgotten(mark_of(call))) {
         call.level = quorum::Wanted::kAll;
@@ -55,7 +58,7 @@ void address(KeyCall& call,
 
 void note_seen(SessionToken* session, const KeyCall& call) {
     if (session != nullptr && call.status.ok() && call.version != Version()) {
-        session->note(mark_of(call), Revision(call.version.raw()));
+        session->note_row(mark_of(call), Revision(call.version.raw()), call.head);
     }
 }
 

@@ -35,6 +35,7 @@ void take_outcome(ByteView outcome, KeyCall& call) {
                     .was_live = from.varint() != 0,
                     .sum = from.fixed<std::int64_t>()};
     call.version = Version(from.varint());
+    call.head = from.rest();
 }
 
 Bytes encode_outcome(const KeyCall& call) {
@@ -48,6 +49,7 @@ Bytes encode_outcome(const KeyCall& call) {
     put_varint(to, call.changed.was_live ? 1 : 0);
     put_fixed(to, call.changed.sum);
     put_varint(to, call.version.raw());
+    to.append(call.head);
     return to;
 }
 
@@ -63,6 +65,7 @@ async::Task<Status> forward_additions(Slice* slice,
                     .items = {{.place = Bytes(place)}}};
     for (const KeyCall* const call : calls) {
         question.numbers[1] = std::max(question.numbers[1], call->seen.raw());
+        quorum::merge_heads(question.items[0].row, call->seen_head);
         question.numbers.push_back(zigzag_encode(call->change.value_or(quorum::Change()).delta));
     }
     const std::vector<NodeId> holders = slice->readers_by_speed(calls[0]->token);
@@ -109,6 +112,7 @@ async::Task<Result<Parcel>> answer_additions(Slice* slice, const Parcel* questio
                        .delta = zigzag_decode(numbers[kFirstDelta + i])};
         call.level = static_cast<quorum::Wanted>(numbers[0]);
         call.seen = Version(numbers[1]);
+        call.seen_head = question->items[0].row;
         call.was_forwarded = true;
         call.deadline = slice->shared.in(kRequestPatience);
         call.origin = slice->shared.env.cores.self();

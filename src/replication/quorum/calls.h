@@ -31,7 +31,8 @@ public:
     quorum::Wanted level = quorum::Wanted::kQuorum;
     bool wants_previous = false;
     bool was_forwarded = false;
-    Version seen;  // by the session; a read shows nothing older
+    Version seen;     // by the session; a read shows nothing older
+    Bytes seen_head;  // the same, as quorum::session_head()
     async::Deadline deadline;
     env::CoreId origin;
     // For the values of all calls of one request. The one that uses it up is the last with a value.
@@ -43,6 +44,7 @@ public:
     quorum::Changed changed;
     std::optional<quorum::Shown> shown;  // of a read, or before a write that wants it
     Version version;                     // of what was written or read, a tombstone too
+    Bytes head;                          // its quorum::session_head()
     bool is_stand_in = false;
     bool lacks_value = false;  // of `shown`
 

@@ -99,7 +99,7 @@ struct Parcel {
         kOffer,   // places, digests -> a verdict for each
         kCopies,  // items -> a verdict for each
         kScan,    // epoch, range, keys from and to; rows, bytes, values, date -> items, range
-        kAdd,     // a place; numbers: level, time seen, deltas -> an item with each outcome
+        kAdd,     // place and head seen; level, time seen, deltas -> an item with each outcome
         kReport,  // numbers: a Survey -> numbers
     };
 

@@ -78,6 +78,7 @@ async::Task<void> Coordinator::read(KeyCall* call) {
     const Bytes place = quorum::place_of(call->token, call->key);
     Round round(place, call->level, call->deadline);
     round.seen = call->seen;
+    round.seen_head = call->seen_head;
     co_await turns_.acquire();
     // Of the beginning: a row that runs out during the read may have been replaced in time.
     const std::uint64_t now_ms = slice_.shared.now_ms();
@@ -94,6 +95,7 @@ async::Task<void> Coordinator::read(KeyCall* call) {
     if (status.ok()) {
         show_to(*call, round.row, now_ms);
         call->version = session_time(round.row);
+        call->head = quorum::session_head(round.row);
     }
     const bool is_weak =
         call->level == Wanted::kOne || !slice_.ring()->part_of(call->token).readers().overlap();
@@ -111,7 +113,7 @@ async::Task<Status> Coordinator::look_for_stand_in(Round* round, Status why) {
     Row row = (kept.ok() ? quorum::decode_row(*kept) : std::nullopt).value_or(Row());
     quorum::trim(row, slice_.ring()->floor);
     round->merge(row);
-    co_return row.is_absent() || session_time(row) < round->seen ? why : Status();
+    co_return row.is_absent() || !round->is_new_enough() ? why : Status();
 }
 
 // Read repair behind an answer.
@@ -205,6 +207,7 @@ async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
     round->wants_value = !is_blind || std::ranges::any_of(batch, &KeyCall::wants_previous);
     for (const KeyCall* const call : batch) {
         round->seen = is_blind ? Version() : std::max(round->seen, call->seen);
+        quorum::merge_heads(round->seen_head, is_blind ? ByteView() : call->seen_head);
     }
     wait_at_most(may_stand_in ? slice_.patience_at_one(batch[0]->token) : kRequestPatience);
     Status status = co_await slice_.rounds.run(*round, Round::Kind::kLook);
@@ -255,6 +258,7 @@ void Coordinator::apply_changes(Round& round, Batch batch) {
         KVSTORE_ASSERT(call->change.has_value());
         call->changed = quorum::apply(*call->change, writer, round.row);
         call->version = session_time(round.row);
+        call->head = quorum::session_head(round.row);
         if (call->changed.code == Code::kOk && round.fresh == Version()) {
             round.fresh = writer.stamp.time;
         }

@@ -41,6 +41,15 @@ void Round::merge(const Row& other) {
     }
 }
 
+bool Round::is_new_enough() const {
+    const quorum::Floor& floor = ring_->floor;
+    if (seen > std::max(session_time(row), floor.flush) && seen.milliseconds() > floor.mark_ms) {
+        return false;
+    }
+    return seen_head.empty() ||
+           quorum::covers(row, quorum::decode_row(seen_head).value_or(Row()), floor);
+}
+
 Round::Slot* Round::find(NodeId node) {
     for (Slot& slot : slots()) {
         if (slot.node == node) {
@@ -386,10 +395,7 @@ bool Rounds::is_done(Round& round) const {
     if (round.kind_ != Round::Kind::kLook) {
         return true;
     }
-    const quorum::Floor& floor = round.ring_->floor;
-    const bool is_new_enough = round.seen <= std::max(session_time(round.row), floor.flush) ||
-                               round.seen.milliseconds() <= floor.mark_ms;
-    return is_new_enough && (!round.needs_self || is_in(*round.find(slice_.shared.self())));
+    return round.is_new_enough() && (!round.needs_self || is_in(*round.find(slice_.shared.self())));
 }
 
 bool Rounds::may_answer(const Round& round, const Slot& slot) const {
@@ -430,7 +436,7 @@ Status Rounds::failure_of(Round& round) const {
     });
     if (got.is_enough()) {
         return {Code::kUnavailable,
-                is_look && round.seen > session_time(round.row)
+                is_look && !round.is_new_enough()
                     ? "no replica that answers has what this session has seen of the key"
                     : "the replicas did not answer in time"};
     }

@@ -45,6 +45,8 @@ public:
 
     // Takes in a row whose bytes need not last.
     void merge(const Row& other);
+    // Whether `row` has all that the session has seen. Requires: the round has run.
+    [[nodiscard]] bool is_new_enough() const;
 
     ByteView place;
     quorum::Wanted level;
@@ -52,8 +54,9 @@ public:
     bool wants_value = true;
     // A look includes the replica here, and a write leaves only once that has it.
     bool needs_self = false;
-    Version seen;   // a look waits for a row as new; a write names what its writer saw
-    Version fresh;  // the lowest stamp that a write brings; 0: it repeats a row
+    Version seen;     // a look waits for a row as new; a write names what its writer saw
+    Version fresh;    // the lowest stamp that a write brings; 0: it repeats a row
+    Bytes seen_head;  // a look also waits for a row that covers it
     Row row;
 
     bool is_settled = false;    // the row of a look need not be written back
