@@ -25,25 +25,45 @@ std::optional<std::int64_t> total_of(const Row& row, const Latest& latest) {
     return total;
 }
 
-// The tombstone depends on the row alone, so replicas that begin anew at once lose no addition.
-void bury_expired(Row& row) {
-    const Version youngest = row.shares.empty() ? row.stamp.time : row.shares.back().born;
-    const Version end(latest_of(row).end.at_ms, 0);
-    row = {.stamp = {.time = std::max(end, Version(youngest.raw() + 1))}};
+// It depends on the row alone, so replicas that begin anew at once lose no addition.
+Version burial_time(const Row& expired) {
+    const Version youngest =
+        expired.shares.empty() ? expired.stamp.time : expired.shares.back().born;
+    return std::max(Version(latest_of(expired).end.at_ms, 0), Version(youngest.raw() + 1));
+}
+
+// Buries the counters before the latest, so that a row holds two at most.
+void bury_earlier(Row& row) {
+    const Latest latest = latest_of(row);
+    if (latest.first_share == 0 && latest.has_value == row.has_value) {
+        return;
+    }
+    Row earlier = row;
+    earlier.shares.resize(latest.first_share);
+    const Version before_latest(row.shares[latest.first_share].born.raw() - 1);
+    merge(row, {.stamp = {.time = std::min(burial_time(earlier), before_latest)}});
 }
 
 Changed add(std::int64_t delta, const Writer& writer, Row& row) {
     Changed changed{.was_live = is_live(row, writer.now_ms)};
-    if (latest_of(row).end.has_passed(writer.now_ms)) {
-        bury_expired(row);
+    Latest latest = latest_of(row);
+    Version above = row.stamp.time;
+    if (latest.end.has_passed(writer.now_ms)) {
+        above = burial_time(row);
+        if (writer.may_be_behind) {
+            // Another replica may have moved the end. The expired counter then counts again.
+            bury_earlier(row);
+        } else {
+            row = {.stamp = {.time = above}};
+        }
+        latest = {.first_share = row.shares.size()};
     }
-    const Latest latest = latest_of(row);
     const std::optional<std::int64_t> total = total_of(row, latest);
     if (!total || __builtin_add_overflow(*total, delta, &changed.sum)) {
         changed.code = total ? Code::kOutOfRange : Code::kInvalidArgument;
         return changed;
     }
-    const Version time = std::max(writer.stamp.time, Version(row.stamp.time.raw() + 1));
+    const Version time = std::max(writer.stamp.time, Version(above.raw() + 1));
     const std::span<Share> shares = std::span(row.shares).subspan(latest.first_share);
     if (const auto own = std::ranges::find(shares, writer.life, &Share::life);
         own != shares.end()) {

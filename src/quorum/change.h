@@ -31,6 +31,7 @@ struct Writer {
     Stamp stamp;  // above all that the row has
     std::uint64_t now_ms = 0;
     std::uint64_t life = 0;  // for kAdd: no replica has a newer sum of this life than the row has
+    bool may_be_behind = false;  // the row may lack acknowledged writes
 };
 
 Changed apply(const Change& change, const Writer& writer, Row& row);

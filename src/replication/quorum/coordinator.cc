@@ -33,6 +33,11 @@ void show_to(KeyCall& call, Row row, std::uint64_t now_ms) {
     call.shown = quorum::show(row, now_ms);
 }
 
+// Whether its look may miss an acknowledged write.
+bool is_weak(const KeyCall& call, const quorum::Ring& ring) {
+    return call.level == Wanted::kOne || !ring.part_of(call.token).readers().overlap();
+}
+
 // Whether it depends on what stands there.
 bool needs_row(const KeyCall* call) {
     return call->change && call->change->kind >= ChangeKind::kSetEnd;
@@ -97,9 +102,7 @@ async::Task<void> Coordinator::read(KeyCall* call) {
         call->version = session_time(round.row);
         call->head = quorum::session_head(round.row);
     }
-    const bool is_weak =
-        call->level == Wanted::kOne || !slice_.ring()->part_of(call->token).readers().overlap();
-    if (status.ok() && is_weak && slice_.now() >= next_comparison_) {
+    if (status.ok() && is_weak(*call, *slice_.ring()) && slice_.now() >= next_comparison_) {
         next_comparison_ = slice_.now() + kComparisonPause;
         slice_.gate.spawn(compare(place));
     }
@@ -243,6 +246,7 @@ async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
 void Coordinator::apply_changes(Round& round, Batch batch) {
     const std::uint64_t now_ms = slice_.shared.now_ms();
     round.seen = round.row.highest();
+    const bool may_be_behind = is_weak(*batch[0], *slice_.ring());
     // Each level has a line of its own, and only one line may write a share.
     const std::uint64_t life = round.life + life_salt_ + static_cast<std::uint64_t>(round.level);
     for (KeyCall* const call : batch) {
@@ -253,8 +257,10 @@ void Coordinator::apply_changes(Round& round, Batch batch) {
         const Version seen =
             quorum::StampClock::is_far(call->seen, now_ms) ? Version() : call->seen;
         const Version above = std::max({round.row.highest(), seen, slice_.ring()->stamp_floor()});
-        const quorum::Writer writer{
-            .stamp = stamp_above(above, now_ms), .now_ms = now_ms, .life = life};
+        const quorum::Writer writer{.stamp = stamp_above(above, now_ms),
+                                    .now_ms = now_ms,
+                                    .life = life,
+                                    .may_be_behind = may_be_behind};
         KVSTORE_ASSERT(call->change.has_value());
         call->changed = quorum::apply(*call->change, writer, round.row);
         call->version = session_time(round.row);
