@@ -102,6 +102,7 @@ private:
 
     // ---- quorum keyspaces (catalog_rings.cc) ----
     void show_ring(KeyspaceInfo info, const cluster::ClusterView& newest);
+    async::Task<void> admit_slices(KeyspaceInfo info, cluster::MapVersion version);
     void start_ring_loop();
     async::Task<void> ring_loop();
     async::Task<void> remove_dropped_slices();

@@ -13,14 +13,6 @@
 #include "replication/quorum/slice_host.h"
 
 namespace kvstore::kv {
-namespace {
-
-// The log may not say yet that the records are committed, and a start without a majority needs them.
-async::Task<void> persist_records(replication::Host* host) {
-    static_cast<void>(co_await host->persist_shard(kSystemShard));
-}
-
-}  // namespace
 
 void Kv::Catalog::show_ring(KeyspaceInfo info, const cluster::ClusterView& newest) {
     const quorum::RingHandle ring = newest.metadata.find_ring(info.shard);
@@ -28,15 +20,32 @@ void Kv::Catalog::show_ring(KeyspaceInfo info, const cluster::ClusterView& newes
         log_error("a quorum keyspace has no ring", {{"keyspace", info.name}});
         return;
     }
-    kv_.host_.slices().show(ring, info.name);
+    kv_.host_.slices().show(ring);
     info.options.quorum = ring->settings;
     KeyspaceHandle& shown = keyspaces_[info.name];
     if (shown == nullptr) {
         shown = std::make_shared<Keyspace>(info);
-        gate_.spawn(persist_records(&kv_.host_));
+        gate_.spawn(admit_slices(info, newest.rows.version));
     }
     shown->show_as_quorum(std::move(info));
     start_ring_loop();
+}
+
+// A start without a majority needs the keyspace's records, and the log may not say that they are
+// committed. So they go to the engine's files before this node takes a row or reports the ring.
+async::Task<void> Kv::Catalog::admit_slices(KeyspaceInfo info, cluster::MapVersion version) {
+    constexpr Duration kPause = std::chrono::milliseconds(10);
+    // The view may have come from the leader. A replica that lags for longer is not waited for.
+    const async::Deadline deadline = patience();
+    const auto is_behind = [this, version] {
+        replication::Group& system = system_->group();
+        return system.has_replica() && cluster::MapVersion(system.revision().value()) < version;
+    };
+    while (!is_stopping_ && is_behind() && !deadline.has_passed(kv_.env_.clock.now())) {
+        co_await kv_.env_.clock.sleep(kPause);
+    }
+    static_cast<void>(co_await kv_.host_.persist_shard(kSystemShard));
+    kv_.host_.slices().admit(info.shard, info.name);
 }
 
 // A node without quorum keyspaces is never woken for them.
@@ -85,7 +94,7 @@ async::Task<Status> Kv::Catalog::create_ring(KeyspaceInfo info) {
          .value = quorum::encode_ring(*ring),
          .expected = std::nullopt}};
     KVSTORE_CO_TRY_OK(co_await write_records(std::move(changes)));
-    // It exists either way. This only spares its first requests a wait.
+    // It exists either way. After this, every node that answers knows it over a crash.
     static_cast<void>(co_await refresh());
     static_cast<void>(co_await spread_ring(&kv_, ring));
     co_return Status();

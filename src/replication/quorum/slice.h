@@ -47,7 +47,11 @@ public:
     [[nodiscard]] TokenRange range() const { return range_; }
     // Passes over a ring that is not newer.
     void follow(RingHandle ring);
-    void set_name(std::string keyspace) { name_ = std::move(keyspace); }
+    // It makes no store before it has a name.
+    void set_name(std::string keyspace) {
+        name_ = std::move(keyspace);
+        wake_.set();
+    }
     [[nodiscard]] const std::string& name() const { return name_; }
     void share_ring(NodeId node);
     // Errors: kUnavailable; kNotFound: the keyspace was dropped.

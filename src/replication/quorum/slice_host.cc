@@ -52,6 +52,16 @@ Slice& SliceHost::add(ShardId id) {
     return *slice;
 }
 
+template <typename Work>
+void SliceHost::tell_all(const Work& work) {
+    work(*this);
+    for (std::uint32_t number = 0; number < all_.size() && refusal_.ok(); ++number) {
+        if (SliceHost* const there = all_[number]; there != this) {
+            shared_.env.cores.post(env::CoreId(number), [there, work] { work(*there); });
+        }
+    }
+}
+
 // ---- calls ----
 
 void SliceHost::submit(KeyCall& call) {
@@ -182,6 +192,9 @@ void SliceHost::on_call(NodeId from, rpc::Received request, rpc::Responder respo
     Result<Parcel> question = decode_parcel(request.bytes);
     if (Slice* const slice = question.ok() ? find(question->slice) : nullptr) {
         slice->on_call(from, *std::move(question), std::move(responder));
+    } else if (question.ok() && question->kind == Parcel::Kind::kReport && refusal_.ok()) {
+        // So the creation of a keyspace waits for this node too.
+        responder.answer(encode_parcel({.numbers = encode_report({})}));
     } else {
         responder.answer(encode_parcel({.verdict = Verdict::kNotReady}));
     }
@@ -217,19 +230,24 @@ bool SliceSorter::slice(ByteView messages, TakeSlice& take) {
 
 // ---- keyspaces come and go ----
 
-void SliceHost::show(const RingHandle& ring, const std::string& name) {
+void SliceHost::show(const RingHandle& ring) {
     if (!refusal_.ok() || std::exchange(shown_[ring->keyspace], ring->epoch) == ring->epoch) {
         return;
     }
-    show_here(ring, name);
-    for (std::uint32_t number = 1; number < all_.size(); ++number) {
-        shared_.env.cores.post(env::CoreId(number), [there = all_[number], ring, name] {
-            there->show_here(ring, name);
-        });
-    }
+    tell_all([ring](SliceHost& host) { host.show_here(ring); });
 }
 
-void SliceHost::show_here(const RingHandle& ring, const std::string& name) {
+void SliceHost::admit(ShardId keyspace, const std::string& name) {
+    tell_all([keyspace, name](SliceHost& host) {
+        for (const auto& [id, slice] : host.slices_) {
+            if (keyspace_of(id) == keyspace) {
+                slice->set_name(name);
+            }
+        }
+    });
+}
+
+void SliceHost::show_here(const RingHandle& ring) {
     for (std::size_t number = 0; number < ring->settings.slices && refusal_.ok(); ++number) {
         const ShardId id = slice_id(ring->keyspace, number);
         if (core_of(id, all_.size()) != core()) {
@@ -237,7 +255,6 @@ void SliceHost::show_here(const RingHandle& ring, const std::string& name) {
         }
         const bool is_new = !slices_.contains(id);
         Slice& slice = add(id);
-        slice.set_name(name);
         slice.follow(ring);
         if (is_new) {
             shared_.owner.keep_awake();

@@ -35,7 +35,9 @@ public:
     // ---- for the catalogue, on the home core ----
 
     // Makes the keyspace's slices where they do not exist, and has them follow the ring.
-    void show(const RingHandle& ring, const std::string& name);
+    void show(const RingHandle& ring);
+    // Lets new slices make their stores. Until then they only coordinate.
+    void admit(ShardId keyspace, const std::string& name);
     // Those that have slices here.
     [[nodiscard]] std::vector<ShardId> keyspaces() const;
     // Their names and the rings of this core's slices, for a recovery.
@@ -91,7 +93,10 @@ private:
     Outbox& outbox_for(env::CoreId core);
     void submit_here(KeyCall& call);
     Slice& add(ShardId id);
-    void show_here(const RingHandle& ring, const std::string& name);
+    void show_here(const RingHandle& ring);
+    // Calls `work` with the host of each core, on that core; with this one at once.
+    template <typename Work>
+    void tell_all(const Work& work);
     async::Task<Result<Scanned>> scan_here(ShardId id, ScanStep step);
     async::Task<Surveyed> survey_here(ShardId id,
                                       RingHandle ring,
