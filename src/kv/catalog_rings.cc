@@ -1,6 +1,7 @@
 // The catalogue's side of quorum keyspaces. Such a keyspace has a ring instead of shards, and the
 // ring's row comes and goes in one write with the keyspace's.
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -60,6 +61,8 @@ async::Task<void> Kv::Catalog::ring_loop() {
     while (!is_stopping_) {
         co_await kv_.env_.clock.sleep(kPause);
         if (!is_stopping_ && kv_.exclusion_.ok()) {
+            const std::uint64_t limit = kv_.memory_.bytes_max;
+            kv_.host_.slices().set_lacks_memory(limit != 0 && kv_.memory_.bytes > limit / 4 * 3);
             co_await rings_.step();
             co_await remove_dropped_slices();
         }

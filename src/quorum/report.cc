@@ -12,6 +12,7 @@ void Report::add(const Report& next) {
     stand_in_rows += next.stand_in_rows;
     repaired_rows += next.repaired_rows;
     open_repairs += next.open_repairs;
+    lacks_memory = lacks_memory || next.lacks_memory;
     for (const auto& [node, count] : next.hints) {
         hints[node] += count;
     }

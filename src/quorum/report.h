@@ -28,6 +28,7 @@ struct Report {
     std::uint64_t stand_in_rows = 0;
     std::uint64_t repaired_rows = 0;  // since the start
     std::uint64_t open_repairs = 0;   // comparisons that were asked for and have not ended
+    bool lacks_memory = false;
     std::map<NodeId, std::uint64_t> hints{};
     std::vector<PartReport> parts{};
 

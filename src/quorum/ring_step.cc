@@ -12,6 +12,8 @@ namespace {
 
 // A tombstone outlives its grace period by about this share of it.
 constexpr std::uint64_t kMarksInGrace = 4;
+// Marks are safe by their confirmations, not by time. So a node that lacks memory cuts the grace.
+constexpr std::uint64_t kShortGraceMs = 5000;
 
 Part settled_on(const Part& part, const Holders& holders) {
     return {.epoch = part.epoch, .holders = holders};
@@ -151,7 +153,10 @@ private:
                                  [this](const Part& part) { return is_covered(part); })) {
             return;
         }
-        const std::uint64_t grace = ring_.settings.grace_ms;
+        const std::uint64_t grace =
+            all.lacks_memory && !ring_.evicts
+                ? std::min<std::uint64_t>(ring_.settings.grace_ms, kShortGraceMs)
+                : ring_.settings.grace_ms;
         if (ring_.comparing != Epoch()) {
             if (all.confirmed == ring_.comparing || is_hasty) {
                 next_.floor.mark_ms = ring_.fence_ms;

@@ -146,7 +146,10 @@ std::vector<std::uint64_t> encode_report(const quorum::Report& report) {
                                        report.stand_in_rows,
                                        report.repaired_rows,
                                        report.open_repairs,
-                                       report.hints.size()};
+                                       report.hints.size() + (report.lacks_memory ? 1U : 0U)};
+    if (report.lacks_memory) {
+        numbers.insert(numbers.end(), {0, 0});  // stands among the hints, as those of no node
+    }
     for (const auto& [node, count] : report.hints) {
         numbers.insert(numbers.end(), {node.value(), count});
     }
@@ -181,6 +184,7 @@ std::optional<quorum::Report> decode_report(std::span<const std::uint64_t> numbe
                                     .sum = numbers[at + 1]});
         }
     }
+    report.lacks_memory = report.hints.erase(NodeId()) > 0;
     return report;
 }
 

@@ -45,6 +45,7 @@ struct Shared {
     SliceOwner& owner;
     Instruments instruments;
     Peers peers;
+    bool lacks_memory = false;  // the node does
 
     [[nodiscard]] NodeId self() const { return groups.self; }
     [[nodiscard]] async::Deadline in(Duration span) const {

@@ -222,6 +222,7 @@ quorum::Report Slice::report(Survey what) {
                           .stand_in_rows = facts.stand_in_rows,
                           .repaired_rows = state->repaired_rows(),
                           .open_repairs = exchange.has_open_repair() ? 1U : 0U,
+                          .lacks_memory = shared.lacks_memory,
                           .hints = state->hints()};
     for (const TokenRange range : ring.ranges_in(range_)) {
         const State::Held& held = state->held(range.first);

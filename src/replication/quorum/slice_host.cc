@@ -367,6 +367,12 @@ async::Task<void> SliceHost::begin(std::vector<SliceHost*> all) {
 
 // ---- upkeep ----
 
+void SliceHost::set_lacks_memory(bool lacks_memory) {
+    if (lacks_memory != shared_.lacks_memory) {
+        tell_all([lacks_memory](SliceHost& host) { host.shared_.lacks_memory = lacks_memory; });
+    }
+}
+
 void SliceHost::tick() {
     if (!slices_.empty()) {
         shared_.peers.refresh();

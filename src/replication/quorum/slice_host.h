@@ -38,6 +38,8 @@ public:
     void show(const RingHandle& ring);
     // Lets new slices make their stores. Until then they only coordinate.
     void admit(ShardId keyspace, const std::string& name);
+    // While it is set, the slices ask for early marks.
+    void set_lacks_memory(bool lacks_memory);
     // Those that have slices here.
     [[nodiscard]] std::vector<ShardId> keyspaces() const;
     // Their names and the rings of this core's slices, for a recovery.
