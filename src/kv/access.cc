@@ -103,9 +103,11 @@ async::Task<Result<RingFacts>> Access::describe_ring(CallContext context, std::s
     co_return co_await kv::describe_ring(&kv_, std::move(context), std::move(name));
 }
 
-async::Task<Result<std::uint64_t>> Access::repair_ring(CallContext context, std::string name) {
-    KVSTORE_CO_TRY_OK(check(context, Verb::kOperate, "repair " + name));
-    co_return co_await kv::repair_ring(&kv_, std::move(context), std::move(name));
+async::Task<Result<std::uint64_t>> Access::repair_ring(CallContext context, RingRepair repair) {
+    const std::string what =
+        "repair " + repair.keyspace + (repair.accepts_loss ? " --accept-loss" : "");
+    KVSTORE_CO_TRY_OK(check(context, Verb::kOperate, what));
+    co_return co_await kv::repair_ring(&kv_, std::move(context), std::move(repair));
 }
 
 // ---- plain calls ----

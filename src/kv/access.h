@@ -133,6 +133,7 @@ public:
 
     async::Task<void> refresh_statistics() { return kv_.host().refresh(); }
     [[nodiscard]] std::vector<KeyspaceStatistics> statistics() { return kv_.statistics(); }
+    [[nodiscard]] RingUsages ring_usages() { return RingUsages(kv_); }
     [[nodiscard]] auto shard_statistics() { return kv_.host().statistics(); }
     [[nodiscard]] auto wal_statistics() { return kv_.host().wal_statistics(); }
     [[nodiscard]] auto damaged() { return kv_.host().damaged(); }
@@ -159,7 +160,7 @@ public:
                                                       KeyspaceChange change);
     async::Task<Status> drop_keyspace(CallContext context, std::string name);
     async::Task<Result<RingFacts>> describe_ring(CallContext context, std::string name);
-    async::Task<Result<std::uint64_t>> repair_ring(CallContext context, std::string name);
+    async::Task<Result<std::uint64_t>> repair_ring(CallContext context, RingRepair repair);
 
     // ---- plain calls. A read that is refused has to wait, and get_many() then tells why ----
 
