@@ -25,16 +25,21 @@ std::string text_of(const json::object& from, std::string_view name) {
 
 // ---- status ----
 
+// Of a shard, or of the node's parts of a ring.
 std::string shard_line(const json::object& shard) {
     std::string name = text_of(shard, "keyspace");
     name.resize(std::max<std::size_t>(name.size(), 16), ' ');
     const auto size = [&](std::string_view member) {
         return format_size(static_cast<std::uint64_t>(number_of(shard, member)));
     };
-    return "  " + name + "  shard " + text_of(shard, "shard") + ", " +
-           with_thousands(static_cast<std::uint64_t>(number_of(shard, "keys"))) +
-           " keys, revision " + text_of(shard, "revision") + ", memory " + size("memory_bytes") +
-           ", disk " + size("disk_bytes") + ", health " + text_of(shard, "health") + "\n";
+    const bool is_ring = shard.contains("parts");
+    const std::string what = is_ring ? "quorum, " + text_of(shard, "parts") + " parts"
+                                     : "shard " + text_of(shard, "shard");
+    const std::string revision = is_ring ? "" : ", revision " + text_of(shard, "revision");
+    return "  " + name + "  " + what + ", " +
+           with_thousands(static_cast<std::uint64_t>(number_of(shard, "keys"))) + " keys" +
+           revision + ", memory " + size("memory_bytes") + ", disk " + size("disk_bytes") +
+           ", health " + text_of(shard, "health") + "\n";
 }
 
 std::string status_text(const json::object& status) {
@@ -45,10 +50,12 @@ std::string status_text(const json::object& status) {
             format_duration(std::chrono::seconds(number_of(status, "uptime_seconds"))) + "\n";
     text += "durability  " + text_of(status, "durability") + "\n";
     text += "keyspaces\n";
-    const json::value* shards = status.if_contains("shards");
-    if (shards != nullptr && shards->is_array()) {
-        for (const json::value& shard : shards->as_array()) {
-            text += shard.is_object() ? shard_line(shard.as_object()) : "";
+    for (const char* const list : {"shards", "rings"}) {
+        const json::value* shards = status.if_contains(list);
+        if (shards != nullptr && shards->is_array()) {
+            for (const json::value& shard : shards->as_array()) {
+                text += shard.is_object() ? shard_line(shard.as_object()) : "";
+            }
         }
     }
     const json::value* damaged = status.if_contains("damaged");

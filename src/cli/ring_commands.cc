@@ -1,5 +1,7 @@
 // ring, hints and repair: the commands for quorum keyspaces.
+#include <array>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,6 +16,12 @@
 
 namespace kvstore::cli {
 namespace {
+
+constexpr std::array<FlagSpec, 1> kRepairFlags{{
+    {.name = "accept-loss",
+     .value = "",
+     .help = "serve what is left of parts that too many replicas have lost"},
+}};
 
 using RingText = std::string (*)(const boost::json::object& answer);
 
@@ -80,7 +88,8 @@ async::Task<ExitCode> run_ring(ClientSession* session) {
         http::percent_encode(is_named ? session->word(0) : session->api.options().keyspace);
     if (session->command == "repair") {
         request.method = http::Method::kPost;
-        request.target += "/repair";
+        request.target +=
+            session->arguments.has("accept-loss") ? "/repair?accept_loss=true" : "/repair";
     }
     const auto answer = co_await session->api.call(std::move(request));
     if (!answer.ok()) {
@@ -97,11 +106,13 @@ async::Task<ExitCode> run_ring(ClientSession* session) {
 }
 
 template <RingText Text>
-constexpr ClientCommand ring_command_of(std::string_view name, std::string_view help) {
+constexpr ClientCommand ring_command_of(std::string_view name,
+                                        std::string_view help,
+                                        std::span<const FlagSpec> flags = {}) {
     return {.name = name,
             .usage = "[KEYSPACE] [flags]",
             .help = help,
-            .flags = {},
+            .flags = flags,
             .words_min = 0,
             .words_max = 1,
             .run = run_ring<Text>};
@@ -125,7 +136,8 @@ const ClientCommand& repair_command() {
     static constexpr ClientCommand kCommand = ring_command_of<repair_text>(
         "repair",
         "Has all replicas of a quorum keyspace compare their rows now. They also do so by\n"
-        "themselves, every few seconds.");
+        "themselves, every few seconds.",
+        kRepairFlags);
     return kCommand;
 }
 

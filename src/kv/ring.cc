@@ -7,6 +7,7 @@
 
 #include "kv/internal/inner.h"
 #include "kv/internal/ring_keeper.h"
+#include "replication/quorum/slice_host.h"
 
 namespace kvstore::kv {
 namespace {
@@ -46,6 +47,19 @@ std::string_view state_of(const quorum::Member& member, const quorum::Report& re
     return report.has(kFilling) || report.has(kDoubted) || report.has(kEmptying) ? "filling" : "up";
 }
 
+async::Task<Status> check_holders_answer(Kv* kv, quorum::RingHandle ring) {
+    const Surveyed now = co_await survey_members(*kv, ring, Survey::kPlain);
+    for (const quorum::Member& member : ring->members) {
+        if (!now.reports.contains(member.id) && ring->count_parts_on(member.id) > 0) {
+            co_return Status(Code::kUnavailable,
+                             node_name(*kv, member.id) +
+                                 " is away and may have the rows; no loss was accepted. Start or "
+                                 "replace that node first");
+        }
+    }
+    co_return Status();
+}
+
 }  // namespace
 
 async::Task<Result<RingFacts>> describe_ring(Kv* kv, CallContext context, std::string name) {
@@ -77,21 +91,27 @@ async::Task<Result<RingFacts>> describe_ring(Kv* kv, CallContext context, std::s
     co_return facts;
 }
 
-async::Task<Result<std::uint64_t>> repair_ring(Kv* kv, CallContext context, std::string name) {
+async::Task<Result<std::uint64_t>> repair_ring(Kv* kv, CallContext context, RingRepair repair) {
+    const std::string& name = repair.keyspace;
     env::Clock& clock = kv->env().clock;
     const MonotonicTime end = std::min(context.deadline.at, clock.now() + kRepairPatience);
     KVSTORE_CO_TRY(const auto ring, co_await ring_of(kv, std::move(context), name));
     std::optional<std::uint64_t> before;
+    const Survey first = repair.accepts_loss ? Survey::kAcceptLoss : Survey::kRepair;
     while (clock.now() < end) {
         const Inside inside = Inner::of(*kv).enter();
         KVSTORE_CO_TRY_OK(inside.status());
-        const Surveyed now =
-            co_await survey_members(*kv, ring, before ? Survey::kPlain : Survey::kRepair);
+        if (repair.accepts_loss && !before) {
+            KVSTORE_CO_TRY_OK(co_await check_holders_answer(kv, ring));
+        }
+        const Surveyed now = co_await survey_members(*kv, ring, before ? Survey::kPlain : first);
         quorum::Report all;
         for (const quorum::Member& member : ring->members) {
             const auto told = now.reports.find(member.id);
             if (told != now.reports.end() && told->second.epoch != quorum::Epoch()) {
                 all.add(told->second);
+            } else if (told != now.reports.end() && repair.accepts_loss) {
+                ++all.open_repairs;  // its damaged slices are made anew
             } else if (ring->count_parts_on(member.id) > 0) {
                 co_return Status(Code::kUnavailable,
                                  node_name(*kv, member.id) +
@@ -106,6 +126,14 @@ async::Task<Result<std::uint64_t>> repair_ring(Kv* kv, CallContext context, std:
     }
     co_return Status(Code::kDeadlineExceeded,
                      "the repair goes on; `kvstore ring " + name + "` shows what still differs");
+}
+
+async::Task<void> RingUsages::refresh() {
+    return kv_.own_host().slices().refresh_usages();
+}
+
+replication::slices::Usage RingUsages::of(ShardId keyspace) {
+    return kv_.own_host().slices().usage(keyspace);
 }
 
 }  // namespace kvstore::kv

@@ -11,6 +11,7 @@
 #include "async/task.h"
 #include "base/status.h"
 #include "kv/call_context.h"
+#include "replication/quorum/usage.h"
 
 namespace kvstore::kv {
 
@@ -34,12 +35,31 @@ struct RingFacts {
     std::vector<RingNodeFacts> nodes{};
 };
 
+struct RingRepair {
+    std::string keyspace;
+    bool accepts_loss = false;  // parts that too many replicas have lost serve again with the rest
+};
+
+// What this node holds of quorum keyspaces. Runs on the core of its Kv, whichever that is.
+class RingUsages {
+public:
+    explicit RingUsages(Kv& kv) : kv_(kv) {}
+
+    // Without it, the figures of other cores are up to a second old. It also tells the home core.
+    async::Task<void> refresh();
+    // All zero for a strong keyspace.
+    [[nodiscard]] replication::slices::Usage of(ShardId keyspace);
+
+private:
+    Kv& kv_;
+};
+
 // Needs no majority. Errors: kNotFound; kInvalidArgument: the keyspace is strong.
 async::Task<Result<RingFacts>> describe_ring(Kv* kv, CallContext context, std::string name);
 
 // Has every holder compare all its parts with the other holders.
 // Returns: the rows that were repaired meanwhile.
 // Errors:  as describe_ring(); kUnavailable: a holder is away; kDeadlineExceeded: it goes on.
-async::Task<Result<std::uint64_t>> repair_ring(Kv* kv, CallContext context, std::string name);
+async::Task<Result<std::uint64_t>> repair_ring(Kv* kv, CallContext context, RingRepair repair);
 
 }  // namespace kvstore::kv

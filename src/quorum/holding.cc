@@ -28,12 +28,20 @@ bool is_filled(const Ring& ring, const Part& part, std::span<const Source> sourc
         return true;
     }
     // Or no other copy is left anywhere. But W holders that have lost their rows may have been the
-    // only ones with an acknowledged write. An operator has to accept that, by giving nodes up.
+    // only ones with an acknowledged write. An operator has to accept that.
     const std::uint32_t left =
         readers.count([&ring](NodeId node) { return ring.find_member(node) != nullptr; });
     const std::uint32_t empty = left - count_from(Holding::kDoubted);
-    return count_from(Holding::kFilling) == left &&
+    return are_all_left(ring, part, sources) &&
            (left == 0 || empty < std::min(left, std::max(readers.w, 2U)));
+}
+
+bool are_all_left(const Ring& ring, const Part& part, std::span<const Source> sources) {
+    return std::ranges::all_of(part.readers().nodes, [&](NodeId node) {
+        const auto found = std::ranges::find(sources, node, &Source::node);
+        return ring.find_member(node) == nullptr ||
+               (found != sources.end() && takes_rows(found->holding));
+    });
 }
 
 }  // namespace kvstore::quorum

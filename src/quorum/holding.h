@@ -45,4 +45,9 @@ struct Source {
 // Whether `sources`, the node itself among them, have every row that a read could show.
 [[nodiscard]] bool is_filled(const Ring& ring, const Part& part, std::span<const Source> sources);
 
+// Whether `sources` are all the holders that are left, whatever these have lost.
+[[nodiscard]] bool are_all_left(const Ring& ring,
+                                const Part& part,
+                                std::span<const Source> sources);
+
 }  // namespace kvstore::quorum

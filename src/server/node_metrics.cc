@@ -5,6 +5,7 @@
 
 #include "base/build_info.h"
 #include "base/log.h"
+#include "kv/ring.h"
 #include "server/node.h"
 
 namespace kvstore::server {
@@ -83,6 +84,7 @@ void Node::add_metrics() {
         registry_.add_gauge_callback("kvstore_storage_keys", "Keys in all keyspaces.", {}, [this] {
             double keys = 0;
             for (const kv::KeyspaceInfo& info : kv_->keyspaces()) {
+                keys += static_cast<double>(kv::RingUsages(*kv_).of(info.shard).keys);
                 for (const kv::ShardHandle& shard : kv_->find_keyspace(info.name)->shards()) {
                     keys += static_cast<double>(shard->group().facts().key_count);
                 }

@@ -49,6 +49,27 @@ std::string without_keys(const Status& health) {
     return health.ok() ? "ok" : health.to_string();
 }
 
+json::array rings_body(kv::Access& kv, const kv::CallContext& context) {
+    json::array rings;
+    for (const kv::KeyspaceInfo& info : kv.keyspaces()) {
+        if (info.options.replication != kv::Replication::kQuorum) {
+            continue;
+        }
+        const auto usage = kv.ring_usages().of(info.shard);
+        const bool tells_why =
+            !usage.health.ok() && kv.may_all(context, kv::Verb::kRead, info.name);
+        rings.push_back(json::object{
+            {"keyspace", info.name},
+            {"parts", usage.parts},
+            {"keys", usage.keys},
+            {"keys_with_expiry", usage.expiring_keys},
+            {"memory_bytes", usage.memory_bytes},
+            {"disk_bytes", usage.disk_bytes},
+            {"health", tells_why ? usage.health.to_string() : without_keys(usage.health)}});
+    }
+    return rings;
+}
+
 http::Response text_response(unsigned status, std::string_view type, std::string body) {
     http::Response response;
     response.status = status;
@@ -62,6 +83,7 @@ http::Response text_response(unsigned status, std::string_view type, std::string
 async::Task<http::Response> RestService::show_status(http::Request /*request*/,
                                                      kv::CallContext context) {
     co_await kv_.refresh_statistics();
+    co_await kv_.ring_usages().refresh();
     json::array shards;
     for (const kv::KeyspaceStatistics& keyspace : kv_.statistics()) {
         json::object shard = shard_body(keyspace);
@@ -101,6 +123,7 @@ async::Task<http::Response> RestService::show_status(http::Request /*request*/,
                                     {"syncs", wal.sync_count},
                                     {"segments", wal.segment_count}}},
                       {"shards", std::move(shards)},
+                      {"rings", rings_body(kv_, context)},
                       // Replicas of this node that take no part, and are made anew from others.
                       {"damaged", std::move(damaged)}};
     co_return json_response(200, body);

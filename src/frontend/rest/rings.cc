@@ -58,12 +58,15 @@ async::Task<http::Response> RestService::repair_ring(http::Request request,
     request.path.resize(std::max(kRingsPrefix.size(), request.path.size() - kRepairSuffix.size()));
     const auto name = rest_of_path(request, kRingsPrefix);
     const auto context = context_of(request, judged.caller);
-    for (const Status& status : {name.status(), context.status(), check_empty_body(request)}) {
+    const auto accepts_loss = bool_parameter(request, "accept_loss");
+    for (const Status& status :
+         {name.status(), context.status(), accepts_loss.status(), check_empty_body(request)}) {
         if (!status.ok()) {
             co_return problem(status);
         }
     }
-    const auto rows = co_await kv_.repair_ring(*context, *name);
+    const kv::RingRepair repair{.keyspace = *name, .accepts_loss = *accepts_loss};
+    const auto rows = co_await kv_.repair_ring(*context, repair);
     co_return rows.ok() ? json_response(200, boost::json::object{{"repaired_rows", *rows}})
                         : problem(rows.status());
 }

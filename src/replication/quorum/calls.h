@@ -74,7 +74,8 @@ struct Scanned {
 enum class Survey : std::uint8_t {
     kPlain,
     kWithSums,
-    kRepair,  // also has every slice begin a comparison
+    kRepair,      // also has every slice begin a comparison
+    kAcceptLoss,  // the same, and parts fill from whatever is left
 };
 
 struct Surveyed {

@@ -131,6 +131,14 @@ bool Exchange::wants_copy(const quorum::Ring& ring, Token token) const {
              part.next.contains(slice_.shared.self())));
 }
 
+void Exchange::accept_loss() {
+    accepts_until_ = slice_.now() + (3 * kRequestPatience);  // a new store first waits for one
+}
+
+bool Exchange::accepts_loss() const {
+    return slice_.now() < accepts_until_;
+}
+
 bool Exchange::is_awaited() const {
     const quorum::Ring& ring = *slice_.store.state()->ring();
     return has_open_repair() || return_count_ != slice_.shared.peers.return_count() ||
@@ -153,6 +161,7 @@ async::Task<void> Exchange::run() {
     }
     const std::uint64_t asked = asked_count_;
     return_count_ = slice_.shared.peers.return_count();
+    began_at_ = began;
     compared_ = ring->epoch;
     Offers offers = co_await ask_for_sums(ring);
     bool is_whole = true;
@@ -167,6 +176,7 @@ async::Task<void> Exchange::run() {
     }
     if (is_whole && slice_.store.state() != nullptr) {
         done_count_ = asked;
+        accepts_until_ = MonotonicTime::min();
         co_await slice_.store.remove_set_aside();
         co_await confirm(ring->comparing);
     }
@@ -242,7 +252,8 @@ async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vect
         }
     }
     if (slice_.store.state() != nullptr && wants_copy(*ring, range.first) &&
-        quorum::is_filled(*ring, part, sources)) {
+        (quorum::is_filled(*ring, part, sources) ||
+         (began_at_ < accepts_until_ && quorum::are_all_left(*ring, part, sources)))) {
         const bool keeps_life =
             own.holding == Holding::kFull || planted_bug(PlantedBug::kQuorumReusesCounterLife);
         const std::uint64_t life = keeps_life ? own.life : slice_.shared.env.entropy.next();

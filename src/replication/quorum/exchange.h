@@ -24,6 +24,9 @@ public:
     // Compares, if time has passed or anything waits for it. Requires: the store serves.
     async::Task<void> run();
     void ask_for_repair() { ++asked_count_; }
+    // Holds for the comparisons of the next seconds, so a later loss needs a new decision.
+    void accept_loss();
+    [[nodiscard]] bool accepts_loss() const;
     [[nodiscard]] bool has_open_repair() const { return done_count_ < asked_count_; }
     // The last Ring::comparing whose rows are in the engine's files.
     [[nodiscard]] Epoch confirmed() const { return confirmed_; }
@@ -52,6 +55,8 @@ private:
 
     Slice& slice_;
     MonotonicTime ended_at_ = MonotonicTime::min();
+    MonotonicTime began_at_;
+    MonotonicTime accepts_until_ = MonotonicTime::min();
     Epoch compared_;
     Epoch confirmed_;
     std::uint64_t return_count_ = 0;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "replication/fenced_replicas.h"
 #include "replication/quorum/additions.h"
 #include "replication/quorum/hints.h"
 #include "replication/quorum/scan.h"
@@ -177,7 +178,12 @@ async::Task<Result<Parcel>> Slice::answer(const Parcel* question) {
         case kReport: break;
     }
     const auto what = static_cast<Survey>(question->numbers.empty() ? 0 : question->numbers[0]);
-    if (what == Survey::kRepair) {
+    if (what == Survey::kAcceptLoss) {
+        log_warning("an operator accepts the loss of rows that no replica has",
+                    {{"keyspace", name_}, {"slice", id_.value()}});
+        exchange.accept_loss();
+    }
+    if (what == Survey::kRepair || what == Survey::kAcceptLoss) {
         exchange.ask_for_repair();
         wake_.set();
     }
@@ -293,7 +299,8 @@ async::Task<void> Slice::pace(MonotonicTime began, std::size_t bytes) {
 async::Task<void> Slice::keep_up() {
     while (refusal_.ok()) {
         store.fail(std::exchange(failure_, Status()));
-        if (ring_ != nullptr && !ring_->is_closed && !name_.empty() && store.should_make(*ring_)) {
+        if (ring_ != nullptr && !ring_->is_closed && !name_.empty() &&
+            (store.should_make(*ring_) || (exchange.accepts_loss() && is_damage(store.health())))) {
             exchange.forget_confirmation();
             co_await store.make(ring_, name_);
         }

@@ -244,6 +244,7 @@ void SliceHost::admit(ShardId keyspace, const std::string& name) {
                 slice->set_name(name);
             }
         }
+        host.tell_usages();
     });
 }
 
@@ -380,6 +381,7 @@ void SliceHost::tick() {
 }
 
 void SliceHost::tend() {
+    tell_usages();
     Status health;
     std::uint64_t hints = 0;
     std::int64_t unfilled = 0;
@@ -413,6 +415,53 @@ void SliceHost::tend() {
         shared_.env.cores.post(env::kHomeCore, [home = all_.front(), from = core(), health] {
             home->healths_[from] = health;
         });
+    }
+}
+
+SliceHost::Usages SliceHost::own_usages() {
+    Usages own;
+    for (const auto& [id, slice] : slices_) {
+        own[keyspace_of(id)].add(slice->store.usage());
+    }
+    return own;
+}
+
+Usage SliceHost::usage(ShardId keyspace) {
+    Usage sum;
+    for (const auto& [id, slice] : slices_) {
+        if (keyspace_of(id) == keyspace) {
+            sum.add(slice->store.usage());
+        }
+    }
+    for (const auto& [from, told] : usages_) {
+        if (const auto found = told.find(keyspace); found != told.end() && from != core()) {
+            sum.add(found->second);
+        }
+    }
+    return sum;
+}
+
+async::Task<void> SliceHost::refresh_usages() {
+    // Only cores with slices have ever told of any.
+    const auto before = usages_;
+    for (const auto& told : before) {
+        const env::CoreId from = told.first;
+        const auto read = [there = all_[from.value()]] {
+            return there->own_usages();
+        };
+        const Usages fresh = co_await env::call_on_core(&shared_.env, from, read);
+        usages_[from] = fresh;
+        const auto note = [home = all_.front(), from, &fresh] {
+            return home->usages_.insert_or_assign(from, fresh).second;
+        };
+        co_await env::call_on_core(&shared_.env, env::kHomeCore, note);
+    }
+}
+
+void SliceHost::tell_usages() {
+    if (!slices_.empty() && all_.size() > 1) {
+        tell_all(
+            [from = core(), own = own_usages()](SliceHost& host) { host.usages_[from] = own; });
     }
 }
 

@@ -10,6 +10,7 @@
 
 #include "replication/quorum/calls.h"
 #include "replication/quorum/shared.h"
+#include "replication/quorum/usage.h"
 #include "replication/shard_folder.h"
 #include "rpc/transport_ports.h"
 
@@ -31,6 +32,10 @@ public:
     async::Task<Result<Scanned>> scan(ShardId slice, ScanStep step);
     // Asks `nodes` how they stand, and sends the ring to those that lack it. Takes a second at most.
     async::Task<Surveyed> survey(RingHandle ring, std::vector<NodeId> nodes, Survey what);
+    // Of the whole node. The figures of other cores are up to a second old.
+    [[nodiscard]] Usage usage(ShardId keyspace);
+    // Brings those figures up to date, here and on the home core.
+    async::Task<void> refresh_usages();
 
     // ---- for the catalogue, on the home core ----
 
@@ -80,6 +85,8 @@ public:
     [[nodiscard]] Slice* find(ShardId slice);
 
 private:
+    using Usages = std::map<ShardId, Usage>;  // by keyspace
+
     struct Outbox {
         std::vector<KeyCall*> calls;
         std::vector<KeyCall*> answers;
@@ -95,6 +102,8 @@ private:
     Outbox& outbox_for(env::CoreId core);
     void submit_here(KeyCall& call);
     Slice& add(ShardId id);
+    [[nodiscard]] Usages own_usages();
+    void tell_usages();
     void show_here(const RingHandle& ring);
     // Calls `work` with the host of each core, on that core; with this one at once.
     template <typename Work>
@@ -113,6 +122,7 @@ private:
     std::vector<SliceHost*> all_;  // empty until it has begun
     std::map<ShardId, std::shared_ptr<Slice>> slices_;
     std::vector<Outbox> outboxes_;  // by core
+    std::map<env::CoreId, Usages> usages_;
     Status refusal_;
     Status told_health_;
     bool may_compact_ = true;

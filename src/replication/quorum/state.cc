@@ -16,11 +16,17 @@ namespace {
 using storage::Table;
 
 constexpr ByteView kFactsKey = "slice";
+constexpr ByteView kCountsKey = "counts";
 constexpr ByteView kHeldKey = "parts";
 constexpr ByteView kRingKey = "ring";
 constexpr std::size_t kScratchBytesMax = 1U << 20U;
 
 static_assert(sizeof(State::Facts) == 80, "the facts are stored as they stand in memory");
+
+State::Counts counts_of(const Row& row) {
+    return {.deleted = !row.has_value && row.shares.empty() && !row.is_absent() ? 1U : 0U,
+            .expiring = quorum::latest_of(row).end.at_ms != 0 ? 1U : 0U};
+}
 
 }  // namespace
 
@@ -47,6 +53,7 @@ Result<bool> State::load() {
     if (parts_.engine.applied_index() == Index()) {
         return false;
     }
+    counts_ = saved_counts_ = Decoder(find_meta(kCountsKey)).fixed<Counts>();
     Decoder facts(find_meta(kFactsKey));
     facts_ = facts.fixed<Facts>();
     while (facts.ok() && !facts.at_end()) {
@@ -105,6 +112,11 @@ void State::save() {
         put_varint(scratch_, count);
     }
     parts_.engine.put(Table::kMeta, kFactsKey, scratch_);
+    if (std::exchange(saved_counts_, counts_) != counts_) {
+        scratch_.clear();
+        put_fixed(scratch_, counts_);
+        parts_.engine.put(Table::kMeta, kCountsKey, scratch_);
+    }
     if (std::exchange(has_held_changed_, false)) {
         scratch_.clear();
         for (const Held& held : held_) {
@@ -284,6 +296,12 @@ void State::replace(ByteView place, const Stored& before, const Row& row) {
     }
     const std::uint64_t due_before = quorum::due_ms(before.row);
     const std::uint64_t due = quorum::due_ms(row);
+    if (due_before != 0 || due != 0) {
+        const Counts gone = counts_of(before.row);
+        const Counts come = counts_of(row);
+        counts_.deleted += come.deleted - std::min(counts_.deleted, gone.deleted);
+        counts_.expiring += come.expiring - std::min(counts_.expiring, gone.expiring);
+    }
     if (due_before != 0 && due != due_before) {
         parts_.engine.erase(Table::kExpiry, note_key(due_before, place));
         --facts_.mortal_rows;

@@ -3,7 +3,8 @@
 //     kCurrent  place -> row
 //     kExpiry   due time, place -> nothing: the rows that a mark takes away
 //     kLog      absent node, place -> nothing: a hint. Node 0, place -> row: a stand-in's row
-//     kMeta     "slice" -> Facts; "parts" -> a Held for each part; "ring" -> the ring
+//     kMeta     "slice" -> Facts; "parts" -> a Held for each part; "ring" -> the ring;
+//               "counts" -> Counts, if there ever were any
 //
 // Times and nodes in keys have eight bytes, big-endian.
 #pragma once
@@ -54,6 +55,14 @@ public:
         std::uint64_t mortal_rows = 0;
         std::uint64_t stand_in_rows = 0;
     };
+    // Of rows, for people. Stored as they stand in memory.
+    struct Counts {
+        std::uint64_t deleted = 0;
+        std::uint64_t expiring = 0;
+
+        friend bool operator==(const Counts&, const Counts&) = default;
+    };
+
     struct Held {
         Holding holding = Holding::kNone;
         Epoch copied{};          // the part's epoch when it last became full
@@ -76,6 +85,7 @@ public:
 
     [[nodiscard]] const RingHandle& ring() const { return ring_; }
     [[nodiscard]] const Facts& facts() const { return facts_; }
+    [[nodiscard]] const Counts& counts() const { return counts_; }
     // Too high where the engine has evicted rows.
     [[nodiscard]] const std::map<NodeId, std::uint64_t>& hints() const { return hints_; }
     [[nodiscard]] const Held& held(Token token) const { return held_[index_of(token)]; }
@@ -111,6 +121,8 @@ private:
     RingHandle ring_;
     TokenRange range_;
     Facts facts_;
+    Counts counts_;
+    Counts saved_counts_;
     std::map<NodeId, std::uint64_t> hints_;
     std::vector<Held> held_;
     bool has_held_changed_ = false;

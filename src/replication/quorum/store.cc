@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/planted_bug.h"
+#include "replication/quorum/slice_id.h"
 
 namespace kvstore::replication::slices {
 namespace {
@@ -243,6 +244,31 @@ void Store::tend() {
 std::uint64_t Store::memory_bytes() const {
     const bool counts = health_.ok() && state_ && !state_->ring()->evicts;
     return counts ? engine_->statistics().memory_bytes : 0;
+}
+
+Usage Store::usage() {
+    const State* const now = state();
+    if (now == nullptr) {
+        return {.health = health_};
+    }
+    const storage::EngineStatistics engine = engine_->statistics();
+    Usage usage{.keys = now->facts().rows - std::min(now->facts().rows, now->counts().deleted),
+                .expiring_keys = now->counts().expiring,
+                .memory_bytes = engine.memory_bytes,
+                .disk_bytes = engine.disk_bytes};
+    const quorum::Ring& ring = *now->ring();
+    for (const TokenRange range :
+         ring.ranges_in(TokenRange::of_piece(number_of(id_), ring.slice_bits()))) {
+        if (!ring.part_of(range.first).readers().contains(shared_.self())) {
+            continue;
+        }
+        const Holding held = now->held(range.first).holding;
+        usage.parts += held != Holding::kFilling ? 1U : 0U;
+        if (held != Holding::kFull && usage.health.ok()) {
+            usage.health = {Code::kUnavailable, "parts wait to be filled from other nodes"};
+        }
+    }
+    return usage;
 }
 
 }  // namespace kvstore::replication::slices

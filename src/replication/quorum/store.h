@@ -16,6 +16,7 @@
 
 #include "replication/quorum/shared.h"
 #include "replication/quorum/state.h"
+#include "replication/quorum/usage.h"
 #include "storage/wal/wal.h"
 
 namespace kvstore::replication::slices {
@@ -96,6 +97,7 @@ public:
     async::Task<void> give_up_log();
     // Of the kind `memory`; else 0.
     [[nodiscard]] std::uint64_t memory_bytes() const;
+    [[nodiscard]] Usage usage();
 
 private:
     struct Pending {

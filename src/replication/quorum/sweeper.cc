@@ -38,19 +38,19 @@ async::Task<Status> Sweeper::empty_parts(RingHandle ring) {
         const auto is_other_member = [&](NodeId node) {
             return node != self && ring->find_member(node) != nullptr;
         };
-        if (part.is_on(self) && std::ranges::none_of(part.readers().nodes, is_other_member)) {
-            co_await slice_.set_holding(part.epoch, range.first, Holding::kDoubted, 0);
-            continue;
+        if (part.is_on(self) && !offers) {
+            offers = co_await slice_.exchange.ask_for_sums(ring);
         }
-        if (part.is_on(self)) {
-            if (!offers) {
-                offers = co_await slice_.exchange.ask_for_sums(ring);
+        const auto others = offers ? (*offers)[range.first] : std::vector<Exchange::Offer>();
+        const auto has_copy = [](const Exchange::Offer& offer) {
+            return offer.source.holding >= Holding::kDoubted;
+        };
+        if (part.is_on(self) && std::ranges::none_of(others, has_copy)) {
+            const std::size_t left = part.readers().count(is_other_member);
+            if (left == 0 || (slice_.exchange.accepts_loss() && others.size() == left)) {
+                co_await slice_.set_holding(part.epoch, range.first, Holding::kDoubted, 0);
             }
-            if (std::ranges::none_of((*offers)[range.first], [](const Exchange::Offer& offer) {
-                    return offer.source.holding >= Holding::kDoubted;
-                })) {
-                continue;
-            }
+            continue;
         }
         KVSTORE_CO_TRY_OK(slice_.store.health());
         if (slice_.store.state()->ring()->epoch_of(range) == part.epoch) {

@@ -168,7 +168,9 @@ async::Task<Status> ring_at_home(const Home* home,
 async::Task<Status> repair_at_home(const Home* home,
                                    const v1::RepairRequest* request,
                                    v1::RepairResponse* reply) {
-    KVSTORE_CO_TRY(const auto rows, co_await home->kv.repair_ring(home->context, request->name()));
+    const kv::RingRepair repair{.keyspace = request->name(),
+                                .accepts_loss = request->accept_loss()};
+    KVSTORE_CO_TRY(const auto rows, co_await home->kv.repair_ring(home->context, repair));
     reply->set_repaired_rows(rows);
     co_return Status();
 }

@@ -76,6 +76,9 @@ void add_memory(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     for (const replication::ShardStatistics& shard : hub.kv().shard_statistics()) {
         used += shard.engine.memory_bytes;
     }
+    for (const kv::KeyspaceInfo& info : hub.kv().keyspaces()) {
+        used += hub.kv().ring_usages().of(info.shard).memory_bytes;
+    }
     lines.add("used_memory", used);
     lines.add("used_memory_human", format_size(used));
     lines.add("used_memory_rss", usage_of(hub).resident_bytes);
@@ -207,8 +210,9 @@ void add_keyspace(Hub& hub, const Totals& /*totals*/, Lines& lines) {
         if (keyspace == nullptr) {
             continue;
         }
-        std::uint64_t keys = 0;
-        std::uint64_t expiring = 0;
+        const auto ring = hub.kv().ring_usages().of(keyspace->info().shard);
+        std::uint64_t keys = ring.keys;
+        std::uint64_t expiring = ring.expiring_keys;
         for (const kv::ShardHandle& shard : keyspace->shards()) {
             if (shard->group().has_replica()) {
                 keys += shard->group().facts().key_count;
@@ -293,6 +297,7 @@ async::Task<void> info_of_all_cores(AwaitedCall* call) {
         }
     };
     co_await call->hub.call_on_all(count);
+    co_await call->hub.kv().ring_usages().refresh();
     for (const Totals& other : others) {
         sum.add(other);
     }
