@@ -35,6 +35,7 @@ struct OperationOutcome {
     bool changed = false;
     bool had_previous = false;
     bool lacks_value = false;  // of `previous`: see CallContext::previous_bytes_max
+    bool is_stand_in = false;  // as in CommandOutcome
     std::optional<OwnedRecord> previous;
     Revision revision;  // of its shard behind the command; 0: not known
     std::int64_t number = 0;

@@ -78,12 +78,17 @@ Result<std::vector<Bytes>> read_keys(const http::Request& request, std::size_t c
     return keys_member(body, "keys", count_max);
 }
 
-json::object item_result(ByteView key, const Result<kv::OperationOutcome>& outcome) {
+json::object item_result(const kv::Keyspace& keyspace,
+                         ByteView key,
+                         const Result<kv::OperationOutcome>& outcome) {
     json::object result;
     put_bytes(result, "key", key);
     const Code code = outcome.ok() ? outcome->code : outcome.status().code();
     result["ok"] = code == Code::kOk;
     if (code == Code::kOk) {
+        if (keyspace.is_quorum()) {
+            result["stand_in"] = outcome->is_stand_in;
+        }
         return result;
     }
     result["error"] = code_name(code);
@@ -163,6 +168,7 @@ async::Task<http::Response> RestService::batch_put(http::Request request, kv::Ca
         item.lifetime.give_to(operation);
         operation.delta = item.lifetime.lease != 0 ? mvcc::kLeaseFailsAlone : 0;
     }
+    const kv::Consistency level = context.consistency;
     const auto outcome = co_await kv_.execute_batch(std::move(context), keyspace, &operations);
     if (!outcome.ok()) {
         co_return problem(outcome.status());
@@ -170,9 +176,10 @@ async::Task<http::Response> RestService::batch_put(http::Request request, kv::Ca
     json::array results;
     results.reserve(items->size());
     for (std::size_t i = 0; i < items->size(); ++i) {
-        results.push_back(item_result((*items)[i].key, outcome->operations[i]));
+        results.push_back(item_result(*keyspace, (*items)[i].key, outcome->operations[i]));
     }
     json::object body = batch_body(*outcome);
+    put_level(body, *keyspace, level);
     body["results"] = std::move(results);
     co_return json_response(200, body);
 }
@@ -210,6 +217,7 @@ async::Task<http::Response> RestService::batch_delete(http::Request request,
         operation.kind = mvcc::OperationKind::kDelete;
         operation.key = key;
     }
+    const kv::Consistency level = context.consistency;
     const auto outcome = co_await kv_.execute_batch(std::move(context), keyspace, &operations);
     if (!outcome.ok()) {
         co_return problem(outcome.status());
@@ -217,13 +225,14 @@ async::Task<http::Response> RestService::batch_delete(http::Request request,
     json::array results;
     std::int64_t deleted = 0;
     for (std::size_t i = 0; i < keys->size(); ++i) {
-        json::object result = item_result((*keys)[i], outcome->operations[i]);
+        json::object result = item_result(*keyspace, (*keys)[i], outcome->operations[i]);
         const std::int64_t count = outcome->operations[i].ok() ? outcome->operations[i]->number : 0;
         result["deleted"] = count;
         deleted += count;
         results.push_back(std::move(result));
     }
     json::object body = batch_body(*outcome);
+    put_level(body, *keyspace, level);
     body["deleted"] = deleted;
     body["results"] = std::move(results);
     co_return json_response(200, body);

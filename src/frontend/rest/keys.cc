@@ -133,15 +133,9 @@ void put_quorum(json::object& body,
                 const kv::Keyspace& keyspace,
                 kv::Consistency level,
                 const kv::CommandOutcome& outcome) {
-    if (!keyspace.is_quorum()) {
-        return;
-    }
-    const kv::KeyspaceOptions& options = keyspace.info().options;
-    body["level"] = kv::quorum_level_name(level);
-    body["stand_in"] = outcome.is_stand_in;
-    if (const std::string warning = options.quorum.warning(options.replication_factor);
-        !warning.empty()) {
-        body["warning"] = warning;
+    put_level(body, keyspace, level);
+    if (keyspace.is_quorum()) {
+        body["stand_in"] = outcome.is_stand_in;
     }
 }
 

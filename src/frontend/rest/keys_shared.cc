@@ -209,4 +209,16 @@ Status operation_status(const kv::OperationOutcome& outcome) {
     }
 }
 
+void put_level(boost::json::object& body, const kv::Keyspace& keyspace, kv::Consistency level) {
+    if (!keyspace.is_quorum()) {
+        return;
+    }
+    const kv::KeyspaceOptions& options = keyspace.info().options;
+    body["level"] = kv::quorum_level_name(level);
+    if (const std::string warning = options.quorum.warning(options.replication_factor);
+        !warning.empty()) {
+        body["warning"] = warning;
+    }
+}
+
 }  // namespace kvstore::rest

@@ -166,6 +166,7 @@ public:
         OutcomeCopy copy;
         copy.on_operation(index, result_of(write));
         OperationOutcome& outcome = copy.outcome.operations.front();
+        outcome.is_stand_in = write.is_stand_in;
         if (write.shown) {
             const std::size_t size = write.shown->value.size();
             shown_bytes_ += size;

@@ -86,4 +86,7 @@ Result<std::optional<kv::Position>> position_of(const http::Request& request,
 // Returns: kWrongType (no integer), kOutOfRange (overflow), kTooLarge, ...
 [[nodiscard]] Status operation_status(const kv::OperationOutcome& outcome);
 
+// Adds `level` and `warning` to the answer to a write, if the keyspace is a quorum keyspace.
+void put_level(boost::json::object& body, const kv::Keyspace& keyspace, kv::Consistency level);
+
 }  // namespace kvstore::rest
