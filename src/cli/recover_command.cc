@@ -42,6 +42,17 @@ std::string shards_text(const server::RecoverySurvey& survey) {
                    held != nullptr ? std::to_string(held->last_index.value()) : "-",
                    held != nullptr ? "kept" : "LOST: no usable replica here; begins empty"});
     }
+    for (const server::HeldRing& held : survey.plan.rings) {
+        const std::size_t parts = held.ring->parts.size();
+        table.add({"ring",
+                   held.keyspace,
+                   std::to_string(held.usage.keys),
+                   "-",
+                   held.usage.parts >= parts
+                       ? "kept"
+                       : "LOST: " + std::to_string(parts - held.usage.parts) + " of " +
+                             std::to_string(parts) + " parts are not whole here"});
+    }
     std::string text = table.text() + "\n";
     for (const replication::DamagedReplica& damaged : survey.damaged) {
         text += "Shard " + std::to_string(damaged.shard.value()) +

@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "base/log.h"
 #include "cluster/meeting.h"
 #include "kv/keyspace_record.h"
 #include "kv/shard_records.h"
@@ -95,7 +94,12 @@ async::Task<Result<RecoverySurvey>> survey_host(env::Env* env,
     survey.damaged = host->damaged();
     KVSTORE_CO_TRY(const auto known, read_records(*host));
     survey.has_records = !known->metadata.shards.empty();
-    survey.plan = plan_recovery(*directory, *known, survey.held);
+    std::vector<HeldRing> rings;
+    for (const auto& [id, held] : host->slices().held_rings()) {
+        rings.push_back(
+            {.keyspace = held.first, .ring = held.second, .usage = host->slices().usage(id)});
+    }
+    survey.plan = plan_recovery(*directory, *known, survey.held, rings);
     add_others(*known, directory->number, survey.others);
     // The file may be newer than the replica of the system shard.
     const auto noted = co_await read_members(&env->disk);
@@ -179,43 +183,6 @@ async::Task<Status> write_rows(env::Env* env, LocalHost* host, RowChanges rows) 
     co_return co_await proposal.done();
 }
 
-// Gives back their rows to the quorum keyspaces that only their slices know of.
-void adopt_rings(LocalHost& host,
-                 const ClusterView& known,
-                 const RecoveryPlan& plan,
-                 RowChanges& rows) {
-    cluster::ClusterRecord record = plan.cluster;
-    for (const auto& [id, held] : host.slices().held_rings()) {
-        const auto& [name, ring] = held;
-        if (const std::size_t lost = ring->parts.size() - ring->count_parts_on(plan.node.id);
-            lost > 0) {
-            log_error("LOST: the keys of a quorum keyspace in the parts that other nodes held",
-                      {{"keyspace", name}, {"lost_parts", lost}, {"parts", ring->parts.size()}});
-        }
-        if (known.metadata.find_ring(id) != nullptr) {
-            continue;
-        }
-        const Bytes key = kv::keyspace_key(name);
-        const bool is_taken =
-            known.rows.find(key) ||
-            std::ranges::any_of(rows, [&key](const auto& row) { return row.first == key; });
-        const kv::KeyspaceInfo info{
-            .name = is_taken ? "recovered-" + std::to_string(id.value()) : name,
-            .options = {.replication = kv::Replication::kQuorum,
-                        .replication_factor = ring->factor,
-                        .engine = ring->evicts ? replication::EngineKind::kLsm
-                                               : replication::EngineKind::kMemory,
-                        .history = {}},
-            .shard = id};
-        rows.emplace_back(kv::keyspace_key(info.name), kv::encode_keyspace(info));
-        rows.emplace_back(quorum::ring_key(id), quorum::encode_ring(*ring));
-        record.next_shard_id = std::max(record.next_shard_id, id.next());
-    }
-    if (record != plan.cluster) {
-        rows.emplace_back(cluster::kClusterKey, cluster::encode_cluster(record));
-    }
-}
-
 // Takes two revisions: a start reads the file `members` as version 1 of the records, and even a new
 // system shard must be ahead of that.
 async::Task<Status> write_records(env::Env* env, LocalHost* host, const RecoveryPlan* plan) {
@@ -236,7 +203,12 @@ async::Task<Status> write_records(env::Env* env, LocalHost* host, const Recovery
     for (const kv::KeyspaceInfo& keyspace : plan->rebuilt) {
         shards.emplace_back(kv::keyspace_key(keyspace.name), kv::encode_keyspace(keyspace));
     }
-    adopt_rings(*host, *before, *plan, shards);
+    for (const HeldRing& held : plan->rings) {
+        if (before->metadata.find_ring(held.ring->keyspace) == nullptr) {
+            shards.emplace_back(quorum::ring_key(held.ring->keyspace),
+                                quorum::encode_ring(*held.ring));
+        }
+    }
     co_return co_await write_rows(env, host, std::move(shards));
 }
 
@@ -278,7 +250,7 @@ async::Task<Result<RecoverySurvey>> survey_recovery(env::Env* env, const DataDir
     auto survey = co_await survey_host(env, directory, host.get());
     KVSTORE_CO_TRY_OK(co_await host->stop());
     KVSTORE_CO_TRY_OK(survey.status());
-    if (survey->held.empty()) {
+    if (survey->held.empty() && survey->plan.rings.empty()) {
         co_return Status(Code::kNotFound,
                          "this node holds no usable replica; recover another node, or a copy of a "
                          "data directory");

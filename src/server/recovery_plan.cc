@@ -15,7 +15,8 @@ using cluster::ShardRecord;
 using replication::HeldReplica;
 
 bool has_keyspace(const RecoveryPlan& plan, std::string_view name) {
-    return std::ranges::find(plan.shards, name, &ShardRecord::keyspace) != plan.shards.end();
+    return std::ranges::find(plan.shards, name, &ShardRecord::keyspace) != plan.shards.end() ||
+           std::ranges::find(plan.rings, name, &HeldRing::keyspace) != plan.rings.end();
 }
 
 void add_keyspace(RecoveryPlan& plan, kv::KeyspaceInfo info) {
@@ -56,6 +57,45 @@ void adopt_unlisted(RecoveryPlan& plan,
     }
 }
 
+void list_rings(RecoveryPlan& plan, const cluster::ClusterView& known) {
+    for (const auto& [key, value] : known.rows.rows) {
+        if (!key.starts_with(kv::kKeyspacePrefix)) {
+            continue;
+        }
+        const auto info = kv::decode_keyspace(key.substr(kv::kKeyspacePrefix.size()), value);
+        if (auto ring = info.ok() ? known.metadata.find_ring(info->shard) : nullptr) {
+            plan.rings.push_back({.keyspace = info->name, .ring = std::move(ring)});
+        }
+    }
+}
+
+// Gives records to the quorum keyspaces that only their slices know of.
+void adopt_rings(RecoveryPlan& plan, const std::vector<HeldRing>& rings) {
+    for (HeldRing held : rings) {
+        const ShardId id = held.ring->keyspace;
+        const auto listed = std::ranges::find(
+            plan.rings, id, [](const HeldRing& each) { return each.ring->keyspace; });
+        if (listed != plan.rings.end()) {
+            listed->ring = held.ring;
+            listed->usage = held.usage;
+            continue;
+        }
+        if (has_keyspace(plan, held.keyspace)) {
+            held.keyspace = "recovered-" + std::to_string(id.value());
+        }
+        const auto engine =
+            held.ring->evicts ? replication::EngineKind::kLsm : replication::EngineKind::kMemory;
+        plan.rebuilt.push_back({.name = held.keyspace,
+                                .options = {.replication = kv::Replication::kQuorum,
+                                            .replication_factor = held.ring->factor,
+                                            .engine = engine,
+                                            .history = {}},
+                                .shard = id});
+        plan.cluster.next_shard_id = std::max(plan.cluster.next_shard_id, id.next());
+        plan.rings.push_back(std::move(held));
+    }
+}
+
 // Every cluster has the system shard and the keyspace `default`.
 void add_essentials(RecoveryPlan& plan, const cluster::ShardMap& listed) {
     if (listed.find(kv::kSystemShard) == nullptr) {
@@ -89,7 +129,8 @@ cluster::NodeRecord survivor_record(const DataDirectory& directory,
 
 RecoveryPlan plan_recovery(const DataDirectory& directory,
                            const cluster::ClusterView& known,
-                           const std::vector<HeldReplica>& held) {
+                           const std::vector<HeldReplica>& held,
+                           const std::vector<HeldRing>& rings) {
     RecoveryPlan plan;
     plan.node = survivor_record(directory, known.metadata);
     plan.cluster = known.metadata.cluster.value_or(cluster::ClusterRecord());
@@ -101,7 +142,9 @@ RecoveryPlan plan_recovery(const DataDirectory& directory,
                   ShardId(kv::kFirstUserShard),
                   held.empty() ? ShardId() : held.back().description.id.next()});
     plan.shards = known.metadata.shards;
+    list_rings(plan, known);
     adopt_unlisted(plan, *known.map, held);
+    adopt_rings(plan, rings);
     add_essentials(plan, *known.map);
     for (ShardRecord& shard : plan.shards) {
         shard.epoch = shard.epoch.next();

@@ -101,10 +101,13 @@ std::string too_few_without(const ClusterState& state, NodeId node) {
     const std::size_t left =
         count([&](const PlacementNode& other) { return other.id != node && can_hold(other); });
     std::string reasons;
+    const auto bears_fewer = [now, left](std::uint32_t factor) {
+        return failures_borne(effective_factor(factor, left)) <
+               failures_borne(effective_factor(factor, now));
+    };
     for (const PlacementShard& shard : state.input.shards) {
         const std::uint32_t factor = shard.replication_factor;
-        if (shard.id != kSystemShardId && failures_borne(effective_factor(factor, left)) <
-                                              failures_borne(effective_factor(factor, now))) {
+        if (shard.id != kSystemShardId && bears_fewer(factor)) {
             append(reasons,
                    called(*state.view->map->find(shard.id)) + " is to have " +
                        std::to_string(effective_factor(factor, now)) + " replicas and only " +
@@ -112,8 +115,7 @@ std::string too_few_without(const ClusterState& state, NodeId node) {
         }
     }
     for (const quorum::RingHandle& ring : state.view->metadata.rings) {
-        if (failures_borne(effective_factor(ring->factor, left)) <
-            failures_borne(effective_factor(ring->factor, now))) {
+        if (bears_fewer(ring->factor)) {
             append(reasons,
                    "a quorum keyspace is to have " + std::to_string(ring->factor) + " replicas");
         }

@@ -26,9 +26,7 @@ async::Task<Result<KeyspaceHandle>> Inner::begin(const CallContext* context,
     if (keyspace->is_dropped()) {
         KVSTORE_CO_TRY_OK(co_await kv_.renew(context, &keyspace, keyspace->check_not_dropped()));
     }
-    if (keyspace->is_quorum()) {
-        co_return needs_strong("a watch, a lease or a snapshot");
-    }
+    KVSTORE_CO_TRY_OK(keyspace->check_strong("a watch, a lease or a snapshot"));
     co_return keyspace;
 }
 
