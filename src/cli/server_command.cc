@@ -17,6 +17,7 @@
 #include "base/parse.h"
 #include "cli/directory_runtime.h"
 #include "cli/hang_up.h"
+#include "cli/neighbour.h"
 #include "cli/output.h"
 #include "cli/tls_files.h"
 #include "metrics/registry.h"
@@ -100,6 +101,13 @@ Status unknown_flag(const std::string& name) {
 struct ServerFlags {
     std::string config_file;
     std::vector<std::pair<const server::Setting*, std::string>> values;
+
+    [[nodiscard]] bool has(std::string_view setting) const {
+        return std::ranges::any_of(values,
+                                   [wanted = server::find_setting(setting)](const auto& value) {
+                                       return value.first == wanted;
+                                   });
+    }
 };
 
 Result<ServerFlags> read_flags(const std::vector<std::string>& arguments) {
@@ -278,6 +286,9 @@ Result<server::Config> read_server_config(const std::vector<std::string>& argume
         KVSTORE_TRY_OK(setting->set(config, value).with_context(setting->flag()));
     }
     KVSTORE_TRY_OK(check_variables(flags));
+    if (flags.has("grpc.addr") && flags.has("id") && !flags.has("data_dir")) {
+        make_room_beside_neighbours(config);
+    }
     config.read_file = read_small_file;
     config.is_secured =
         ::access((config.data_dir + "/" + std::string(security::kSecuredFile)).c_str(), F_OK) == 0;
