@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import select
 import socket
 import statistics
@@ -25,6 +26,8 @@ from clusters import Ours, Redis, eventually
 from installed import verdict
 
 KEYS = 2000
+RUNS = 5  # of each figure that has a target; single runs differ by a third
+METRICS_SECONDS = 1.2  # until /metrics shows what all cores have counted
 RING = "/v1/rings/redis%2F1"
 OK = b"+OK\r\n"
 # The Dynamo-style description gives neither its shares of reads nor its hot set, so these are ours.
@@ -196,7 +199,7 @@ def targets(stores: list[Store]) -> Iterator[str]:
         ("64 clients: put, all nodes", Load(clients=64), "CPU µs", "≤ 24"),
         ("16 clients: get of 10 KB", Load(reads=1, clients=16, size=10240), "k/s", ""),
     ):
-        figures = [store.measure(load)[unit] for store in stores]
+        figures = [statistics.median(store.measure(load)[unit] for _ in range(RUNS)) for store in stores]
         yield row(f"{name}, {unit}", figures, target and bound(figures[0], target))
 
 
@@ -229,6 +232,50 @@ def bytes_a_key(store: Store, count: int) -> float:
     before = node.rss_bytes()
     store.fill(count)
     return float(node.rss_bytes() - before) / (count - KEYS)
+
+
+def metric(node: Any, name: str) -> float:
+    with urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/metrics", timeout=30) as answer:
+        (figure,) = re.findall(rf"^kvstore_{name} (\S+)", answer.read().decode(), re.MULTILINE)
+    return float(figure)
+
+
+def saving_of_large_gets(store: Store) -> float:
+    """A full read at R = 2 fetches the value from one other node. Returns: how many times less a get sends."""
+    def sent() -> float:
+        time.sleep(METRICS_SECONDS)
+        return sum(metric(node, "rpc_sent_bytes_total") for node in store.cluster.nodes)
+
+    load, before = Load(reads=1, clients=16, size=10240), sent()
+    count = len(store.drive(load, list(store.script(load)), store.cluster.leader()))
+    return load.size * count / (sent() - before)
+
+
+class WithoutHints(Ours):
+    def make(self, at: int, *how: str) -> Any:
+        return super().make(at, *how, "--quorum-hints-max", "0")
+
+
+def create_keyspace(cluster: Any) -> None:
+    http(cluster.leader(), "/v1/keyspaces", {"name": "redis/1", "replication": "quorum"})
+    settled_parts(cluster)
+
+
+def one_differing_row(cluster: WithoutHints, count: int) -> Iterator[str]:
+    create_keyspace(cluster)
+    store, victim = Store(cluster, 1, 0), follower(cluster)
+    store.fill(count)
+    settled_parts(cluster)
+    victim.stop()
+    store.fill(1)
+    victim.spawn()
+    victim.wait(victim.is_ready)
+    settled_parts(cluster)
+    time.sleep(METRICS_SECONDS)
+    calls = 1 + metric(victim, "quorum_pull_calls_total")  # the first asks for the sums of the parts
+    size = metric(victim, "quorum_pull_bytes_total") / 1024
+    yield row(f"one differing row of {count:,}: messages each way", [calls], bound(calls, "≤ 4"))
+    yield row("its leaves and rows, KB", [size], bound(size, "≤ 64"))
 
 
 def faults(store: Store, count: int) -> Iterator[tuple[str, float, str]]:
@@ -266,6 +313,8 @@ def report(stores: list[Store], count: int) -> Iterator[str]:
     yield from grid(stores)
     yield "\n| what | quorum | target |\n" + "|---" * 3 + "|"
     yield row("resident bytes a key, more than strong", [more_bytes], bound(more_bytes, "≤ 10"))
+    saving = saving_of_large_gets(stores[0])
+    yield row("get of 10 KB: bytes between nodes, times fewer than a full read", [saving], bound(saving, "≥ 2"))
     for name, figure, target in faults(stores[0], count):
         yield row(name, [figure], bound(figure, target))
 
@@ -276,6 +325,7 @@ def main() -> int:
     parser.add_argument("--engine", choices=("memory", "lsm"), default="memory")
     parser.add_argument("--seconds", type=float, default=0.7, help="for each figure")
     parser.add_argument("--keys", type=int, default=100_000, help=f"for memory and catching up; over {KEYS}")
+    parser.add_argument("--rows", type=int, default=100_000, help="among which one differs; the target is for 10 million")
     options = parser.parse_args()
     options.binary = os.path.abspath(options.binary)
     print(f"Machine: {run.machine()}. Load average before the run: {run.load()}.\n")
@@ -284,10 +334,12 @@ def main() -> int:
         for folder, kind, database in (("quorum", Ours, 1), ("strong", Ours, 0), ("redis", Redis, 0)):
             cluster = closer.enter_context(kind(options.binary, pathlib.Path(name) / folder, options.engine))
             stores.append(Store(cluster, database, options.seconds))
-        http(stores[0].cluster.leader(), "/v1/keyspaces", {"name": "redis/1", "replication": "quorum"})
-        settled_parts(stores[0].cluster)
+        create_keyspace(stores[0].cluster)
         for line in report(stores, options.keys):
             print(line, flush=True)
+        closer.close()
+        with WithoutHints(options.binary, pathlib.Path(name) / "trees", options.engine) as cluster:
+            print(*one_differing_row(cluster, options.rows), sep="\n")
     return 0
 
 

@@ -92,6 +92,11 @@ Status sum_leaves(const storage::View& view,
     return cursor->status();
 }
 
+void count_pull(Instruments& instruments, std::size_t hashes, std::size_t row_bytes) {
+    instruments.pull_calls.add();
+    instruments.pull_bytes.add((hashes * sizeof(std::uint64_t)) + row_bytes);
+}
+
 }  // namespace
 
 // Writes go on meanwhile. A leaf gets the difference between its rows and its sum at one moment.
@@ -275,6 +280,7 @@ async::Task<Status> Exchange::pull(Epoch epoch, TokenRange range, quorum::Source
                    co_await slice_.ask(source->node, question, slice_.shared.in(kPullPatience)));
     KVSTORE_CO_TRY_OK(slice_.store.health());
     source->holding = std::min(source->holding, leaves.holding);
+    count_pull(slice_.shared.instruments, leaves.numbers.size(), 0);
     question.kind = Parcel::Kind::kRows;
     question.ranges = slice_.store.state()->tree().differences(range, leaves.numbers);
     for (bool has_more = !question.ranges.empty(); has_more; has_more = !question.from.empty()) {
@@ -309,6 +315,7 @@ async::Task<Status> Exchange::pull_page(Parcel* question, quorum::Source* source
                                         .row = item.row}));
         bytes += entries.back().size();
     }
+    count_pull(slice_.shared.instruments, question->numbers.size(), bytes);
     const bool is_taken = co_await slice_.store.apply_all(std::move(entries));
     if (!is_taken || (!reply.from.empty() && reply.from <= question->from)) {
         co_return Status(Code::kUnavailable, "the rows could not be taken");

@@ -17,6 +17,11 @@ struct Instruments {
                                             "Reads that wrote the newest row back.")),
           repaired_rows(registry.add_counter("kvstore_quorum_repaired_rows_total",
                                              "Rows that came by hints, comparisons and moves.")),
+          pull_calls(registry.add_counter("kvstore_quorum_pull_calls_total",
+                                          "Calls for the leaves and rows of parts that differ.")),
+          pull_bytes(registry.add_counter(
+              "kvstore_quorum_pull_bytes_total",
+              "Bytes of the hashes and rows in those calls and their replies.")),
           lost_rows(registry.add_counter(
               "kvstore_quorum_lost_rows_total",
               "Rows that this node had confirmed, lacked, and took again. Always 0.")),
@@ -36,6 +41,8 @@ struct Instruments {
     metrics::Counter& equal_stamps;
     metrics::Counter& read_repairs;
     metrics::Counter& repaired_rows;
+    metrics::Counter& pull_calls;
+    metrics::Counter& pull_bytes;
     metrics::Counter& lost_rows;
     metrics::Counter& dropped_hints;
     metrics::Counter& stand_in_writes;
