@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "base/crc32c.h"
 #include "base/parse.h"
+#include "quorum/row.h"
 
 namespace kvstore::kv {
 namespace {
@@ -128,7 +129,7 @@ TEST(SessionToken, RefusesWhatNoAnswerGave) {
         expect_refused(good.substr(0, i));
     }
     expect_refused(sealed(""));
-    expect_refused(sealed(Bytes("\2\0", 2)));              // a later format
+    expect_refused(sealed(Bytes("\3\0", 2)));              // a later format
     expect_refused(sealed(Bytes("\1\2", 2)));              // no flag
     expect_refused(sealed(Bytes("\1\0\5", 3)));            // half a mark
     expect_refused(sealed(Bytes("\1\0\5\1\5\2", 6)));      // a shard twice
@@ -139,6 +140,35 @@ TEST(SessionToken, RefusesWhatNoAnswerGave) {
         put_varint(many, 1);
     }
     expect_refused(sealed(many));
+}
+
+Bytes head_with_share(std::uint64_t life) {
+    return quorum::session_head(
+        {.shares = {{.born = Version(5), .life = life, .last = Version(6)}}});
+}
+
+TEST(SessionToken, KeepsTheAdditionsThatEitherHasSeenUntilAPutReplacesThem) {
+    SessionToken one;
+    SessionToken other;
+    one.note_row(ShardId(1), Revision(5), head_with_share(1));
+    other.note_row(ShardId(1), Revision(5), head_with_share(2));
+
+    one.merge(*SessionToken::parse(other.text()));
+    EXPECT_EQ(quorum::decode_row(one.seen_head(ShardId(1))).value().shares.size(), 2U);
+
+    one.note_row(ShardId(1), Revision(100), {});
+    EXPECT_EQ(one, token_of(1));
+}
+
+TEST(SessionToken, ForgetsTheOldestKeysWhenTheirHeadsAreTooLarge) {
+    SessionToken token;
+    for (std::uint64_t life = 0; life < 100; ++life) {
+        token.note_row(ShardId(1 + (life / 10)), Revision(5), head_with_share(life));
+    }
+
+    EXPECT_TRUE(token.has_forgotten(ShardId(1)));
+    EXPECT_FALSE(token.has_forgotten(ShardId(10)));
+    EXPECT_EQ(*SessionToken::parse(token.text()), token);
 }
 
 }  // namespace

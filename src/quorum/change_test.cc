@@ -43,12 +43,16 @@ struct CounterReplica {
 
     Changed take(const Change& change, std::uint64_t now_ms) {
         return apply(change,
-                     {.stamp = clock.next(now_ms, row.highest()), .now_ms = now_ms, .life = life},
+                     {.stamp = clock.next(now_ms, row.highest()),
+                      .now_ms = now_ms,
+                      .life = life,
+                      .may_be_behind = may_be_behind},
                      row);
     }
 
     StampClock clock;
     std::uint64_t life;
+    bool may_be_behind = false;
     Row row;
 };
 
@@ -70,6 +74,7 @@ void check_against_plain_counter(std::uint64_t seed, std::uint64_t lead_ms) {
     for (std::uint64_t now_ms = 1000; now_ms < 1100; now_ms += random.below(4)) {
         const std::size_t at = random.below(3);
         CounterReplica& own = replicas[at];
+        own.may_be_behind = random.chance(seed % 3, 2);
         own.life += random.chance(1, 10) ? 3U : 0U;
         own.clock.raise(Version(now_ms + random.below(lead_ms + 1), 0));
         merge(own.row, replicas[(at + random.between(1, 2)) % 3].row);
@@ -84,6 +89,9 @@ void check_against_plain_counter(std::uint64_t seed, std::uint64_t lead_ms) {
         ASSERT_EQ(shown.end_ms, model.end_ms);
         ASSERT_TRUE(change.kind != ChangeKind::kAdd || changed.sum == model.value);
         ASSERT_EQ(decode_row(encode_row(own.row)), own.row);
+        const Row& earlier = sent[random.below(sent.size())];
+        ASSERT_TRUE(covers(own.row, earlier, {}));
+        ASSERT_EQ(covers(earlier, own.row, {}), earlier == own.row);
     }
 }
 
@@ -110,6 +118,7 @@ TEST(QuorumChange, ConcurrentAdditionsCountOnceAlsoAfterAnExpiry) {
         std::int64_t total = 100;
         for (std::uint64_t now_ms = 1000; now_ms <= 1040; ++now_ms) {
             CounterReplica& own = replicas[random.below(3)];
+            own.may_be_behind = random.chance(seed % 3, 2);
             const std::int64_t delta = random_change(random, now_ms).delta;
             total = (now_ms == end_ms ? 0 : total) + delta;
             own.take({.kind = ChangeKind::kAdd, .delta = delta}, now_ms);
@@ -134,6 +143,34 @@ TEST(QuorumChange, AnAdditionCarriesNoEndOverToAConcurrentPut) {
     merge(putter.row, adder.row);
 
     EXPECT_EQ(show(putter.row, 2000).value().value, "51");
+}
+
+TEST(QuorumChange, AnAdditionThatMissedALaterEndLosesNothingAndRowsStaySmall) {
+    CounterReplica behind(1);
+    behind.may_be_behind = true;
+    behind.take({.kind = ChangeKind::kAdd, .delta = 5}, 900);
+    for (std::uint64_t now_ms = 1000; now_ms < 2000; now_ms += 100) {
+        behind.take({.kind = ChangeKind::kSetEnd, .end_ms = now_ms + 10}, now_ms);
+        CounterReplica other(2);
+        other.row = behind.row;
+        other.take({.kind = ChangeKind::kSetEnd, .end_ms = now_ms % 200 == 0 ? 0U : 9000U},
+                   now_ms + 5);
+
+        EXPECT_EQ(behind.take({.kind = ChangeKind::kAdd, .delta = 5}, now_ms + 20).sum, 5);
+        merge(other.row, behind.row);
+
+        EXPECT_EQ(show(other.row, now_ms + 30).value().value, "10");
+        EXPECT_EQ(behind.row.shares.size(), 2U);
+    }
+}
+
+TEST(QuorumChange, ASessionDoesNotWaitForACounterFromBelowTheFloor) {
+    CounterReplica own(1);
+    own.take({.kind = ChangeKind::kAdd, .delta = 1}, 1000);
+
+    EXPECT_FALSE(covers(Row(), own.row, {.mark_ms = 999}));
+    EXPECT_TRUE(covers(Row(), own.row, {.mark_ms = 1000}));
+    EXPECT_TRUE(covers(Row(), own.row, {.flush = own.row.highest()}));
 }
 
 TEST(QuorumChange, ARefusedAdditionLeavesTheRow) {

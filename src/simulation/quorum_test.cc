@@ -1,6 +1,7 @@
 // Quorum keyspaces on whole simulated nodes, one directed story for each rule. A story tells whether
 // its promise held. It is told again with the bug planted that the rule prevents.
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include "base/planted_bug.h"
 #include "base/random.h"
 #include "kv/ring.h"
+#include "replication/quorum/slice_host.h"
 #include "replication/quorum/slice_id.h"
 #include "replication/shard_folder.h"
 #include "simulation/internal/fleet.h"
@@ -54,7 +56,8 @@ public:
         const kv::KeyspaceOptions options{
             .replication = kv::Replication::kQuorum,
             .replication_factor = factor,
-            .quorum = {.virtual_nodes = 2, .slices = 1, .grace_ms = 1000}};
+            .engine = engine,
+            .quorum = {.virtual_nodes = 2, .slices = 1, .grace_ms = grace_ms}};
         const auto made = run(1, kv(1).create_keyspace({}, "q", options));
         ASSERT_TRUE(made.ok());
         folder = replication::shard_folder(replication::slices::slice_id((*made)->info().shard, 0));
@@ -105,6 +108,19 @@ public:
     }
 
     kv::RingFacts ring() { return *run(1, kv::describe_ring(&kv(1), {}, "q")); }
+    Status accept_loss() {
+        return run(1, kv::repair_ring(&kv(1), {}, {.keyspace = "q", .accepts_loss = true}))
+            .status();
+    }
+
+    void wipe(std::initializer_list<std::size_t> nodes) {
+        kill(nodes);
+        for (const std::size_t node : nodes) {
+            EXPECT_TRUE(host(node).remove_path(folder).ok());
+        }
+        start(nodes);
+    }
+
     bool settles() {
         const auto is_done = [](const kv::RingNodeFacts& node) {
             return node.state == "up" && node.hints.empty() && node.stand_in_rows == 0;
@@ -122,11 +138,15 @@ public:
 
     sim::World world{16};
     std::string folder;
+    std::shared_ptr<kv::SessionToken> session;
+    std::uint64_t grace_ms = 1000;
+    replication::EngineKind engine = kv::KeyspaceOptions().engine;
 
 private:
-    static kv::CallContext at(Consistency level) {
+    [[nodiscard]] kv::CallContext at(Consistency level) const {
         kv::CallContext context;
         context.consistency = level;
+        context.session = session;
         return context;
     }
 
@@ -135,6 +155,14 @@ private:
 };
 
 constexpr mvcc::Operation kDeleteK{.kind = mvcc::OperationKind::kDelete, .key = "k"};
+constexpr mvcc::Operation kAddToK{.kind = mvcc::OperationKind::kIncrement, .key = "k", .delta = 1};
+constexpr mvcc::Operation kPersistK{.kind = mvcc::OperationKind::kSetExpiry, .key = "k"};
+
+mvcc::Operation ending_after(std::uint64_t span_ms, mvcc::Operation operation = kPersistK) {
+    operation.expiry_mode = mvcc::ExpiryMode::kAfter;
+    operation.expires_at_ms = span_ms;
+    return operation;
+}
 
 bool a_key_of_next_year_can_be_written(RingCluster& cluster) {
     constexpr Duration kYear = std::chrono::hours(24 * 365);
@@ -334,6 +362,158 @@ bool a_batch_reads_the_writes_before_it(RingCluster& cluster) {
     return batch->operations[1]->had_previous && !batch->operations[3]->had_previous;
 }
 
+// Two of the five nodes forward their additions.
+bool a_session_sees_its_additions_on_every_node(RingCluster& cluster) {
+    cluster.begin();
+    cluster.session = std::make_shared<kv::SessionToken>();
+    for (std::size_t i = 1; i <= 40; ++i) {
+        const auto added = cluster.write(1 + (i % 5), kAddToK, Consistency::kCausal);
+        if (!added.ok() || std::cmp_not_equal(added->operations[0].number, i)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool a_session_waits_for_its_additions_and_ends(RingCluster& cluster) {
+    cluster.begin();
+    cluster.session = std::make_shared<kv::SessionToken>();
+    EXPECT_TRUE(cluster.write(1, kAddToK).ok());
+    Bytes shown;
+    for (const mvcc::Operation& change : {kAddToK, ending_after(900'000), kPersistK}) {
+        EXPECT_TRUE(cluster.settles());
+        cluster.world.isolate(cluster.host(3));
+        EXPECT_TRUE(cluster.write(1, change).ok());
+        shown += cluster.get(3, "k", Consistency::kCausal) + " ";
+        cluster.world.heal_all();
+    }
+    return shown == "refused refused refused " && cluster.settles() &&
+           cluster.get(3, "k", Consistency::kCausal) == "2";
+}
+
+bool a_counter_outlives_a_missed_persist(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "10").ok());
+    EXPECT_TRUE(cluster.write(1, ending_after(3000), Consistency::kAll).ok());
+    cluster.world.isolate(cluster.host(3));
+    EXPECT_TRUE(cluster.write(1, kPersistK).ok());
+    cluster.world.run_for(seconds(15));
+    EXPECT_TRUE(cluster.write(3, kAddToK, kOne).ok());
+    cluster.world.heal_all();
+    return cluster.settles() && cluster.get(2, "k") == "11";
+}
+
+// The marks are writes to the system shard, which is on the memory engine too.
+bool full_memory_is_freed_before_the_grace_ends(RingCluster& cluster) {
+    cluster.grace_ms = 3'600'000;
+    cluster.engine = replication::EngineKind::kMemory;
+    cluster.begin();
+    EXPECT_TRUE(
+        cluster
+            .write(1,
+                   ending_after(1000,
+                                {.kind = mvcc::OperationKind::kPut, .key = "e", .argument = "v"}))
+            .ok());
+    EXPECT_TRUE(cluster.write(1, kDeleteK).ok());
+    cluster.world.run_for(seconds(15));
+    EXPECT_EQ(cluster.ring().nodes[0].rows, 2U);
+    cluster.configure([](server::Config& config) { config.limits.memory_bytes_max = 1; });
+    cluster.kill({1, 2, 3});
+    cluster.start({1, 2, 3});
+    EXPECT_EQ(cluster.put(1, "k", "v").status().code(), Code::kMemoryFull);
+    cluster.world.run_for(seconds(10));
+    return cluster.ring().nodes[0].rows == 0;
+}
+
+bool each_loss_waits_until_it_is_accepted(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "v", Consistency::kAll).ok());
+    for (int i = 0; i < 2; ++i) {
+        cluster.wipe({1, 2});
+        cluster.kill({3});
+        EXPECT_EQ(cluster.accept_loss().code(), Code::kUnavailable);
+        cluster.start({3});
+        EXPECT_EQ(cluster.get(1, "k"), "refused");
+        EXPECT_TRUE(cluster.accept_loss().ok());
+    }
+    return cluster.get(1, "k", kOne) == "v" && cluster.settles();
+}
+
+bool the_loss_of_an_only_copy_can_be_accepted(RingCluster& cluster) {
+    cluster.begin(1);
+    cluster.wipe({2});
+    return !cluster.settles() && cluster.accept_loss().ok() && cluster.settles();
+}
+
+bool an_accepted_loss_falls_back_on_a_stale_replica(RingCluster& cluster) {
+    cluster.configure([](server::Config& config) { config.quorum.stale_after = seconds(2); });
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "stays", "v", Consistency::kAll).ok());
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.write(1, kDeleteK).ok());
+    cluster.world.run_for(seconds(15));
+    cluster.wipe({1, 2});
+    cluster.start({3});
+    return !cluster.settles() && cluster.accept_loss().ok() && cluster.get(1, "stays") == "v";
+}
+
+bool every_node_knows_a_keyspace_that_was_just_made(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.run(1, cluster.kv(1).drop_keyspace({}, "q")).ok());
+    cluster.world.run_for(seconds(2));
+    cluster.create(3);
+    cluster.kill({1, 2, 3});
+    for (const std::size_t node : {1U, 2U, 3U}) {
+        cluster.start({node});
+        if (cluster.kv(node).find_keyspace("q") == nullptr ||
+            !cluster.put(node, "k", "v", kOne).ok()) {
+            return false;
+        }
+        cluster.kill({node});
+    }
+    return true;
+}
+
+// An empty replica drops the value under a new end as a late copy, so it must not confirm that write.
+bool a_filling_replica_confirms_no_write_that_it_dropped(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "v", Consistency::kAll).ok());
+    EXPECT_TRUE(cluster.write(1, {.kind = mvcc::OperationKind::kDelete, .key = "other"}).ok());
+    cluster.world.run_for(seconds(10));
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.write(1, ending_after(900'000)).ok());
+    EXPECT_TRUE(cluster.host(3).remove_path(cluster.folder).ok());
+    cluster.start({3});
+    const bool is_owed = cluster.ring().nodes[0].hints.contains("n3");
+    EXPECT_TRUE(cluster.put(3, "meanwhile", "w").ok());
+    return is_owed && cluster.settles() &&
+           cluster.get(3, "k", kOne) + cluster.get(3, "meanwhile", kOne) == "vw";
+}
+
+struct BoundRead final : replication::slices::KeyCall {
+    virtual ~BoundRead() = default;
+    void on_done() override {}
+};
+
+async::Task<bool> lacks_value(kv::Kv* kv, std::atomic<std::int64_t>* room) {
+    BoundRead read;
+    read.slice = replication::slices::slice_id(kv->find_keyspace("q")->info().shard, 0);
+    read.key = "k";
+    read.token = quorum::token_of(read.key);
+    read.room = room;
+    kv->host().slices().submit(read);
+    co_await kv->env().clock.sleep(replication::slices::kRequestPatience + seconds(1));
+    co_return read.lacks_value&& read.shown&& read.shown->value.empty();
+}
+
+bool reads_bring_no_values_beyond_their_room(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "value").ok());
+    std::atomic<std::int64_t> room = 3;
+    EXPECT_FALSE(cluster.run(1, lacks_value(&cluster.kv(1), &room)));
+    return cluster.run(1, lacks_value(&cluster.kv(1), &room));
+}
+
 struct Story {
     const char* name;
     bool (*holds)(RingCluster&);
@@ -375,6 +555,16 @@ std::vector<Story> quorum_stories() {
             {"LostLog", a_counter_survives_a_lost_log, {kQuorumReusesCounterLife}, 5},
             {"Partition", both_sides_of_a_partition_keep_their_writes, {}, 5},
             {"OtherFactor", the_factor_changes_without_a_failed_request, {}, 5},
+            {"SessionAdds", a_session_sees_its_additions_on_every_node, {}, 5},
+            {"SessionWaits", a_session_waits_for_its_additions_and_ends},
+            {"MissedPersist", a_counter_outlives_a_missed_persist},
+            {"FullMemory", full_memory_is_freed_before_the_grace_ends},
+            {"Loss", each_loss_waits_until_it_is_accepted},
+            {"LossOfOnlyCopy", the_loss_of_an_only_copy_can_be_accepted},
+            {"LossBesideStale", an_accepted_loss_falls_back_on_a_stale_replica},
+            {"YoungKeyspace", every_node_knows_a_keyspace_that_was_just_made},
+            {"WriteDuringFill", a_filling_replica_confirms_no_write_that_it_dropped},
+            {"RoomOfReads", reads_bring_no_values_beyond_their_room},
             {"MixedBatch", a_batch_reads_the_writes_before_it},
             {"PowerCut", an_unsynced_replica_compares_before_it_answers},
             {"FlushAndDrop", a_flush_and_a_drop_reach_an_absent_node}};

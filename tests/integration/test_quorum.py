@@ -2,6 +2,8 @@
 
 import json
 import secrets
+import shutil
+import subprocess
 import unittest
 from typing import Any
 
@@ -9,7 +11,7 @@ from contract import Contract
 from grpc_support import name_of
 from quorum_support import CALL, KEYSPACE, LEVELS, RING, SPACE, QuorumTestCase, numbered
 from security_support import PLAIN, SecurityTestCase, grant
-from support import OK, RedisError
+from support import BINARY, OK, RedisError, clean_environment
 from test_grpc import Code, GrpcTestCase, outcomes_of, put, read, scanned
 
 IN_SPACE = ("--keyspace", SPACE)
@@ -53,6 +55,34 @@ class OverRedis(OneNode):
             replies = strong.pipeline([("MULTI",), ("SET", "n", "v"), ("SELECT", 1), ("SET", "n", "v"), ("EXEC",)])
             self.assertIsInstance(replies[-1], RedisError)
         self.assertEqual((self.contents(self.one), redis("TTL", "k")), ({"k": "1"}, -1))
+
+    def test_large_values_behind_small_ones_are_read_within_the_bounds_and_whole(self) -> None:
+        large = "x" * 1_000_000
+        self.write(self.one, {"small": "v", "large": large})
+        found = self.session(self.one)("MGET", *["small"] * 20, *["large"] * 40)
+        self.assertEqual(list(map(len, found)), [1] * 20 + [len(large)] * 40)
+
+    def test_info_and_status_count_the_keys_also_after_a_restart(self) -> None:
+        self.write(self.one, numbered(50))
+        self.session(self.one).pipeline([("DEL", "k0", "k1", "absent"), ("INCR", "k0"), ("EXPIRE", "k2", 900)])
+        for cores in ("1", "3"):
+            self.cli(self.one, "save")
+            self.one.kill()
+            self.one.start("--cores", cores)
+            self.eventually(lambda: b"db1:keys=49,expires=1," in self.session(self.one)("INFO", "keyspace"))
+            self.assertRegex(self.cli(self.one, "status"), r"redis/1 +quorum, \d+ parts, 49 keys, memory .* health ok")
+        self.write(self.one, numbered(60))
+        self.assertIn(b"db1:keys=60,expires=0,", self.session(self.one)("INFO", "keyspace"))
+
+    def test_writes_are_durable_after_a_run_with_durability_memory(self) -> None:
+        values: dict[str, str] = {}
+        for number, durability in enumerate(("always", "memory", "always")):
+            self.assertEqual(self.one.terminate(), 0)
+            self.one.start("--durability", durability)
+            new = numbered(20, prefix=f"{number}:")
+            self.write(self.one, new)
+            values |= new
+        self.assertEqual(self.contents(self.one.restart_after_kill()), values)
 
 
 class OverHttp(OneNode):
@@ -182,6 +212,17 @@ class OnTheCommandLine(OneNode):
             with self.subTest(line):
                 self.assertRegex(self.cli(self.one, *line.split()), said or ".")
         self.assertNotIn("carts", self.cli(self.one, "keyspace", "list"))
+
+    def test_repair_accepts_the_loss_of_a_slice(self) -> None:
+        self.write(self.one, numbered(100))
+        with self.away(self.one):
+            shutil.rmtree(max((self.one.data_dir / "shards").iterdir(), key=lambda folder: int(folder.name)))
+        self.assertEqual(self.one.http("POST", RING + "/repair").status, 503)
+        self.assertEqual(self.one.http("POST", RING + "/repair?accept_loss=maybe").status, 400)
+        # On a busy machine the repair may outlast one request.
+        words = [BINARY, "repair", SPACE, "--accept-loss", "--endpoints", f"127.0.0.1:{self.one.http_port}"]
+        self.eventually(lambda: subprocess.run(words, env=clean_environment(), capture_output=True).returncode == 0, 60)
+        self.assertIn(len(self.contents(self.one)), range(50, 100))
 
     def test_import_scan_export_and_verify_data(self) -> None:
         values = numbered(2500)

@@ -41,6 +41,9 @@ class Away(QuorumTestCase):
         self.assertFalse(said["one"]["stand_in"])
         with self.away(a, b, c):
             self.assertEqual(self.ask(other, "GET", "/v1/keys/k", level="one").status, 503)
+            for kind, body in (("put", {"items": [{"key": "k", "value": "v"}]}), ("delete", {"keys": ["k"]})):
+                done = self.ask(other, "POST", f"/v1/batch/{kind}", body, "one").json()
+                self.assertEqual((done["level"], done["results"][0]["stand_in"]), ("one", True))
             last = self.check_levels(other, "one")["one"]
             self.assertTrue(last["stand_in"])
             self.assertIn("stand-in", self.cli(other, "hints", SPACE))
@@ -51,7 +54,6 @@ class Away(QuorumTestCase):
     def test_a_node_serves_alone_after_all_were_killed_and_a_session_sees_no_less_than_before(self) -> None:
         a, b, c = self.quorum_cluster(3)
         self.write(a, {"k": "old"}, "all")
-        self.cli(c, "save")  # a node may not know a keyspace of the last moment before its crash
         with self.away(c):
             token = {"Kvstore-Session": self.ask(a, "PUT", "/v1/keys/k", {"value": "new"}).headers["kvstore-session"]}
             a.kill()
@@ -113,6 +115,25 @@ class Away(QuorumTestCase):
             self.write(a, {"new": "v"})
         self.wait_equal(a, b, c)
         self.assertEqual(self.contents(c, "all"), {"new": "v"})
+
+
+class Recovery(QuorumTestCase):
+    def test_a_survivor_keeps_its_parts_with_or_without_the_records(self) -> None:
+        nodes = self.quorum_cluster(3, replication_factor=2)
+        self.write(nodes[0], numbered(100), "all")
+        rows = self.told(nodes[0], "rows")
+        for node in nodes:
+            node.kill()
+        shutil.rmtree(nodes[1].data_dir / "shards" / "1")
+        for node, count in zip(nodes[:2], rows, strict=False):
+            line = rf"ring +{SPACE} +{count} +- +LOST: \d+ of \d+ parts"
+            self.assertRegex(self.recover(node, expect=1), line)
+            self.assertRegex(self.recover(node, "--yes"), line)
+        for node in nodes[:2]:
+            node.start()
+        for node, count in zip(nodes[:2], rows, strict=False):
+            self.wait_equal(node, seconds=60)
+            self.assertEqual(len(self.contents(node)), count)
 
 
 class Moves(QuorumTestCase):

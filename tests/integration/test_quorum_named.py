@@ -3,35 +3,36 @@
 import time
 import unittest
 
-from cluster_support import ClusterNode, free_ports, metric
+from cluster_support import PORTS, ClusterNode, free_ports, metric
 from quorum_support import CALL, SPACE, QuorumTestCase, numbered
-from support import CORRUPTION, RedisError
+from support import BINARY, CORRUPTION, RedisError
 from test_grpc import GrpcTestCase
 from test_named import in_threads
 
 
 class DescribedNode(ClusterNode):
-    """Has `-addr` and `-id`, and no other port that anybody is told."""
+    """Has only `-addr`, `-id` and `-peers`, and shares its working directory with the others."""
 
     def command(self, *more: str) -> list[str]:
-        words = super().command(*more)
-        words[words.index("--peer-addr") + 1] = "127.0.0.1:0"
-        words[words.index("--id")] = "-id"
-        at = words.index("--grpc-addr")
-        words[at:at + 2] = ["-addr", self.peer_address]
-        return words
+        return ["env", "-C", "..", BINARY, "server", "-addr", f":{self.peer_port}", "-id", *self.flags[1:], *more]
 
 
 class Described(QuorumTestCase, GrpcTestCase):
     def test_three_servers_start_with_addr_id_and_peers(self) -> None:
+        # The ports for peers lie 10,000 higher, where they must not meet those of other tests.
+        ports = (port for _ in range(200) for port in free_ports(1) if port + 10_000 not in PORTS)
+        # Tests run side by side, so the first node must not take the default ports.
+        flags = ["--http-addr", ":0", "--resp-addr", ":0", "--peer-addr", ":0"]
         nodes: list[ClusterNode] = []
-        for number, port in enumerate(free_ports(3), 1):
-            peers = ",".join(f"{node.name}@localhost:{node.grpc_port}" for node in nodes)
-            nodes.append(DescribedNode(self.folder, f"node{number}", port, *(["-peers", peers] if peers else [])))
+        for number in (1, 2, 3):
+            nodes.append(DescribedNode(self.folder, f"node{number}", next(ports), *flags))
             self.addCleanup(nodes[-1].kill)
             nodes[-1].start()
+            flags = ["-peers", ",".join(f"{node.name}@localhost:{node.grpc_port}" for node in nodes)]
+        self.assertCountEqual([path.name for path in self.folder.glob("data*")], ["data", "data-node2", "data-node3"])
         self.create(nodes)
         self.connect(nodes[0]).Put(call=CALL, key=b"key1", value=b"value1")
+        self.wait_equal(*nodes[:2], nodes[2].restart_after_kill())
         nodes[0].kill()
         for node in nodes[1:]:
             self.assertEqual(self.connect(node).Get(call=CALL, key=b"key1").record.value, b"value1")
