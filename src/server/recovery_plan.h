@@ -7,7 +7,6 @@
 #include "cluster/directory.h"
 #include "cluster/records.h"
 #include "kv/kv.h"
-#include "quorum/ring.h"
 #include "replication/quorum/usage.h"
 #include "replication/survivor.h"
 #include "server/data_directory.h"

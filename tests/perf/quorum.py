@@ -325,7 +325,7 @@ def main() -> int:
     parser.add_argument("--engine", choices=("memory", "lsm"), default="memory")
     parser.add_argument("--seconds", type=float, default=0.7, help="for each figure")
     parser.add_argument("--keys", type=int, default=100_000, help=f"for memory and catching up; over {KEYS}")
-    parser.add_argument("--rows", type=int, default=100_000, help="among which one differs; the target is for 10 million")
+    parser.add_argument("--rows", type=int, default=100_000, help="among which one differs; target: 10 million")
     options = parser.parse_args()
     options.binary = os.path.abspath(options.binary)
     print(f"Machine: {run.machine()}. Load average before the run: {run.load()}.\n")
