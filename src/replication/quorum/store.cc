@@ -134,8 +134,15 @@ async::Task<void> Store::apply_durable() {
 async::Task<Status> Store::prefetch(std::size_t count) {
     std::vector<Bytes> places;
     const bool is_resident = engine_->is_resident();
+    KVSTORE_ASSERT(state_.has_value());
+    const auto range = TokenRange::of_piece(number_of(id_), state_->ring()->slice_bits());
     for (std::size_t i = 0; i < count; ++i) {
         const ByteView place = decode_entry(pending_[i].entry).value_or(Entry()).place;
+        if (!place.empty() && range.contains(quorum::token_in(place))) {
+            // The hash tree is larger than the CPU's cache, and each write changes a random leaf.
+            const Token token = quorum::token_in(place);
+            __builtin_prefetch(state_->tree().leaves({.first = token, .last = token}).data());
+        }
         if (is_resident) {
             engine_->hint(storage::Table::kCurrent, place);
         } else if (!place.empty()) {
