@@ -454,7 +454,11 @@ bool an_accepted_loss_falls_back_on_a_stale_replica(RingCluster& cluster) {
     cluster.world.run_for(seconds(15));
     cluster.wipe({1, 2});
     cluster.start({3});
-    return !cluster.settles() && cluster.accept_loss().ok() && cluster.get(1, "stays") == "v";
+    EXPECT_FALSE(cluster.settles());
+    const Status accepted = cluster.accept_loss();
+    EXPECT_TRUE(accepted.ok()) << accepted.to_string();
+    EXPECT_EQ(cluster.get(1, "stays"), "v");
+    return cluster.settles();
 }
 
 bool every_node_knows_a_keyspace_that_was_just_made(RingCluster& cluster) {

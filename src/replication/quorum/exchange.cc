@@ -232,7 +232,7 @@ async::Task<void> Exchange::ask_node(RingHandle ring, NodeId node, Offers* offer
         const auto told = std::span(reply->numbers).subspan(i * kNumbersOfSum);
         const auto holding = static_cast<Holding>(told[1]);
         if (quorum::gives_copy(Epoch(told[0]), ring->part_of(first).epoch) &&
-            quorum::takes_rows(holding) && holding <= Holding::kFull) {
+            holding != Holding::kNone && holding <= Holding::kFull) {
             (*offers)[first].push_back(
                 {.source = {.node = node, .holding = holding}, .sum = told[2]});
         }
@@ -245,6 +245,9 @@ async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vect
     const State::Held own = slice_.store.state()->held(range.first);
     std::vector<quorum::Source> sources{{.node = slice_.shared.self(), .holding = own.holding}};
     for (Offer& offer : offers) {
+        if (!quorum::takes_rows(offer.source.holding)) {
+            continue;
+        }
         if (own.holding == Holding::kFull && offer.source.holding == Holding::kFilling) {
             continue;  // most leaves would differ, to no purpose
         }

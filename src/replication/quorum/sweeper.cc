@@ -47,8 +47,11 @@ async::Task<Status> Sweeper::empty_parts(RingHandle ring) {
         };
         if (part.is_on(self) && std::ranges::none_of(others, has_copy)) {
             const std::size_t left = part.readers().count(is_other_member);
-            if (left == 0 || (slice_.exchange.accepts_loss() && others.size() == left)) {
+            if (left == 0) {
                 co_await slice_.set_holding(part.epoch, range.first, Holding::kDoubted, 0);
+            } else if (slice_.exchange.accepts_loss() && others.size() == left) {
+                // It keeps its rows, and is no copy for which another node gives up its own.
+                co_await slice_.set_holding(part.epoch, range.first, Holding::kFilling, 0);
             }
             continue;
         }
