@@ -465,8 +465,10 @@ bool every_node_knows_a_keyspace_that_was_just_made(RingCluster& cluster) {
     cluster.begin();
     EXPECT_TRUE(cluster.run(1, cluster.kv(1).drop_keyspace({}, "q")).ok());
     cluster.world.run_for(seconds(2));
+    cluster.host(3).disk_faults().slowness = 50;
     cluster.create(3);
     cluster.kill({1, 2, 3});
+    cluster.host(3).disk_faults().slowness = 1;
     for (const std::size_t node : {1U, 2U, 3U}) {
         cluster.start({node});
         if (cluster.kv(node).find_keyspace("q") == nullptr ||
