@@ -1,11 +1,20 @@
 """Links between nodes on loopback that can be cut. What is sent meanwhile arrives after the healing."""
 
 import contextlib
+import dataclasses
 import os
 import pathlib
 import socket
 import threading
 from typing import Any
+
+
+@dataclasses.dataclass
+class Ration:
+    """A connection brings a node `size` bytes, and loses all that follow."""
+
+    size: int
+    sender: Any = None  # the last node that sent as much
 
 
 class Links:
@@ -14,6 +23,7 @@ class Links:
     def __init__(self) -> None:
         self.listeners: dict[Any, socket.socket] = {}
         self.alone: tuple[Any, ...] = ()
+        self.rations: dict[Any, Ration] = {}
         self.changed = threading.Condition()
 
     def add(self, node: Any) -> str:
@@ -54,18 +64,24 @@ class Links:
 
     def relay(self, near: socket.socket, node: Any) -> None:
         with contextlib.suppress(OSError), near, socket.create_connection(("127.0.0.1", node.peer_port)) as far:
-            ends = {self.caller_of(near), node}
-            back = threading.Thread(target=self.copy, args=(far, near, ends), daemon=True)
+            caller = self.caller_of(near)
+            back = threading.Thread(target=self.copy, args=(far, near, node, caller), daemon=True)
             back.start()
-            self.copy(near, far, ends)
+            self.copy(near, far, caller, node)
             back.join()
 
-    def copy(self, source: socket.socket, sink: socket.socket, ends: set[Any]) -> None:
+    def copy(self, source: socket.socket, sink: socket.socket, sender: Any, receiver: Any) -> None:
+        ends, passed = {sender, receiver}, 0
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 16):
                 with self.changed:
                     self.changed.wait_for(lambda: ends.isdisjoint(self.alone))
                 sink.sendall(data)
+                passed += len(data)
+                if (ration := self.rations.get(receiver)) and passed >= ration.size:
+                    ration.sender = sender
+                    while source.recv(1 << 16):
+                        pass
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)

@@ -1,19 +1,21 @@
 """What goes wrong by mistake or at the worst moment: nothing is mixed up, and what is wrong is said."""
 
-import contextlib
 import json
 import shutil
 import time
 import unittest
 
 from cluster_support import ClusterTestCase, free_ports, leader_of, status, voters
+from quorum_links import Links, Ration
 from support import BROKEN_CONNECTION, RedisError
 
 JSON = {"content-type": "application/json"}
 # Small, so that a replica that was away needs the whole state and not the log.
 SHORT_LOG = ("--wal-segment-bytes", str(1 << 20), "--default-engine", "memory")
 VALUE = b"x" * 60_000
-VALUES = 800
+VALUES = 400
+# A state holds each value twice: as a row, and in the history.
+STATE_BYTES = 2 * VALUES * len(VALUE)
 TRANSFER_SECONDS = 60
 
 
@@ -25,6 +27,10 @@ def says(node, *words):
 def write(node, key, value, body=None):
     body = json.dumps({"value": value}).encode()
     return node.http("PUT", f"/v1/keys/{key}", body, JSON)
+
+
+def has_history(node, folder):
+    return any(node.data_dir.glob(f"shards/*/{folder}/history/changes-*"))
 
 
 class Mistakes(ClusterTestCase):
@@ -183,13 +189,31 @@ class Replacing(ClusterTestCase):
 
 
 class Interrupted(ClusterTestCase):
-    """A replica that needs the whole state, which takes a while to come; somebody dies half way."""
+    """A replica needs the whole state. Its links let only a part through, and then a node dies."""
+
+    def setUp(self):
+        super().setUp()
+        self.links = Links()
+        self.addCleanup(self.links.close)
+
+    def linked_cluster(self):
+        nodes = [self.node(f"n{i}", *SHORT_LOG) for i in (1, 2, 3)]
+        addresses = {node: self.links.add(node) for node in nodes}
+        listed = ",".join(f"{node.name}={address}" for node, address in addresses.items())
+        for node, address in addresses.items():
+            node.flags += ["--initial-cluster", listed, "--advertise", address]
+            node.spawn()
+        for node in nodes:
+            node.wait_ready()
+        # History goes into files only once the new shard has risen from level 1.
+        with nodes[0].redis() as client:
+            for node in nodes:
+                self.eventually(lambda node=node: client("SET", "before", VALUE) and has_history(node, "engine"))
+        return nodes
 
     def behind(self):
         """Returns: nodes, of which the last is down, and far behind the log of the others."""
-        nodes = self.cluster(3, *SHORT_LOG)
-        with nodes[0].redis() as client:
-            client("SET", "before", "1")
+        nodes = self.linked_cluster()
         victim = next(node for node in nodes if node is not leader_of(nodes))
         victim.kill()
         others = [node for node in nodes if node is not victim]
@@ -209,26 +233,12 @@ class Interrupted(ClusterTestCase):
             node.wait_ready()
         return [*others, victim]
 
-    def wait_for_transfer(self, node):
-        """Until a part of the state has come, and not all of it."""
-        end = time.monotonic() + TRANSFER_SECONDS
-        while time.monotonic() < end:
-            sizes = self.received_sizes(node)
-            if sum(sizes) > len(VALUE) * VALUES // 20:
-                return
-            time.sleep(0.002)
-        self.fail(f"no state came to {node.name} within {TRANSFER_SECONDS} s:\n{node.log()[-3000:]}")
-
-    @staticmethod
-    def received_sizes(node):
-        """Of the files of states under way, which may vanish at any moment."""
-        sizes = []
-        for place in node.data_dir.glob("shards/*/incoming*"):
-            with contextlib.suppress(OSError):
-                for file in [place, *place.rglob("*")]:
-                    if file.is_file():
-                        sizes.append(file.stat().st_size)
-        return sizes
+    def start_and_receive(self, node, share=0.75):
+        """Returns: the sender, once `node` has been sent that share of the state. No more of it comes."""
+        ration = self.links.rations[node] = Ration(int(share * STATE_BYTES))
+        node.start()
+        self.eventually(lambda: ration.sender and any(node.data_dir.glob("shards/*/incoming")), TRANSFER_SECONDS)
+        return ration.sender
 
     def check_whole(self, nodes):
         for node in nodes:
@@ -247,26 +257,27 @@ class Interrupted(ClusterTestCase):
 
     def test_the_receiver_of_a_state_dies_half_way(self):
         *others, victim = self.behind()
+        for share in (0.25, 0.75, 0.9):
+            self.start_and_receive(victim, share)
+            victim.kill()
+        self.links.rations.clear()
         victim.start()
-        for _ in range(3):
-            self.wait_for_transfer(victim)
-            victim.restart_after_kill()
         self.check_whole([*others, victim])
 
     def test_the_sender_of_a_state_dies_half_way(self):
         *others, victim = self.behind()
-        victim.start()
-        self.wait_for_transfer(victim)
-        leader = self.eventually(lambda: leader_of(others))
-        leader.restart_after_kill()
+        sender = self.start_and_receive(victim)
+        sender.kill()
+        self.links.rations.clear()
+        sender.start()
         self.check_whole([*others, victim])
 
     def test_everybody_dies_half_way_through_a_state(self):
         nodes = self.behind()
-        nodes[-1].start()
-        self.wait_for_transfer(nodes[-1])
+        self.start_and_receive(nodes[-1])
         for node in nodes:
             node.kill()
+        self.links.rations.clear()
         for node in nodes:
             node.spawn()
         for node in nodes:
