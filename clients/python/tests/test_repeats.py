@@ -1,14 +1,16 @@
 """What is sent again after which failure, and what the caller is told."""
 
+import copy
 import time
 import uuid
 from typing import Any
 from unittest import mock
 
-from servers import BREAK, HANG, PATIENCE, FakeTestCase, refusal, until
+from servers import BREAK, HANG, PATIENCE, Fake, FakeTestCase, refusal, until
 
 import kvstore
 from kvstore._pb import types_pb2
+from kvstore._writes import RequestIds
 
 SERVER_MS = 4_000_000_000_000
 TOO_OLD = refusal("OUT_OF_RANGE", message=f"too old; the server's time is {SERVER_MS} ms since 1970")
@@ -105,6 +107,59 @@ class Writes(FakeTestCase):
         node = self.fake(Batch=[{"outcomes": [{}, {"index": 1, "error": TOO_OLD}]}])
         self.client(node).batch(map(kvstore.increment, "ab"))
         self.assertEqual(len(node.requests["Batch"]), 1)
+
+
+class WritesOnceConnected(FakeTestCase):
+    """Their first attempt takes the shortcut."""
+
+    def client(self, *fakes: Fake, **options: Any) -> kvstore.KVStoreClient:
+        client = super().client(*fakes, **options)
+        fakes[0].scripts.setdefault("Get", [{}])
+        client.get("a")
+        client.get("a")
+        self.addCleanup(lambda: self.assertEqual(client._inner._core.gate.calls, 0))
+        return client
+
+    def test_a_call_that_succeeds_builds_nothing_for_repeats(self) -> None:
+        client = self.client(self.fake(Put=[{"revision": 7}], Delete=[{"deleted": True}]), discover=False)
+        core = client._inner._core
+        until(lambda: not client.get("a") and all(node.links for node in core.nodes.given))
+        with mock.patch.object(core, "call", side_effect=AssertionError):
+            self.assertEqual((client.put("a", "1").revision, client.get("a"), client.delete("a")), (7, None, True))
+
+    def test_a_repeat_is_the_same_request(self) -> None:
+        for method, arguments in {"Put": ("b", "1"), "Delete": ("b",), "Get": ("b",)}.items():
+            node = self.fake()
+            client = self.client(node, keyspace="shop")
+            node.scripts[method] = [BREAK, {}]
+            getattr(client, method.lower())(*arguments)
+            first, second = node.requests[method][-2:]
+            self.assertEqual(first, second)
+            self.assertEqual((first.call.keyspace, bool(first.call.request_id)), ("shop", method != "Get"))
+
+    test_doubt_stays = Writes.test_a_later_refusal_does_not_make_an_unknown_outcome_known
+    test_the_clock_is_corrected = Writes.test_a_wrong_clock_is_corrected_by_the_servers
+    test_the_callers_id_stays = Writes.test_the_callers_id_is_never_changed_or_dropped
+    test_no_repeat_without_an_id = Writes.test_without_ids_a_write_that_may_be_done_is_not_repeated
+    test_a_named_pause_is_kept = Writes.test_a_busy_server_gets_the_pause_that_it_names
+
+
+class Ids(FakeTestCase):
+    def test_those_of_one_millisecond_differ_and_tell_it(self) -> None:
+        ids = RequestIds()
+        for now in (SERVER_MS + 255, SERVER_MS + 256, SERVER_MS + 257, 1):
+            with mock.patch("kvstore._writes.time_ns", return_value=now * 1_000_000):
+                made = {ids.new() for _ in range(200)}
+            self.assertEqual([uuid.UUID(each).int >> 80 for each in made], [now] * 200)
+            self.assertEqual({str(uuid.UUID(each)) for each in made}, made)
+
+    def test_a_forked_process_draws_its_own(self) -> None:
+        with mock.patch("kvstore._writes.time_ns", return_value=SERVER_MS * 1_000_000):
+            parent = RequestIds()
+            parent.new()
+            child, next_of_parent = copy.deepcopy(parent), parent.new()
+            with mock.patch("os.getpid", return_value=-1):
+                self.assertNotEqual(child.new(), next_of_parent)
 
 
 class LostCommits(FakeTestCase):

@@ -10,7 +10,7 @@ from ._batch import Batch, execute
 from ._core import Core
 from ._join import Joiner
 from ._leases import Keeper, L, Lease
-from ._link import DELETE, GET, PUT
+from ._link import DELETE, GET, PUT, Method
 from ._locks import Lock, acquire
 from ._operations import (
     Condition,
@@ -30,6 +30,7 @@ from ._runtime import Runtime
 from ._scan import Scan
 from ._scope import WEAK_LEVELS, Scope
 from ._settings import DEFAULT_ENDPOINTS, Options, Settings, parse_url
+from ._shortcut import Request, Shortcut
 from ._tasks import Tasks
 from ._transaction import Transaction, transact
 from ._watch import OnState, Watch
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 T = TypeVar("T")
+W = TypeVar("W", kv_pb2.PutResponse, kv_pb2.DeleteResponse)
 
 LONG_TIMEOUT_SECONDS = 30.0
 
@@ -81,6 +83,7 @@ class KVStoreClient:
 
     def _set_scope(self, scope: Scope) -> None:
         self._scope = scope
+        self._shortcut = None if scope.is_session else Shortcut(self._core)
         self._joiner = Joiner(scope) if self._core.settings.join and not self._core.runtime.is_blocking else None
 
     async def __aenter__(self) -> "Self":
@@ -135,6 +138,11 @@ class KVStoreClient:
     ) -> kv_pb2.GetResponse | types_pb2.Outcome:
         core, gate = self._core, self._core.gate
         deadline = core.deadline(timeout)
+        shortcut = self._shortcut if consistency is None and staleness is None else None
+        if shortcut and not (self._joiner and gate.calls):
+            reply = await shortcut.call(GET, kv_pb2.GetRequest(key=key), deadline, False)
+            if reply is not None:
+                return reply
         if not gate.try_enter(len(key)):
             await gate.enter(len(key), deadline)
         try:
@@ -165,17 +173,16 @@ class KVStoreClient:
     ) -> Written:
         """Replaces the key's value, time to live and lease. Raises ConflictError if a condition does not hold."""
         deadline = self._core.deadline(timeout, request_id)
-        key, value = key_of(key), bytes_of(value, "value")
-        request = kv_pb2.PutRequest(key=key, value=value)
+        request = kv_pb2.PutRequest(key=key_of(key), value=bytes_of(value, "value"))
         if ttl_seconds is not None or lease is not None:
             request.ttl_ms, request.lease = operations.ttl_ms_of(ttl_seconds), operations.lease_id_of(lease)
-        if test := only_if(if_absent, if_revision):
+        if (if_absent or if_revision is not None) and (test := only_if(if_absent, if_revision)):
             request.only_if.CopyFrom(test)
         if previous:
             request.previous = True
-        size, write = len(key) + len(value), self._scope.write(request, request_id, consistency)
-        reply = await self._core.call(lambda link, seconds: link.call(PUT, request, seconds), deadline, size, write)
-        self._scope.note(request, reply)
+        shortcut = self._shortcut if consistency is None and request_id is None else None
+        if not shortcut or (reply := await shortcut.call(PUT, request, deadline, True)) is None:
+            reply = await self._write(PUT, request, deadline, request_id, consistency)
         replaced = record_of(reply.previous) if previous and reply.HasField("previous") else None
         return Written(reply.revision, reply.created, replaced)
 
@@ -191,10 +198,18 @@ class KVStoreClient:
         """Returns whether the key existed."""
         deadline = self._core.deadline(timeout, request_id)
         request = kv_pb2.DeleteRequest(key=key_of(key), only_if=only_if(False, if_revision))
-        size, write = len(request.key), self._scope.write(request, request_id, consistency)
-        reply = await self._core.call(lambda link, seconds: link.call(DELETE, request, seconds), deadline, size, write)
-        self._scope.note(request, reply)
+        shortcut = self._shortcut if consistency is None and request_id is None else None
+        if not shortcut or (reply := await shortcut.call(DELETE, request, deadline, True)) is None:
+            reply = await self._write(DELETE, request, deadline, request_id, consistency)
         return reply.deleted
+
+    async def _write(
+        self, method: Method[W], request: Request, deadline: float, request_id: str | None, level: Consistency | None
+    ) -> W:
+        size, write = request.ByteSize(), self._scope.write(request, request_id, level)
+        reply = await self._core.call(lambda link, seconds: link.call(method, request, seconds), deadline, size, write)
+        self._scope.note(request, reply)
+        return reply
 
     async def increment(
         self, key: Data, by: int = 1, *, request_id: str | None = None, timeout: float | None = None

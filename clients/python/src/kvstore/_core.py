@@ -70,9 +70,16 @@ class Core:
             raise keep_doubt(error, given_id) from None
         return monotonic() + (self.settings.timeout if timeout is None else seconds_of(timeout, "timeout"))
 
-    async def call(self, attempt: Attempt[T], deadline: float, size: int | None = 0, write: Write | None = None) -> T:
+    async def call(
+        self,
+        attempt: Attempt[T],
+        deadline: float,
+        size: int | None = 0,
+        write: Write | None = None,
+        repeats: "Repeats | None" = None,
+    ) -> T:
         """With None for its `size` in bytes, the call takes none of the client's places."""
-        gate, nodes, repeats, user = self.gate, self.nodes, None, object()
+        gate, nodes, user = self.gate, self.nodes, object()
         if size is not None and not gate.try_enter(size):
             try:
                 await gate.enter(size, deadline)

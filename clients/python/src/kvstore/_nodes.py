@@ -39,6 +39,13 @@ class Node:
         return len(links[0].users) if links else 0
 
 
+def less_loaded(nodes: list[Node]) -> Node:
+    """Of two neighbours, drawn at random."""
+    index = int(CHANCE.random() * len(nodes))
+    first, second = nodes[index], nodes[index - 1]
+    return first if first.load() <= second.load() else second
+
+
 class Nodes:
     """Lists are replaced and never changed, so that a call to a healthy node takes no lock."""
 
@@ -62,11 +69,18 @@ class Nodes:
         if now >= self._review_at and (on_trial := self._review(now)):
             return on_trial
         nodes = self._in_use
-        if len(nodes) == 1:
-            return nodes[0]
-        index = int(CHANCE.random() * len(nodes))
-        first, second = nodes[index], nodes[index - 1]
-        return first if first.load() <= second.load() else second
+        return nodes[0] if len(nodes) == 1 else less_loaded(nodes)
+
+    def ready(self, now: float) -> tuple[Node, Link] | None:
+        """Picks a node. Returns: None unless it is healthy, and its connection has answered lately and has room."""
+        if now >= self._review_at:
+            return None
+        nodes = self._in_use
+        node = nodes[0] if len(nodes) == 1 else less_loaded(nodes)
+        for link in node.links:
+            if now < link.trusted_until and not node.failures and len(link.users) < STREAMS_MAX:
+                return node, link
+        return None
 
     def _review(self, now: float) -> Node | None:
         """Returns: a node whose pause is over. It gets this one call, and more only if that succeeds."""

@@ -158,8 +158,9 @@ class Tasks:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def check(self) -> None:
-        self._loop = self._loop or asyncio.get_running_loop()
-        if asyncio.get_running_loop() is not self._loop:
+        if self._loop is None:
+            self._loop = asyncio.get_running_loop()
+        elif asyncio.get_running_loop() is not self._loop:
             raise ClosedError("the client belongs to the event loop of its first call; make one for each loop")
 
     def channel(self, target: str, credentials: grpc.ChannelCredentials | None, options: ChannelOptions) -> TaskChannel:

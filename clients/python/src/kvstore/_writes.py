@@ -18,6 +18,8 @@ from ._failure import Failure
 from ._pb import types_pb2
 
 WITHOUT_IDS_SECONDS = 60
+IDS_A_DRAW = 64
+HEX = [f"{byte:02x}" for byte in range(256)]
 SERVER_TIME = re.compile(r"the server's time is (\d{1,14}) ms")
 
 
@@ -36,11 +38,26 @@ class RequestIds:
     def __init__(self) -> None:
         self.clock_offset_ms = 0
         self.refused_until = 0.0
+        # The process and the 256 ms that they are for, the digits of that time, and random digits for some ids.
+        self._drawn: tuple[int, int, str, list[str]] = (0, 0, "", [])
 
     def new(self) -> str:
-        """A UUID of version 7, by the server's clock as far as that is known."""
-        digits = ((time_ns() // 1_000_000 + self.clock_offset_ms).to_bytes(6, "big") + os.urandom(9)).hex()
-        return f"{digits[:8]}-{digits[8:12]}-7{digits[12:15]}-8{digits[15:18]}-{digits[18:]}"
+        """A UUID of version 7, by the server's clock as far as that is known.
+
+        Each os.urandom hands the interpreter to another thread, so one draw serves many ids. A forked process or a
+        restored image must not use the rest of it.
+        """
+        now = time_ns() // 1_000_000 + self.clock_offset_ms
+        pid, period, head, tails = self._drawn
+        try:
+            tail = tails.pop()
+        except IndexError:
+            tail = ""
+        if not tail or period != now >> 8 or pid != os.getpid():
+            head = f"{now >> 16:08x}-{HEX[now >> 8 & 255]}"
+            tail, *tails = os.urandom(9 * IDS_A_DRAW).hex(" ", 9).split()
+            self._drawn = os.getpid(), now >> 8, head, tails
+        return f"{head}{HEX[now & 255]}-7{tail[:3]}-8{tail[3:6]}-{tail[6:]}"
 
     def set_clock(self, failure: Failure) -> bool:
         """Returns: whether `failure` refuses an id for its time."""
@@ -54,7 +71,8 @@ class Write:
 
     __slots__ = ("_ids", "_mends", "call", "doubt_since", "given_id", "has_id")
 
-    def __init__(self, ids: RequestIds, call: types_pb2.Call, given: str | None) -> None:
+    def __init__(self, ids: RequestIds, call: types_pb2.Call, given: str | None, sent_id: str = "") -> None:
+        """`sent_id` is one of `ids` that an attempt has carried already."""
         self.call = call
         self.doubt_since = 0.0
         self.has_id = True
@@ -65,6 +83,8 @@ class Write:
             if not given or not isinstance(given, str):
                 raise InvalidArgumentError(f"request_id must be a str that is not empty, not {given!r}")
             call.request_id = given
+        elif sent_id:
+            call.request_id = sent_id
         elif ids.refused_until and monotonic() < ids.refused_until:
             self.has_id = False
         else:

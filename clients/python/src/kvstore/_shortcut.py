@@ -1,0 +1,69 @@
+"""A cheap first attempt for the common call: one key, no session, and a connection that has answered lately.
+
+It builds nothing that only a repeat needs. After a failure, Core goes on as if the attempt had been its own.
+"""
+
+from time import monotonic
+
+from ._core import Core, Repeats, share_of
+from ._failure import Failure
+from ._link import MESSAGE_BYTES_MAX, TRUSTED_SECONDS, Method, Reply
+from ._pb import kv_pb2, types_pb2
+from ._writes import Write
+
+Request = kv_pb2.GetRequest | kv_pb2.PutRequest | kv_pb2.DeleteRequest
+
+
+class Shortcut:
+    def __init__(self, core: Core) -> None:
+        self._core = core
+        # A message may be encoded field by field, and `call` has the same number in each Request.
+        call = types_pb2.Call(keyspace=core.settings.keyspace)
+        self._read_head = kv_pb2.GetRequest(call=call if call.keyspace else None).SerializeToString()
+        call.request_id = core.ids.new()
+        encoded = kv_pb2.GetRequest(call=call).SerializeToString()
+        self._before_id, self._after_id = encoded.split(call.request_id.encode())
+
+    async def call(self, method: Method[Reply], request: Request, deadline: float, is_write: bool) -> Reply | None:
+        """`request` has no `call` yet. Returns: None if nothing was sent, and the call must go through Core."""
+        core, now = self._core, monotonic()
+        if now >= deadline or (is_write and now < core.ids.refused_until) or not (ready := core.nodes.ready(now)):
+            return None
+        if is_write:
+            own_id = core.ids.new()
+            data = b"".join((self._before_id, own_id.encode(), self._after_id, request.SerializeToString()))
+        else:
+            own_id, data = "", self._read_head + request.SerializeToString()
+        gate, size = core.gate, len(data)
+        if size > MESSAGE_BYTES_MAX or not gate.try_enter(size):
+            return None
+        node, link = ready
+        user = object()
+        try:
+            link.users.add(user)
+            link.used_at = now
+            try:
+                data = await link.channel.call(method.path, data, share_of(deadline - now), core.settings.metadata)
+                reply = method.decode(data)
+                link.trusted_until = now + TRUSTED_SECONDS
+                return reply
+            except Failure as failure:
+                write = Write(core.ids, request.call, None, own_id) if is_write else None
+                repeats = Repeats(core, write, now)
+                repeats.note(node, link, failure)
+            finally:
+                link.users.discard(user)
+            return await self._repeat(method, request, deadline, write, repeats)
+        finally:
+            gate.leave(size)
+
+    async def _repeat(
+        self, method: Method[Reply], request: Request, deadline: float, write: Write | None, repeats: Repeats
+    ) -> Reply:
+        if not await repeats.wait(deadline):
+            raise repeats.error()
+        core = self._core
+        request.call.keyspace = core.settings.keyspace
+        return await core.call(
+            lambda link, seconds: link.call(method, request, seconds), deadline, None, write, repeats
+        )
