@@ -1,4 +1,5 @@
-// Prints the CPU microseconds of one blocking call, by this client or by the plain stub of grpc++.
+// Makes blocking calls by this client or by the plain stub of grpc++ for each line of its input,
+// and prints its CPU microseconds so far.
 // It also shows that a program with its own protobuf code of kvstore's API can use the library.
 #include <ctime>
 #include <functional>
@@ -51,9 +52,8 @@ Call stub_call(const std::string& address, const std::string& verb) {
     };
 }
 
-double measure(const Call& call, std::size_t calls, std::size_t concurrency) {
-    const std::size_t each = calls / concurrency + 1;
-    const std::clock_t start = std::clock();
+void load(const Call& call, std::size_t calls, std::size_t concurrency) {
+    const std::size_t each = calls / concurrency;
     std::vector<std::jthread> threads(concurrency);
     for (std::jthread& thread : threads) {
         thread = std::jthread([&] {
@@ -62,9 +62,6 @@ double measure(const Call& call, std::size_t calls, std::size_t concurrency) {
             }
         });
     }
-    threads.clear();
-    return 1e6 * static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC /
-           static_cast<double>(each * concurrency);
 }
 
 }  // namespace
@@ -76,6 +73,9 @@ int main(int count, char** values) {
         return 2;
     }
     const Call call = (words[1] == "stub" ? stub_call : client_call)(words[0], words[2]);
-    measure(call, 200, std::stoul(words[4]));
-    std::cout << measure(call, std::stoul(words[3]), std::stoul(words[4])) << '\n';
+    static_assert(CLOCKS_PER_SEC == 1'000'000);
+    for (std::string line; std::getline(std::cin, line);) {
+        load(call, std::stoul(words[3]), std::stoul(words[4]));
+        std::cout << std::clock() << '\n' << std::flush;
+    }
 }

@@ -1,10 +1,10 @@
-// Prints the CPU microseconds of one call, through the client or through plain gRPC.
+// Makes calls through the client or plain gRPC for each line of its input, and prints its CPU microseconds so far.
 // Arguments: HOST:PORT stub|client get|put CALLS CONCURRENCY
+import { createInterface } from "node:readline";
 import * as grpc from "@grpc/grpc-js";
 import { KVStoreClient } from "../src/index.js";
 import { type Method, methods } from "../src/methods.js";
 
-const WARM_UP_CALLS = 3000;
 const value = Buffer.alloc(100);
 
 type Calls = Record<"get" | "put", () => Promise<unknown>>;
@@ -37,11 +37,12 @@ async function main([address = "", way, name, calls, concurrency]: string[]): Pr
         while (left-- > 0) await call();
       }),
     );
-  await load(WARM_UP_CALLS);
-  const before = process.cpuUsage();
-  await load(Number(calls));
-  const { user, system } = process.cpuUsage(before);
-  console.log(((user + system) / Number(calls)).toFixed(2));
+  const lines = createInterface(process.stdin)[Symbol.asyncIterator]();
+  while (!(await lines.next()).done) {
+    await load(Number(calls));
+    const { user, system } = process.cpuUsage();
+    console.log(String(user + system));
+  }
 }
 
 void main(process.argv.slice(2));

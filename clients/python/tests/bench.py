@@ -1,4 +1,4 @@
-"""`bench.py blocking|aio HOST:PORT stub|client get|put CALLS CONCURRENCY` prints the CPU microseconds of a call."""
+"""`bench.py blocking|aio HOST:PORT stub|client get|put CALLS CONCURRENCY`, for `./dev bench clients`."""
 
 import asyncio
 import sys
@@ -14,7 +14,6 @@ from kvstore import aio
 from kvstore._pb import kv_pb2
 
 KEY, VALUE = b"bench", b"v" * 100
-WARM_UP_CALLS = 320
 
 
 def stub_call(channel: Any, method: str) -> Callable[[], Any]:
@@ -27,7 +26,8 @@ def stub_call(channel: Any, method: str) -> Callable[[], Any]:
     return lambda: stub(request(key=KEY, value=VALUE), timeout=5)
 
 
-async def measure(call: Callable[[], Any], is_aio: bool, calls: int, concurrency: int) -> float:
+async def measure(call: Callable[[], Any], is_aio: bool, calls: int, concurrency: int) -> None:
+    """Makes the calls for each line of the input, and prints the CPU microseconds so far."""
     share = range(calls // concurrency)
 
     async def in_task() -> None:
@@ -38,13 +38,13 @@ async def measure(call: Callable[[], Any], is_aio: bool, calls: int, concurrency
         for _ in share:
             call()
 
-    begin = time.process_time()
-    if is_aio:
-        await asyncio.gather(*(in_task() for _ in range(concurrency)))
-    else:
-        with ThreadPoolExecutor(concurrency) as pool:
-            list(pool.map(in_thread, range(concurrency)))
-    return (time.process_time() - begin) * 1e6 / (len(share) * concurrency)
+    with ThreadPoolExecutor(concurrency) as pool:
+        for _ in sys.stdin:
+            if is_aio:
+                await asyncio.gather(*(in_task() for _ in range(concurrency)))
+            else:
+                list(pool.map(in_thread, range(concurrency)))
+            print(time.process_time_ns() // 1000, flush=True)
 
 
 async def main(style: str, address: str, way: str, method: str, calls: str, concurrency: str) -> None:
@@ -55,8 +55,7 @@ async def main(style: str, address: str, way: str, method: str, calls: str, conc
     else:
         client = (aio if is_aio else kvstore).KVStoreClient([address])
         call = (lambda: client.get(KEY)) if method == "get" else (lambda: client.put(KEY, VALUE))
-    await measure(call, is_aio, WARM_UP_CALLS, int(concurrency))
-    print(await measure(call, is_aio, int(calls), int(concurrency)))
+    await measure(call, is_aio, int(calls), int(concurrency))
 
 
 if __name__ == "__main__":

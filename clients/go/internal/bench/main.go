@@ -1,9 +1,11 @@
 //go:build unix
 
-// Bench prints the CPU microseconds of one call, through the client or through plain gRPC.
+// Bench makes calls through the client or plain gRPC for each line of its input,
+// and prints its CPU microseconds so far.
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log"
@@ -22,10 +24,7 @@ import (
 	"kvstore.example/kvstore/clients/go/internal/method"
 )
 
-const (
-	key         = "bench"
-	warmUpCalls = 500
-)
+const key = "bench"
 
 var value = make([]byte, 100)
 
@@ -42,10 +41,10 @@ func main() {
 		connect = stubCalls
 	}
 	call := connect(address)[name]
-	load(call, warmUpCalls, concurrency)
-	before := cpuMicroseconds()
-	load(call, calls, concurrency)
-	fmt.Printf("%.2f\n", (cpuMicroseconds()-before)/float64(calls))
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		load(call, calls, concurrency)
+		fmt.Printf("%.0f\n", cpuMicroseconds())
+	}
 }
 
 func clientCalls(address string) callsByName {
