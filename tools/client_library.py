@@ -5,6 +5,8 @@ from typing import Protocol
 
 from dev_common import Counts
 
+PROTOS = [f"kvstore/v1/{name}.proto" for name in ("cluster", "kv", "lease", "transaction", "types", "watch")]
+
 
 class Library(Protocol):
     """A step that fails raises Failure. What is built goes under build/clients/LANGUAGE.
@@ -27,8 +29,11 @@ class Library(Protocol):
     def lint(self) -> None:
         """Runs linters, type checkers and the format check."""
 
+    def build_ahead(self) -> None:
+        """Does the slow builds of the steps below, which also work without this one."""
+
     def test(self) -> Counts:
-        """Runs unit tests, a short run of the fuzz targets, and an installation from a local git URL."""
+        """Runs unit tests and a short run of the fuzz targets."""
 
     def runners(self) -> dict[str, list[str]]:
         """Builds the runners of api/vectors/README.md. Returns: their commands by name, which work in any folder."""
@@ -36,8 +41,9 @@ class Library(Protocol):
     def benches(self) -> dict[str, list[str]]:
         """Builds the benchmarks. Returns: their commands by name.
 
-        Each gets the arguments `HOST:PORT stub|client get|put CALLS CONCURRENCY`. It warms up, makes CALLS calls
-        on the existing key `bench` with 100 bytes and a deadline of 5 s, and prints its CPU microseconds for one.
+        Each gets the arguments `HOST:PORT stub|client get|put CALLS CONCURRENCY`. For each line of its input, it makes
+        CALLS calls on the existing key `bench` with 100 bytes and a deadline of 5 s. Then it prints the CPU
+        microseconds of its process so far.
         """
 
     def package(self, folder: pathlib.Path) -> list[pathlib.Path]:

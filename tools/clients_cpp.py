@@ -68,6 +68,12 @@ def lint() -> None:
     ], quiet=True)  # fmt: skip
 
 
+def build_ahead() -> None:
+    build_tests("asan", "client_test", "c_test", "parsers_fuzz", "runner")
+    build_tests("tsan", "client_test", "c_test")
+    build_release()
+
+
 def counted(name: str, *command: str | pathlib.Path) -> Counts:
     """Runs a test program. It counts as one test unless it prints its own count."""
     code, output = run_captured(command, 300)

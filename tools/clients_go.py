@@ -5,10 +5,9 @@ import os
 import pathlib
 import re
 import tarfile
-import tempfile
 
 import dev_raft_go
-from client_install import PROTOS, check_first_program, repository_of
+from client_library import PROTOS
 from dev_common import BUILD, ROOT, Counts, Failure, run, run_captured, say, show
 from dev_grpc import API
 
@@ -37,11 +36,13 @@ def toolchain() -> pathlib.Path:
 
 
 def settings() -> dict[str, str]:
-    return {"PATH": f"{toolchain()}:{os.environ['PATH']}", "GOTOOLCHAIN": "local", "GOBIN": str(FOLDER)}
+    path = f"{toolchain()}:{os.environ['PATH']}"
+    return {"PATH": path, "GOTOOLCHAIN": "local", "GOBIN": str(FOLDER), "CGO_ENABLED": "0"}
 
 
 def go(*words: str | pathlib.Path, cwd: pathlib.Path = SOURCES) -> None:
-    run(["go", *words], env=settings(), cwd=cwd, quiet=True)
+    """Only the race detector needs cgo. All other builds share their cache with roots that have no C compiler."""
+    run(["go", *words], env=settings() | ({"CGO_ENABLED": "1"} if "-race" in words else {}), cwd=cwd, quiet=True)
 
 
 def version() -> str:
@@ -69,9 +70,18 @@ def lint() -> None:
     go("run", STATICCHECK, "./...")
 
 
+def build_tests() -> pathlib.Path:
+    go("test", "-race", "-vet=off", "-c", "-o", FOLDER / "unit", ".")
+    return FOLDER / "unit"
+
+
+def build_ahead() -> None:
+    build_tests()
+    runners()
+
+
 def test() -> Counts:
-    program = FOLDER / "unit"
-    go("test", "-race", "-vet=off", "-c", "-o", program, ".")
+    program = build_tests()
     command = [program, "-test.v", "-test.parallel=4", "-test.timeout=4m"]
     show(command)
     code, output = run_captured(command, 300, cwd=SOURCES)
@@ -84,26 +94,7 @@ def test() -> Counts:
     for target in re.findall(r"^--- PASS: (Fuzz\w+)", output, re.MULTILINE):
         flags = [f"-test.fuzz={target}", "-test.fuzztime=5000x", f"-test.fuzzcachedir={FOLDER}/fuzz"]
         run([program, "-test.run=^$", *flags], cwd=SOURCES, quiet=True)
-    with tempfile.TemporaryDirectory(suffix="go") as folder:
-        counts.add(install_from_git(pathlib.Path(folder)))
     return counts
-
-
-def install_from_git(folder: pathlib.Path) -> Counts:
-    repository, project = repository_of("go", folder), folder / "project"
-    run(["git", "tag", f"clients/go/v{version()}"], cwd=repository)
-    # Go takes no file URL, so git maps a name to it. A new name keeps Go's cache from answering.
-    remote = f"kvstore.example/{folder.name}/kvstore"
-    (folder / "gitconfig").write_text(
-        '[protocol]\nallow = never\n[protocol "file"]\nallow = always\n'
-        f'[url "{repository.as_uri()}"]\ninsteadOf = https://{remote}.git\ninsteadOf = https://{remote}\n'
-    )
-    env = settings() | {"GOPRIVATE": "kvstore.example", "GIT_CONFIG_GLOBAL": str(folder / "gitconfig")}
-    project.mkdir()
-    go("mod", "init", "example", cwd=project)
-    replacement = f"{MODULE}={remote}.git/clients/go@v{version()}"
-    go("mod", "edit", "-require", f"{MODULE}@v{version()}", "-replace", replacement, cwd=project)
-    return check_first_program("go", project, functools.partial(build_programs, env))
 
 
 def runners() -> dict[str, list[str]]:
@@ -134,10 +125,6 @@ def readme_environment(folder: pathlib.Path) -> dict[str, str]:
 
 
 def readme_programs(folder: pathlib.Path, blocks: list[tuple[str, str]]) -> list[list[str]]:
-    return build_programs(settings(), folder, blocks)
-
-
-def build_programs(env: dict[str, str], folder: pathlib.Path, blocks: list[tuple[str, str]]) -> list[list[str]]:
     """A block without a package clause continues the `main` before it."""
     sources: list[str] = []
     for _, code in blocks:
@@ -149,6 +136,6 @@ def build_programs(env: dict[str, str], folder: pathlib.Path, blocks: list[tuple
         (folder / f"program{number}").mkdir()
         complete = source.replace("import (", 'import (\n"errors"') if "errors." in source else source
         (folder / f"program{number}/main.go").write_text(complete)
-    run(["go", "mod", "tidy"], env=env, cwd=folder, quiet=True)
-    run(["go", "build", "-o", "bin/", "./..."], env=env, cwd=folder)
+    go("mod", "tidy", cwd=folder)
+    go("build", "-o", "bin/", "./...", cwd=folder)
     return [[str(folder / f"bin/program{number}")] for number in range(len(sources))]

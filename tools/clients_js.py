@@ -1,12 +1,13 @@
 """The JavaScript client's part of ./dev; client_library.py describes the functions."""
 
 import json
+import os
 import pathlib
 import re
 import shutil
 import tempfile
 
-from client_install import PROTOS, check_first_program, repository_of
+from client_library import PROTOS
 from dev_common import ROOT, Counts, run, run_captured, say, show
 from dev_grpc import API
 
@@ -15,6 +16,7 @@ SOURCES = ROOT / "clients/js"
 TOOLS = SOURCES / "node_modules/.bin"
 BUILT = SOURCES / "build/test"
 GENERATED = "clients/js/src/gen"
+BRANCH = "client-js"
 NPM_SETTINGS = {"npm_config_audit": "false", "npm_config_fund": "false", "npm_config_update_notifier": "false"}
 
 
@@ -44,6 +46,10 @@ def build() -> None:
     run([TOOLS / "tsc", "-p", SOURCES / "test"])
 
 
+def build_ahead() -> None:
+    build()
+
+
 def lint() -> None:
     build()
     npm("run", "lint")
@@ -60,18 +66,7 @@ def test() -> Counts:
         say(output)
         names = re.findall(r"^not ok \d+ - (.*)", output, re.MULTILINE) or ["unit tests"]
         counts.failures += [(f"js {name}", "./dev clients unit js") for name in names]
-    with tempfile.TemporaryDirectory() as folder:
-        counts.add(install_from_git(pathlib.Path(folder)))
     return counts
-
-
-def install_from_git(folder: pathlib.Path) -> Counts:
-    repository, project = repository_of("js", folder), folder / "project"
-    run(["git", "subtree", "split", "--prefix", "clients/js", "-b", "client-js"], cwd=repository, quiet=True)
-    project.mkdir()
-    (project / "package.json").write_text("{}\n")
-    npm("install", f"git+{repository.as_uri()}#client-js", cwd=project)
-    return check_first_program("js", project, readme_programs)
 
 
 def runners() -> dict[str, list[str]]:
@@ -88,6 +83,24 @@ def package(folder: pathlib.Path) -> list[pathlib.Path]:
     shutil.rmtree(SOURCES / "dist", ignore_errors=True)
     npm("pack", "--ignore-scripts=false", "--pack-destination", folder.resolve())
     return [folder / f"kvstore-client-{json.loads((SOURCES / 'package.json').read_text())['version']}.tgz"]
+
+
+def make_branch(tarball: pathlib.Path, epoch: int) -> None:
+    """Makes a repository beside `tarball` whose branch holds its files, since npm cannot install a folder from git."""
+    repository = tarball.with_name(f"{BRANCH}.git")
+    facts = {"NAME": "kvstore", "EMAIL": "", "DATE": f"@{epoch} +0000"}
+    env = {f"GIT_{role}_{name}": value for role in ("AUTHOR", "COMMITTER") for name, value in facts.items()}
+    env["GIT_CONFIG_GLOBAL"] = os.devnull  # The user's settings may ask for a signature.
+    run(["git", "init", "--bare", "--template=", "-b", BRANCH, repository], quiet=True)
+    with tempfile.TemporaryDirectory() as work:
+        run(["tar", "-C", work, "--strip-components=1", "-xf", tarball])
+        path = pathlib.Path(work, "package.json")
+        manifest = json.loads(path.read_text())
+        del manifest["scripts"], manifest["devDependencies"]  # or npm would try to build it again
+        path.write_text(json.dumps(manifest, indent=2) + "\n")
+        tag = f"{BRANCH}-v{manifest['version']}"
+        for words in (["add", "--force", "."], ["commit", "-m", tag], ["tag", tag]):
+            run(["git", "--git-dir", repository, "--work-tree=.", *words], env=env, cwd=work, quiet=True)
 
 
 def readme_environment(folder: pathlib.Path) -> dict[str, str]:

@@ -6,6 +6,7 @@ import shutil
 import sys
 import tempfile
 
+from client_library import PROTOS
 from dev_common import BUILD, ROOT, Counts, Failure, run, run_captured
 from dev_grpc import API
 from dev_test import run_reporting
@@ -14,7 +15,6 @@ SOURCES = ROOT / "clients/python"
 FOLDER = BUILD / "clients/python"
 PYTHON = str(FOLDER / "venv/bin/python")
 GENERATED = "clients/python/src/kvstore/_pb"
-PROTOS = [f"kvstore/v1/{name}.proto" for name in ("cluster", "kv", "lease", "transaction", "types", "watch")]
 INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
 # Protobuf promises only one major version back, so these runs are the promise of pyproject.toml.
 OLDER = (("protobuf==4.25.0", "grpcio==1.60.0"), ("protobuf==5.29.*",), ("protobuf==6.33.*",))
@@ -58,6 +58,10 @@ def lint() -> None:
     run([PYTHON, "-m", "mypy", "--cache-dir", FOLDER / "mypy"], cwd=SOURCES)
 
 
+def build_ahead() -> None:
+    """There is nothing to build."""
+
+
 def test() -> Counts:
     counts = Counts()
     for path in sorted(SOURCES.glob("tests/test_*.py")):
@@ -65,8 +69,6 @@ def test() -> Counts:
     basics = SOURCES / "tests/test_basics.py"
     for number, versions in enumerate(OLDER):
         counts.add(run_file(f"on {' '.join(versions)}", basics, {"PYTHONPATH": str(FOLDER / f"older-{number}")}))
-    with tempfile.TemporaryDirectory() as folder:
-        counts.add(run_file("from git", basics, {"PYTHONPATH": str(install_from_git(pathlib.Path(folder)))}))
     return counts
 
 
@@ -74,19 +76,6 @@ def run_file(name: str, path: pathlib.Path, env: dict[str, str]) -> Counts:
     command = [PYTHON, str(ROOT / "tools/py_test_runner.py"), str(path)]
     env = env | {"HYPOTHESIS_STORAGE_DIRECTORY": str(FOLDER / "hypothesis")}
     return run_reporting(f"python {name}", command, env, "./dev clients unit python")
-
-
-def install_from_git(folder: pathlib.Path) -> pathlib.Path:
-    """From a repository of today's files, committed or not. Returns: where it is installed."""
-    repository, target = folder / "repository", folder / "installed"
-    shutil.copytree(SOURCES, repository / "clients/python", ignore=shutil.ignore_patterns("__pycache__"))
-    for words in (["init"], ["add", "."], ["commit", "-m", "test"]):
-        run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost", *words], cwd=repository, quiet=True)
-    url = f"git+{repository.as_uri()}#subdirectory=clients/python"
-    run([PYTHON, *INSTALL, "--no-deps", "--no-build-isolation", "--target", target, url], quiet=True)
-    if not (target / "kvstore/py.typed").exists():
-        raise Failure("the installation from git lacks kvstore/py.typed")
-    return target
 
 
 def runners() -> dict[str, list[str]]:

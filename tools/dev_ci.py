@@ -12,8 +12,8 @@ import dev_package
 import dev_raft
 import dev_sim
 import dev_tidy
-from dev_build import build, build_in_idle_time
-from dev_common import ROOT, Counts, Failure, say, seed_of_tree
+from dev_build import IDLE_BUILD_SECONDS, build, build_in_idle_time
+from dev_common import IN_IDLE_TIME, ROOT, Counts, Failure, run_captured, say, seed_of_tree
 from dev_setup import setup
 from dev_test import run_binaries, run_scripts, target_of, test, test_modules, test_settings
 
@@ -34,6 +34,8 @@ CLUSTER_SEEDS = 500
 SEEDS_MINUTES = 40
 FUZZ_SECONDS = 15
 TIDY_MINUTES = 75
+# Held by each step that uses the clients' build folders.
+CLIENT_FOLDERS = threading.Lock()
 
 
 def ci():
@@ -50,6 +52,7 @@ def ci():
             pool.submit(build_in_idle_time, "fuzz", ["all"], stopped)
             pool.submit(build_in_idle_time, "tsan", ["kvstore", *map(target_of, TSAN_MODULES)], stopped)
             pool.submit(build_in_idle_time, "release", ["kvstore"], stopped)
+            pool.submit(build_clients_in_idle_time, stopped)
             tidy = pool.submit(dev_tidy.tidy, new_code, TIDY_MINUTES, idle_until=stopped)
             try:
                 total.add(run_stages([*STAGES, ("clang-tidy", tidy.result)]))
@@ -147,10 +150,33 @@ def real_faults() -> Counts:
     return counts
 
 
+def stage_client_sources() -> Counts:
+    with CLIENT_FOLDERS:
+        counts = dev_clients.generate(only_check=True)
+        counts.add(dev_clients.lint())
+    return counts
+
+
+def build_clients_in_idle_time(stopped: threading.Event) -> None:
+    """stage_clients() reports failures, since it repeats what failed."""
+    with CLIENT_FOLDERS:
+        if not stopped.is_set():
+            run_captured([*IN_IDLE_TIME, ROOT / "dev", "clients", "build"], IDLE_BUILD_SECONDS)
+
+
+def stage_clients() -> Counts:
+    """The clients' tests mostly wait, and the fresh roots keep one CPU busy."""
+    with CLIENT_FOLDERS, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        dev_package.package()
+        roots = pool.submit(dev_package.test)
+        counts = dev_clients.test()
+        counts.add(roots.result())
+    return counts
+
+
 FIRST_STAGES = (("setup", stage_setup), ("lint", dev_lint.lint))
 STAGES = (
-    ("clients: generated code", lambda: dev_clients.generate(only_check=True)),
-    ("clients: linters and types", dev_clients.lint),
+    ("clients: generated code, linters and types", stage_client_sources),
     ("dev build, proofs and tests", stage_dev),
     ("gRPC: buf and the official clients", dev_grpc.check),
     ("consensus core: etcd/raft's corpus, lock-step, planted bugs, small worlds", dev_raft.gates),
@@ -158,6 +184,5 @@ STAGES = (
     ("address sanitizer and fuzz smoke", stage_asan),
     ("thread sanitizer", stage_tsan),
     ("release build, real-process faults and simulated clusters", stage_faults),
-    ("clients: unit tests, vectors and READMEs", dev_clients.test),
-    ("packages in fresh roots", dev_package.check),
+    ("clients: unit tests, READMEs and vectors; packages in fresh roots", stage_clients),
 )

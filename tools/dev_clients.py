@@ -1,6 +1,7 @@
 """./dev clients, ./dev generate and ./dev bench clients: the libraries under clients/."""
 
 import argparse
+import concurrent.futures
 import importlib
 import json
 import os
@@ -23,7 +24,7 @@ HARNESS_SETTINGS = {"PYTHONPATH": str(ROOT / "tests/integration")}
 
 def add_commands(command: Callable[[str, str], argparse.ArgumentParser]) -> None:
     add = command("clients", "check the client libraries; KVSTORE_BIN names a server that is built already")
-    add.add_argument("check", choices=["lint", "unit", "vectors", "readme"])
+    add.add_argument("check", choices=["lint", "build", "unit", "vectors", "names", "readme"])
     add.add_argument("languages", nargs="*", help=f"some of {', '.join(LANGUAGES)} [all]")
     add.add_argument("--only", default="", help="the numbers of some vectors, with commas")
     add.add_argument("--calm", action="store_true", help="kill no leaders during the vectors")
@@ -34,8 +35,10 @@ def add_commands(command: Callable[[str, str], argparse.ArgumentParser]) -> None
 def check(options: argparse.Namespace) -> Counts:
     languages = options.languages or LANGUAGES
     if options.check == "vectors":
-        return vectors(languages, ["--only", options.only, *(["--calm"] if options.calm else [])])
-    return {"lint": lint, "unit": units, "readme": readmes}[options.check](languages)
+        return vectors(runners_of(languages), ["--only", options.only, *(["--calm"] if options.calm else [])])
+    if options.check == "names":
+        return changing_names(runners_of(languages))
+    return {"lint": lint, "build": build_ahead, "unit": units, "readme": readmes}[options.check](languages)
 
 
 def library_of(language: str) -> Library:
@@ -85,6 +88,10 @@ def lint(languages: Sequence[str] = LANGUAGES) -> Counts:
     return for_each(languages, "lint", lambda _, library: library.lint())
 
 
+def build_ahead(languages: Sequence[str] = LANGUAGES) -> Counts:
+    return for_each(languages, "build", lambda _, library: library.build_ahead())
+
+
 def units(languages: Sequence[str] = LANGUAGES) -> Counts:
     provide_server()
     return for_each(languages, "unit", lambda _, library: library.test())
@@ -101,18 +108,32 @@ def all_readmes() -> Counts:
     return counts
 
 
-def vectors(languages: Sequence[str] = LANGUAGES, flags: Sequence[str] = ()) -> Counts:
+def runners_of(languages: Sequence[str]) -> str:
+    """Builds them and the server. Returns: their commands by name, as JSON."""
     provide_server()
-    runners = {name: words for each in libraries(languages).values() for name, words in each.runners().items()}
-    command = [sys.executable, str(ROOT / "tests/clients/run_vectors.py"), *flags, json.dumps(runners)]
+    return json.dumps({name: words for each in libraries(languages).values() for name, words in each.runners().items()})
+
+
+def changing_names(runners: str) -> Counts:
+    command = [*dev_readme.ISOLATED, sys.executable, str(ROOT / "tests/clients/changing_names.py"), runners]
+    name = "changing names"
+    return dev_readme.missing_namespaces(name) or run_reporting(name, command, HARNESS_SETTINGS, "./dev clients names")
+
+
+def vectors(runners: str, flags: Sequence[str] = ()) -> Counts:
+    command = [sys.executable, str(ROOT / "tests/clients/run_vectors.py"), *flags, runners]
     again = "./dev clients vectors LANGUAGE --only NUMBER"
-    return run_reporting(f"vectors {' '.join(languages)}", command, HARNESS_SETTINGS, again)
+    return run_reporting("vectors", command, HARNESS_SETTINGS, again)
 
 
 def test() -> Counts:
     counts = units()
-    counts.add(vectors())
-    counts.add(all_readmes())
+    runners = runners_of(LANGUAGES)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        names = pool.submit(changing_names, runners)  # It only waits, in a network of its own.
+        counts.add(all_readmes())
+        counts.add(vectors(runners))
+        counts.add(names.result())
     return counts
 
 

@@ -8,8 +8,9 @@ import sys
 import tempfile
 
 import clients_cpp
+import clients_js
 import dev_clients
-from dev_common import BUILD, ROOT, Counts, say
+from dev_common import BUILD, ROOT, Counts, run_captured, say
 from dev_setup import setup
 from dev_test import run_reporting
 from package_debian import make_debs
@@ -18,6 +19,8 @@ from package_tarball import make_tarball
 
 FOLDER = BUILD / "packages"
 TOOLS = ["patchelf", *BUILT_IN]
+# The roots take about 1 GB. On a disk, their many files are slow to remove, and hold up the syncs of other tests.
+IN_MEMORY = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs "$TMPDIR" && exec "$@"', "sh"]
 
 
 def packages() -> list[str]:
@@ -37,6 +40,7 @@ def package() -> None:
         make_debs(release, clients_cpp.build_release(), pathlib.Path(work), FOLDER)
     for library in libraries.values():
         library.package(FOLDER)
+    clients_js.make_branch(next(FOLDER.glob("*.tgz")), release.epoch)
     files = sorted(path for path in FOLDER.iterdir() if path.is_file())
     sums = (f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in files)
     (FOLDER / "SHA256SUMS").write_text("".join(sums))
@@ -47,6 +51,14 @@ def package() -> None:
 def check() -> Counts:
     setup(verbose=False, more=packages())
     package()
+    return test()
+
+
+def test() -> Counts:
+    """Builds nothing in this tree, so it may run beside the clients' tests."""
     command = [sys.executable, str(ROOT / "tools/py_test_runner.py"), str(ROOT / "tests/packages/test_packages.py")]
-    paths = {"PYTHONPATH": f"{ROOT}/tests/packages:{ROOT}/tools"}
-    return run_reporting("packages", command, paths, "./dev package --check")
+    with tempfile.TemporaryDirectory(prefix="kvstore-packages-") as folder:
+        env = {"PYTHONPATH": f"{ROOT}/tests/packages:{ROOT}/tools", "TMPDIR": folder}
+        if run_captured([*IN_MEMORY, "true"], 30, env)[0] == 0:
+            command = [*IN_MEMORY, *command]
+        return run_reporting("packages", command, env, "./dev package --check")

@@ -23,10 +23,11 @@ class Runner:
         self._reading = asyncio.create_task(self._read(process.stdout))
 
     @classmethod
-    async def start(cls, name: str, command: list[str], nobody: str) -> "Runner":
+    async def start(cls, name: str, command: list[str], nobody: str | None) -> "Runner":
         """Names `nobody` as the HTTP proxy, which clients must not use for loopback."""
         env = {key: value for key, value in clean_environment().items() if not key.lower().endswith("_proxy")}
-        env |= dict.fromkeys(("http_proxy", "https_proxy"), f"http://{nobody}") | {"GRPC_VERBOSITY": "NONE"}
+        env |= dict.fromkeys(("http_proxy", "https_proxy") if nobody else (), f"http://{nobody}")
+        env["GRPC_VERBOSITY"] = "NONE"
         pipe = asyncio.subprocess.PIPE
         process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, env=env, limit=LINE_BYTES_MAX)
         return cls(name, process)

@@ -2,6 +2,7 @@
 
 import functools
 import pathlib
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -60,6 +61,12 @@ class Root:
         self.path = pathlib.Path(tempfile.mkdtemp(dir=WORK.name))
         self.home = self.path / "root"
         call("cp", "-aT", minimal_debian(), self.path)
+        self._mounts = ""
+
+    def lend(self, *folders: str | pathlib.Path) -> None:
+        """Later scripts see these folders of this machine, at the same paths."""
+        for folder in (shlex.quote(str(each)) for each in folders):
+            self._mounts += f'mkdir -p "$0"{folder} && mount --bind {folder} "$0"{folder} && '
 
     def apt_install(self, names: str) -> None:
         """The only step that has this machine's network."""
@@ -67,7 +74,7 @@ class Root:
 
     def run(self, script: str) -> str:
         """Runs a script whose only network is a loopback of its own. Returns: its output."""
-        return self._enter(["--net"], f"ip link set lo up && {ENTER}", script)
+        return self._enter(["--net"], f"ip link set lo up && {self._mounts}{ENTER}", script)
 
     def run_with_server(self, script: str) -> str:
         """The server is the tarball's, which adds nothing to the system."""

@@ -1,20 +1,24 @@
 """Installs what ./dev package has made, each package in a minimal Debian of its own."""
 
+import json
 import pathlib
 import re
+import shlex
 import shutil
+import tempfile
 import unittest
+import uuid
 
 import clients_go
 import clients_js
 import clients_python
-from client_install import repository_of
 from dev_common import ROOT, Failure
 from dev_readme import BLOCK, PRINTS
 from fresh_root import PACKAGES, Root, call, can_make_roots
 from package_tarball import check_portable
 
 UNIT = "/lib/systemd/system/kvstore.service"
+REPOSITORY = "file:///root/repository"
 AS_SERVICE = "setpriv --reuid kvstore --regid kvstore --clear-groups --no-new-privs"
 
 
@@ -48,6 +52,16 @@ class InRoot(unittest.TestCase):
         (self.root.home / name).write_text(code)
         self.assertTrue(PRINTS.search(code))
         return PRINTS.findall(code)
+
+    def make_repository(self, *folders: str) -> None:
+        """Makes REPOSITORY of these folders' files, committed or not."""
+        built = shutil.ignore_patterns("build", "__pycache__")
+        for folder in folders:
+            shutil.copytree(ROOT / folder, self.root.home / "repository" / folder, ignore=built)
+        shutil.copy(ROOT / "CMakeLists.txt", self.root.home / "repository")
+        self.root.run("""
+            cd repository; git init -b main; git add .
+            git -c user.name=test -c user.email=test@localhost commit -m test""")
 
     def assert_prints(self, script: str, lines: list[str]) -> None:
         self.assertEqual(self.root.run_with_server(script).splitlines(), lines)
@@ -97,6 +111,9 @@ class UnitAndManual(InRoot):
         self.assertEqual(self.root.run(f"systemd-analyze verify {UNIT} 2>&1"), "")
         self.assertIn(" OK", self.root.run(f"systemd-analyze security --offline=true --threshold=15 {UNIT}"))
         self.assertEqual(self.root.run("find /etc/systemd -name 'kvstore*'"), "")
+
+    def test_the_unit_offers_no_reload_since_sighup_stops_a_node_without_certificate_files(self) -> None:
+        self.assertNotRegex(self.root.run(f"cat {UNIT}"), r"(?m)^(ExecReload=|Type=notify-reload)")
 
     def test_the_unit_allows_every_system_call_of_a_node(self) -> None:
         groups = {part.split()[0]: re.findall(r"^ +([@\w-]+)$", part, re.MULTILINE)
@@ -154,44 +171,85 @@ class CAndCpp(InRoot):
 
         self.addCleanup(self.root.run, "dpkg -i /packages/libkvstore*.deb")
         self.root.apt_install("git libssl-dev libnghttp2-dev libprotozero-dev libkvstore0- libkvstore-dev-")
-        repository = repository_of("cpp", self.root.home)
-        shutil.copytree(ROOT / "lib", repository / "lib", ignore=shutil.ignore_patterns("build"))
-        shutil.copy(ROOT / "CMakeLists.txt", repository)
-        self.root.run("""
-            cd repository; git add .; git branch -M main
-            git -c user.name=test -c user.email=test@localhost commit -m test""")
-        fetch = first_block("clients/cpp/README.md", "text").replace("YOUR_URL", "file:///root/repository")
+        self.make_repository("clients/cpp", "lib")
+        fetch = first_block("clients/cpp/README.md", "text").replace("YOUR_URL", REPOSITORY)
         self.build_and_run(project.replace("find_package(kvstore REQUIRED)", fetch))
 
 
-class Wheel(InRoot):
-    installs = "python3-venv"
+class Python(InRoot):
+    installs = "python3-venv git"
 
-    def test_it_installs_with_its_dependencies_and_works(self) -> None:
-        call(clients_python.PYTHON, "-m", "pip", "download", "-d", self.root.home, *PACKAGES.glob("*.whl"))
+    def test_it_works_from_the_wheel_and_then_from_git(self) -> None:
+        wanted = ["hatchling", *map(str, PACKAGES.glob("*.whl")), f"-c{clients_python.SOURCES}/requirements-dev.txt"]
+        call(clients_python.PYTHON, "-m", "pip", "download", "-d", self.root.home, *wanted)
+        lines = self.write_program("clients/python", "app.py", "python")
+        activate = "export PIP_NO_INDEX=1 PIP_FIND_LINKS=$HOME PIP_QUIET=1; . venv/bin/activate"
         self.assert_prints(f"""
-            export PIP_NO_INDEX=1 PIP_FIND_LINKS=. PIP_QUIET=1
-            python3 -m venv venv; . venv/bin/activate
+            python3 -m venv venv; {activate}
             {first_block("clients/python/README.md", "sh")}
-            python app.py""", self.write_program("clients/python", "app.py", "python"))
+            python app.py""", lines)
+
+        self.make_repository("clients/python")
+        self.assert_prints(f"""
+            {activate}; pip uninstall -y kvstore-client; rm kvstore_client-*.whl
+            pip install "git+{REPOSITORY}#subdirectory=clients/python"
+            test -f venv/lib/*/site-packages/kvstore/py.typed
+            python app.py
+            cd repository/clients/python/tests; KVSTORE_BIN=/opt/kvstore python -m unittest test_basics""", lines)
 
 
 class NodeAndGo(InRoot):
-    """Debian 12's Node and Go are too old, so this machine's tools install into the root."""
+    """Debian 12's Node and Go are too old, so the root borrows this machine's. Dependencies come from their caches."""
 
-    def test_the_npm_tarball_works(self) -> None:
-        node = call("node", "-p", "process.execPath").strip()
+    installs = "git"
+
+    def provide_npm(self) -> str:
+        """Returns: the settings for it."""
+        node, programs = call("node", "-p", "process.execPath").strip(), self.root.path / "usr/local/bin"
         if "libnode" in call("ldd", node):
-            self.root.apt_install("nodejs")
-        shutil.copy(node, self.root.path / "usr/local/bin/node")
-        clients_js.npm("install", "--prefix", self.root.home, *PACKAGES.glob("*.tgz"), cwd=self.root.home)
-        self.assert_prints("node app.js", self.write_program("clients/js", "app.js", "js"))
+            self.root.apt_install("nodejs npm")
+        else:
+            shutil.copy(node, programs / "node")
+            npm = pathlib.Path(shutil.which("npm") or "npm").resolve()
+            self.root.lend(npm.parents[1])
+            (programs / "npm").symlink_to(npm)
+        with tempfile.TemporaryDirectory() as folder:
+            places = ["--prefix", folder, "--cache", str(self.root.home / ".npm")]
+            clients_js.npm("install", *places, *PACKAGES.glob("*.tgz"), cwd=pathlib.Path(folder))
+        return f"export npm_config_offline=true npm_config_registry={call('npm', 'config', 'get', 'registry')}"
 
-    def test_the_go_archive_works(self) -> None:
-        project = self.root.home / "go"
-        project.mkdir()
-        shutil.copy(next(PACKAGES.glob("kvstore-client-go-*")), project)
-        lines = self.write_program("clients/go", "go/app.go", "go")
-        script = f"go mod init app\n{first_block('clients/go/README.md', 'sh')}go mod tidy; go build"
-        call("env", *map("=".join, clients_go.settings().items()), "sh", "-ec", script, cwd=project)
-        self.assert_prints("go/app", lines)
+    def test_javascript_works_from_the_tarball_and_from_git(self) -> None:
+        settings, lines = self.provide_npm(), self.write_program("clients/js", "app.js", "js")
+        from_git = "npm install git+file:///packages/client-js.git#client-js"
+        for install in (first_block("clients/js/README.md", "sh"), from_git):
+            self.assert_prints(f"""
+                {settings}
+                cd "$(mktemp -d)"; cp ~/app.js /packages/*.tgz .
+                ({install}) >&2
+                node app.js""", lines)
+
+    def provide_go(self) -> str:
+        """Returns: the settings for it."""
+        clients_go.go("mod", "tidy", "-diff")  # Downloads all that a user's `go mod tidy` reads.
+        places = json.loads(call(clients_go.toolchain() / "go", "env", "-json", "GOROOT", "GOMODCACHE", "GOCACHE"))
+        self.root.lend(*places.values())
+        settings = places | {"GOPROXY": f"file://{places['GOMODCACHE']}/cache/download", "GOSUMDB": "off"}
+        return f"export {shlex.join(map('='.join, settings.items()))}; PATH=$GOROOT/bin:$PATH"
+
+    def test_go_works_from_the_archive_and_from_git(self) -> None:
+        settings, lines = self.provide_go(), self.write_program("clients/go", "app.go", "go")
+        self.make_repository("clients/go")
+        module, version = clients_go.MODULE, f"v{clients_go.version()}"
+        # Go takes no file URL, so git maps a name to it. A new name keeps Go's cache from answering.
+        remote = f"kvstore.example/{uuid.uuid4().hex}/kvstore"
+        from_git = f"""
+            git -C ~/repository tag clients/go/{version}
+            for end in .git ''; do git config --global --add url.{REPOSITORY}.insteadOf https://{remote}$end; done
+            export GOPRIVATE=kvstore.example GIT_ALLOW_PROTOCOL=file:https
+            go mod edit -require {module}@{version} -replace {module}={remote}.git/clients/go@{version}"""
+        for install in (first_block("clients/go/README.md", "sh"), from_git):
+            self.assert_prints(f"""
+                {settings}
+                cd "$(mktemp -d)"; cp ~/app.go /packages/kvstore-client-go-* .; go mod init app
+                {install}
+                go mod tidy; go run .""", lines)
