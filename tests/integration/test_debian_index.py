@@ -124,17 +124,18 @@ class DebianIndex(ServerTestCase):
         items = list(content.items())
         try:
             with server.redis() as redis:
-                killer.start()
                 for at in range(0, len(items), PIPELINE):
                     redis.send_raw(b"".join(encode_command("SET", *item) for item in items[at : at + PIPELINE]))
                     for _ in items[at : at + PIPELINE]:
                         self.assertEqual(redis.read(), "OK")
                         acknowledged += 1
+                        if acknowledged == PIPELINE + 1:
+                            killer.start()
         except OSError:
             pass
+        self.assertGreater(acknowledged, PIPELINE)
         killer.join()
         server.kill()
-        self.assertGreater(acknowledged, PIPELINE)
         return acknowledged
 
     @unittest.skipUnless(CLI.exists(), "there is no kvstore-cli beside the binary")
