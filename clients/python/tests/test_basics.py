@@ -23,6 +23,15 @@ class Basics(unittest.TestCase):
         self.client = kvstore.KVStoreClient(self.address, timeout=PATIENCE)
         self.addCleanup(self.client.close)
 
+    def test_keys_and_values_of_each_encoded_length_arrive_with_their_options(self) -> None:
+        with kvstore.KVStoreClient(self.address, timeout=PATIENCE) as client:
+            for size in (1, 0, 127, 128, 255, 256, 16381, 16382, 16383, 16384):
+                for key, value in ((b"%", b"v" * size), (b"%" * (size + 1), b"")):
+                    client.put(key, value)
+                    self.assertEqual(client.get(key), value)
+                    self.assertRaises(kvstore.ConflictError, client.put, key, value, if_absent=True)
+                    self.assertTrue(client.delete(key))
+
     def test_a_record_tells_its_expiry_in_seconds(self) -> None:
         self.assertTrue(self.client.put(bytearray(b"brief"), memoryview(b""), ttl_seconds=3600).created)
 

@@ -30,7 +30,7 @@ from ._runtime import Runtime
 from ._scan import Scan
 from ._scope import WEAK_LEVELS, Scope
 from ._settings import DEFAULT_ENDPOINTS, Options, Settings, parse_url
-from ._shortcut import Request, Shortcut
+from ._shortcut import PAIR_BYTES_MAX, Request, Shortcut, encode_pair
 from ._tasks import Tasks
 from ._transaction import Transaction, transact
 from ._watch import OnState, Watch
@@ -140,7 +140,8 @@ class KVStoreClient:
         deadline = core.deadline(timeout)
         shortcut = self._shortcut if consistency is None and staleness is None else None
         if shortcut and not (self._joiner and gate.calls):
-            reply = await shortcut.call(GET, kv_pb2.GetRequest(key=key), deadline, False)
+            fields = kv_pb2.GetRequest(key=key).SerializeToString()
+            reply = await shortcut.call(GET, kv_pb2.GetRequest, fields, deadline)
             if reply is not None:
                 return reply
         if not gate.try_enter(len(key)):
@@ -173,15 +174,19 @@ class KVStoreClient:
     ) -> Written:
         """Replaces the key's value, time to live and lease. Raises ConflictError if a condition does not hold."""
         deadline = self._core.deadline(timeout, request_id)
-        request = kv_pb2.PutRequest(key=key_of(key), value=bytes_of(value, "value"))
-        if ttl_seconds is not None or lease is not None:
-            request.ttl_ms, request.lease = operations.ttl_ms_of(ttl_seconds), operations.lease_id_of(lease)
-        if (if_absent or if_revision is not None) and (test := only_if(if_absent, if_revision)):
-            request.only_if.CopyFrom(test)
-        if previous:
-            request.previous = True
-        shortcut = self._shortcut if consistency is None and request_id is None else None
-        if not shortcut or (reply := await shortcut.call(PUT, request, deadline, True)) is None:
+        key, value, options, reply = key_of(key), bytes_of(value, "value"), b"", None
+        if ttl_seconds is not None or lease is not None or if_absent or if_revision is not None or previous:
+            options = kv_pb2.PutRequest(
+                ttl_ms=operations.ttl_ms_of(ttl_seconds),
+                lease=operations.lease_id_of(lease),
+                only_if=only_if(if_absent, if_revision),
+                previous=bool(previous),
+            ).SerializeToString()
+        if self._shortcut and consistency is None and request_id is None and len(key) + len(value) <= PAIR_BYTES_MAX:
+            reply = await self._shortcut.call(PUT, kv_pb2.PutRequest, encode_pair(key, value) + options, deadline)
+        if reply is None:
+            request = kv_pb2.PutRequest(key=key, value=value)
+            request.MergeFromString(options)
             reply = await self._write(PUT, request, deadline, request_id, consistency)
         replaced = record_of(reply.previous) if previous and reply.HasField("previous") else None
         return Written(reply.revision, reply.created, replaced)
@@ -198,8 +203,10 @@ class KVStoreClient:
         """Returns whether the key existed."""
         deadline = self._core.deadline(timeout, request_id)
         request = kv_pb2.DeleteRequest(key=key_of(key), only_if=only_if(False, if_revision))
-        shortcut = self._shortcut if consistency is None and request_id is None else None
-        if not shortcut or (reply := await shortcut.call(DELETE, request, deadline, True)) is None:
+        reply = None
+        if self._shortcut and consistency is None and request_id is None:
+            reply = await self._shortcut.call(DELETE, kv_pb2.DeleteRequest, request.SerializeToString(), deadline)
+        if reply is None:
             reply = await self._write(DELETE, request, deadline, request_id, consistency)
         return reply.deleted
 

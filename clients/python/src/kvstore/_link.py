@@ -23,6 +23,7 @@ TRUSTED_SECONDS = 60
 RENEW_SECONDS = 600
 CHANNEL_OPTIONS: dict[str, int | str] = {
     "grpc.enable_retries": 0,
+    "grpc.enable_channelz": 0,
     "grpc.service_config_disable_resolution": 1,
     "grpc.use_local_subchannel_pool": 1,
     "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,

@@ -12,6 +12,14 @@ from ._pb import kv_pb2, types_pb2
 from ._writes import Write
 
 Request = kv_pb2.GetRequest | kv_pb2.PutRequest | kv_pb2.DeleteRequest
+# Of key and value together, so that each length fits a varint of two bytes.
+PAIR_BYTES_MAX = (1 << 14) - 1
+
+
+def encode_pair(key: bytes, value: bytes) -> bytes:
+    """The fields `key` and `value` of a PutRequest, without the cost of a message. A varint may be padded."""
+    first, second = len(key), len(value)
+    return b"\x12%c%c%b\x1a%c%c%b" % (first & 127 | 128, first >> 7, key, second & 127 | 128, second >> 7, value)
 
 
 class Shortcut:
@@ -24,16 +32,16 @@ class Shortcut:
         encoded = kv_pb2.GetRequest(call=call).SerializeToString()
         self._before_id, self._after_id = encoded.split(call.request_id.encode())
 
-    async def call(self, method: Method[Reply], request: Request, deadline: float, is_write: bool) -> Reply | None:
-        """`request` has no `call` yet. Returns: None if nothing was sent, and the call must go through Core."""
-        core, now = self._core, monotonic()
+    async def call(self, method: Method[Reply], kind: type[Request], fields: bytes, deadline: float) -> Reply | None:
+        """`fields` is a `kind` without `call`. Returns: None if nothing was sent, and Core must make the call."""
+        core, now, is_write = self._core, monotonic(), kind is not kv_pb2.GetRequest
         if now >= deadline or (is_write and now < core.ids.refused_until) or not (ready := core.nodes.ready(now)):
             return None
         if is_write:
             own_id = core.ids.new()
-            data = b"".join((self._before_id, own_id.encode(), self._after_id, request.SerializeToString()))
+            data = b"".join((self._before_id, own_id.encode(), self._after_id, fields))
         else:
-            own_id, data = "", self._read_head + request.SerializeToString()
+            own_id, data = "", self._read_head + fields
         gate, size = core.gate, len(data)
         if size > MESSAGE_BYTES_MAX or not gate.try_enter(size):
             return None
@@ -48,6 +56,7 @@ class Shortcut:
                 link.trusted_until = now + TRUSTED_SECONDS
                 return reply
             except Failure as failure:
+                request = kind.FromString(fields)
                 write = Write(core.ids, request.call, None, own_id) if is_write else None
                 repeats = Repeats(core, write, now)
                 repeats.note(node, link, failure)
