@@ -333,7 +333,7 @@ class Keys(EncryptionCase):
         (self.folder / "tokens").mkdir()
         settings = self.secret("softhsm2.conf", f"directories.tokendir = {self.folder}/tokens\n")
         self.enterContext(mock.patch.dict(os.environ, SOFTHSM2_CONF=settings))
-        (self.folder / "aes").write_bytes(os.urandom(32))
+        (self.folder / "aes").write_text(os.urandom(16).hex())  # a newline or NUL spoils the import
         for words in (
             ("--init-token", "--free", "--label", "prod", "--so-pin", "0000"),
             ("--import", self.folder / "aes", "--aes", "--token", "prod", "--label", "kv", "--id", "01"),
