@@ -9,6 +9,7 @@ from typing import Any
 
 from chaos_clients import running
 from cluster_support import ClusterNode
+from grpc_support import Grpc
 from quorum_support import KEYSPACE, LEVELS, RING, SPACE, QuorumTestCase, RegisterClient, numbered
 
 
@@ -44,6 +45,11 @@ class Away(QuorumTestCase):
             for kind, body in (("put", {"items": [{"key": "k", "value": "v"}]}), ("delete", {"keys": ["k"]})):
                 done = self.ask(other, "POST", f"/v1/batch/{kind}", body, "one").json()
                 self.assertEqual((done["level"], done["results"][0]["stand_in"]), ("one", True))
+            client = Grpc(other.http_port)
+            with client.channel:
+                call = {"keyspace": SPACE, "consistency": "CONSISTENCY_ONE"}
+                (reply,) = client.Batch([{"call": call, "operations": [{"key": b"k", "put": {"value": b"v"}}]}])
+            self.assertTrue(reply.outcomes[0].stand_in, reply)
             last = self.check_levels(other, "one")["one"]
             self.assertTrue(last["stand_in"])
             self.assertIn("stand-in", self.cli(other, "hints", SPACE))

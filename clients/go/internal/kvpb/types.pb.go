@@ -867,8 +867,10 @@ type Outcome struct {
 	Number  int64 `protobuf:"zigzag64,3,opt,name=number,proto3" json:"number,omitempty"`
 	Changed bool  `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
 	// Of the change.
-	Revision      uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
-	Error         *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	Error    *Error `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	// As in QuorumWrite.
+	StandIn       bool `protobuf:"varint,7,opt,name=stand_in,json=standIn,proto3" json:"stand_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -943,6 +945,13 @@ func (x *Outcome) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *Outcome) GetStandIn() bool {
+	if x != nil {
+		return x.StandIn
+	}
+	return false
 }
 
 // Why an operation failed. A call that fails has it in the details of its google.rpc.Status.
@@ -1210,14 +1219,15 @@ const file_kvstore_v1_types_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\x12\x14\n" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x1a\b\n" +
 	"\x06RemoveB\x06\n" +
-	"\x04what\"\xc2\x01\n" +
+	"\x04what\"\xdd\x01\n" +
 	"\aOutcome\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12*\n" +
 	"\x06record\x18\x02 \x01(\v2\x12.kvstore.v1.RecordR\x06record\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x12R\x06number\x12\x18\n" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12'\n" +
-	"\x05error\x18\x06 \x01(\v2\x11.kvstore.v1.ErrorR\x05error\"\xbb\x01\n" +
+	"\x05error\x18\x06 \x01(\v2\x11.kvstore.v1.ErrorR\x05error\x12\x19\n" +
+	"\bstand_in\x18\a \x01(\bR\astandIn\"\xbb\x01\n" +
 	"\x05Error\x12*\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x12.kvstore.v1.ReasonR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +

@@ -260,6 +260,7 @@ void put_outcome(const mvcc::Operation& operation,
     }
     to.set_number(outcome.number);
     to.set_changed(outcome.changed);
+    to.set_stand_in(outcome.is_stand_in);
     to.set_revision(outcome.changed ? revision.value() : 0);
     if (!outcome.previous || !(is_read || operation.wants_previous)) {
         return;

@@ -104,20 +104,22 @@ class Operation(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., read: _Optional[_Union[Operation.Read, _Mapping]] = ..., put: _Optional[_Union[Operation.Put, _Mapping]] = ..., remove: _Optional[_Union[Operation.Remove, _Mapping]] = ..., increment: _Optional[int] = ..., append: _Optional[bytes] = ..., only_if: _Optional[_Union[Test, _Mapping]] = ..., previous: bool = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ["changed", "error", "index", "number", "record", "revision"]
+    __slots__ = ["changed", "error", "index", "number", "record", "revision", "stand_in"]
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     RECORD_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    STAND_IN_FIELD_NUMBER: _ClassVar[int]
     changed: bool
     error: Error
     index: int
     number: int
     record: Record
     revision: int
-    def __init__(self, index: _Optional[int] = ..., record: _Optional[_Union[Record, _Mapping]] = ..., number: _Optional[int] = ..., changed: bool = ..., revision: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
+    stand_in: bool
+    def __init__(self, index: _Optional[int] = ..., record: _Optional[_Union[Record, _Mapping]] = ..., number: _Optional[int] = ..., changed: bool = ..., revision: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., stand_in: bool = ...) -> None: ...
 
 class QuorumWrite(_message.Message):
     __slots__ = ["level", "stand_in", "version", "warning"]
