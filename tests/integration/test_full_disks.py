@@ -10,6 +10,7 @@ from support import OK, key_path
 
 FLAGS = ("--wal-segment-bytes", str(1 << 18), "--default-engine", "lsm")
 DISK_BYTES = 256 << 20
+DISK_FULL = 10  # the exit code
 VALUE = os.urandom(100_000)
 
 
@@ -61,7 +62,10 @@ class FullDisks(ClusterTestCase):
         self.expect_values(nodes[-1], keys)
 
         for node in nodes:
-            self.assertEqual(node.terminate(), OK, node.log())
+            code = node.terminate()
+            # In a cluster a record may wait for room. A stop gives it up, and says so.
+            gave_up = len(nodes) > 1 and "no space for the log's last record" in node.log()
+            self.assertEqual(code, DISK_FULL if gave_up else OK, node.log())
         for disk in self.disks.values():
             disk.fill()
         for node in nodes:
