@@ -18,6 +18,20 @@ class DescribedNode(ClusterNode):
 
 
 class Described(QuorumTestCase, GrpcTestCase):
+    def test_an_early_joiner_leaves_the_defaults_to_the_first_node_and_keeps_its_folder(self) -> None:
+        ports = (port for _ in range(200) for port in free_ports(1) if port + 10_000 not in PORTS)
+        own = ["--http-addr", ":0", "--resp-addr", ":0", "--peer-addr", ":0"]
+        first = DescribedNode(self.folder, "node1", next(ports), *own)
+        early = DescribedNode(self.folder, "node2", next(ports), "-peers", f"node1@localhost:{first.peer_port}")
+        self.addCleanup(first.kill)
+        self.addCleanup(early.kill)
+        early.spawn()
+        self.eventually(lambda: "waiting for a node of -peers" in early.log())
+        time.sleep(5)
+        first.start()
+        early.wait_ready().kill()
+        self.assertIn("data-node2", early.start("--http-addr", ":0").log())
+
     def test_three_servers_start_with_addr_id_and_peers(self) -> None:
         # The ports for peers lie 10,000 higher, where they must not meet those of other tests.
         ports = (port for _ in range(200) for port in free_ports(1) if port + 10_000 not in PORTS)
