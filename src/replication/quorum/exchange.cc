@@ -92,6 +92,11 @@ Status sum_leaves(const storage::View& view,
     return cursor->status();
 }
 
+void count_pull(Instruments& instruments, std::size_t hashes, std::size_t row_bytes) {
+    instruments.pull_calls.add();
+    instruments.pull_bytes.add((hashes * sizeof(std::uint64_t)) + row_bytes);
+}
+
 }  // namespace
 
 // Writes go on meanwhile. A leaf gets the difference between its rows and its sum at one moment.
@@ -131,6 +136,14 @@ bool Exchange::wants_copy(const quorum::Ring& ring, Token token) const {
              part.next.contains(slice_.shared.self())));
 }
 
+void Exchange::accept_loss() {
+    accepts_until_ = slice_.now() + (3 * kRequestPatience);  // a new store first waits for one
+}
+
+bool Exchange::accepts_loss() const {
+    return slice_.now() < accepts_until_;
+}
+
 bool Exchange::is_awaited() const {
     const quorum::Ring& ring = *slice_.store.state()->ring();
     return has_open_repair() || return_count_ != slice_.shared.peers.return_count() ||
@@ -153,6 +166,7 @@ async::Task<void> Exchange::run() {
     }
     const std::uint64_t asked = asked_count_;
     return_count_ = slice_.shared.peers.return_count();
+    began_at_ = began;
     compared_ = ring->epoch;
     Offers offers = co_await ask_for_sums(ring);
     bool is_whole = true;
@@ -167,6 +181,7 @@ async::Task<void> Exchange::run() {
     }
     if (is_whole && slice_.store.state() != nullptr) {
         done_count_ = asked;
+        accepts_until_ = MonotonicTime::min();
         co_await slice_.store.remove_set_aside();
         co_await confirm(ring->comparing);
     }
@@ -217,7 +232,7 @@ async::Task<void> Exchange::ask_node(RingHandle ring, NodeId node, Offers* offer
         const auto told = std::span(reply->numbers).subspan(i * kNumbersOfSum);
         const auto holding = static_cast<Holding>(told[1]);
         if (quorum::gives_copy(Epoch(told[0]), ring->part_of(first).epoch) &&
-            quorum::takes_rows(holding) && holding <= Holding::kFull) {
+            holding != Holding::kNone && holding <= Holding::kFull) {
             (*offers)[first].push_back(
                 {.source = {.node = node, .holding = holding}, .sum = told[2]});
         }
@@ -230,6 +245,9 @@ async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vect
     const State::Held own = slice_.store.state()->held(range.first);
     std::vector<quorum::Source> sources{{.node = slice_.shared.self(), .holding = own.holding}};
     for (Offer& offer : offers) {
+        if (!quorum::takes_rows(offer.source.holding)) {
+            continue;
+        }
         if (own.holding == Holding::kFull && offer.source.holding == Holding::kFilling) {
             continue;  // most leaves would differ, to no purpose
         }
@@ -242,7 +260,8 @@ async::Task<bool> Exchange::compare(RingHandle ring, TokenRange range, std::vect
         }
     }
     if (slice_.store.state() != nullptr && wants_copy(*ring, range.first) &&
-        quorum::is_filled(*ring, part, sources)) {
+        (quorum::is_filled(*ring, part, sources) ||
+         (began_at_ < accepts_until_ && quorum::are_all_left(*ring, part, sources)))) {
         const bool keeps_life =
             own.holding == Holding::kFull || planted_bug(PlantedBug::kQuorumReusesCounterLife);
         const std::uint64_t life = keeps_life ? own.life : slice_.shared.env.entropy.next();
@@ -264,6 +283,7 @@ async::Task<Status> Exchange::pull(Epoch epoch, TokenRange range, quorum::Source
                    co_await slice_.ask(source->node, question, slice_.shared.in(kPullPatience)));
     KVSTORE_CO_TRY_OK(slice_.store.health());
     source->holding = std::min(source->holding, leaves.holding);
+    count_pull(slice_.shared.instruments, leaves.numbers.size(), 0);
     question.kind = Parcel::Kind::kRows;
     question.ranges = slice_.store.state()->tree().differences(range, leaves.numbers);
     for (bool has_more = !question.ranges.empty(); has_more; has_more = !question.from.empty()) {
@@ -298,6 +318,7 @@ async::Task<Status> Exchange::pull_page(Parcel* question, quorum::Source* source
                                         .row = item.row}));
         bytes += entries.back().size();
     }
+    count_pull(slice_.shared.instruments, question->numbers.size(), bytes);
     const bool is_taken = co_await slice_.store.apply_all(std::move(entries));
     if (!is_taken || (!reply.from.empty() && reply.from <= question->from)) {
         co_return Status(Code::kUnavailable, "the rows could not be taken");

@@ -52,6 +52,16 @@ Slice& SliceHost::add(ShardId id) {
     return *slice;
 }
 
+template <typename Work>
+void SliceHost::tell_all(const Work& work) {
+    work(*this);
+    for (std::uint32_t number = 0; number < all_.size() && refusal_.ok(); ++number) {
+        if (SliceHost* const there = all_[number]; there != this) {
+            shared_.env.cores.post(env::CoreId(number), [there, work] { work(*there); });
+        }
+    }
+}
+
 // ---- calls ----
 
 void SliceHost::submit(KeyCall& call) {
@@ -182,6 +192,9 @@ void SliceHost::on_call(NodeId from, rpc::Received request, rpc::Responder respo
     Result<Parcel> question = decode_parcel(request.bytes);
     if (Slice* const slice = question.ok() ? find(question->slice) : nullptr) {
         slice->on_call(from, *std::move(question), std::move(responder));
+    } else if (question.ok() && question->kind == Parcel::Kind::kReport && refusal_.ok()) {
+        // So the creation of a keyspace waits for this node too.
+        responder.answer(encode_parcel({.numbers = encode_report({})}));
     } else {
         responder.answer(encode_parcel({.verdict = Verdict::kNotReady}));
     }
@@ -217,19 +230,25 @@ bool SliceSorter::slice(ByteView messages, TakeSlice& take) {
 
 // ---- keyspaces come and go ----
 
-void SliceHost::show(const RingHandle& ring, const std::string& name) {
+void SliceHost::show(const RingHandle& ring) {
     if (!refusal_.ok() || std::exchange(shown_[ring->keyspace], ring->epoch) == ring->epoch) {
         return;
     }
-    show_here(ring, name);
-    for (std::uint32_t number = 1; number < all_.size(); ++number) {
-        shared_.env.cores.post(env::CoreId(number), [there = all_[number], ring, name] {
-            there->show_here(ring, name);
-        });
-    }
+    tell_all([ring](SliceHost& host) { host.show_here(ring); });
 }
 
-void SliceHost::show_here(const RingHandle& ring, const std::string& name) {
+void SliceHost::admit(ShardId keyspace, const std::string& name) {
+    tell_all([keyspace, name](SliceHost& host) {
+        for (const auto& [id, slice] : host.slices_) {
+            if (keyspace_of(id) == keyspace) {
+                slice->set_name(name);
+            }
+        }
+        host.tell_usages();
+    });
+}
+
+void SliceHost::show_here(const RingHandle& ring) {
     for (std::size_t number = 0; number < ring->settings.slices && refusal_.ok(); ++number) {
         const ShardId id = slice_id(ring->keyspace, number);
         if (core_of(id, all_.size()) != core()) {
@@ -237,7 +256,6 @@ void SliceHost::show_here(const RingHandle& ring, const std::string& name) {
         }
         const bool is_new = !slices_.contains(id);
         Slice& slice = add(id);
-        slice.set_name(name);
         slice.follow(ring);
         if (is_new) {
             shared_.owner.keep_awake();
@@ -350,6 +368,12 @@ async::Task<void> SliceHost::begin(std::vector<SliceHost*> all) {
 
 // ---- upkeep ----
 
+void SliceHost::set_lacks_memory(bool lacks_memory) {
+    if (lacks_memory != shared_.lacks_memory) {
+        tell_all([lacks_memory](SliceHost& host) { host.shared_.lacks_memory = lacks_memory; });
+    }
+}
+
 void SliceHost::tick() {
     if (!slices_.empty()) {
         shared_.peers.refresh();
@@ -357,6 +381,7 @@ void SliceHost::tick() {
 }
 
 void SliceHost::tend() {
+    tell_usages();
     Status health;
     std::uint64_t hints = 0;
     std::int64_t unfilled = 0;
@@ -390,6 +415,53 @@ void SliceHost::tend() {
         shared_.env.cores.post(env::kHomeCore, [home = all_.front(), from = core(), health] {
             home->healths_[from] = health;
         });
+    }
+}
+
+SliceHost::Usages SliceHost::own_usages() {
+    Usages own;
+    for (const auto& [id, slice] : slices_) {
+        own[keyspace_of(id)].add(slice->store.usage());
+    }
+    return own;
+}
+
+Usage SliceHost::usage(ShardId keyspace) {
+    Usage sum;
+    for (const auto& [id, slice] : slices_) {
+        if (keyspace_of(id) == keyspace) {
+            sum.add(slice->store.usage());
+        }
+    }
+    for (const auto& [from, told] : usages_) {
+        if (const auto found = told.find(keyspace); found != told.end() && from != core()) {
+            sum.add(found->second);
+        }
+    }
+    return sum;
+}
+
+async::Task<void> SliceHost::refresh_usages() {
+    // Only cores with slices have ever told of any.
+    const auto before = usages_;
+    for (const auto& told : before) {
+        const env::CoreId from = told.first;
+        const auto read = [there = all_[from.value()]] {
+            return there->own_usages();
+        };
+        const Usages fresh = co_await env::call_on_core(&shared_.env, from, read);
+        usages_[from] = fresh;
+        const auto note = [home = all_.front(), from, &fresh] {
+            return home->usages_.insert_or_assign(from, fresh).second;
+        };
+        co_await env::call_on_core(&shared_.env, env::kHomeCore, note);
+    }
+}
+
+void SliceHost::tell_usages() {
+    if (!slices_.empty() && all_.size() > 1) {
+        tell_all(
+            [from = core(), own = own_usages()](SliceHost& host) { host.usages_[from] = own; });
     }
 }
 

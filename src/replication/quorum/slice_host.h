@@ -10,6 +10,7 @@
 
 #include "replication/quorum/calls.h"
 #include "replication/quorum/shared.h"
+#include "replication/quorum/usage.h"
 #include "replication/shard_folder.h"
 #include "rpc/transport_ports.h"
 
@@ -31,11 +32,19 @@ public:
     async::Task<Result<Scanned>> scan(ShardId slice, ScanStep step);
     // Asks `nodes` how they stand, and sends the ring to those that lack it. Takes a second at most.
     async::Task<Surveyed> survey(RingHandle ring, std::vector<NodeId> nodes, Survey what);
+    // Of the whole node. The figures of other cores are up to a second old.
+    [[nodiscard]] Usage usage(ShardId keyspace);
+    // Brings those figures up to date, here and on the home core.
+    async::Task<void> refresh_usages();
 
     // ---- for the catalogue, on the home core ----
 
     // Makes the keyspace's slices where they do not exist, and has them follow the ring.
-    void show(const RingHandle& ring, const std::string& name);
+    void show(const RingHandle& ring);
+    // Lets new slices make their stores. Until then they only coordinate.
+    void admit(ShardId keyspace, const std::string& name);
+    // While it is set, the slices ask for early marks.
+    void set_lacks_memory(bool lacks_memory);
     // Those that have slices here.
     [[nodiscard]] std::vector<ShardId> keyspaces() const;
     // Their names and the rings of this core's slices, for a recovery.
@@ -76,6 +85,8 @@ public:
     [[nodiscard]] Slice* find(ShardId slice);
 
 private:
+    using Usages = std::map<ShardId, Usage>;  // by keyspace
+
     struct Outbox {
         std::vector<KeyCall*> calls;
         std::vector<KeyCall*> answers;
@@ -91,7 +102,12 @@ private:
     Outbox& outbox_for(env::CoreId core);
     void submit_here(KeyCall& call);
     Slice& add(ShardId id);
-    void show_here(const RingHandle& ring, const std::string& name);
+    [[nodiscard]] Usages own_usages();
+    void tell_usages();
+    void show_here(const RingHandle& ring);
+    // Calls `work` with the host of each core, on that core; with this one at once.
+    template <typename Work>
+    void tell_all(const Work& work);
     async::Task<Result<Scanned>> scan_here(ShardId id, ScanStep step);
     async::Task<Surveyed> survey_here(ShardId id,
                                       RingHandle ring,
@@ -106,6 +122,7 @@ private:
     std::vector<SliceHost*> all_;  // empty until it has begun
     std::map<ShardId, std::shared_ptr<Slice>> slices_;
     std::vector<Outbox> outboxes_;  // by core
+    std::map<env::CoreId, Usages> usages_;
     Status refusal_;
     Status told_health_;
     bool may_compact_ = true;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/planted_bug.h"
+#include "replication/quorum/slice_id.h"
 
 namespace kvstore::replication::slices {
 namespace {
@@ -133,8 +134,15 @@ async::Task<void> Store::apply_durable() {
 async::Task<Status> Store::prefetch(std::size_t count) {
     std::vector<Bytes> places;
     const bool is_resident = engine_->is_resident();
+    KVSTORE_ASSERT(state_.has_value());
+    const auto range = TokenRange::of_piece(number_of(id_), state_->ring()->slice_bits());
     for (std::size_t i = 0; i < count; ++i) {
         const ByteView place = decode_entry(pending_[i].entry).value_or(Entry()).place;
+        if (!place.empty() && range.contains(quorum::token_in(place))) {
+            // The hash tree is larger than the CPU's cache, and each write changes a random leaf.
+            const Token token = quorum::token_in(place);
+            __builtin_prefetch(state_->tree().leaves({.first = token, .last = token}).data());
+        }
         if (is_resident) {
             engine_->hint(storage::Table::kCurrent, place);
         } else if (!place.empty()) {
@@ -243,6 +251,31 @@ void Store::tend() {
 std::uint64_t Store::memory_bytes() const {
     const bool counts = health_.ok() && state_ && !state_->ring()->evicts;
     return counts ? engine_->statistics().memory_bytes : 0;
+}
+
+Usage Store::usage() {
+    const State* const now = state();
+    if (now == nullptr) {
+        return {.health = health_};
+    }
+    const storage::EngineStatistics engine = engine_->statistics();
+    Usage usage{.keys = now->facts().rows - std::min(now->facts().rows, now->counts().deleted),
+                .expiring_keys = now->counts().expiring,
+                .memory_bytes = engine.memory_bytes,
+                .disk_bytes = engine.disk_bytes};
+    const quorum::Ring& ring = *now->ring();
+    for (const TokenRange range :
+         ring.ranges_in(TokenRange::of_piece(number_of(id_), ring.slice_bits()))) {
+        if (!ring.part_of(range.first).readers().contains(shared_.self())) {
+            continue;
+        }
+        const Holding held = now->held(range.first).holding;
+        usage.parts += held != Holding::kFilling ? 1U : 0U;
+        if (held != Holding::kFull && usage.health.ok()) {
+            usage.health = {Code::kUnavailable, "parts wait to be filled from other nodes"};
+        }
+    }
+    return usage;
 }
 
 }  // namespace kvstore::replication::slices
