@@ -17,7 +17,7 @@ libp11-kit-dev softhsm2
 libgtest-dev libgmock-dev libbenchmark-dev
 redis-server redis-tools python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace
 python3-grpcio python3-protobuf python3-websockets python3-venv
-flake8 mypy
+flake8 mypy prometheus
 """.split()
 
 # Peers and clients that only ./dev bench uses.

@@ -1,0 +1,165 @@
+# Alerts for kvstore. The name of the scrape job must contain "kvstore".
+# Several clusters in one job are told apart by the target label `cluster`.
+groups:
+  - name: kvstore-requests
+    rules:
+      - alert: KvstoreHighLatency
+        expr: kvstore_request_duration_seconds{quantile="0.95"} > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The P95 latency of {{ $labels.protocol }} on {{ $labels.instance }} is above 100 ms."
+          runbook_url: docs/operate/runbooks.md#kvstorehighlatency
+      - alert: KvstoreHighErrorRate
+        expr: |-
+          sum by (job, cluster, protocol) (rate(kvstore_request_errors_total{kind="server"}[2m]))
+          / sum by (job, cluster, protocol) (rate(kvstore_requests_total[2m])) > 0.01
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The servers fail more than 1% of the {{ $labels.protocol }} requests."
+          runbook_url: docs/operate/runbooks.md#kvstorehigherrorrate
+  - name: kvstore-cluster
+    rules:
+      - alert: KvstoreNodeDown
+        expr: up{job=~".*kvstore.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus."
+          runbook_url: docs/operate/runbooks.md#kvstorenodedown
+      - alert: KvstoreMemberUnreachable
+        expr: max by (job, cluster) (kvstore_cluster_members_unreachable) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node cannot reach {{ $value }} of the members."
+          runbook_url: docs/operate/runbooks.md#kvstorememberunreachable
+      - alert: KvstoreInsufficientMembers
+        expr: |-
+          min by (job, cluster) (
+            kvstore_cluster_members_unreachable / sum without (state) (kvstore_cluster_members)
+          ) >= 0.5
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node reaches a majority of the members."
+          runbook_url: docs/operate/runbooks.md#kvstoreinsufficientmembers
+      - alert: KvstoreClusterGone
+        expr: |-
+          group by (job, cluster) (last_over_time(kvstore_build_info[6h]))
+          unless group by (job, cluster) (kvstore_build_info)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of the cluster gives metrics any more."
+          runbook_url: docs/operate/runbooks.md#kvstoreclustergone
+      - alert: KvstoreLeaderElection
+        expr: sum by (job, cluster) (increase(kvstore_raft_leader_elections_total[5m])) > 0
+        labels: {severity: info}
+        annotations:
+          summary: "A shard has a new leader."
+          runbook_url: docs/operate/runbooks.md#kvstoreleaderelection
+      - alert: KvstoreManyElections
+        expr: |-
+          sum by (job, cluster) (increase(kvstore_raft_leader_changes_total{reason="lost"}[15m]))
+          / max by (job, cluster) (kvstore_cluster_shards) >= 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The average shard has lost its leader four times in 15 minutes."
+          runbook_url: docs/operate/runbooks.md#kvstoremanyelections
+      - alert: KvstoreShardWithoutLeader
+        expr: kvstore_shards_without_leader > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shards on {{ $labels.instance }} have no leader and take no writes."
+          runbook_url: docs/operate/runbooks.md#kvstoreshardwithoutleader
+      - alert: KvstoreUnderReplicated
+        expr: sum by (job, cluster) (kvstore_shards_under_replicated) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shards have fewer working replicas than they should."
+          runbook_url: docs/operate/runbooks.md#kvstoreunderreplicated
+      - alert: KvstoreSlowCommit
+        expr: histogram_quantile(0.99, rate(kvstore_raft_commit_latency_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The P99 of commits on {{ $labels.instance }} is above 250 ms."
+          runbook_url: docs/operate/runbooks.md#kvstoreslowcommit
+      - alert: KvstoreSlowPeers
+        expr: histogram_quantile(0.99, rate(kvstore_rpc_ping_seconds_bucket[5m])) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The P99 of round trips from {{ $labels.instance }} to other nodes is above 150 ms."
+          runbook_url: docs/operate/runbooks.md#kvstoreslowpeers
+      - alert: KvstoreClockSkew
+        expr: abs(kvstore_clock_distance_milliseconds) > 500
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is more than 500 ms away from the others."
+          runbook_url: docs/operate/runbooks.md#kvstoreclockskew
+      - alert: KvstoreCertificateExpires
+        expr: (kvstore_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days."
+          runbook_url: docs/operate/runbooks.md#kvstorecertificateexpires
+  - name: kvstore-storage
+    rules:
+      - alert: KvstoreStorageFull
+        expr: 1 - kvstore_disk_free_bytes / kvstore_disk_size_bytes > 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is more than 80% full."
+          runbook_url: docs/operate/runbooks.md#kvstorestoragefull
+      - alert: KvstoreDiskFullSoon
+        expr: predict_linear(kvstore_disk_free_bytes[4h], 4 * 3600) < 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "At this rate the disk of {{ $labels.instance }} is full within four hours."
+          runbook_url: docs/operate/runbooks.md#kvstorediskfullsoon
+      - alert: KvstoreDiskFull
+        expr: kvstore_wal_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for its log and stores no writes."
+          runbook_url: docs/operate/runbooks.md#kvstorediskfull
+      - alert: KvstoreSlowSync
+        expr: histogram_quantile(0.99, rate(kvstore_wal_sync_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The P99 of disk syncs on {{ $labels.instance }} is above 500 ms."
+          runbook_url: docs/operate/runbooks.md#kvstoreslowsync
+      - alert: KvstoreDamagedReplica
+        expr: |-
+          kvstore_replication_damaged_replicas > 0
+          or increase(kvstore_replication_digest_mismatches_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found a damaged replica."
+          runbook_url: docs/operate/runbooks.md#kvstoredamagedreplica
+      - alert: KvstoreBackupOld
+        expr: |-
+          time() - max by (job, cluster) (kvstore_backup_last_success_seconds) > 2 * 3600
+          and max by (job, cluster) (kvstore_backup_scheduled) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The changes of the last two hours are in no backup."
+          runbook_url: docs/operate/runbooks.md#kvstorebackupold
+      - alert: KvstoreBackupGap
+        expr: max by (job, cluster) (increase(kvstore_backup_gaps_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup has a span of time that cannot be restored."
+          runbook_url: docs/operate/runbooks.md#kvstorebackupgap
