@@ -21,7 +21,7 @@ ALL_STATES_SEEDS_MIN = 10_000
 DIRECTED_STATES = ("log-not-continued",)
 # Half of CI's 500 clusters have transactions, watches and leases; with those here they are over 300.
 DIRECTED_SEEDS = 2
-SEEDS_OF_WORKLOAD = {"full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300}
+SEEDS_OF_WORKLOAD = {"full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20}
 
 
 def storm(preset="dev", seeds=100, start=None, minutes=10):

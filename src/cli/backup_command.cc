@@ -25,7 +25,7 @@ constexpr auto kFlags = std::to_array<FlagSpec>({
     {.name = "replace", .value = "", .help = "take the place of a keyspace that exists"},
     {.name = "keep-time-left", .value = "", .help = "keys get the lifetime that they had left"},
     {.name = "to-time", .value = "TIME", .help = "'10m ago', '2026-12-18 14:05:00' [the newest]"},
-    {.name = "with-users", .value = "", .help = "also restore users and API keys, disabled"},
+    {.name = "with-users", .value = "", .help = "also restore roles and users; users are disabled"},
     {.name = "at", .value = "TIME", .help = "the moment to verify"},
     {.name = "from", .value = "URL", .help = "another repository than the cluster's own"},
     {.name = "key", .value = "SOURCE", .help = "where the nodes find the key, such as file:PATH"},

@@ -45,8 +45,17 @@ async::Task<void> Kv::Catalog::admit_slices(KeyspaceInfo info, cluster::MapVersi
     while (!is_stopping_ && is_behind() && !deadline.has_passed(kv_.env_.clock.now())) {
         co_await kv_.env_.clock.sleep(kPause);
     }
-    static_cast<void>(co_await kv_.host_.persist_shard(kSystemShard));
+    co_await persist_ring_records();
     kv_.host_.slices().admit(info.shard, info.name);
+}
+
+// A failure must not cost the reads of what is here, so it is only noted for the ring's loop.
+async::Task<void> Kv::Catalog::persist_ring_records() {
+    owes_ring_records_ = false;
+    const Status persisted = co_await kv_.host_.persist_shard(kSystemShard);
+    if (!persisted.ok() && persisted.code() != Code::kNotFound) {
+        owes_ring_records_ = true;
+    }
 }
 
 // A node without quorum keyspaces is never woken for them.
@@ -58,8 +67,12 @@ void Kv::Catalog::start_ring_loop() {
 
 async::Task<void> Kv::Catalog::ring_loop() {
     constexpr Duration kPause = std::chrono::milliseconds(200);
-    while (!is_stopping_) {
+    constexpr std::uint64_t kTurnsBetweenPersists = 10;
+    for (std::uint64_t turn = 1; !is_stopping_; ++turn) {
         co_await kv_.env_.clock.sleep(kPause);
+        if (turn % kTurnsBetweenPersists == 0 && owes_ring_records_) {
+            co_await persist_ring_records();
+        }
         if (!is_stopping_ && kv_.exclusion_.ok()) {
             const std::uint64_t limit = kv_.memory_.bytes_max;
             kv_.host_.slices().set_lacks_memory(limit != 0 && kv_.memory_.bytes > limit / 4 * 3);

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "async/all_of.h"
 #include "base/hash.h"
 #include "base/planted_bug.h"
-#include "kv/internal/all_of.h"
 #include "kv/internal/coordinator.h"
 #include "kv/internal/divided_read.h"
 #include "kv/internal/lease_home.h"

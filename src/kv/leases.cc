@@ -5,8 +5,8 @@
 #include <map>
 #include <utility>
 
+#include "async/all_of.h"
 #include "base/hash.h"
-#include "kv/internal/all_of.h"
 #include "kv/internal/lease_home.h"
 #include "kv/internal/request.h"
 #include "kv/internal/ticket.h"

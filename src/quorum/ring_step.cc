@@ -13,6 +13,7 @@ namespace {
 // A tombstone outlives its grace period by about this share of it.
 constexpr std::uint64_t kMarksInGrace = 4;
 // Marks are safe by their confirmations, not by time. So a node that lacks memory cuts the grace.
+// A stale member confirms nothing, and would lose its writes from before the mark: it keeps the grace.
 constexpr std::uint64_t kShortGraceMs = 5000;
 
 Part settled_on(const Part& part, const Holders& holders) {
@@ -154,7 +155,8 @@ private:
             return;
         }
         const std::uint64_t grace =
-            all.lacks_memory && !ring_.evicts
+            all.lacks_memory && !ring_.evicts &&
+                    std::ranges::none_of(ring_.members, &Member::is_stale)
                 ? std::min<std::uint64_t>(ring_.settings.grace_ms, kShortGraceMs)
                 : ring_.settings.grace_ms;
         if (ring_.comparing != Epoch()) {

@@ -54,6 +54,7 @@ public:
                     work(node.id);
                 }
                 heard[node.id] = reports_[node.id];
+                heard[node.id].lacks_memory = lacks_memory;
             }
         }
         const std::optional<Ring> next = step_ring(ring, nodes, heard, Patience());
@@ -87,6 +88,7 @@ public:
     Random random;
     Ring ring;
     std::vector<RingNode> nodes;
+    bool lacks_memory = false;
     std::uint64_t now_ms = 0;
     bool has_unconfirmed_mark = false;
 
@@ -249,6 +251,21 @@ std::uint64_t mark_with_absent(std::size_t count, Duration away) {
 TEST(QuorumRingStep, AnAbsentMemberHoldsTheMarkUpUntilItIsStale) {
     EXPECT_EQ(mark_with_absent(1, Patience().member), 0U);
     EXPECT_EQ(mark_with_absent(1, 2 * Patience().member), 4000U);
+}
+
+TEST(QuorumRingStep, LackOfMemoryCutsTheGraceUnlessAMemberIsStale) {
+    for (const bool has_stale : {false, true}) {
+        SteppedCluster cluster(1, 3);
+        cluster.ring.settings.grace_ms = 60'000;
+        cluster.ring.evicts = false;
+        cluster.now_ms = 100'000;
+        cluster.lacks_memory = true;
+        cluster.nodes[0].away = has_stale ? 2 * Patience().member : Duration();
+
+        EXPECT_TRUE(cluster.settle());
+
+        EXPECT_EQ(cluster.ring.floor.mark_ms, has_stale ? 40'000U : 95'000U);
+    }
 }
 
 TEST(QuorumRingStep, AMarkNeedsAReadQuorumOfEachPart) {

@@ -12,6 +12,7 @@
 #include "history/operation.h"
 #include "history/patience.h"
 #include "sim/world.h"
+#include "simulation/internal/backups/backup_clients.h"
 #include "simulation/internal/clients.h"
 #include "simulation/internal/disturbances.h"
 #include "simulation/internal/errands.h"
@@ -47,6 +48,7 @@ constexpr Duration kCalm = std::chrono::seconds(10);
 // By then what was under way in the last fault is done, or never will be.
 constexpr Duration kSettled = history::Patience().recovery_max;
 constexpr Duration kQuietPatience = std::chrono::seconds(30);
+constexpr Duration kRestoresPatience = std::chrono::minutes(2);
 // Between two readings of all keys: what was settled before the first does not change.
 constexpr Duration kRest = std::chrono::seconds(3);
 constexpr Duration kProbePause = std::chrono::milliseconds(100);
@@ -101,7 +103,10 @@ public:
         options_.length = plan_.length;
         plan_.transactions = internal::draw_transactions(seed, options, plan_.length);
         if (options.is_of_quorum) {
-            quorum_.emplace(world_, fleet_, mix64(seed));
+            own_ = std::make_unique<internal::QuorumClients>(world_, fleet_, mix64(seed));
+        } else if (options.is_of_backups) {
+            own_ = std::make_unique<internal::backups::BackupClients>(
+                world_, fleet_, plan_, mix64(seed));
         }
         if (plan_.transactions) {
             transactions_.emplace(world_, fleet_, faults_, plan_);
@@ -115,10 +120,10 @@ public:
         const internal::ErrorWatch errors(plan_.has(FaultKind::kTwin) ? kTwinRefused : "");
         begin_ = world_.now();
         look();
-        bool goes_on = start_all() && start_transactions() && start_quorum();
+        bool goes_on = start_all() && start_transactions() && start_own();
         if (goes_on) {
             keyspaces_.start();
-            if (options_.transactions != Transactions::kOnly && !quorum_) {
+            if (options_.transactions != Transactions::kOnly && !own_) {
                 clients_.start();
             }
             first_leader_due_ = world_.now() + std::chrono::milliseconds(500);
@@ -128,9 +133,8 @@ public:
             goes_on = run_for(options_.length);
         }
         goes_on = goes_on && recover() && run_for(kCalm) && end_clients() && settle() &&
-                  end_transactions() && end_quorum() &&
-                  read_everything(Consistency::kLinearizable) && run_for(kRest) &&
-                  read_everything(Consistency::kLinearizable) &&
+                  end_transactions() && end_own() && read_everything(Consistency::kLinearizable) &&
+                  run_for(kRest) && read_everything(Consistency::kLinearizable) &&
                   read_everything(Consistency::kEventual);
         if (goes_on) {
             judge();
@@ -235,13 +239,13 @@ private:
                     "the keyspace for transactions did not serve");
     }
 
-    bool start_quorum() {
-        if (quorum_) {
-            quorum_->start();
+    bool start_own() {
+        if (own_) {
+            own_->start();
         }
-        return !quorum_ || wait([this] { return quorum_->has_begun(); },
-                                kStartPatience,
-                                "the quorum keyspace was not made");
+        return !own_ || wait([this] { return own_->has_begun(); },
+                             kStartPatience,
+                             "the workload's own keyspace was not made");
     }
 
     // In the first half, so that what follows from it is under faults too.
@@ -312,11 +316,11 @@ private:
         if (transactions_) {
             transactions_->stop();
         }
-        if (quorum_) {
-            quorum_->stop();
+        if (own_) {
+            own_->stop();
         }
         const auto are_idle = [this] {
-            return (!quorum_ || quorum_->is_idle()) && clients_.is_idle() && service_.is_idle() &&
+            return (!own_ || own_->is_idle()) && clients_.is_idle() && service_.is_idle() &&
                    (!transactions_ || transactions_->is_idle());
         };
         return wait(
@@ -325,13 +329,14 @@ private:
 
     // ---- the end ----
 
-    bool end_quorum() {
-        if (!quorum_) {
+    bool end_own() {
+        if (!own_) {
             return true;
         }
-        quorum_->finish();
-        world_.run_until([this] { return has_failed() || quorum_->is_idle(); }, kQuietPatience);
-        if (const std::string found = has_failed() ? "" : quorum_->judge(); !found.empty()) {
+        own_->finish();
+        world_.run_until([this] { return has_failed() || own_->is_idle(); },
+                         options_.is_of_backups ? kRestoresPatience : kQuietPatience);
+        if (const std::string found = has_failed() ? "" : own_->judge(); !found.empty()) {
             fail(found);
         }
         return !has_failed();
@@ -449,8 +454,7 @@ private:
             fail(fleet_.failure());
         }
         std::uint64_t hash = world_.trace_hash();
-        for (const history::Operation& operation :
-             quorum_ ? quorum_->calls() : clients_.history()) {
+        for (const history::Operation& operation : own_ ? own_->calls() : clients_.history()) {
             switch (operation.outcome) {
                 case Outcome::kOk: ++report_.operations_ok; break;
                 case Outcome::kFailed: ++report_.operations_failed; break;
@@ -500,7 +504,7 @@ private:
     internal::ServiceWatch service_;
     internal::Faults faults_;
     std::optional<internal::transactions::TransactionClients> transactions_;
-    std::optional<internal::QuorumClients> quorum_;
+    std::unique_ptr<internal::OwnClients> own_;
     internal::ReplicaWatch watch_;
     std::array<std::uint64_t, kLandmarks> reached_before_{};
     MonotonicTime begin_;

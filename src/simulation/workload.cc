@@ -167,12 +167,14 @@ Status set_values(Options& options, const Words& words) {
     return {};
 }
 
-Status set_quorum(Options& options, const Words& words) {
+Status set_own_clients(Options& options, const Words& words) {
     if (words.size() != 2 || (words[1] != "only" && words[1] != "no")) {
-        return invalid("quorum takes one word: only or no");
+        return invalid(std::string(words[0]) + " takes one word: only or no");
     }
-    options.is_of_quorum = words[1] == "only";
-    return {};
+    (words[0] == "quorum" ? options.is_of_quorum : options.is_of_backups) = words[1] == "only";
+    return options.is_of_quorum && options.is_of_backups
+               ? invalid("quorum and backups cannot both be `only`")
+               : Status();
 }
 
 Status set_transactions(Options& options, const Words& words) {
@@ -248,7 +250,8 @@ constexpr std::array kSettings{
     Setting{"bounds", set_bounds},
     Setting{"mix", set_mix},
     Setting{"transactions", set_transactions},
-    Setting{"quorum", set_quorum},
+    Setting{"quorum", set_own_clients},
+    Setting{"backups", set_own_clients},
     Setting{"faults", set_faults},
 };
 

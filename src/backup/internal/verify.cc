@@ -58,6 +58,15 @@ async::Task<Status> Verifier::verify_fixtures() {
             note(is_wrong ? Status(Code::kCorruption, "object " + name + " is missing or damaged")
                           : stored.status()));
     }
+    // Readers fall back on former indexes. The archiver may remove one at any time.
+    KVSTORE_CO_TRY(const auto indexes, co_await repository_.list_few(ObjectKind::kIndex));
+    for (const ObjectRef& ref : indexes) {
+        const Result<Bytes> stored = co_await repository_.load_raw(ref.name());
+        if (stored.ok() && object_hash(*stored) != ref.hash) {
+            const Result<Bytes> again = co_await repository_.load(ref);
+            KVSTORE_CO_TRY_OK(note(again.status()));
+        }
+    }
     co_return Status();
 }
 

@@ -5,9 +5,9 @@
 #include <optional>
 #include <utility>
 
+#include "async/all_of.h"
 #include "base/planted_bug.h"
 #include "kv/ending_keys.h"
-#include "kv/internal/all_of.h"
 #include "kv/internal/hold.h"
 #include "kv/internal/read_place.h"
 #include "mvcc/claims.h"

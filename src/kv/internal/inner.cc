@@ -1,7 +1,7 @@
 #include "kv/internal/inner.h"
 
+#include "async/all_of.h"
 #include "kv/far_read.h"
-#include "kv/internal/all_of.h"
 #include "kv/internal/read_place.h"
 #include "kv/remote_read.h"
 

@@ -6,7 +6,7 @@
 namespace kvstore::replication::slices {
 namespace {
 
-constexpr std::size_t kReportHead = 10;
+constexpr std::size_t kReportHead = 11;
 
 }  // namespace
 
@@ -146,10 +146,8 @@ std::vector<std::uint64_t> encode_report(const quorum::Report& report) {
                                        report.stand_in_rows,
                                        report.repaired_rows,
                                        report.open_repairs,
-                                       report.hints.size() + (report.lacks_memory ? 1U : 0U)};
-    if (report.lacks_memory) {
-        numbers.insert(numbers.end(), {0, 0});  // stands among the hints, as those of no node
-    }
+                                       report.lacks_memory ? 1U : 0U,
+                                       report.hints.size()};
     for (const auto& [node, count] : report.hints) {
         numbers.insert(numbers.end(), {node.value(), count});
     }
@@ -161,7 +159,7 @@ std::vector<std::uint64_t> encode_report(const quorum::Report& report) {
 }
 
 std::optional<quorum::Report> decode_report(std::span<const std::uint64_t> numbers) {
-    if (numbers.size() < kReportHead || numbers.size() % 2 != 0) {
+    if (numbers.size() < kReportHead || (numbers.size() - kReportHead) % 2 != 0) {
         return std::nullopt;
     }
     quorum::Report report{.epoch = Epoch(numbers[0]),
@@ -184,7 +182,7 @@ std::optional<quorum::Report> decode_report(std::span<const std::uint64_t> numbe
                                     .sum = numbers[at + 1]});
         }
     }
-    report.lacks_memory = report.hints.erase(NodeId()) > 0;
+    report.lacks_memory = numbers[9] != 0;
     return report;
 }
 

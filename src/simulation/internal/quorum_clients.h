@@ -11,26 +11,23 @@
 #include <vector>
 
 #include "simulation/internal/keyspaces.h"
+#include "simulation/internal/own_clients.h"
 #include "simulation/internal/transactions/caller.h"
 
 namespace kvstore::simulation::internal {
 
-// Lifetime  Of one run; ends before its world.
-// Runs on   Outside all hosts; the clients run on a machine of their own.
-class QuorumClients {
+class QuorumClients final : public OwnClients {
 public:
     QuorumClients(sim::World& world, Fleet& fleet, std::uint64_t seed);
 
-    // Makes the keyspace, and starts the clients when it exists.
-    void start();
-    [[nodiscard]] bool has_begun() const { return keyspace_.are_made(); }
-    void stop() { caller_.stop(); }
-    [[nodiscard]] bool is_idle() const { return caller_.is_idle(); }
-    // Waits for the ring to settle and reads every key; is_idle() tells the end.
-    void finish() { caller_.spawn(read_the_end()); }
-    // What did not hold, for people; empty: nothing.
-    [[nodiscard]] std::string judge() const;
-    [[nodiscard]] const history::History& calls() const { return caller_.calls(); }
+    void start() override;
+    [[nodiscard]] bool has_begun() const override { return keyspace_.are_made(); }
+    void stop() override { caller_.stop(); }
+    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
+    // Waits for the ring to settle and reads every key.
+    void finish() override { caller_.spawn(read_the_end()); }
+    [[nodiscard]] std::string judge() const override;
+    [[nodiscard]] const history::History& calls() const override { return caller_.calls(); }
 
 private:
     struct Counter {

@@ -1,2 +1,0 @@
-#pragma once
-#include "async/all_of.h"

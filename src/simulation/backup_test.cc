@@ -1,0 +1,397 @@
+// Backups on whole simulated nodes, one directed story for each promise.
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "base/random.h"
+#include "kv/leases.h"
+#include "kv/snapshot.h"
+#include "simulation/internal/backups/far_store.h"
+#include "simulation/internal/transactions/calls.h"
+
+namespace kvstore::simulation {
+namespace {
+
+using internal::transactions::Values;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using JobKind = kv::BackupOrder::Kind;
+
+// The keyspace `shop` has two shards, which meet at "m". Requests go to the first node that is up.
+class SimulatedBackups : public ::testing::Test {
+protected:
+    void begin(std::uint32_t nodes = 1, std::string key = "") {
+        fleet_ = std::make_unique<internal::Fleet>(world_, random_, nodes, /*joiners=*/0);
+        store_.serve(*fleet_);
+        for (const auto& member : fleet_->members()) {
+            member->config.backup = settings_;
+        }
+        start_all();
+        ASSERT_TRUE(run(kv().create_keyspace({}, "shop", {.history = history_}, {"m"})).ok());
+        recovery_key_ = *run(backups().init({.url = "far", .key = std::move(key)}));
+    }
+    void start_all() {
+        for (const auto& member : fleet_->members()) {
+            fleet_->start(*member);
+        }
+        ASSERT_TRUE(world_.run_until([this] { return fleet_->all_up(); }, seconds(30)));
+        world_.run_for(seconds(3));
+    }
+    void follow(kv::BackupSchedule schedule = {}) {
+        ASSERT_TRUE(run(backups().set_schedule(schedule)).ok());
+        world_.run_for(seconds(5));
+    }
+
+    internal::Member& asked() {
+        return **std::ranges::find_if(fleet_->members(), &internal::Member::is_up);
+    }
+    kv::Kv& kv() { return asked().node->kv(); }
+    kv::Backups& backups() { return asked().node->backups(); }
+    kv::KeyspaceHandle shop() { return kv().find_keyspace("shop"); }
+    template <typename T>
+    T run(async::Task<T> task) {
+        return world_.block_on(*asked().host, std::move(task));
+    }
+
+    Revision write(const mvcc::Operation& operation, const kv::CallContext& context = {}) {
+        const mvcc::Command command{.operations = {operation}};
+        return run(kv().execute(context, shop(), &command))->revision;
+    }
+    Revision put(ByteView key, ByteView value) {
+        return write({.kind = mvcc::OperationKind::kPut, .key = key, .argument = value});
+    }
+    void fill(int count, Duration pause = {}) {
+        for (int i = 0; i < count; ++i) {
+            put((i % 2 == 0 ? "a" : "z") + std::to_string(i), std::to_string(random_.next()));
+            world_.run_for(pause);
+        }
+    }
+    Values contents(const std::string& name = "shop") {
+        EXPECT_TRUE(run(kv().refresh_keyspaces({})).ok());
+        const internal::transactions::Desk desk{.kv = &kv(), .keyspace = kv().find_keyspace(name)};
+        return desk.keyspace != nullptr ? *run(scan_range(desk, {}, 0)) : Values{{"absent", name}};
+    }
+    // A time whose cut shows the present state.
+    std::uint64_t mark() {
+        world_.run_for(seconds(2));
+        return kv().now_ms();
+    }
+
+    kv::BackupStatus status() { return *run(backups().status()); }
+    kv::BackupJob last_job() {
+        for (int look = 0; look < 5'000; ++look) {
+            world_.run_for(milliseconds(200));
+            if (kv::BackupJob job = status().jobs.front();
+                job.state != kv::BackupJob::State::kRunning) {
+                return job;
+            }
+        }
+        return {.trouble = Status(Code::kDeadlineExceeded, "it runs for ever")};
+    }
+    Code job(kv::BackupOrder order) {
+        const auto begun = run(backups().begin(std::move(order)));
+        ended_ = begun.ok() ? last_job() : kv::BackupJob{.trouble = begun.status()};
+        return ended_.trouble.code();
+    }
+    Values restored(kv::BackupOrder order = {}) {
+        order.kind = JobKind::kRestore;
+        order.keyspace = "shop";
+        order.as = order.replaces ? "shop" : "copy" + std::to_string(++copy_count_);
+        return job(order) == Code::kOk ? contents(order.as)
+                                       : Values{{"failed", ended_.trouble.to_string()}};
+    }
+    [[nodiscard]] bool is_stored(ByteView text) const {
+        return std::ranges::any_of(store_.objects, [text](const auto& object) {
+            return object.second.find(text) != Bytes::npos;
+        });
+    }
+    void check_verify_finds_damage(const std::string& key);
+
+    sim::World world_{18};
+    Random random_{18};
+    internal::backups::FarStore store_{world_, 18};
+    std::unique_ptr<internal::Fleet> fleet_;
+    backup::Settings settings_{.interval = seconds(2), .object_bytes = 500, .chapter_bytes = 500};
+    Duration history_ = seconds(2);
+    std::string recovery_key_;
+    kv::BackupJob ended_;
+    int copy_count_ = 0;
+};
+
+// Damages one object at a time: a bit, its length, its place, its age or its existence.
+void SimulatedBackups::check_verify_finds_damage(const std::string& key) {
+    begin(1, key);
+    const Bytes first_index = store_.objects.lower_bound("index/")->second;
+    fill(20);
+    ASSERT_TRUE(run(kv::grant_lease(&kv(), {}, shop(), 1'000'000'000)).ok());
+    follow();
+    fill(8, milliseconds(500));
+    ASSERT_EQ(job({.name = "kept"}), Code::kOk);
+    ASSERT_TRUE(run(backups().set_schedule({})).ok());
+    ASSERT_EQ(job({.kind = JobKind::kRewrite}), Code::kOk);
+    ASSERT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+    const std::map<std::string, Bytes> whole = store_.objects;
+    const std::string spare_index = whole.lower_bound("index/")->first;
+    const auto at = [&whole](std::size_t place) {
+        return std::next(whole.begin(), static_cast<std::ptrdiff_t>(place % whole.size()));
+    };
+
+    for (std::size_t i = 0; i < 2'500; ++i, store_.objects = whole) {
+        const std::string name = at(i)->first;
+        Bytes& object = store_.objects[name];
+        const std::size_t byte = random_.below(object.size());
+        switch (random_.below(name == spare_index ? 5 : 6)) {
+            case 0: object[byte] = static_cast<char>(object[byte] ^ (1 << random_.below(8))); break;
+            case 1: object.resize(byte); break;
+            case 2: object += '\0'; break;
+            case 3:
+                object.swap(store_.objects[at(i + random_.between(1, whole.size() - 1))->first]);
+                break;
+            case 4:
+                object =
+                    name.starts_with("index/") ? first_index : at(i + whole.size() - 1)->second;
+                break;
+            default: store_.objects.erase(name);
+        }
+
+        ASSERT_EQ(job({.kind = JobKind::kVerify}), Code::kCorruption) << i << " " << name;
+    }
+    EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+}
+
+TEST_F(SimulatedBackups, VerifyFindsEachDamageOfAPlainRepository) {
+    check_verify_finds_damage("");
+}
+
+TEST_F(SimulatedBackups, VerifyFindsEachDamageOfAnEncryptedRepository) {
+    check_verify_finds_damage("key");
+}
+
+TEST_F(SimulatedBackups, ADamagedBackupReplacesNothingAndLeavesNothingBehind) {
+    begin();
+    fill(100);
+    ASSERT_EQ(job({}), Code::kOk);
+    put("a", "later");
+    const Values before = contents();
+    std::prev(store_.objects.lower_bound("base0"))->second.pop_back();
+
+    EXPECT_EQ(job({.kind = JobKind::kRestore, .replaces = true}), Code::kCorruption);
+
+    world_.run_for(seconds(5));
+    EXPECT_EQ(contents(), before);
+    EXPECT_EQ(kv().keyspaces().size(), 2U);
+}
+
+TEST_F(SimulatedBackups, HistoryWaitsWhileTheStoreIsFull) {
+    begin();
+    follow();
+    store_.refusal = Status(Code::kDiskFull, "the store is full");
+    fill(20, seconds(1));
+    const Values then = contents();
+    const std::uint64_t time_ms = mark();
+    fill(100, seconds(1));
+    EXPECT_NE(status().trouble.find("the store is full"), std::string::npos);
+
+    store_.refusal = {};
+    world_.run_for(seconds(10));
+
+    EXPECT_EQ(status().trouble, "");
+    EXPECT_EQ(status().gap_count, 0U);
+    EXPECT_EQ(restored({.time_ms = time_ms}), then);
+}
+
+TEST_F(SimulatedBackups, AGapIsShownAndHealsByANewBase) {
+    settings_.hold_bytes_max = 1;
+    history_ = seconds(10);
+    begin();
+    fill(10);
+    follow();
+    const Values before = contents();
+    const std::uint64_t time_ms = mark();
+    world_.run_for(seconds(3));
+    store_.refusal = Status(Code::kPermissionDenied, "access denied");
+    fill(200, seconds(1));
+
+    store_.refusal = {};
+    world_.run_for(seconds(20));
+
+    EXPECT_EQ(status().gap_count, 1U);
+    const kv::BackupListing listing = *run(backups().list({}));
+    EXPECT_EQ(std::ranges::count(listing.spans, "shop", &kv::BackupListing::Span::keyspace), 2);
+    EXPECT_EQ(restored({.time_ms = time_ms}), before);
+    EXPECT_EQ(job({.kind = JobKind::kVerify, .time_ms = time_ms + 150'000}), Code::kNotFound);
+    EXPECT_EQ(restored(), contents());
+}
+
+TEST_F(SimulatedBackups, TheMomentsAroundAFlushAndBeforeADropComeBack) {
+    history_ = Duration();
+    begin();
+    follow();
+    fill(50);
+    const Values full = contents();
+    const std::uint64_t full_ms = mark();
+    write({.kind = mvcc::OperationKind::kDeleteRange});
+    put("after", "1");
+    const std::uint64_t flushed_ms = mark();
+    world_.run_for(settings_.interval);
+
+    ASSERT_TRUE(run(kv().drop_keyspace({}, "shop")).ok());
+    world_.run_for(seconds(100));
+
+    EXPECT_EQ(restored({.time_ms = full_ms}), full);
+    EXPECT_EQ(restored({.time_ms = flushed_ms}), (Values{{"after", "1"}}));
+    EXPECT_EQ(restored(), (Values{{"after", "1"}}));
+    EXPECT_EQ(status().gap_count, 0U);
+}
+
+TEST_F(SimulatedBackups, RetentionBoundsTheRepositoryAndSparesANamedBackup) {
+    begin();
+    fill(10);
+    const Values named = contents();
+    ASSERT_EQ(job({.name = "kept"}), Code::kOk);
+    follow({.every = seconds(10), .keep = seconds(20)});
+    fill(60, seconds(1));
+    const std::size_t object_count = store_.objects.size();
+    const std::uint64_t old_ms = mark();
+
+    for (int i = 0; i < 4; ++i) {
+        fill(60, seconds(1));
+    }
+
+    EXPECT_LT(store_.objects.size(), object_count * 3 / 2);
+    EXPECT_EQ(job({.kind = JobKind::kVerify, .time_ms = kv().now_ms() - 19'000}), Code::kOk);
+    EXPECT_EQ(job({.kind = JobKind::kVerify, .time_ms = old_ms + 60'000}), Code::kNotFound);
+    EXPECT_EQ(restored({.name = "kept"}), named);
+    EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+}
+
+TEST_F(SimulatedBackups, AClockThatJumpsAYearAheadDeletesNoBackup) {
+    begin();
+    follow({.every = seconds(5), .keep = seconds(3'600)});
+    put("a", "old");
+    const std::uint64_t time_ms = mark();
+    put("a", "new");
+
+    asked().host->jump_wall_clock(std::chrono::days(365));
+    world_.run_for(seconds(30));
+    asked().host->jump_wall_clock(-std::chrono::days(365));
+    put("a", "newest");
+    world_.run_for(seconds(10));
+
+    EXPECT_EQ(restored({.time_ms = time_ms}), (Values{{"a", "old"}}));
+    EXPECT_EQ(restored(), (Values{{"a", "newest"}}));
+}
+
+TEST_F(SimulatedBackups, AReplacedKeyspaceFoolsNoSessionAndItsKeysStay) {
+    begin(3);
+    const Revision first = put("a", "saved");
+    ASSERT_EQ(job({}), Code::kOk);
+    kv::CallContext causal;
+    causal.consistency = kv::Consistency::kCausal;
+    causal.session = std::make_shared<kv::SessionToken>();
+    const Revision lost =
+        write({.kind = mvcc::OperationKind::kPut, .key = "a", .argument = "lost"}, causal);
+    const std::string shelved = "shop@replaced-" + std::to_string(shop()->info().shard.value());
+    EXPECT_EQ(job({.kind = JobKind::kRestore}), Code::kAlreadyExists);
+
+    EXPECT_EQ(restored({.replaces = true}), (Values{{"a", "saved"}}));
+
+    EXPECT_EQ(run(kv().get({}, shop(), "a", {}))->value_or(kv::OwnedRecord()).record.mod_revision,
+              first);
+    EXPECT_FALSE(run(kv().get(causal, shop(), "a", {})).ok());
+    EXPECT_EQ(run(kv().get({}, shop(), "a", lost)).status().code(), Code::kCompacted);
+    EXPECT_GT(put("b", "new"), lost.plus(1'000'000'000));
+    world_.run_for(seconds(5));
+    EXPECT_EQ(contents(shelved), (Values{{"a", "lost"}}));
+}
+
+TEST_F(SimulatedBackups, ALifetimeEndsWhenItWasToEndAndALeaseGetsItsFullTime) {
+    begin();
+    const kv::LeaseId lease = *run(kv::grant_lease(&kv(), {}, shop(), 20'000));
+    write({.kind = mvcc::OperationKind::kPut, .key = "a", .lease = lease});
+    write({.kind = mvcc::OperationKind::kPut, .key = "z", .lease = lease});
+    write({.kind = mvcc::OperationKind::kPut,
+           .expiry_mode = mvcc::ExpiryMode::kAfter,
+           .key = "short",
+           .expires_at_ms = 20'000});
+    ASSERT_EQ(job({}), Code::kOk);
+    world_.run_for(seconds(60));
+
+    EXPECT_EQ(restored(), (Values{{"a", ""}, {"z", ""}}));
+    EXPECT_EQ(restored({.keeps_time_left = true}).size(), 3U);
+    world_.run_for(seconds(10));
+    EXPECT_EQ(contents("copy2").size(), 3U);
+    world_.run_for(seconds(15));
+    EXPECT_EQ(contents("copy2"), Values());
+}
+
+TEST_F(SimulatedBackups, OnlyTheKeysOfTheLastRotationOpenARepository) {
+    begin(1, "old");
+    put("a", "top-secret");
+    ASSERT_EQ(job({}), Code::kOk);
+    const std::string old_base = store_.objects.lower_bound("base/")->first;
+
+    const std::string recovery_key = *run(backups().rotate_key({.key = "new"}));
+    ASSERT_EQ(job({.kind = JobKind::kRewrite}), Code::kOk);
+
+    EXPECT_FALSE(is_stored("top-secret") || is_stored("shop") || store_.objects.contains(old_base));
+    for (const kv::RepositoryPlace& wrong : {kv::RepositoryPlace{.url = "other"},
+                                             {.url = "other", .key = "old"},
+                                             {.url = "other", .recovery_key = recovery_key_}}) {
+        EXPECT_EQ(job({.kind = JobKind::kVerify, .from = wrong}), Code::kInvalidArgument);
+    }
+    EXPECT_EQ(restored({.from = {.url = "other", .key = "new"}}), contents());
+    EXPECT_EQ(restored({.from = {.url = "other", .recovery_key = recovery_key}}), contents());
+}
+
+TEST_F(SimulatedBackups, AnErasedPrefixNeverComesBackAndARewriteRemovesItsBytes) {
+    begin();
+    put("a", "stays");
+    put("person", "top-secret");
+    ASSERT_EQ(job({}), Code::kOk);
+    const kv::Position now = *run(kv::take_snapshot(&kv(), {}, shop(), "", ""));
+
+    ASSERT_TRUE(*run(backups().note_erasure("shop", "per", &now)));
+
+    EXPECT_EQ(restored(), (Values{{"a", "stays"}}));
+    EXPECT_TRUE(is_stored("top-secret"));
+    EXPECT_EQ(job({.kind = JobKind::kRewrite}), Code::kOk);
+    EXPECT_FALSE(is_stored("top-secret") || is_stored("person"));
+    EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+}
+
+TEST_F(SimulatedBackups, EachJobGoesOnWhenAllNodesLosePowerInAnyPhase) {
+    begin(3, "key");
+    for (Duration delay = milliseconds(50); delay < seconds(2); delay = delay * 3 / 2) {
+        fill(60);
+        const Values saved = contents();
+        for (const JobKind kind : {JobKind::kCreate, JobKind::kRewrite, JobKind::kRestore}) {
+            const bool restores = kind == JobKind::kRestore;
+            const kv::BackupOrder order{
+                .kind = kind, .keyspace = restores ? "shop" : "", .replaces = restores};
+            ASSERT_TRUE(run(backups().begin(order)).ok());
+            world_.run_for(delay);
+            for (const auto& member : fleet_->members()) {
+                fleet_->crash(*member, sim::CrashKind::kPowerLoss);
+            }
+            start_all();
+
+            ASSERT_EQ(last_job().trouble.message(), "");
+            EXPECT_EQ(contents() == saved, kind != JobKind::kRewrite);
+            fill(2);
+        }
+    }
+    EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+}
+
+}  // namespace
+}  // namespace kvstore::simulation

@@ -1,0 +1,250 @@
+#include "simulation/internal/backups/backup_clients.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "base/log.h"
+#include "env/on_core.h"
+
+namespace kvstore::simulation::internal::backups {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using transactions::Desk;
+using Kind = kv::BackupOrder::Kind;
+
+constexpr const char* kArchived = "archived";
+constexpr const char* kCopy = "copy";
+constexpr transactions::Terms kOperatorTerms{
+    .name = "a call about backups", .may_be_hasty = false, .stay = seconds(3)};
+
+template <typename T>
+async::Task<T> at_home(const Desk& desk, async::Task<T> task) {
+    return env::on_core(&desk.kv->env(), env::kHomeCore, std::move(task));
+}
+
+async::Task<Result<std::string>> ask_to_init(Desk desk, std::string key) {
+    return at_home(desk, desk.member->node->backups().init({.url = "far", .key = std::move(key)}));
+}
+
+async::Task<Result<std::string>> ask_to_rotate(Desk desk, std::string key) {
+    return at_home(desk, desk.member->node->backups().rotate_key({.key = std::move(key)}));
+}
+
+async::Task<Result<bool>> ask_to_schedule(Desk desk, std::optional<kv::BackupSchedule> schedule) {
+    KVSTORE_CO_TRY_OK(co_await at_home(desk, desk.member->node->backups().set_schedule(schedule)));
+    co_return true;
+}
+
+async::Task<Result<kv::BackupJob>> ask_to_begin(Desk desk, kv::BackupOrder order) {
+    auto job = co_await at_home(desk, desk.member->node->backups().begin(order));
+    // Another node's clock may have reached that time.
+    if (job.status().code() == Code::kInvalidArgument && order.time_ms != 0) {
+        co_return Status(Code::kNotFound, std::string(job.status().message()));
+    }
+    co_return job;
+}
+
+async::Task<Result<kv::BackupStatus>> ask_for_status(Desk desk) {
+    return at_home(desk, desk.member->node->backups().status());
+}
+
+async::Task<Result<transactions::Values>> read_copy(Desk desk) {
+    KVSTORE_CO_TRY_OK(co_await desk.kv->refresh_keyspaces(desk.context.deadline));
+    desk.keyspace = desk.kv->find_keyspace(kCopy);
+    if (desk.keyspace == nullptr) {
+        co_return transactions::oddity("the restored keyspace is not there");
+    }
+    co_return co_await transactions::scan_range(desk, transactions::KeyRange(), /*page_rows=*/0);
+}
+
+async::Task<Result<bool>> drop_former_copies(Desk desk) {
+    for (const kv::KeyspaceInfo& keyspace : desk.kv->keyspaces()) {
+        if (keyspace.name.find("@replaced") != std::string::npos) {
+            KVSTORE_CO_TRY_OK(co_await desk.kv->drop_keyspace(desk.context, keyspace.name));
+        }
+    }
+    co_return true;
+}
+
+// Repeats a call until it works.
+template <typename T, typename... Args>
+async::Task<T> insist_on(transactions::Caller* caller,
+                         async::Task<Result<T>> (*work)(Desk, Args...),
+                         std::type_identity_t<Args>... args) {
+    for (;;) {
+        auto reply = co_await caller->call(kOperatorTerms, work, args...);
+        if (reply.result.ok()) {
+            co_return *std::move(reply.result);
+        }
+        co_await caller->sleep(Fleet::kLookInterval);
+    }
+}
+
+}  // namespace
+
+BackupClients::BackupClients(sim::World& world, Fleet& fleet, const Plan& plan, std::uint64_t seed)
+    : plan_(plan),
+      caller_(world, fleet, seed, /*shards=*/4, kArchived),
+      keyspace_(world, fleet, {{.name = kArchived, .split_at = {"b", "c", "d"}}}),
+      store_(world, mix64(seed)),
+      writers_(caller_) {
+    Random& random = caller_.random();
+    key_ = random.chance(1, 2) ? "key" : "";
+    const backup::Settings settings{.interval = milliseconds(random.between(500, 4'000)),
+                                    .object_bytes = 400U << random.below(6),
+                                    .chapter_bytes = 500U << random.below(6),
+                                    .merge_keys_max = 12U << random.below(4)};
+    for (const std::unique_ptr<Member>& member : fleet.members()) {
+        member->config.backup = settings;
+    }
+    store_.serve(fleet);
+}
+
+void BackupClients::start() {
+    keyspace_.start();
+    caller_.spawn(operate());
+}
+
+std::uint64_t BackupClients::now_ms() {
+    return static_cast<std::uint64_t>(caller_.wall_now().time_since_epoch() / milliseconds(1));
+}
+
+async::Task<void> BackupClients::set_schedule(std::optional<kv::BackupSchedule> schedule) {
+    static_cast<void>(co_await insist_on(&caller_, ask_to_schedule, schedule));
+}
+
+async::Task<void> BackupClients::operate() {
+    Random& random = caller_.random();
+    static_cast<void>(co_await insist_on(&caller_, ask_to_init, key_));
+    writers_.start(random.between(2, 4));
+    const kv::BackupSchedule schedule{.every = seconds(random.between(1, 10)),
+                                      .keep = seconds(random.chance(1, 4) ? 3 : 3'600)};
+    co_await set_schedule(schedule);
+    co_await caller_.sleep(caller_.some(Duration(), seconds(2)));
+    has_begun_ = true;
+    store_.is_moody = random.chance(2, 3);
+    caller_.spawn(end_writes());
+    while (!caller_.is_stopping()) {
+        co_await caller_.sleep(caller_.some(Duration(), seconds(2)));
+        co_await do_any_job();
+    }
+}
+
+// Soon after the faults, since each further second is a cut to restore.
+async::Task<void> BackupClients::end_writes() {
+    co_await caller_.sleep(plan_.length);
+    store_.is_moody = false;
+    co_await caller_.sleep(seconds(2));
+    caller_.stop();
+    co_await set_schedule(std::nullopt);
+}
+
+async::Task<kv::BackupJob> BackupClients::do_job(kv::BackupOrder order, Code excused) {
+    Result<kv::BackupJob> job = Status(Code::kUnavailable, "it has not begun");
+    while (!job.ok() || job->state == kv::BackupJob::State::kRunning) {
+        awaited_ = "a job of kind " + std::to_string(static_cast<int>(order.kind)) + ": " +
+                   (job.ok() ? job->trouble : job.status()).to_string();
+        if (!job.ok()) {
+            const auto begun = co_await caller_.call(kOperatorTerms, ask_to_begin, order);
+            job = begun.result;
+        }
+        if (job.status().code() == Code::kNotFound) {
+            co_return kv::BackupJob{.trouble = job.status()};
+        }
+        co_await caller_.sleep(Fleet::kLookInterval);
+        const kv::BackupStatus status = co_await insist_on(&caller_, ask_for_status);
+        for (const kv::BackupJob& known : status.jobs) {
+            job = job.ok() && known.id == job->id ? known : job;
+        }
+    }
+    const Code code = job->trouble.code();
+    const bool is_full = code == Code::kDiskFull && plan_.has(FaultKind::kFullDisk);
+    if (code != Code::kOk && code != excused && !is_full) {
+        caller_.fail("job " + std::to_string(job->id) + " failed: " + job->trouble.to_string() +
+                     (job->notes.empty() ? "" : "; " + job->notes.front()));
+    }
+    co_return *std::move(job);
+}
+
+async::Task<std::uint64_t> BackupClients::restore(kv::BackupOrder order, MonotonicTime earliest) {
+    order.kind = Kind::kRestore;
+    order.keyspace = kArchived;
+    order.as = kCopy;
+    order.replaces = true;
+    const kv::BackupJob job =
+        co_await do_job(order, order.name.empty() ? Code::kNotFound : Code::kOk);
+    if (!job.trouble.ok()) {
+        co_return 0;
+    }
+    awaited_ = "a scan of the restored keyspace";
+    const transactions::Values copy = co_await insist_on(&caller_, read_copy);
+    MonotonicTime latest = caller_.stamp();
+    if (!plan_.has(FaultKind::kClockJump) && !plan_.has(FaultKind::kClockFarAhead)) {
+        latest += 2 * plan_.skew_max - milliseconds(now_ms() - job.time_ms);
+    }
+    // A request that was given up may have begun another restore meanwhile.
+    const kv::BackupStatus status = co_await insist_on(&caller_, ask_for_status);
+    const std::string wrong =
+        status.jobs.front().id == job.id ? writers_.judge(copy, earliest, latest) : "";
+    if (!wrong.empty() || (order.time_ms != 0 && job.time_ms > order.time_ms)) {
+        caller_.fail("job " + std::to_string(job.id) + " restored a wrong state: " + wrong);
+    }
+    log_info("simulation: restored", {{"time_ms", job.time_ms}, {"keys", copy.size()}});
+    static_cast<void>(co_await caller_.call(kOperatorTerms, drop_former_copies));
+    co_return job.time_ms;
+}
+
+async::Task<void> BackupClients::create_and_restore() {
+    const MonotonicTime asked = caller_.stamp();
+    kv::BackupOrder order{.name = "named" + std::to_string(++name_count_),
+                          .is_incremental = caller_.random().chance(1, 2)};
+    const kv::BackupJob made = co_await do_job(order, Code::kAlreadyExists);
+    order.is_incremental = false;
+    if (made.trouble.ok()) {
+        static_cast<void>(co_await restore(order, asked));
+    }
+    if (caller_.random().chance(1, 3)) {
+        order.kind = Kind::kDelete;
+        static_cast<void>(co_await do_job(order, Code::kNotFound));
+    }
+}
+
+async::Task<void> BackupClients::do_any_job() {
+    const std::uint64_t dice = caller_.random().below(6);
+    kv::BackupOrder order;
+    if (dice == 0) {
+        order.kind = Kind::kVerify;
+        static_cast<void>(co_await do_job(order, Code::kNotFound));
+    } else if (dice == 1 && !key_.empty()) {
+        static_cast<void>(co_await caller_.call(kOperatorTerms, ask_to_rotate, key_ += "+"));
+        order.kind = Kind::kRewrite;
+        static_cast<void>(co_await do_job(order));
+    } else if (dice == 2) {
+        co_await create_and_restore();
+    } else {
+        static_cast<void>(co_await restore(order, MonotonicTime()));
+    }
+}
+
+async::Task<void> BackupClients::restore_every_cut() {
+    kv::BackupOrder order;
+    while (order.time_ms != UINT64_MAX) {
+        const std::uint64_t cut_ms = co_await restore(order, MonotonicTime());
+        order.time_ms = cut_ms - 1;
+    }
+    co_await create_and_restore();
+    order = {.kind = Kind::kVerify};
+    static_cast<void>(co_await do_job(order));
+}
+
+std::string BackupClients::judge() const {
+    return is_idle() ? "" : "after everything was healed, the operator waits for " + awaited_;
+}
+
+}  // namespace kvstore::simulation::internal::backups

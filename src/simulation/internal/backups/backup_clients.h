@@ -1,0 +1,56 @@
+// A keyspace of four shards that is written and archived, and an operator of its backups.
+//
+// During the faults the operator makes, verifies, rewrites and restores backups. In the end it
+// restores every cut that the repository keeps. Each copy must be one moment of the writers.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "kv/backups.h"
+#include "simulation/internal/backups/far_store.h"
+#include "simulation/internal/backups/writers.h"
+#include "simulation/internal/keyspaces.h"
+#include "simulation/internal/own_clients.h"
+#include "simulation/internal/plan.h"
+
+namespace kvstore::simulation::internal::backups {
+
+class BackupClients final : public OwnClients {
+public:
+    BackupClients(sim::World& world, Fleet& fleet, const Plan& plan, std::uint64_t seed);
+
+    void start() override;
+    [[nodiscard]] bool has_begun() const override { return has_begun_; }
+    void stop() override { caller_.stop(); }
+    [[nodiscard]] bool is_idle() const override { return caller_.is_idle(); }
+    void finish() override { caller_.spawn(restore_every_cut()); }
+    [[nodiscard]] std::string judge() const override;
+    [[nodiscard]] const history::History& calls() const override { return caller_.calls(); }
+
+private:
+    async::Task<void> operate();
+    async::Task<void> end_writes();
+    async::Task<void> do_any_job();
+    async::Task<void> restore_every_cut();
+    async::Task<void> set_schedule(std::optional<kv::BackupSchedule> schedule);
+
+    // Suspends: until the job has ended. A failure other than `excused` ends the run.
+    async::Task<kv::BackupJob> do_job(kv::BackupOrder order, Code excused = Code::kOk);
+    // Returns: the time of the cut; 0: there is none.
+    async::Task<std::uint64_t> restore(kv::BackupOrder order, MonotonicTime earliest);
+    async::Task<void> create_and_restore();
+    [[nodiscard]] std::uint64_t now_ms();
+
+    const Plan& plan_;
+    transactions::Caller caller_;
+    Keyspaces keyspace_;
+    FarStore store_;
+    Writers writers_;
+    std::string key_;  // empty: the repository is not encrypted
+    std::uint64_t name_count_ = 0;
+    bool has_begun_ = false;
+    std::string awaited_;  // for people
+};
+
+}  // namespace kvstore::simulation::internal::backups
