@@ -27,8 +27,10 @@ namespace {
 using crypto::CertificateKind;
 using CertPath = std::filesystem::path;
 
-constexpr std::array<FlagSpec, 6> kCertCommandFlags{{
+constexpr std::array<FlagSpec, 8> kCertCommandFlags{{
     {.name = "dir", .value = "FOLDER", .help = "create-*: where the files are [certs]"},
+    {.name = "ca-dir", .value = "FOLDER", .help = "create-*: where ca.crt and ca.key are [--dir]"},
+    {.name = "overwrite", .value = "", .help = "create-node, create-client: replace the old files"},
     {.name = "hosts", .value = "A,B", .help = "create-node: names and addresses that clients call"},
     {.name = "expires", .value = "TIME", .help = "create-*: after [90d; create-ca: 3650d]"},
     {.name = "ca", .value = "", .help = "rotate: make a new authority too"},
@@ -160,15 +162,27 @@ async::Task<Status> create_certificate(ClientSession* session, CertificateKind k
     KVSTORE_CO_TRY(const crypto::CertificateOrder order, read_order(*session, kind));
     const CertPath folder = cert_folder(*session);
     const std::string name = kind == CertificateKind::kAuthority ? "ca" : order.name;
-    KVSTORE_CO_TRY_OK(check_files_are_new(folder, name));
+    const std::optional<std::string> ca_folder = session->arguments.value("ca-dir");
+    const Status are_new = check_files_are_new(folder, name);
+    // An authority's key cannot be made again.
+    const bool overwrites = are_new.code() == Code::kAlreadyExists &&
+                            session->arguments.has("overwrite") && name != "ca";
+    if (!are_new.ok() && !overwrites) {
+        co_return are_new;
+    }
     security::Invitation made;
-    if (kind == CertificateKind::kUser && !is_there(folder / "ca.key")) {
+    if (kind == CertificateKind::kUser && !ca_folder && !is_there(folder / "ca.key")) {
         boost::json::object body;
         body["name"] = name;
         body["expires"] = std::to_string(order.lifetime_ms) + "ms";
         KVSTORE_CO_TRY(made, co_await sign_online(session, "clients", &body));
     } else {
-        KVSTORE_CO_TRY(made.identity, sign_offline(order, folder));
+        KVSTORE_CO_TRY(made.identity, sign_offline(order, ca_folder.value_or(folder)));
+    }
+    if (overwrites) {
+        std::error_code error;  // the writes report it
+        std::filesystem::remove(folder / (name + ".key"), error);
+        std::filesystem::remove(folder / (name + ".crt"), error);
     }
     posix::make_new_files_private();
     KVSTORE_CO_TRY_OK(write_new_pem(folder / (name + ".key"), made.identity.key));

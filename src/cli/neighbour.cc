@@ -3,16 +3,16 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include <unistd.h>
-
-#include "cli/output.h"
+#include "base/log.h"
+#include "cli/folder_facts.h"
 #include "http/client.h"
 #include "posix/runtime.h"
-#include "server/data_directory.h"
+#include "server/front_door.h"
 #include "server/peer_list.h"
 
 namespace kvstore::cli {
@@ -20,85 +20,166 @@ namespace {
 
 // From the gRPC port to that for peers, which should be the same at each start.
 constexpr int kPeerPortDistance = 10'000;
+constexpr Duration kLookPause = std::chrono::milliseconds(100);
+// In /readyz, followed by the list. Other waiting nodes read it.
+constexpr std::string_view kWaitsForPeers = "it waits for a node of -peers ";
 
-bool has_default(const server::Config& config, env::Address server::Config::* address) {
-    return (config.*address).to_string() == (server::Config().*address).to_string();
+enum class Neighbours : std::uint8_t { kOneIsUp, kSomeAreAway, kAllWait };
+
+// Asks `peers`, and the nodes of this machine that those wait for.
+async::Task<Neighbours> look_at_neighbours(env::Env* env, std::vector<env::Address> peers) {
+    const http::ClientRequest request{.target = "/readyz"};
+    std::set<std::string> asked;
+    Neighbours seen = Neighbours::kAllWait;
+    while (!peers.empty()) {
+        const env::Address peer = std::move(peers.back());
+        peers.pop_back();
+        if (!peer.is_loopback() || !asked.insert(peer.to_string()).second) {
+            continue;
+        }
+        http::Client client(*env, peer, {});
+        const auto deadline = async::Deadline::after(env->clock.now(), std::chrono::seconds(5));
+        const auto answer = co_await client.request(request, deadline);
+        // A port for peers takes the connection, and gives no answer.
+        if (!answer.ok() && answer.status().effect() != Effect::kUnknown) {
+            seen = Neighbours::kSomeAreAway;
+            continue;
+        }
+        std::string_view text = answer.ok() ? std::string_view(answer->body) : "";
+        const std::size_t at = text.find(kWaitsForPeers);
+        if (at == std::string_view::npos) {
+            co_return Neighbours::kOneIsUp;
+        }
+        text.remove_prefix(at + kWaitsForPeers.size());
+        if (const auto more = server::parse_peers(text.substr(0, text.find('\n'))); more.ok()) {
+            peers.insert(peers.end(), more->begin(), more->end());
+        }
+    }
+    co_return seen;
 }
 
-// Empty: the directory has none.
-async::Task<std::string> load_owner(env::Disk* disk) {
-    const auto found = co_await server::find_identity(disk);
-    co_return found.ok() && found->has_value() ? (*found)->node_id : std::string();
-}
-
-// The first node must get the defaults, however late it starts. No node can join before then.
-async::Task<void> wait_for_neighbour(env::Env* env, std::vector<env::Address> peers) {
+// A waiting node that ends also drops connections, so one look does not prove that a node is up.
+async::Task<Status> wait_for_neighbour(env::Env* env, std::vector<env::Address> peers) {
     constexpr std::uint64_t kSilentLooks = 10;
-    const http::ClientRequest request{.target = "/livez"};
+    constexpr std::uint64_t kLooksBetweenLines = 100;
+    Neighbours before = Neighbours::kSomeAreAway;
     for (std::uint64_t look = 0;; ++look) {
-        for (const env::Address& peer : peers) {
-            http::Client client(*env, peer, {});
-            const auto deadline = async::Deadline::after(env->clock.now(), std::chrono::seconds(5));
-            const auto answer = co_await client.request(request, deadline);
-            if (answer.ok() || answer.status().effect() == Effect::kUnknown) {
-                co_return;
-            }
+        const Neighbours seen = co_await look_at_neighbours(env, peers);
+        if (std::exchange(before, seen) == seen && seen == Neighbours::kOneIsUp) {
+            co_return Status();
         }
-        if (look == kSilentLooks) {
-            write_error(
-                "kvstore server: waiting for a node of -peers; start the first node without "
-                "-peers\n");
+        if (seen == Neighbours::kAllWait) {
+            co_return Status(Code::kInvalidArgument,
+                             "all nodes of -peers wait for each other; start the first node "
+                             "without -peers, or give all of them --initial-cluster");
         }
-        co_await env->clock.sleep(std::chrono::milliseconds(100));
+        if (look % kLooksBetweenLines == kSilentLooks) {
+            log_info("waiting for a node of -peers",
+                     {{"help", "start the first node without -peers"}});
+        }
+        co_await env->clock.sleep(kLookPause);
     }
 }
 
-bool is_port_taken(env::Env& env, const env::Address& address) {
-    return env.network.listen(address, {}).status().code() == Code::kAlreadyExists;
+// The first node must get the default folder and ports, however late it starts. So this one
+// answers probes on the port of -addr alone.
+async::Task<Status> wait_with_probes(env::Env* env,
+                                     env::Address own,
+                                     std::vector<env::Address> peers) {
+    std::string doing(kWaitsForPeers);
+    for (const env::Address& peer : peers) {
+        doing += peer.to_string() + ",";
+    }
+    doing.pop_back();
+    server::FrontDoor door(env->clock);
+    door.set_doing(doing);
+    env::ClientBudget budget;
+    http::Server probes(*env, door, budget, {});
+    auto listener = env->network.listen(
+        own, [&probes](env::Connection& connection) { return probes.accept(connection); });
+    Status waited = listener.status();
+    if (listener.ok()) {
+        waited = co_await wait_for_neighbour(env, std::move(peers));
+        listener->reset();
+    }
+    co_await probes.stop();
+    co_return waited;
 }
 
-}  // namespace
+// A script may start the owner at the same moment as this node.
+async::Task<void> give_owner_a_moment(env::Clock* clock, std::string folder) {
+    const MonotonicTime end = clock->now() + std::chrono::seconds(2);
+    while (!is_folder_in_use(folder) && clock->now() < end) {
+        co_await clock->sleep(kLookPause);
+    }
+}
 
-void make_room_beside_neighbours(server::Config& config) {
+Result<bool> is_new_neighbour(const server::Config& config, const FolderFacts& shared) {
     const auto peers = server::parse_peers(config.peers);
-    if (!peers.ok() || peers->empty() || !std::ranges::all_of(*peers, &env::Address::is_loopback) ||
-        config.data_dir != server::Config().data_dir) {
-        return;
+    const auto& given = config.given;
+    if (!peers.ok() || !std::ranges::all_of(*peers, &env::Address::is_loopback) ||
+        !given.contains("grpc.addr") || given.contains("http.addr") ||
+        given.contains("resp.addr") || given.contains("peer.addr")) {
+        return false;
     }
+    server::Config settled = config;
+    server::settle_hosts(settled);
     posix::Runtime runtime({.root_directory = config.data_dir, .use_io_uring = false});
-    env::Env& env = runtime.env();
-    const std::string own_folder = config.data_dir + "-" + config.id;
-    if (runtime.block_on(load_owner(&env.disk)) == config.id) {
-        return;
+    if (shared.owner.empty() && !shared.is_damaged) {
+        KVSTORE_TRY_OK(server::check_config(settled));
+        KVSTORE_TRY_OK(
+            runtime.block_on(wait_with_probes(&runtime.env(), settled.grpc_addr, *peers)));
+    } else {
+        runtime.block_on(give_owner_a_moment(&runtime.env().clock, config.data_dir));
     }
-    const bool moves_http = has_default(config, &server::Config::http_addr);
-    const bool moves_resp = has_default(config, &server::Config::resp_addr);
-    const bool moves_peer = has_default(config, &server::Config::peer_addr);
-    if (::access(own_folder.c_str(), F_OK) != 0) {
-        if (!moves_http || !moves_resp || !moves_peer) {
-            return;
-        }
-        runtime.block_on(wait_for_neighbour(&env, *peers));
-        if (runtime.block_on(load_owner(&env.disk)).empty() &&
-            !is_port_taken(env, config.peer_addr)) {
-            return;
-        }
-    }
-    config.data_dir = own_folder;
-    if (moves_http) {
+    return is_folder_in_use(config.data_dir);
+}
+
+void leave_default_ports(server::Config& config) {
+    if (!config.given.contains("http.addr")) {
         config.http_addr.port = 0;
     }
-    if (moves_resp) {
+    if (!config.given.contains("resp.addr")) {
         config.resp_addr.port = 0;
     }
-    if (!moves_peer) {
+    if (config.given.contains("peer.addr")) {
         return;
     }
     const int port = config.grpc_addr.port + kPeerPortDistance;
     config.peer_addr.port = static_cast<std::uint16_t>(port <= UINT16_MAX ? port : 0);
-    if (is_port_taken(env, config.peer_addr)) {
+    posix::Runtime runtime({.root_directory = config.data_dir, .use_io_uring = false});
+    if (runtime.env().network.listen(config.peer_addr, {}).status().code() ==
+        Code::kAlreadyExists) {
         config.peer_addr.port = 0;
     }
+}
+
+}  // namespace
+
+Status make_room_beside_neighbours(server::Config& config) {
+    if (config.given.contains("data_dir") || !config.given.contains("id")) {
+        return {};
+    }
+    const std::string own_folder = config.data_dir + "-" + config.id;
+    const FolderFacts shared = load_folder_facts(config.data_dir);
+    const FolderFacts own = load_folder_facts(own_folder);
+    if (shared.owner == config.id && own.owner == config.id) {
+        return {Code::kInvalidArgument,
+                "node '" + config.id + "' has two data directories, " + config.data_dir + " and " +
+                    own_folder + "; choose one with --data-dir"};
+    }
+    if (shared.owner == config.id) {
+        return {};
+    }
+    bool moves = own.owner == config.id || own.is_damaged;
+    if (!moves) {
+        KVSTORE_TRY(moves, is_new_neighbour(config, shared));
+    }
+    if (moves) {
+        config.data_dir = own_folder;
+        leave_default_ports(config);
+    }
+    return {};
 }
 
 }  // namespace kvstore::cli

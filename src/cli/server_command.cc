@@ -16,9 +16,12 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "cli/directory_runtime.h"
+#include "cli/first_start.h"
 #include "cli/hang_up.h"
-#include "cli/neighbour.h"
+#include "cli/node_home.h"
 #include "cli/output.h"
+#include "cli/rejoin.h"
+#include "cli/slots.h"
 #include "cli/tls_files.h"
 #include "metrics/registry.h"
 #include "posix/host_names.h"
@@ -101,13 +104,6 @@ Status unknown_flag(const std::string& name) {
 struct ServerFlags {
     std::string config_file;
     std::vector<std::pair<const server::Setting*, std::string>> values;
-
-    [[nodiscard]] bool has(std::string_view setting) const {
-        return std::ranges::any_of(values,
-                                   [wanted = server::find_setting(setting)](const auto& value) {
-                                       return value.first == wanted;
-                                   });
-    }
 };
 
 Result<ServerFlags> read_flags(const std::vector<std::string>& arguments) {
@@ -235,6 +231,7 @@ ExitCode serve_until_stopped(posix::Runtime& runtime,
         log_warning("other accounts may read data of this node", {{"reason", taken.message()}});
     }
     posix::keep_start_reserve(config.data_dir);
+    warn_of_missing_volume(config.data_dir);
     const Status handled = on_stop_signals(runtime, [&runtime] { runtime.stop(); });
     KVSTORE_ASSERT(handled.ok());
     HangUp hang_up(runtime, config.tls, node.tls());
@@ -244,6 +241,9 @@ ExitCode serve_until_stopped(posix::Runtime& runtime,
         {},
         [&writer] { return static_cast<double>(writer.dropped_count()); });
     writer.write(banner(config, node));
+    if (const std::string welcome = take_welcome(config, node); !welcome.empty()) {
+        writer.write(welcome);
+    }
     runtime.run();
 
     log_info("stopping");
@@ -259,59 +259,13 @@ ExitCode serve_until_stopped(posix::Runtime& runtime,
     return ExitCode::kOk;
 }
 
-}  // namespace
-
-Result<server::Config> read_server_config(const std::vector<std::string>& arguments) {
-    KVSTORE_TRY(const ServerFlags flags, read_flags(arguments));
-    server::Config config;
-    // Room is left for the rest of the server and for the machine.
-    config.usable_memory_bytes = posix::usable_memory_bytes();
-    config.limits.memory_bytes_max = config.usable_memory_bytes / 4 * 3;
-    config.process_usage = posix::process_usage;
-    config.host_names = posix::own_host_names();
-    config.own_hosts = posix::own_addresses();
-    if (!flags.config_file.empty()) {
-        KVSTORE_TRY(const std::string content, read_small_file(flags.config_file));
-        KVSTORE_TRY_OK(server::apply_yaml(config, content, flags.config_file));
-    }
-    if (const auto dotenv = read_small_file(".env"); dotenv.ok()) {
-        KVSTORE_TRY_OK(server::apply_dotenv(config, *dotenv, ".env"));
-    }
-    if (const char* address = lookup_environment("NODE_ADDRESS"); address != nullptr) {
-        KVSTORE_TRY_OK(
-            server::apply_dotenv(config, "NODE_ADDRESS=" + std::string(address), "environment"));
-    }
-    KVSTORE_TRY_OK(server::apply_environment(config, lookup_environment));
-    for (const auto& [setting, value] : flags.values) {
-        KVSTORE_TRY_OK(setting->set(config, value).with_context(setting->flag()));
-    }
-    KVSTORE_TRY_OK(check_variables(flags));
-    if (flags.has("grpc.addr") && flags.has("id") && !flags.has("data_dir")) {
-        make_room_beside_neighbours(config);
-    }
-    config.read_file = read_small_file;
-    config.is_secured =
-        ::access((config.data_dir + "/" + std::string(security::kSecuredFile)).c_str(), F_OK) == 0;
-    server::settle_hosts(config);
-    KVSTORE_TRY_OK(server::check_config(config));
-    KVSTORE_TRY_OK(prepare_server_tls(config));
-    return config;
+ExitCode refuse_home(const server::Config& config, const Status& why) {
+    write_error("kvstore server: " + std::string(why.message()) +
+                advise_on_ownership(config.data_dir) + "\n");
+    return why.code() == Code::kInvalidArgument ? ExitCode::kConfigInvalid : server_exit_code(why);
 }
 
-ExitCode run_server(const std::vector<std::string>& arguments) {
-    if (std::ranges::find(arguments, "--help") != arguments.end() ||
-        std::ranges::find(arguments, "-h") != arguments.end()) {
-        write_output(server_help());
-        return ExitCode::kOk;
-    }
-    Result<server::Config> config = read_server_config(arguments);
-    if (!config.ok()) {
-        write_error("kvstore server: " + std::string(config.status().message()) + "\n");
-        return ExitCode::kConfigInvalid;
-    }
-    set_log_level(config->log_level);
-    set_log_format(::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson);
-
+ExitCode run_node(server::Config* config, const std::vector<std::string>& arguments) {
     const std::uint64_t files_max = posix::raise_open_files_limit();
     posix::make_room_for_descriptors(files_max);
     posix::LogWriter writer(STDERR_FILENO);
@@ -324,7 +278,6 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         write_error("kvstore server: " + std::string(cores.status().message()) + "\n");
         return ExitCode::kConfigInvalid;
     }
-    posix::make_new_files_private();
     hides_damaged_keys() = true;
     posix::RuntimeOptions runtime_options;
     runtime_options.root_directory = config->data_dir;
@@ -353,11 +306,15 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         writer.write("kvstore server: " + handled.to_string() + "\n");
         return ExitCode::kError;
     }
+    if (config->rejoin) {
+        rejoin_when_removed(*config, arguments, writer);
+    }
     HangUp::defer_until_ready(config->tls);
     posix::release_start_reserve(config->data_dir);
     auto started = runtime.block_on(server::Node::start(&directory.env(), *config, stop));
     if (!started.ok()) {
-        writer.write("kvstore server: " + std::string(started.status().message()) + "\n");
+        writer.write("kvstore server: " + std::string(started.status().message()) +
+                     advise_on_ownership(config->data_dir) + "\n");
         // Whether a certificate suits may show only in the data directory.
         const bool is_wrong_setting =
             !config->tls.cert.empty() && started.status().code() == Code::kInvalidArgument;
@@ -365,6 +322,77 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     }
     const std::unique_ptr<server::Node> node = *std::move(started);
     return serve_until_stopped(runtime, *config, *node, writer);
+}
+
+}  // namespace
+
+Result<server::Config> read_server_config(const std::vector<std::string>& arguments) {
+    KVSTORE_TRY(const ServerFlags flags, read_flags(arguments));
+    server::Config config;
+    // Room is left for the rest of the server and for the machine.
+    config.usable_memory_bytes = posix::usable_memory_bytes();
+    config.limits.memory_bytes_max = config.usable_memory_bytes / 4 * 3;
+    config.process_usage = posix::process_usage;
+    config.host_names = posix::own_host_names();
+    config.own_hosts = posix::own_addresses();
+    if (!flags.config_file.empty()) {
+        KVSTORE_TRY(const std::string content, read_small_file(flags.config_file));
+        KVSTORE_TRY_OK(server::apply_yaml(config, content, flags.config_file));
+    }
+    if (const auto dotenv = read_small_file(".env"); dotenv.ok()) {
+        KVSTORE_TRY_OK(server::apply_dotenv(config, *dotenv, ".env"));
+    }
+    if (const char* address = lookup_environment("NODE_ADDRESS"); address != nullptr) {
+        KVSTORE_TRY_OK(
+            server::apply_dotenv(config, "NODE_ADDRESS=" + std::string(address), "environment"));
+    }
+    KVSTORE_TRY_OK(server::apply_environment(config, lookup_environment));
+    for (const auto& [setting, value] : flags.values) {
+        KVSTORE_TRY_OK(setting->apply(config, value).with_context(setting->flag()));
+    }
+    KVSTORE_TRY_OK(check_variables(flags));
+    config.read_file = read_small_file;
+    return config;
+}
+
+Status settle_server_config(server::Config& config) {
+    config.is_secured =
+        ::access((config.data_dir + "/" + std::string(security::kSecuredFile)).c_str(), F_OK) == 0;
+    server::settle_hosts(config);
+    KVSTORE_TRY_OK(load_first_password(config));
+    KVSTORE_TRY_OK(server::check_config(config));
+    return prepare_server_tls(config);
+}
+
+ExitCode run_server(const std::vector<std::string>& arguments) {
+    if (std::ranges::find(arguments, "--help") != arguments.end() ||
+        std::ranges::find(arguments, "-h") != arguments.end()) {
+        write_output(server_help());
+        return ExitCode::kOk;
+    }
+    Result<server::Config> config = read_server_config(arguments);
+    if (!config.ok()) {
+        write_error("kvstore server: " + std::string(config.status().message()) + "\n");
+        return ExitCode::kConfigInvalid;
+    }
+    set_log_level(config->log_level);
+    set_log_format(::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson);
+
+    // Process 1 of a container ignores signals for which it has no handler.
+    for (const int signal : {SIGTERM, SIGINT}) {
+        static_cast<void>(std::signal(signal, [](int /*number*/) { std::_Exit(0); }));
+    }
+    posix::make_new_files_private();
+    const auto slot = choose_home(*config);
+    if (!slot.ok()) {
+        return refuse_home(*config, slot.status());
+    }
+    if (const Status settled = settle_server_config(*config); !settled.ok()) {
+        write_error("kvstore server: " + std::string(settled.message()) + "\n");
+        return ExitCode::kConfigInvalid;
+    }
+    const Status told = config->slots ? exchange_slot_addresses(*config) : Status();
+    return told.ok() ? run_node(&*config, arguments) : refuse_home(*config, told);
 }
 
 std::string server_help() {

@@ -38,12 +38,17 @@ protected:
     static void write(const char* file, std::string_view content) {
         std::ofstream(file) << content;
     }
+    static Result<server::Config> settled(const std::vector<std::string>& arguments) {
+        KVSTORE_TRY(server::Config config, read_server_config(arguments));
+        KVSTORE_TRY_OK(settle_server_config(config));
+        return config;
+    }
     static std::string grpc_address(const std::vector<std::string>& arguments) {
-        const auto config = read_server_config(arguments);
+        const auto config = settled(arguments);
         return config.ok() ? config->grpc_addr.to_string() : config.status().to_string();
     }
     static std::string refusal(const std::vector<std::string>& arguments) {
-        const auto config = read_server_config(arguments);
+        const auto config = settled(arguments);
         EXPECT_EQ(config.status().code(), Code::kInvalidArgument);
         return std::string(config.status().message());
     }
@@ -71,6 +76,12 @@ std::string sample_of(const server::Setting& setting) {
     }
     if (setting.name == "lsm.compression") {
         return "none";
+    }
+    if (setting.name == "shutdown_delay") {
+        return "7s";
+    }
+    if (setting.name == "security.bootstrap") {
+        return "public";
     }
     if (setting.name == "log.level") {
         return "debug";
@@ -148,16 +159,16 @@ TEST_F(ServerCommandLine, TakesTheOlderSpellings) {
     EXPECT_EQ(grpc_address({"-addr", ":50051"}), "127.0.0.1:50051");
     EXPECT_EQ(grpc_address({"--port", "50052"}), "127.0.0.1:50052");
     EXPECT_EQ(grpc_address({"-listen=127.0.0.1:50053"}), "127.0.0.1:50053");
-    const auto config = read_server_config({"-id",
-                                            "node1",
-                                            "-peers",
-                                            "n1@a:1,n2@b:2",
-                                            "--http",
-                                            "127.0.0.1:1",
-                                            "--resp",
-                                            ":2",
-                                            "--snapshot-interval",
-                                            "300"});
+    const auto config = settled({"-id",
+                                 "node1",
+                                 "-peers",
+                                 "n1@a:1,n2@b:2",
+                                 "--http",
+                                 "127.0.0.1:1",
+                                 "--resp",
+                                 ":2",
+                                 "--snapshot-interval",
+                                 "300"});
     ASSERT_TRUE(config.ok()) << config.status().to_string();
     EXPECT_EQ(config->peers, "n1@a:1,n2@b:2");
     EXPECT_EQ(config->http_addr.port, 1);

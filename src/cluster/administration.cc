@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "cluster/internal/administration_rules.h"
+#include "cluster/internal/stop_rules.h"
 #include "cluster/internal/survey.h"
 
 namespace kvstore::cluster {
@@ -17,6 +18,8 @@ constexpr Duration kPatience = std::chrono::seconds(5);
 // Longer than an election takes.
 constexpr Duration kReadPatience = std::chrono::seconds(3);
 constexpr Duration kWritePatience = std::chrono::seconds(2);
+// The positions of replicas on other cores are up to a second old.
+constexpr Duration kCatchUpPatience = std::chrono::seconds(2);
 constexpr Duration kPause = std::chrono::milliseconds(50);
 constexpr std::size_t kJoinAddressesMax = 5;
 
@@ -255,24 +258,33 @@ std::vector<std::string> join_addresses(const ClusterState& state) {
     return addresses;
 }
 
-// Whether `called` is this node, and the cluster has removed it. A removed node cannot read the
-// records any more: it learns of its removal when the others refuse it.
+// Whether `called` is this node, and the cluster has removed it.
 bool is_removed_self(const Members& members, NodeId self, std::string_view called) {
-    const auto view = members.view();
-    const NodeRecord* const record = view->metadata.find_node(self);
-    if (record == nullptr || members.standing().ok()) {
+    if (!members.is_removed()) {
         return false;
     }
+    const auto view = members.view();
     const NodeRecord* const named = view->metadata.find_named(called);
-    const bool is_self = named != nullptr
-                             ? named->id == self
-                             : called == record->name || called == std::to_string(self.value());
-    // A node that was replaced may still hold the last copy of a shard.
-    NodeRecord removed = *record;
-    removed.state = NodeState::kRemoved;
-    const Status refusal = departed_status(removed);
-    return is_self && (record->state == NodeState::kRemoved ||
-                       members.standing().message().ends_with(refusal.message()));
+    return named != nullptr ? named->id == self
+                            : called == view->metadata.find_node(self)->name ||
+                                  called == std::to_string(self.value());
+}
+
+async::Task<internal::NodePositions> ask_for_positions(Members* members,
+                                                       env::Clock* clock,
+                                                       const ClusterState* state) {
+    internal::NodePositions all;
+    for (const PlacementNode& node : state->input.nodes) {
+        if (!is_member(node.state) || node.liveness != Liveness::kAlive) {
+            continue;
+        }
+        const auto deadline = async::Deadline::after(clock->now(), std::chrono::seconds(1));
+        auto told = co_await members->positions(node.id, deadline);
+        if (told.status().code() != Code::kInvalidArgument) {
+            all[node.id] = told.ok() ? *std::move(told) : Positions();
+        }
+    }
+    co_return all;
 }
 
 }  // namespace
@@ -326,6 +338,38 @@ async::Task<Result<std::vector<ShardInfo>>> ClusterAdministration::shards() {
         shards.push_back(std::move(shard));
     }
     co_return shards;
+}
+
+// Under load no two replicas are level. So a replica is behind only if it does not soon reach the
+// place where the foremost one stood at the first look.
+async::Task<Result<std::vector<std::string>>> ClusterAdministration::judge_stop(std::string node) {
+    Request request(*this);
+    KVSTORE_CO_TRY_OK(co_await request.read());
+    const ClusterState& state = request.state();
+    KVSTORE_CO_TRY(const NodeRecord* const record, internal::find_node(state, node));
+    if (!request.doubt().empty()) {
+        co_return std::vector<std::string>(1, request.doubt());
+    }
+    internal::ReplicaFacts facts;
+    if (parts_.survey_rings) {
+        facts.rings = co_await parts_.survey_rings();
+    }
+    std::vector<std::string> reasons = internal::reasons_against_stop(state, facts, record->id);
+    if (!reasons.empty()) {
+        co_return reasons;
+    }
+    env::Clock& clock = parts_.env.clock;
+    facts.positions = co_await ask_for_positions(&parts_.members, &clock, &state);
+    facts.goals = internal::foremost_of(facts.positions);
+    const MonotonicTime end = clock.now() + kCatchUpPatience;
+    for (;;) {
+        reasons = internal::reasons_against_stop(state, facts, record->id);
+        if (reasons.empty() || !is_waiting_ || clock.now() >= end) {
+            co_return reasons;
+        }
+        co_await clock.sleep(kPause);
+        facts.positions = co_await ask_for_positions(&parts_.members, &clock, &state);
+    }
 }
 
 async::Task<Result<NewMember>> ClusterAdministration::add_member(std::string name,

@@ -82,6 +82,13 @@ struct Upgrade {
     [[nodiscard]] bool is_ended() const { return level == next && shards_below == 0; }
 };
 
+// The nodes whose rows of a quorum keyspace count for reads now.
+struct RingHealth {
+    ShardId keyspace;
+    std::string name;
+    std::vector<NodeId> serving{};
+};
+
 enum class MemberRole : std::uint8_t {
     kFull,
     kLearner,  // takes part without replicas until it is promoted
@@ -121,6 +128,12 @@ public:
     virtual async::Task<Result<std::vector<MemberInfo>>> members() = 0;
     // By keyspace, and then in the order of their keys.
     virtual async::Task<Result<std::vector<ShardInfo>>> shards() = 0;
+
+    // Judges whether every shard and quorum keyspace on `node` would go on serving without it.
+    // Suspends: for up to two seconds more while replicas are behind.
+    // Returns:  the reasons against a stop, for people; empty: it may stop.
+    // Errors:   kNotFound: there is no such node.
+    virtual async::Task<Result<std::vector<std::string>>> judge_stop(std::string node) = 0;
 
     // Keeps `name` for a node that is to join.
     // Errors: kInvalidArgument: no name that a node can have; kAlreadyExists: a member has it, or
@@ -168,6 +181,8 @@ public:
         NodeId self;
         // As ControllerOptions::factor_of.
         Callback<std::uint32_t(std::string_view keyspace, const SystemRows& rows)> factor_of;
+        // Empty: there are no quorum keyspaces.
+        Callback<async::Task<std::vector<RingHealth>>()> survey_rings = {};
     };
     explicit ClusterAdministration(Parts parts) : parts_(std::move(parts)) {}
 
@@ -176,6 +191,7 @@ public:
 
     async::Task<Result<std::vector<MemberInfo>>> members() override;
     async::Task<Result<std::vector<ShardInfo>>> shards() override;
+    async::Task<Result<std::vector<std::string>>> judge_stop(std::string node) override;
     async::Task<Result<NewMember>> add_member(std::string name, MemberRole role) override;
     async::Task<Result<Progress>> change_member(std::string node,
                                                 MemberChange change,

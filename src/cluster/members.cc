@@ -160,6 +160,21 @@ async::Task<Result<Program>> Members::own_program(Level rise_to) {
     co_return program;
 }
 
+async::Task<Result<Positions>> Members::positions(NodeId node, async::Deadline deadline) {
+    if (node == parts_.self) {
+        co_return own_positions();
+    }
+    Bytes bytes = internal::encode_request(internal::PositionsRequest());
+    KVSTORE_CO_TRY(
+        const rpc::Received answer,
+        co_await parts_.transport.call(node, wire::kClusterTopic, std::move(bytes), deadline));
+    co_return internal::decode_positions(answer.bytes);
+}
+
+Positions Members::own_positions() {
+    return parts_.positions ? parts_.positions() : Positions();
+}
+
 // ---- what this node keeps up ----
 
 async::Task<void> Members::run() {
@@ -385,6 +400,19 @@ Status departed_status(const NodeRecord& record) {
                 "); start it with an empty data directory and --join"};
 }
 
+// A removed node cannot read the records any more: it may learn of its removal only by a refusal.
+bool Members::is_removed() const {
+    const auto known = view();
+    const NodeRecord* const record = known->metadata.find_node(parts_.self);
+    if (record == nullptr || standing_.ok()) {
+        return false;
+    }
+    NodeRecord removed = *record;
+    removed.state = NodeState::kRemoved;
+    return record->state == NodeState::kRemoved ||
+           standing_.message().ends_with(departed_status(removed).message());
+}
+
 void Members::exclude(const Status& why) {
     if (standing_.ok()) {
         standing_ = why;
@@ -530,6 +558,9 @@ async::Task<Result<Bytes>> Members::answer(NodeId from, Bytes request) {
     if (const auto* asked = std::get_if<internal::ProgramRequest>(&decoded); asked != nullptr) {
         KVSTORE_CO_TRY(const Program program, co_await own_program(asked->rise_to));
         co_return internal::encode_program(program);
+    }
+    if (std::holds_alternative<internal::PositionsRequest>(decoded)) {
+        co_return internal::encode_positions(own_positions());
     }
     co_return internal::encode_shard_report(own_report(), parts_.directory.view()->level());
 }

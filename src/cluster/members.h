@@ -41,6 +41,7 @@ struct NodeFacts {
     std::string resp_address;
     std::string zone;
     std::uint32_t protocol_version = 1;  // the highest level that its program understands
+    bool joins_as_learner = false;       // an announcement does not carry it
 
     friend bool operator==(const NodeFacts&, const NodeFacts&) = default;
 };
@@ -53,6 +54,9 @@ struct Program {
 
     friend bool operator==(const Program&, const Program&) = default;
 };
+
+// How far each healthy replica of a node has applied its log.
+using Positions = std::map<ShardId, Index>;
 
 struct Joined {
     std::uint64_t cluster_id = 0;
@@ -100,6 +104,8 @@ public:
         // Marks the data directory, durably, so that no program opens it that does not understand
         // the level. Empty: there is none.
         Callback<async::Task<Status>(Level level)> rise = {};
+        // Empty: this node has no replicas.
+        Callback<Positions()> positions = {};
     };
     // Registers itself with the transport.
     explicit Members(Parts parts);
@@ -123,6 +129,9 @@ public:
     // is another store's, or was never given (kConflict, kNotFound). Ok while nobody says so; then
     // for good.
     [[nodiscard]] const Status& standing() const { return standing_; }
+    // Whether the cluster has removed this node. A replaced node is not removed: it may still hold
+    // the last copy of a shard.
+    [[nodiscard]] bool is_removed() const;
     // The records as this node knows them, which may be old.
     [[nodiscard]] std::shared_ptr<const ClusterView> view() const {
         return parts_.directory.view();
@@ -138,6 +147,8 @@ public:
     // Errors: kInvalidArgument: a program of the first level, which does not know the question, or
     //         one that does not understand `rise_to`; those of a call and of the disk.
     async::Task<Result<Program>> program(NodeId node, Level rise_to, async::Deadline deadline);
+    // Errors: kInvalidArgument: the program of `node` does not know the question; those of a call.
+    async::Task<Result<Positions>> positions(NodeId node, async::Deadline deadline);
 
     // rpc::Service
     void on_messages(NodeId from, rpc::Received messages) override;
@@ -169,6 +180,7 @@ private:
 
     async::Task<void> run();
     [[nodiscard]] ShardReport own_report() const;
+    [[nodiscard]] Positions own_positions();
     async::Task<Result<Program>> own_program(Level rise_to);
     void refresh_locally();
     async::Task<void> fetch();

@@ -109,6 +109,11 @@ async::Task<Result<Progress>> AloneAdministration::move_shard(ShardId shard,
     co_return alone("there is no other place for the shard");
 }
 
+async::Task<Result<std::vector<std::string>>> AloneAdministration::judge_stop(std::string node) {
+    KVSTORE_CO_TRY_OK(check_self(node));
+    co_return std::vector<std::string>(1, self_.name + " is the only node");
+}
+
 async::Task<Result<Upgrade>> AloneAdministration::upgrade() {
     const auto deadline = async::Deadline::after(kv_.env().clock.now(), kPatience);
     KVSTORE_CO_TRY(cluster::SystemRows rows, co_await kv_.metadata().read(deadline));

@@ -31,6 +31,9 @@ inline constexpr Duration kChangeWaitMax = std::chrono::seconds(30);
 // For people; empty: it has ended.
 [[nodiscard]] std::vector<std::string> steps_left(const Upgrade& upgrade);
 
+// Asks the members of every quorum keyspace. For the home core.
+async::Task<std::vector<cluster::RingHealth>> survey_rings(Kv* kv);
+
 // Of a node that is alone: one member, itself, which holds and leads everything, and which nothing
 // can be taken from. What asks for that is done; the rest is refused with kConflict.
 //
@@ -46,6 +49,7 @@ public:
 
     async::Task<Result<std::vector<MemberInfo>>> members() override;
     async::Task<Result<std::vector<ShardInfo>>> shards() override;
+    async::Task<Result<std::vector<std::string>>> judge_stop(std::string node) override;
     async::Task<Result<NewMember>> add_member(std::string name, MemberRole role) override;
     async::Task<Result<Progress>> change_member(std::string node,
                                                 MemberChange change,

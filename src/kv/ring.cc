@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "kv/administration.h"
 #include "kv/internal/inner.h"
 #include "kv/internal/ring_keeper.h"
 #include "replication/quorum/slice_host.h"
@@ -36,15 +37,19 @@ std::string node_name(Kv& kv, NodeId node) {
     return record != nullptr ? record->name : "node " + std::to_string(node.value());
 }
 
-std::string_view state_of(const quorum::Member& member, const quorum::Report& report) {
+bool is_filling(const quorum::Report& report) {
     using enum quorum::Holding;
+    return report.has(kFilling) || report.has(kDoubted) || report.has(kEmptying);
+}
+
+std::string_view state_of(const quorum::Member& member, const quorum::Report& report) {
     if (report.epoch == quorum::Epoch()) {
         return member.has_slices ? "damaged" : "filling";
     }
     if (member.is_leaving) {
         return "leaving";
     }
-    return report.has(kFilling) || report.has(kDoubted) || report.has(kEmptying) ? "filling" : "up";
+    return is_filling(report) ? "filling" : "up";
 }
 
 async::Task<Status> check_holders_answer(Kv* kv, quorum::RingHandle ring) {
@@ -89,6 +94,29 @@ async::Task<Result<RingFacts>> describe_ring(Kv* kv, CallContext context, std::s
         facts.nodes.push_back(std::move(node));
     }
     co_return facts;
+}
+
+async::Task<std::vector<cluster::RingHealth>> survey_rings(Kv* kv) {
+    const Inside inside = Inner::of(*kv).enter();
+    const std::vector<KeyspaceInfo> keyspaces = kv->keyspaces();
+    std::vector<cluster::RingHealth> all;
+    for (const KeyspaceInfo& keyspace : keyspaces) {
+        const quorum::RingHandle ring = kv->view()->metadata.find_ring(keyspace.shard);
+        if (ring == nullptr) {
+            continue;
+        }
+        all.push_back({.keyspace = keyspace.shard, .name = keyspace.name});
+        if (!inside.status().ok()) {
+            continue;
+        }
+        const Surveyed now = co_await survey_members(*kv, ring, Survey::kPlain);
+        for (const auto& [node, report] : now.reports) {
+            if (report.epoch != quorum::Epoch() && !is_filling(report)) {
+                all.back().serving.push_back(node);
+            }
+        }
+    }
+    co_return all;
 }
 
 async::Task<Result<std::uint64_t>> repair_ring(Kv* kv, CallContext context, RingRepair repair) {

@@ -6,11 +6,11 @@
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "cluster/placement.h"
+#include "kv/administration.h"
 #include "kv/keyspace_record.h"
 #include "server/advertised.h"
 #include "server/members_file.h"
 #include "server/peer_list.h"
-#include "server/peer_lookup.h"
 #include "server/start_hold.h"
 
 namespace kvstore::server {
@@ -20,7 +20,6 @@ using cluster::Founder;
 using cluster::NodeRecord;
 using cluster::NodeState;
 
-constexpr Duration kJoinPatience = std::chrono::seconds(2);
 constexpr Duration kPause = std::chrono::milliseconds(200);
 // Longer than it takes to notice that a connection is dead.
 constexpr Duration kTwinPatience = std::chrono::seconds(10);
@@ -32,9 +31,6 @@ constexpr Duration kAskingPauseMax = std::chrono::seconds(1);
 constexpr Duration kSavePause = std::chrono::seconds(1);
 // How long a node that stops waits for others to take its leaderships over.
 constexpr Duration kHandOverPatience = std::chrono::seconds(2);
-// How long another node may hold this one's name before the start gives up: a node whose disk was
-// lost has to be found dead first.
-constexpr Duration kNamePatience = std::chrono::seconds(120);
 
 // Who said goodbye is as gone as who died; only replace_after makes it final.
 cluster::Liveness liveness_of(const cluster::NodeLiveness& known) {
@@ -45,6 +41,16 @@ cluster::Liveness liveness_of(const cluster::NodeLiveness& known) {
         case wire::MemberState::kLeft: break;
     }
     return cluster::Liveness::kDead;
+}
+
+cluster::Positions positions_of(replication::Host& host) {
+    cluster::Positions positions;
+    for (const replication::ShardStatistics& shard : host.statistics()) {
+        if (shard.health.ok()) {
+            positions[shard.description.id] = shard.applied;
+        }
+    }
+    return positions;
 }
 
 }  // namespace
@@ -94,121 +100,6 @@ cluster::NodeFacts ClusterNode::facts() const {
     facts.zone = config_.zone;
     facts.protocol_version = kNewestLevel.value();
     return facts;
-}
-
-async::Task<Status> ClusterNode::settle_identity() {
-    if (!config_.initial_cluster.empty()) {
-        co_return co_await found_with_others();
-    }
-    KVSTORE_CO_TRY(std::vector<env::Address> addresses,
-                   config_.join.empty() ? parse_peers(config_.peers) : parse_join(config_.join));
-    co_return co_await join(std::move(addresses));
-}
-
-async::Task<Status> ClusterNode::found_with_others() {
-    KVSTORE_CO_TRY(std::vector<NamedPeer> peers, parse_initial_cluster(config_.initial_cluster));
-    std::vector<Founder> founders;
-    std::vector<env::Address> others;
-    for (NamedPeer& peer : peers) {
-        if (peer.name != config_.id) {
-            others.push_back(peer.address);
-        }
-        founders.push_back({.name = std::move(peer.name), .address = std::move(peer.address)});
-    }
-    cluster::number_founders(founders);
-    const auto self = std::ranges::find(founders, config_.id, &Founder::name);
-    if (self == founders.end()) {
-        co_return Status(Code::kInvalidArgument,
-                         "initial_cluster does not name this node, '" + config_.id +
-                             "'; give --id one of its names");
-    }
-    self->store = data_.store;
-    const std::unique_ptr<rpc::Transport> stranger = make_transport(nullptr);
-    data_.number = self->number;
-    data_.cluster_id = cluster_id_text(cluster::cluster_id_for(founders));
-
-    transport_ = make_transport(nullptr);
-    meeting_ = std::make_unique<cluster::MeetingService>(*self);
-    transport_->add_service(cluster::kMeetingTopic, meeting_.get());
-    const auto listened = transport_->listen(config_.peer_addr);
-    if (!listened.ok()) {
-        co_await stranger->stop();
-        co_await stop_transport();
-        co_return listened.status();
-    }
-    const NodeId number = self->number;
-    const std::vector<Founder> invited = founders;
-    auto met = co_await cluster::meet(
-        &env_, transport_.get(), stranger.get(), std::move(founders), number);
-    co_await stranger->stop();
-    if (planted_bug(PlantedBug::kNodeFoundsAgain) && met.status().code() == Code::kConflict) {
-        met = invited;
-    }
-    co_await stop_transport();
-    transport_.reset();
-    if (met.status().code() == Code::kConflict) {
-        log_warning("the cluster of initial_cluster runs already; this node joins it as a new one",
-                    {{"reason", met.status().message()}});
-        data_.number = NodeId();
-        data_.cluster_id = cluster_id_text(0);
-        co_return co_await join(std::move(others));
-    }
-    if (!met.ok()) {
-        co_return met.status();
-    }
-    data_.founding = cluster::encode_founding(*met);
-    data_.level = kNewestLevel;
-    for (const Founder& founder : *met) {
-        data_.level = founder.number == number ? data_.level : std::min(data_.level, founder.level);
-    }
-    co_return co_await save_identity(&env_.disk, &data_);
-}
-
-async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
-    transport_ = make_transport(nullptr);
-    const MonotonicTime began = env_.clock.now();
-    Result<cluster::Joined> joined(Status(Code::kUnavailable, ""));
-    for (int round = 0;; ++round) {
-        const async::Deadline deadline{.at = env_.clock.now() + kJoinPatience};
-        joined = co_await cluster::join_cluster(transport_.get(), addresses, facts(), deadline);
-        const bool is_taken = joined.status().code() == Code::kConflict;
-        if (joined.ok() || (is_taken && env_.clock.now() - began > kNamePatience) ||
-            (!is_taken && joined.status().code() != Code::kUnavailable &&
-             joined.status().code() != Code::kDeadlineExceeded)) {
-            break;
-        }
-        if (round % 10 == 0) {
-            log_info(
-                "waiting to join the cluster",
-                {{"reason", joined.status().message()},
-                 {"help",
-                  "--join takes the --peer-addr of members, and joining needs a majority of them; "
-                  "/readyz on one of them tells what is missing"}});
-        }
-        // One that never answers must not be all that is asked.
-        if (!addresses.empty()) {
-            std::rotate(addresses.begin(), addresses.begin() + 1, addresses.end());
-        }
-        if (const auto given = parse_peers(config_.peers);
-            round % 10 == 0 && config_.join.empty() && given.ok() && !config_.peers.empty()) {
-            addresses = co_await look_up_peers(&env_, *given);
-        }
-        co_await env_.clock.sleep(kPause);
-    }
-    co_await stop_transport();
-    transport_.reset();
-    if (!joined.ok()) {
-        co_return joined.status();
-    }
-    data_.number = joined->id;
-    data_.cluster_id = cluster_id_text(joined->cluster_id);
-    KVSTORE_CO_TRY_OK(directory_.update(std::move(joined->rows)));
-    data_.level = directory_.view()->level();
-    // Before the number: a member that knows nobody would never find the others again.
-    Bytes members = encode_members(*directory_.view());
-    KVSTORE_CO_TRY_OK(
-        co_await write_members(&env_.disk, std::move(members), ++members_generation_));
-    co_return co_await save_identity(&env_.disk, &data_);
 }
 
 Status ClusterNode::judge(const wire::Hello& hello) {
@@ -300,6 +191,14 @@ async::Task<void> ClusterNode::look_for_other_history() {
     exclude(why);
 }
 
+// Members refuse the connections of a removed node, so one that has had any was removed since.
+void ClusterNode::report_removal() const {
+    if (config_.on_removed && members_->is_removed()) {
+        config_.on_removed(has_met_member_ || is_stopping_ ? Removal::kWhileRunning
+                                                           : Removal::kBeforeStart);
+    }
+}
+
 void ClusterNode::exclude(const std::string& why) {
     kv_->exclude({Code::kUnavailable, why});
     exclusion_ = Status(Code::kConflict, why);
@@ -322,7 +221,7 @@ async::Task<Status> ClusterNode::load_members() {
     }
     auto read = co_await read_members(&env_.disk);
     if (read.status().code() == Code::kCorruption) {
-        if (!is_told_of_others()) {
+        if (!expects_others(config_)) {
             co_return Status(
                 Code::kCorruption,
                 "the list of members in the data directory is damaged in both copies (" +
@@ -343,15 +242,10 @@ async::Task<Status> ClusterNode::load_members() {
     co_return directory_.update(std::move(known->rows));
 }
 
-// By its configuration.
-bool ClusterNode::is_told_of_others() const {
-    return !config_.join.empty() || !config_.peers.empty() || !config_.initial_cluster.empty();
-}
-
 bool ClusterNode::has_others() const {
     const auto view = directory_.view();
     if (view->metadata.nodes.empty()) {
-        return founders_.size() > 1 || (founders_.empty() && is_told_of_others());
+        return founders_.size() > 1 || (founders_.empty() && expects_others(config_));
     }
     return std::ranges::any_of(view->metadata.nodes, [this](const NodeRecord& node) {
         return node.id != self() && cluster::is_member(node.state);
@@ -497,10 +391,12 @@ void ClusterNode::start(replication::Host& host, kv::Kv& kv, cluster::NodeFacts 
         .on_excluded =
             [this](const Status& why) {
                 kv_->exclude({Code::kUnavailable, std::string(why.message())});
+                report_removal();
             },
-        .rise =
-            [this](Level level) {
-                return rise(level);
+        .rise = [this](Level level) { return rise(level); },
+        .positions =
+            [this] {
+                return positions_of(*host_);
             }});
     members_->set_store(&kv.metadata());
     cluster::ControllerOptions options;
@@ -513,7 +409,10 @@ void ClusterNode::start(replication::Host& host, kv::Kv& kv, cluster::NodeFacts 
                                               .members = *members_,
                                               .gossip = *gossip_,
                                               .self = self(),
-                                              .factor_of = &kv::replication_factor_of});
+                                              .factor_of = &kv::replication_factor_of,
+                                              .survey_rings = [this] {
+                                                  return kv::survey_rings(kv_);
+                                              }});
     // Founders reach each other before there are records.
     for (const Founder& founder : founders_) {
         if (founder.number != self() && founder.address.port != 0) {
@@ -551,7 +450,9 @@ std::vector<env::Address> ClusterNode::given_addresses() const {
 // Peers may have moved while this node was down, or cut off from whoever knows where they are.
 async::Task<void> ClusterNode::find_moved_peers() {
     const std::vector<env::Address> given = given_addresses();
-    if (!given.empty() && !has_others()) {
+    const bool may_be_first =
+        config_.slots || (!config_.initial_cluster.empty() && !config_.join.empty());
+    if (!given.empty() && !has_others() && !may_be_first) {
         log_warning(
             "this node is a cluster of its own and joins no other; to join one, export its keys "
             "and start it with an empty data directory");
@@ -569,6 +470,8 @@ async::Task<void> ClusterNode::find_moved_peers() {
         co_await look_for_other_history();
         const std::vector<rpc::PeerStatus> peers = transport_->peers();
         look_for_twin(peers);
+        has_met_member_ =
+            has_met_member_ || std::ranges::any_of(peers, &rpc::PeerStatus::is_connected);
         if (!exclusion_.ok()) {
             // A refused copy that went on calling would be let in while the original restarts, and
             // the original would then be refused in turn.

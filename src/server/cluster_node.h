@@ -94,6 +94,7 @@ public:
 
 private:
     async::Task<Status> settle_identity();
+    async::Task<bool> is_cluster_running();
     async::Task<Status> found_with_others();
     async::Task<Status> join(std::vector<env::Address> addresses);
     Status listen(metrics::Registry* registry);
@@ -118,7 +119,7 @@ private:
     async::Task<Status> rise(Level level);
     async::Task<void> catch_up_with_level(Level level);
     async::Task<Status> load_members();
-    [[nodiscard]] bool is_told_of_others() const;
+    void report_removal() const;
     async::Task<void> save_members();
     void on_node_state(NodeId node, const cluster::NodeLiveness& liveness) override;
     void on_map_version(cluster::MapVersion version, NodeId from) override;
@@ -146,6 +147,7 @@ private:
     std::unique_ptr<cluster::ClusterAdministration> administration_;
     Bytes saved_members_;
     std::uint64_t members_generation_ = 0;  // of the file, as it was written last
+    bool has_met_member_ = false;           // in this run
     bool is_saving_ = false;
     bool is_stopping_ = false;
     async::Semaphore identity_turn_;  // for who writes data_ down

@@ -12,7 +12,6 @@
 #include "cluster/records.h"
 #include "frontend/rest/page_guard.h"
 #include "server/advertised.h"
-#include "server/peer_list.h"
 #include "server/security_settings.h"
 
 namespace kvstore::server {
@@ -101,6 +100,16 @@ Status set_request_timeout(Duration& to, std::string_view text) {
         return invalid(quoted(text) + " is no time between 1s and 24h");
     }
     to = timeout;
+    return {};
+}
+
+Status set_shutdown_delay(std::optional<Duration>& to, std::string_view text) {
+    const auto delay = parse_duration(text);
+    if (text != "auto" && (!delay || *delay > std::chrono::minutes(10))) {
+        return invalid(quoted(clean_text(text)) +
+                       " is no delay: write auto, or a time up to 10m, such as 5s");
+    }
+    to = delay;
     return {};
 }
 
@@ -386,6 +395,27 @@ const std::array kSettings{
             [](const C& c) {
                 return c.initial_cluster;
             }},
+    Setting{"learner",
+            "join without taking replicas, until `kvstore member promote`",
+            [](C& c, T t) { return set_bool(c.learner, t); },
+            [](const C& c) { return show_bool(c.learner); },
+            /*is_flag=*/true},
+    Setting{"rejoin",
+            "if this node was removed, set its data aside and join as a new node",
+            [](C& c, T t) { return set_bool(c.rejoin, t); },
+            [](const C& c) { return show_bool(c.rejoin); },
+            /*is_flag=*/true},
+    Setting{"slots",
+            "share --data-dir with other nodes: take a free folder in it, and its name",
+            [](C& c, T t) { return set_bool(c.slots, t); },
+            [](const C& c) { return show_bool(c.slots); },
+            /*is_flag=*/true},
+    Setting{"shutdown_delay",
+            "how long a stopping node serves on while /readyz says 503",
+            [](C& c, T t) { return set_shutdown_delay(c.shutdown_delay, t); },
+            [](const C& c) {
+                return c.shutdown_delay ? format_duration(*c.shutdown_delay) : "auto";
+            }},
     Setting{"zone",
             "where this node stands; replicas are spread over zones",
             [](C& c, T t) { return set_text(c.zone, t); },
@@ -606,20 +636,6 @@ const std::array kSettings{
             }},
 };
 
-// Whether listening on both would be listening twice on one address.
-bool overlap(const env::Address& a, const env::Address& b) {
-    const auto machine = [](const std::string& host) -> std::string_view {
-        return host == "localhost" ? std::string_view("127.0.0.1") : std::string_view(host);
-    };
-    return a.port != 0 && a.port == b.port &&
-           (is_any_interface(a) || is_any_interface(b) || machine(a.host) == machine(b.host));
-}
-
-// An invited node checks its cluster once it has joined (warden_start.h).
-bool may_be_public(const Config& config) {
-    return config.insecure || config.is_secured || !config.tls.join_token.empty();
-}
-
 std::string with_dashes(std::string_view name) {
     std::string text(name);
     std::ranges::replace_if(text, [](char c) { return c == '.' || c == '_'; }, '-');
@@ -649,6 +665,11 @@ Result<replication::EngineKind> parse_engine(std::string_view text) {
         return replication::EngineKind::kMemory;
     }
     return invalid(quoted(text) + " is no engine: write lsm or memory");
+}
+
+Status Setting::apply(Config& config, std::string_view text) const {
+    config.given.insert(name);
+    return set(config, text);
 }
 
 std::string Setting::flag() const {
@@ -683,82 +704,8 @@ Status apply_environment(Config& config, const char* (*lookup)(const char* name)
     for (const Setting& setting : settings()) {
         const std::string variable = setting.environment_variable();
         if (const char* value = lookup(variable.c_str()); value != nullptr) {
-            KVSTORE_TRY_OK(setting.set(config, value).with_context(variable));
+            KVSTORE_TRY_OK(setting.apply(config, value).with_context(variable));
         }
-    }
-    return {};
-}
-
-void settle_hosts(Config& config) {
-    const auto joined = parse_join(config.join);
-    const bool joins_this_machine = !config.join.empty() && joined.ok() &&
-                                    std::ranges::all_of(*joined, &env::Address::is_loopback);
-    for (env::Address* const address :
-         {&config.http_addr, &config.grpc_addr, &config.resp_addr, &config.peer_addr}) {
-        // Without a host, a listener takes every interface, of IPv4 and IPv6.
-        const bool may_stay =
-            may_be_public(config) && (address != &config.peer_addr || !joins_this_machine);
-        if (address->host.empty() && !may_stay) {
-            address->host = "127.0.0.1";
-        }
-    }
-}
-
-Status check_config(const Config& config) {
-    KVSTORE_TRY_OK(check_security_settings(config));
-    struct Listener {
-        std::string_view name;
-        const env::Address& address;
-    };
-    const std::array listeners{Listener{"http.addr", config.http_addr},
-                               Listener{"grpc.addr", config.grpc_addr},
-                               Listener{"resp.addr", config.resp_addr},
-                               Listener{"peer.addr", config.peer_addr}};
-    for (std::size_t i = 0; i < listeners.size(); ++i) {
-        for (std::size_t j = i + 1; j < listeners.size(); ++j) {
-            if (overlap(listeners[i].address, listeners[j].address)) {
-                return invalid(std::string(listeners[i].name) + " and " +
-                               std::string(listeners[j].name) + " are both " +
-                               listeners[i].address.to_string() + "; give each its own port");
-            }
-        }
-        if (!may_be_public(config) && !listeners[i].address.is_loopback()) {
-            return invalid(std::string(listeners[i].name) + " is " +
-                           listeners[i].address.to_string() +
-                           ", which other machines can reach, and there is neither TLS nor "
-                           "authentication; write --insecure to allow it, or use 127.0.0.1");
-        }
-    }
-    if (!config.join.empty() && !config.initial_cluster.empty()) {
-        return invalid(
-            "join and initial_cluster exclude each other: a node joins a cluster that "
-            "runs, or begins one with others");
-    }
-    const bool names_others =
-        !config.join.empty() || !config.peers.empty() || !config.initial_cluster.empty();
-    if (!config.join.empty() && !has_address_for_others(config)) {
-        return invalid("peer.addr is " + config.peer_addr.to_string() +
-                       ", which other nodes cannot call; say with --advertise host:port where they "
-                       "find this one");
-    }
-    if (names_others && config.durability == storage::Durability::kMemory) {
-        return invalid(
-            "durability memory is for a node that is alone: a member of a cluster must not forget "
-            "what it acknowledged; use interval or always");
-    }
-    if (!config.initial_cluster.empty()) {
-        KVSTORE_TRY(const std::vector<NamedPeer> peers,
-                    parse_initial_cluster(config.initial_cluster));
-        if (std::ranges::find(peers, config.id, &NamedPeer::name) == peers.end()) {
-            return invalid("initial_cluster does not name this node, '" + config.id +
-                           "'; give --id one of its names");
-        }
-    }
-    if (!config.join.empty()) {
-        KVSTORE_TRY_OK(parse_join(config.join).status());
-    }
-    if (!config.peers.empty()) {
-        KVSTORE_TRY_OK(parse_peers(config.peers).status());
     }
     return {};
 }

@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -39,7 +41,15 @@ struct BackupKeySettings {
     std::string pkcs11_pin_file{};
 };
 
+// When a node secures its cluster before it serves.
+enum class Bootstrap : std::uint8_t { kNever, kPublic, kAlways };
+
+enum class Removal : std::uint8_t { kBeforeStart, kWhileRunning };
+
 struct Config {
+    // The names of the settings that were given, even with their default values.
+    std::set<std::string_view> given;
+
     std::string id = "node1";
     std::string data_dir = "./data";
     env::Address http_addr{.host = "127.0.0.1", .port = 8080};
@@ -58,11 +68,25 @@ struct Config {
     std::string peers;            // the older form, id@host:port,...
     std::string initial_cluster;  // name=host:port,...
     std::string zone;             // where this node stands; replicas are spread over zones
+    bool learner = false;
+    // For the program that chooses the data directory (cli/node_home.h).
+    bool rejoin = false;
+    bool slots = false;
+    // No setting: the cluster exists or another node founds it, so an empty data directory joins.
+    bool must_join = false;
+    // No setting: gives a newer value of `join` while the node waits. May block, and may be empty.
+    std::function<std::string()> find_members;
+    // No setting: is told once that the cluster has removed this node. May be empty.
+    std::function<void(Removal when)> on_removed;
+    // Nullopt: as long as those who watch /readyz need.
+    std::optional<Duration> shutdown_delay{};
     // Nobody else: peers are neither called nor listened to (tools that work on a data directory).
     bool alone = false;
     bool insecure = false;
     // No setting: the data directory is that of a cluster that requires logins for good.
     bool is_secured = false;
+    Bootstrap bootstrap = Bootstrap::kNever;
+    std::string first_password;  // no setting; empty: a bootstrap draws one
     security::Settings security;
     crypto::TokenRules tokens;  // without an issuer none are taken
     std::string token_keys;     // a file or a URL
@@ -142,6 +166,8 @@ struct Setting {
     std::string (*show)(const Config& config);
     bool is_flag = false;  // a bare --flag means true
 
+    // Calls `set`, and notes the setting as given.
+    Status apply(Config& config, std::string_view text) const;
     [[nodiscard]] std::string flag() const;                  // "--resp-addr"
     [[nodiscard]] std::string environment_variable() const;  // "KVSTORE_RESP_ADDR"
 };
@@ -166,6 +192,11 @@ Status apply_environment(Config& config, const char* (*lookup)(const char* name)
 // Takes NODE_ADDRESS=host:port, the gRPC address, from the content of a `.env` file, in all usual
 // spellings; other lines are not ours. Errors: kInvalidArgument with file and line.
 Status apply_dotenv(Config& config, std::string_view content, std::string_view file);
+
+// Whether the node founds a cluster with others, or joins one, if its data directory is empty.
+[[nodiscard]] bool expects_others(const Config& config);
+// Whether `security.bootstrap` applies to this start.
+[[nodiscard]] bool secures_at_start(const Config& config);
 
 // Gives listeners that were set without a host, as ":8080", the one that this means wherever it was
 // set: this machine, and every interface with `insecure`. Where all members to join are on this

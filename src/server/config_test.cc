@@ -473,11 +473,11 @@ TEST_F(Configuration, RefusesPublicAddressesUnlessTheyAreAllowed) {
     }
 }
 
-TEST_F(Configuration, RefusesToJoinAClusterAndToBeginOne) {
+TEST_F(Configuration, LetsANameThatTheFoundersLackJoin) {
     config_.join = "a:1";
     EXPECT_TRUE(check_config(config_).ok());
     config_.initial_cluster = "n=a:1";
-    EXPECT_THAT(std::string(check_config(config_).message()), HasSubstr("exclude each other"));
+    EXPECT_TRUE(check_config(config_).ok());
 }
 
 TEST_F(Configuration, RefusesToTellOthersAnAddressThatNobodyCanCall) {

@@ -99,7 +99,7 @@ private:
         if (!seen_.insert(name).second) {
             return invalid(mark, name + " is set twice");
         }
-        return setting->set(config_, text).with_context(place_of(mark, file_) + ": " + name);
+        return setting->apply(config_, text).with_context(place_of(mark, file_) + ": " + name);
     }
 
     [[nodiscard]] Status invalid(const YAML::Mark& mark, std::string_view what) const {

@@ -17,7 +17,6 @@ namespace kvstore::server {
 namespace {
 
 constexpr std::string_view kMarkerFile = "kvstore";
-constexpr std::string_view kLockFile = "LOCK";
 // Older programs must refuse an encrypted directory, also while its cluster is at their level.
 constexpr Level kEncryptionLevel{2};
 constexpr std::uint64_t kMarkerBytesMax = 64U << 10U;
@@ -120,7 +119,8 @@ async::Task<bool> is_fresh(env::Disk* disk, env::DirectoryEntry entry) {
     const std::string half_written = std::string(kMarkerFile) + ".new";
     const std::string half_copied = env::twin_name(std::string(kMarkerFile)) + ".new";
     co_return entry.name == kLockFile || entry.name == half_written || entry.name == half_copied ||
-        is_foreign_leftover(entry);
+        is_foreign_leftover(entry) ||
+        (entry.is_directory && entry.name.starts_with(kRemovedFolderPrefix));
 }
 
 // Errors: kInvalidArgument: there is something that a first start cannot have left. kCorruption:

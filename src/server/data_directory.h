@@ -7,6 +7,7 @@
 //     keys      of an encrypted directory (encryption/keys_file.h)
 //     tls       the keys of the cluster's certificate authorities (node_tls.h)
 //     hold      why no server may start on it, if so (start_hold.h)
+//     removed-DATE/  what the directory held before its node was removed (cli/rejoin.h)
 //     wal/      shards/
 #pragma once
 
@@ -23,6 +24,9 @@
 #include "env/disk.h"
 
 namespace kvstore::server {
+
+inline constexpr std::string_view kLockFile = "LOCK";
+inline constexpr std::string_view kRemovedFolderPrefix = "removed-";
 
 struct DataDirectory {
     std::unique_ptr<env::FileLock> lock;

@@ -10,8 +10,10 @@
 #include "kv/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
 #include "server/advertised.h"
+#include "server/bootstrap.h"
 #include "server/encryption/encryption.h"
 #include "server/members_file.h"
+#include "server/security_settings.h"
 #include "server/warden_start.h"
 
 namespace kvstore::server {
@@ -123,6 +125,12 @@ async::Task<Status> Node::open() {
     KVSTORE_CO_TRY(
         warden_,
         co_await start_warden(kv_.get(), &config_, http_listener_->local(), certificates_.get()));
+    if (secures_at_start(config_) && !warden_->is_secured()) {
+        door_.set_doing("it secures its cluster, which needs every member");
+        KVSTORE_CO_TRY(
+            drawn_password_,
+            co_await bootstrap_security(kv_.get(), warden_.get(), config_.first_password));
+    }
     if (config_.encryption != nullptr) {
         config_.encryption->resume();
     }
@@ -159,9 +167,7 @@ bool Node::is_alone() const {
 async::Task<Status> Node::open_storage() {
     FreshIdentity fresh;
     fresh.store = env_.entropy.next() | 1U;  // 0 means "not known"
-    const bool begins_alone =
-        config_.join.empty() && config_.peers.empty() && config_.initial_cluster.empty();
-    if (begins_alone) {
+    if (!expects_others(config_)) {
         fresh.cluster_id = env_.entropy.next() | 1U;
         fresh.number = NodeId(1);
         const std::vector<cluster::Founder> founders{{.number = fresh.number,
@@ -178,6 +184,8 @@ async::Task<Status> Node::open_storage() {
                  {{"reason", directory_.repair.to_string()}});
         co_await note_directory();
     }
+    // Health is answered from here on, however long a key service or other nodes are waited for.
+    KVSTORE_CO_TRY_OK(listen());
     // Before any other file is read.
     KVSTORE_CO_TRY_OK(co_await unlock_directory(config_.encryption, &env_.disk, &directory_));
     if (config_.durability == storage::Durability::kMemory) {
@@ -188,8 +196,6 @@ async::Task<Status> Node::open_storage() {
     options.directory_level = directory_.level;
     options.reply_bytes_max = budget_.bytes_max();
     KVSTORE_CO_TRY_OK(co_await tls_.open(&config_, &registry_));
-    // Health is answered from here on, however long others are waited for.
-    KVSTORE_CO_TRY_OK(listen());
     if (!is_alone()) {
         door_.set_doing("it waits for the other nodes of its cluster");
         auto joined = co_await ClusterNode::open(&env_, &config_, &directory_, &tls_, &registry_);
@@ -197,6 +203,9 @@ async::Task<Status> Node::open_storage() {
         if (cluster_->has_others()) {
             KVSTORE_CO_TRY_OK(check_operator_certificates(
                 config_.tls.loaded, config_, to_unix_ms(env_.clock.wall_now()), Peers::kKnown));
+        }
+        if (cluster_->has_others() && secures_at_start(config_)) {
+            KVSTORE_CO_TRY_OK(check_may_bootstrap_with_others(config_));
         }
         options.self = cluster_->self();
         options.transport = &cluster_->transport();
@@ -611,7 +620,8 @@ async::Task<void> Node::stop_front_ends() {
 
 async::Task<Status> Node::stop() {
     is_stopping_ = true;
-    if (const Duration notice = door_.notice(); rest_ != nullptr && notice > Duration()) {
+    const Duration notice = config_.shutdown_delay.value_or(door_.notice());
+    if (rest_ != nullptr && notice > Duration()) {
         log_info("serving on for a moment, so that those who watch /readyz learn of the stop");
         co_await env_.clock.sleep(notice);
     }

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "async/sync.h"
@@ -72,6 +73,8 @@ public:
     [[nodiscard]] kv::Backups& backups() { return *backups_; }
     [[nodiscard]] NodeTls& tls() { return tls_; }
     [[nodiscard]] metrics::Registry& registry() { return registry_; }
+    // Empty unless this start has drawn the first user's password.
+    std::string take_drawn_password() { return std::exchange(drawn_password_, {}); }
 
     // Says that it stops, for a moment where somebody watches /readyz; then stops listening,
     // answers what was accepted, makes it durable, closes everything.
@@ -127,6 +130,7 @@ private:
     std::unique_ptr<kv::Kv> kv_;
     std::optional<SetBackWatch> set_back_;  // of an encrypted member
     std::unique_ptr<kv::Warden> warden_;
+    std::string drawn_password_;
     BackupOutside outside_{env_, config_};
     std::unique_ptr<backup::Service> backups_;
     std::unique_ptr<kv::Administration> alone_;  // null: of a cluster

@@ -348,7 +348,7 @@ void NodeTls::renew_if_due() {
 
 bool NodeTls::refuses_plain_peers() const {
     return config_->tls.requires_peer_tls || invitation_.has_value() ||
-           memory_.stage.stage == security::Stage::kRequired;
+           secures_at_start(*config_) || memory_.stage.stage == security::Stage::kRequired;
 }
 
 // Members get the keys of the authorities, so nobody may become one, or pass for one, unproven.

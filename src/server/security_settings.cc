@@ -89,9 +89,27 @@ Status set_audit_bytes(Config& config, std::string_view text) {
     return {};
 }
 
+// In the order of the enum.
+constexpr std::array<std::string_view, 3> kBootstraps{"never", "public", "always"};
+
+Status set_bootstrap(Config& config, std::string_view text) {
+    const auto* const found = std::ranges::find(kBootstraps, text);
+    if (found == kBootstraps.end()) {
+        return bad_setting(text, "is none of never, public and always");
+    }
+    config.bootstrap = static_cast<Bootstrap>(found - kBootstraps.begin());
+    return {};
+}
+
 using security::AuditFailure;
 
 const std::array kSecuritySettings{
+    Setting{"security.bootstrap",
+            "require logins from the start: never, always, or public (unless on loopback)",
+            set_bootstrap,
+            [](const Config& c) {
+                return std::string(kBootstraps[static_cast<std::size_t>(c.bootstrap)]);
+            }},
     Setting{"security.policy_max_age",
             "how long a node that is cut off serves named clients; 0: for ever",
             set_policy_max_age,
@@ -170,6 +188,16 @@ Status check_security_settings(const Config& config) {
                 "addresses can stay as they are"};
     }
     return {};
+}
+
+Status check_may_bootstrap_with_others(const Config& config) {
+    if (!config.tls.cert.empty() && !config.first_password.empty()) {
+        return {};
+    }
+    return {Code::kInvalidArgument,
+            "security.bootstrap: several nodes start secured only with --tls-cert, --tls-key, "
+            "--tls-ca and KVSTORE_PASSWORD_FILE; or join with a token from `kvstore node invite`; "
+            "or write --insecure on a network that you trust"};
 }
 
 Result<KeysPlace> parse_keys_place(std::string_view text) {

@@ -15,6 +15,9 @@ namespace kvstore::server {
 [[nodiscard]] std::span<const Setting> security_settings();
 // Part of check_config().
 Status check_security_settings(const Config& config);
+// Nodes can secure a cluster together only if they can prove who they are, and agree on a password.
+// Errors: kInvalidArgument.
+Status check_may_bootstrap_with_others(const Config& config);
 
 // Where an issuer's keys stand.
 struct KeysPlace {

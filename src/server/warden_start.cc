@@ -61,7 +61,7 @@ Status check_may_be_open(const Config& config, bool has_lost_rules) {
     }
     const bool is_local = config.http_addr.is_loopback() && config.grpc_addr.is_loopback() &&
                           config.resp_addr.is_loopback();
-    if (is_local || config.insecure || config.is_secured) {
+    if (is_local || config.insecure || config.is_secured || secures_at_start(config)) {
         return {};
     }
     return {Code::kInvalidArgument,

@@ -42,8 +42,11 @@ class BadConfiguration(ServerTestCase):
     def test_flags_that_exclude_each_other_are_refused(self):
         said = self.refused("--http-addr", "127.0.0.1:8123", "--resp-addr", "127.0.0.1:8123")
         self.assertIn("127.0.0.1:8123", said)
-        said = self.refused("--join", "127.0.0.1:1", "--initial-cluster", "a=127.0.0.1:1")
-        self.assertIn("exclude each other", said)
+        self.assertIn("a learner cannot found", self.refused("--learner"))
+        self.assertIn("add --join", self.refused("--rejoin"))
+        self.assertIn("remove join", self.refused("--slots", "--join", "127.0.0.1:1"))
+        self.assertIn("without a dot", self.refused("--slots", "--id", ".."))
+        self.assertIn("--tls-cert", self.refused("--security-bootstrap", "always", "--join", "127.0.0.1:1"))
 
     def test_a_public_address_without_protection_is_refused(self):
         self.assertIn("--insecure", self.refused("--http-addr", "0.0.0.0:0"))

@@ -92,6 +92,7 @@ class HttpApi(ServerTestCase):
             ("POST", "/v1/cluster/members", {"name": "later", "learner": True}, 201),
             ("POST", "/v1/cluster/members/later/promote?wait=1s", None, 200),
             ("DELETE", "/v1/cluster/members/later", None, 200),
+            ("GET", "/v1/cluster/members/1/stoppable", None, 200),
             ("POST", "/v1/cluster/members/1/drain", None, 412),
             ("POST", "/v1/cluster/members/1/undrain", None, 200),
             ("POST", "/v1/cluster/members/1/decommission", None, 412),

@@ -42,6 +42,7 @@ NodeRecord record_of(NodeId id, const NodeFacts& facts) {
     record.id = id;
     record.name = facts.name;
     record.store = facts.store;
+    record.is_learner = facts.joins_as_learner;
     return updated(std::move(record), facts);
 }
 
@@ -170,6 +171,7 @@ Result<Admission> judge_newcomer(const ClusterView& view,
     if (holder != nullptr && holder->state == NodeState::kExpected) {
         NodeRecord expected = updated(*holder, facts);
         expected.store = facts.store;
+        expected.is_learner = expected.is_learner || facts.joins_as_learner;
         expected.state = NodeState::kJoining;
         admission.id = holder->id;
         admission.changes.push_back({.key = node_key(holder->id),

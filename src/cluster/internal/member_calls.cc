@@ -18,6 +18,8 @@ enum class CallKind : std::uint8_t {
     kAct = 4,
     kLedShards = 5,
     kProgram = 6,
+    kPositions = 7,
+    kJoinAsLearner = 8,
 };
 
 // As they travel; never renumbered.
@@ -151,7 +153,8 @@ std::optional<bool> read_bool(Decoder& decoder) {
 
 struct RequestEncoder {
     Bytes operator()(const JoinRequest& request) const {
-        Bytes to = begin(CallKind::kJoin);
+        Bytes to =
+            begin(request.facts.joins_as_learner ? CallKind::kJoinAsLearner : CallKind::kJoin);
         put_facts(to, request.facts);
         return to;
     }
@@ -176,6 +179,9 @@ struct RequestEncoder {
     }
     Bytes operator()(const LedShardsRequest& /*request*/) const {
         return begin(CallKind::kLedShards);
+    }
+    Bytes operator()(const PositionsRequest& /*request*/) const {
+        return begin(CallKind::kPositions);
     }
     Bytes operator()(const ProgramRequest& request) const {
         Bytes to = begin(CallKind::kProgram);
@@ -213,6 +219,12 @@ Result<MemberRequest> read_request(Decoder& decoder) {
         case CallKind::kLedShards: return MemberRequest(LedShardsRequest());
         case CallKind::kProgram:
             return MemberRequest(ProgramRequest{.rise_to = read_level(decoder)});
+        case CallKind::kPositions: return MemberRequest(PositionsRequest());
+        case CallKind::kJoinAsLearner: {
+            JoinRequest request{.facts = read_facts(decoder)};
+            request.facts.joins_as_learner = true;
+            return MemberRequest(std::move(request));
+        }
     }
     return refuse("one that this node does not know");
 }
@@ -369,6 +381,29 @@ Result<Program> decode_program(ByteView bytes) {
         return corrupt(decoder.ok() ? "a program that understands nothing" : "cut short");
     }
     return program;
+}
+
+Bytes encode_positions(const Positions& positions) {
+    Bytes to;
+    put_varint(to, positions.size());
+    for (const auto& [shard, applied] : positions) {
+        put_varint(to, shard.value());
+        put_varint(to, applied.value());
+    }
+    return to;
+}
+
+Result<Positions> decode_positions(ByteView bytes) {
+    Decoder decoder(bytes);
+    Positions positions;
+    for (std::uint64_t left = decoder.varint(); left > 0 && decoder.ok(); --left) {
+        const ShardId shard(decoder.varint());
+        positions[shard] = Index(decoder.varint());
+    }
+    if (!decoder.at_end()) {
+        return corrupt(decoder.ok() ? "bytes behind its end" : "cut short");
+    }
+    return positions;
 }
 
 }  // namespace kvstore::cluster::internal

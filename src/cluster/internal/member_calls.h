@@ -11,6 +11,8 @@
 //                                               count and shards that are damaged, rising
 //     6 program     level to rise to, or 0      newest level, program, count of shards below the
 //                                               cluster's level; more, of later versions: skipped
+//     7 positions                               count, and for each: shard, applied index
+//     8 join as a learner                       as 1
 //
 //     facts         name, store (8), peer, http, grpc, resp, zone, protocol
 //     rows          version, count, and for each: key, value
@@ -70,12 +72,16 @@ struct ProgramRequest {
 
     friend bool operator==(const ProgramRequest&, const ProgramRequest&) = default;
 };
+struct PositionsRequest {
+    friend bool operator==(const PositionsRequest&, const PositionsRequest&) = default;
+};
 using MemberRequest = std::variant<JoinRequest,
                                    AnnounceRequest,
                                    FetchRequest,
                                    ActRequest,
                                    LedShardsRequest,
-                                   ProgramRequest>;
+                                   ProgramRequest,
+                                   PositionsRequest>;
 
 // A caller that waits longer is taken to wait this long.
 inline constexpr std::chrono::milliseconds kPatienceMax = std::chrono::minutes(1);
@@ -100,5 +106,8 @@ Result<ShardReport> decode_shard_report(ByteView bytes);
 
 [[nodiscard]] Bytes encode_program(const Program& program);
 Result<Program> decode_program(ByteView bytes);
+
+[[nodiscard]] Bytes encode_positions(const Positions& positions);
+Result<Positions> decode_positions(ByteView bytes);
 
 }  // namespace kvstore::cluster::internal

@@ -42,6 +42,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
               return internal::encode_shard_report(report, kvstore::kNewestLevel);
           });
     check(input, corrupt, internal::decode_program, internal::encode_program);
+    check(input, corrupt, internal::decode_positions, internal::encode_positions);
     check(input,
           corrupt,
           internal::decode_fetched,

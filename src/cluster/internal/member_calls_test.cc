@@ -26,6 +26,7 @@ const std::vector<MemberRequest>& some_requests() {
                    .patience = milliseconds(300)},
         LedShardsRequest(),
         ProgramRequest{.rise_to = Level(300)},
+        PositionsRequest(),
     };
     return requests;
 }

@@ -226,6 +226,19 @@ async::Task<http::Response> RestService::list_members(http::Request /*request*/)
     co_return list_response("members", *members, &member_body);
 }
 
+async::Task<http::Response> RestService::show_stoppable(http::Request request) {
+    auto node = rest_of_path(request, kMembersPrefix, "/stoppable");
+    if (!node.ok()) {
+        co_return problem(node.status());
+    }
+    const auto reasons = co_await administration_.judge_stop(*std::move(node));
+    if (!reasons.ok()) {
+        co_return problem(reasons.status());
+    }
+    const json::object body{{"stoppable", reasons->empty()}, {"reasons", texts_of(*reasons)}};
+    co_return json_response(200, body);
+}
+
 async::Task<http::Response> RestService::add_member(http::Request request) {
     auto asked = new_member_of(request);
     if (!asked.ok()) {

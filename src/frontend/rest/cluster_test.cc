@@ -62,6 +62,9 @@ public:
         std::vector<kv::ShardInfo> shards(1, shard);
         co_return shards;
     }
+    async::Task<Result<std::vector<std::string>>> judge_stop(std::string node) override {
+        co_return std::vector<std::string>(1, node + " is needed");
+    }
     async::Task<Result<kv::NewMember>> add_member(std::string name, kv::MemberRole role) override {
         asked.push_back("add " + name + (role == kv::MemberRole::kLearner ? " learner" : ""));
         KVSTORE_CO_TRY_OK(refusal);

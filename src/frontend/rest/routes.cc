@@ -39,6 +39,7 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kLogin, kPost, "/v1/rings/", true, &S::repair_ring, "/repair"},
         {kObserve, kGet, "/v1/cluster/members", false, &S::list_members},
         {kOperate, kPost, "/v1/cluster/members", false, &S::add_member},
+        {kObserve, kGet, "/v1/cluster/members/", true, &S::show_stoppable, "/stoppable"},
         {kOperate, kPost, "/v1/cluster/members/", true, &S::change_member, "/drain"},
         {kOperate, kPost, "/v1/cluster/members/", true, &S::change_member, "/undrain"},
         {kOperate, kPost, "/v1/cluster/members/", true, &S::change_member, "/decommission"},

@@ -129,6 +129,7 @@ private:
 
     // ---- the cluster ----
     async::Task<http::Response> list_members(http::Request request);
+    async::Task<http::Response> show_stoppable(http::Request request);
     async::Task<http::Response> add_member(http::Request request);
     async::Task<http::Response> change_member(http::Request request);
     async::Task<http::Response> remove_member(http::Request request);

@@ -1,0 +1,21 @@
+// Takes a cluster from any stage to required logins, before this node serves its first client.
+#pragma once
+
+#include <string>
+
+#include "async/task.h"
+#include "base/status.h"
+#include "kv/warden.h"
+
+namespace kvstore::server {
+
+// Gives the first user `password`, or a drawn one if that is empty. Existing users stay as they
+// are. Several nodes may do this at once.
+// Suspends: until logins are required, which needs every member.
+// Returns:  the drawn password, if it was stored; else nothing.
+// Errors:   kInvalidArgument: the cluster has not ended its upgrade. kDiskFull, kIoError.
+async::Task<Result<std::string>> bootstrap_security(kv::Kv* kv,
+                                                    kv::Warden* warden,
+                                                    std::string password);
+
+}  // namespace kvstore::server
