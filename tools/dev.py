@@ -12,6 +12,7 @@ import dev_ci
 import dev_clients
 import dev_coverage
 import dev_grpc
+import dev_image
 import dev_lint
 import dev_new
 import dev_package
@@ -33,7 +34,8 @@ def parser():
     def command(name, text):
         return commands.add_parser(name, help=text, description=text)
 
-    command("setup", "install what is missing, by apt and the clients' package managers")
+    add = command("setup", "install what is missing, by apt and the clients' package managers")
+    add.add_argument("--server", action="store_true", help="leave out what only the clients need")
     add = command("build", "build a preset (release fills bin/)")
     add.add_argument("preset", nargs="?", default="release")
     add.add_argument("targets", nargs="*")
@@ -79,6 +81,7 @@ def parser():
     dev_clients.add_commands(command)
     add = command("package", "make the packages of server and clients")
     add.add_argument("--check", action="store_true", help="also install them in fresh roots, and use them there")
+    command("image", "build the container image with buildah, and run it and the Compose files")
     command("ci", "every gate, cheapest first")
     return top
 
@@ -151,7 +154,8 @@ def dispatch(options):
     if command == "bench":
         return dev_bench.bench(options.name, options.arguments)
     actions = {
-        "setup": set_up_clients,
+        "setup": lambda: None if options.server else set_up_clients(),
+        "image": dev_image.check,
         "clients": lambda: dev_clients.check(options),
         "package": lambda: dev_package.check() if options.check else dev_package.package(),
         "generate": lambda: dev_clients.generate(options.check),

@@ -9,7 +9,7 @@ from dev_common import BUILD, Failure, run, say
 
 PACKAGES = """
 clang-19 clang-tidy-22 clang-format-19 lld-19 libclang-rt-19-dev llvm-19
-cmake ninja-build make ccache pkg-config git python3 curl procps openssl
+cmake ninja-build make ccache pkg-config git python3 curl procps openssl ca-certificates
 libboost1.81-dev libboost-json1.81-dev liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto

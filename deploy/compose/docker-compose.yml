@@ -3,7 +3,7 @@
 #   docker-compose -f deploy/compose/docker-compose.yml up --build
 #
 # Their ports are published on this machine's loopback alone, since there is neither TLS nor
-# authentication yet; --insecure says that the containers' network is trusted.
+# authentication; --insecure says that the containers' network is trusted.
 version: "3.8"
 
 x-node: &node
@@ -20,7 +20,7 @@ x-node: &node
     nofile: 1048576
   restart: unless-stopped
   # A node hands its leaderships over and finishes what it has accepted.
-  stop_grace_period: 60s
+  stop_grace_period: 120s
   networks: [kvstore]
   healthcheck:
     test: ["CMD", "/usr/bin/kvstore", "endpoint", "health"]

@@ -1,31 +1,33 @@
 # kvstore: built in Debian 12, run in an image that holds the program, its libraries and nothing else
 # (no shell, no package manager). From the root of the repository:
 #
-#   docker build -f deploy/docker/Dockerfile -t kvstore .
+#   docker build -f deploy/docker/Dockerfile -t kvstore/kvstore:latest .
 #
-# docs/operate/deploy.md says how to run it.
+# docs/operate/containers.md says how to run it.
 
 FROM debian:12 AS build
 WORKDIR /src
-# Packages are a layer of their own: they change seldom.
+# Packages are a layer of their own: they change seldom. The clients' tools are not needed.
 COPY dev ./
 COPY tools ./tools
-RUN ./dev setup
+RUN ./dev setup --server
 COPY . .
-RUN ./dev build release kvstore && deploy/docker/rootfs.sh build/release/kvstore /rootfs
+RUN ./dev build release kvstore && deploy/docker/rootfs.sh build/release/kvstore /rootfs \
+    && deploy/docker/check-size.sh /rootfs
 
 FROM scratch
 ARG VERSION=unknown
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="kvstore" \
-      org.opencontainers.image.description="A distributed key-value store: Redis protocol and HTTP over Raft" \
+      org.opencontainers.image.description="A distributed key-value store: Redis protocol, gRPC and HTTP over Raft" \
       org.opencontainers.image.licenses="MIT" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}"
 COPY --from=build /rootfs /
-# In a container every interface is the container's. The server refuses them without --insecure as
-# long as there is neither TLS nor authentication: whoever starts it writes that.
+# Other machines may reach these addresses, so the node requires logins from its first start.
+# KVSTORE_INSECURE=true leaves it open.
 ENV KVSTORE_DATA_DIR=/var/lib/kvstore \
+    KVSTORE_SECURITY_BOOTSTRAP=public \
     KVSTORE_HTTP_ADDR=0.0.0.0:8080 \
     KVSTORE_GRPC_ADDR=0.0.0.0:9090 \
     KVSTORE_RESP_ADDR=0.0.0.0:6379 \

@@ -1,10 +1,20 @@
 #!/bin/sh
 # Lays out what the image holds: rootfs.sh PROGRAM FOLDER. The program under its names, the
-# libraries that it needs with their licences, one user without rights, and where data goes.
+# libraries that it needs with their licences, the public certificate authorities, one user
+# without rights, and where data goes.
 set -eu
 program=$1
 root=$2
 user=65532
+
+# Adds a package's licence, and its version where image scanners look for it.
+credit() {
+    mkdir -p "$root/usr/share/doc/$1" "$root/var/lib/dpkg/status.d"
+    dpkg-query --status "$1" >"$root/var/lib/dpkg/status.d/$1"
+    if [ -e "/usr/share/doc/$1/copyright" ]; then
+        cp -L "/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/"
+    fi
+}
 
 mkdir -p "$root/usr/bin" "$root/etc" "$root/var/lib/kvstore" "$root/tmp" "$root/lib64"
 install -m 755 "$program" "$root/usr/bin/kvstore"
@@ -19,11 +29,18 @@ ldd "$program" | awk '$2 == "=>" && $3 ~ /^\// {print $3} $1 ~ /^\// {print $1}'
     file=$(readlink -f "$library")
     owner=$(dpkg -S "$file" 2>/dev/null || dpkg -S "${file#/usr}" 2>/dev/null || true)
     package=$(echo "$owner" | head -n 1 | cut -d: -f1)
-    if [ -n "$package" ] && [ -e "/usr/share/doc/$package/copyright" ]; then
-        mkdir -p "$root/usr/share/doc/$package"
-        cp -L "/usr/share/doc/$package/copyright" "$root/usr/share/doc/$package/"
+    if [ -n "$package" ]; then
+        credit "$package"
     fi
 done
+
+# For S3, key services and token issuers. OpenSSL looks in /usr/lib/ssl.
+install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
+mkdir -p "$root/usr/lib/ssl"
+ln -sf /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
+credit ca-certificates
+cp -L /etc/os-release /etc/debian_version "$root/etc/"
+install -D -m 644 "$(dirname "$0")/../../LICENSE" "$root/usr/share/doc/kvstore/copyright"
 
 echo "kvstore:x:$user:$user:kvstore:/var/lib/kvstore:/nonexistent" >"$root/etc/passwd"
 echo "kvstore:x:$user:" >"$root/etc/group"

@@ -3,11 +3,11 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "cli/login.h"
+#include "posix/path_facts.h"
 #include "security/policy.h"
 
 namespace kvstore::cli {
@@ -56,10 +56,7 @@ std::string take_welcome(const server::Config& config, server::Node& node) {
 }
 
 void warn_of_missing_volume(const std::string& folder) {
-    struct stat root = {};
-    struct stat data = {};
-    if (::getpid() == 1 && ::stat("/", &root) == 0 && ::stat(folder.c_str(), &data) == 0 &&
-        root.st_dev == data.st_dev) {
+    if (::getpid() == 1 && posix::is_on_root_device(folder)) {
         log_warning("the data directory is on no volume, so the data end with the container",
                     {{"data_dir", folder}});
     }

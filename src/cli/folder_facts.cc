@@ -1,8 +1,8 @@
 #include "cli/folder_facts.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
+#include "posix/path_facts.h"
 #include "posix/runtime.h"
 #include "server/data_directory.h"
 
@@ -25,15 +25,7 @@ FolderFacts load_folder_facts(const std::string& folder) {
 
 bool is_folder_in_use(const std::string& folder) {
     const std::string path = folder + "/" + std::string(server::kLockFile);
-    const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    if (file < 0) {
-        return false;
-    }
-    struct flock whole = {};
-    whole.l_type = F_WRLCK;
-    const bool is_locked = ::fcntl(file, F_OFD_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
-    ::close(file);
-    return is_locked;
+    return posix::is_file_locked(path);
 }
 
 }  // namespace kvstore::cli

@@ -102,9 +102,9 @@ Status set_removed_data_aside(server::Config& config) {
 void rejoin_when_removed(server::Config& config,
                          std::vector<std::string> arguments,
                          posix::LogWriter& writer) {
-    config.on_removed = [mark = config.data_dir + "/" + kRemovingFolder,
-                         words = std::move(arguments),
-                         &writer](server::Removal when) {
+    auto react = [mark = config.data_dir + "/" + kRemovingFolder,
+                  words = std::move(arguments),
+                  &writer](server::Removal when) {
         std::error_code error;
         std::filesystem::create_directory(mark, error);
         if (error) {
@@ -116,6 +116,7 @@ void rejoin_when_removed(server::Config& config,
             log_info("this node joins as a new one at its next start");
         }
     };
+    config.on_removed = std::make_shared<Callback<void(server::Removal)>>(std::move(react));
 }
 
 }  // namespace kvstore::cli

@@ -122,10 +122,9 @@ Status exchange_slot_addresses(server::Config& config) {
             env::write_file_atomically(&runtime.env().disk, config.id + kAddressSuffix, own)));
     }
     if (config.must_join) {
-        config.find_members = [root, own] {
-            return load_slot_addresses(root, own);
-        };
-        config.join = config.find_members();
+        config.find_members = std::make_shared<Callback<std::string()>>(
+            [root, own] { return load_slot_addresses(root, own); });
+        config.join = load_slot_addresses(root, own);
     }
     return {};
 }

@@ -194,8 +194,8 @@ async::Task<void> ClusterNode::look_for_other_history() {
 // Members refuse the connections of a removed node, so one that has had any was removed since.
 void ClusterNode::report_removal() const {
     if (config_.on_removed && members_->is_removed()) {
-        config_.on_removed(has_met_member_ || is_stopping_ ? Removal::kWhileRunning
-                                                           : Removal::kBeforeStart);
+        (*config_.on_removed)(has_met_member_ || is_stopping_ ? Removal::kWhileRunning
+                                                              : Removal::kBeforeStart);
     }
 }
 

@@ -23,7 +23,7 @@ constexpr Duration kNamePatience = std::chrono::seconds(120);
 async::Task<std::vector<env::Address>> look_for_members(env::Disk* disk, const Config* config) {
     std::string list;
     const auto find = [&] {
-        list = config->find_members();
+        list = (*config->find_members)();
     };
     co_await disk->run_blocking(find);
     auto found = parse_join(list);

@@ -5,7 +5,7 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <span>
@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "backup/outside.h"
+#include "base/callback.h"
 #include "base/log.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -74,10 +75,10 @@ struct Config {
     bool slots = false;
     // No setting: the cluster exists or another node founds it, so an empty data directory joins.
     bool must_join = false;
-    // No setting: gives a newer value of `join` while the node waits. May block, and may be empty.
-    std::function<std::string()> find_members;
-    // No setting: is told once that the cluster has removed this node. May be empty.
-    std::function<void(Removal when)> on_removed;
+    // No setting: gives a newer value of `join` while the node waits. May block, and may be null.
+    std::shared_ptr<Callback<std::string()>> find_members;
+    // No setting: is told once that the cluster has removed this node. May be null.
+    std::shared_ptr<Callback<void(Removal when)>> on_removed;
     // Nullopt: as long as those who watch /readyz need.
     std::optional<Duration> shutdown_delay{};
     // Nobody else: peers are neither called nor listened to (tools that work on a data directory).

@@ -1,12 +1,11 @@
 """What deploy/ says, held against the program: no container runtime is needed.
 
 The topology of the compose file runs with its own flags, each node in a network namespace
-of its own where the ports are the same for all, as containers have them. The image's files
-are laid out by its own script, and the program runs in them as the image's user.
+of its own where the ports are the same for all, as containers have them. test_containers.py
+runs the image.
 """
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -21,7 +20,6 @@ from support import BINARY, OK, ROOT, START_SECONDS, STOP_SECONDS, Http, Redis, 
 DEPLOY = ROOT / "deploy"
 COMPOSE = DEPLOY / "compose/docker-compose.yml"
 DOCKERFILE = DEPLOY / "docker/Dockerfile"
-ROOTFS = DEPLOY / "docker/rootfs.sh"
 USER = "65532:65532"
 DATA = "/var/lib/kvstore"
 
@@ -117,37 +115,12 @@ class ImageFile(unittest.TestCase):
         for service in compose()["services"].values():
             self.assertEqual(["CMD", *check], service["healthcheck"]["test"])
 
-    def test_its_environment_sets_settings_and_is_refused_only_for_being_public(self):
+    def test_its_environment_sets_settings(self):
         variables = dict(pair.split("=", 1) for pair in self.only("ENV").split())
         self.assertEqual(variables["KVSTORE_DATA_DIR"], DATA)
-        done = subprocess.run(
-            [BINARY, "server"], capture_output=True, text=True, timeout=START_SECONDS, check=False,
-            env={**clean_environment(), **variables},
-        )  # fmt: skip
-        self.assertIn("--insecure", done.stderr)
         help_text = run(BINARY, "server", "--help").stdout
         for name in variables:
             self.assertIn("--" + name.removeprefix("KVSTORE_").lower().replace("_", "-"), help_text)
-
-
-@unittest.skipIf(os.geteuid() != 0, "chroot is root's")
-class ImageFiles(ClusterTestCase):
-    def test_the_program_runs_in_them_as_their_user(self):
-        root = self.folder / "rootfs"
-        done = run(str(ROOTFS), BINARY, str(root))
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertEqual(sorted(path.name for path in (root / "usr/bin").iterdir()), ["kvstore", "kvstore-cli"])
-        self.assertTrue(list(root.glob("usr/share/doc/*/copyright")))
-
-        def inside(*words):
-            return run("chroot", f"--userspec={USER}", str(root), "/usr/bin/kvstore", *words)
-
-        self.assertIn("kvstore", inside("version").stdout)
-        # Its folder is its own, and nothing else is.
-        ended = inside("verify-data", DATA)
-        self.assertNotIn("denied", ended.stderr)
-        refused = inside("server", "--data-dir", "/etc/data", "--http-addr", "127.0.0.1:0")
-        self.assertNotEqual(refused.returncode, OK)
 
 
 class Topology(ClusterTestCase):

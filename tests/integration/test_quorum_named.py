@@ -1,11 +1,12 @@
 """What the Dynamo-style description promises: its cluster start, its Get and Put, and its ten tests by name."""
 
+import shutil
 import time
 import unittest
 
 from cluster_support import PORTS, ClusterNode, free_ports, metric
 from quorum_support import CALL, SPACE, QuorumTestCase, numbered
-from support import BINARY, CORRUPTION, RedisError
+from support import BINARY, CONFIG_INVALID, CORRUPTION, ERROR, OK, RedisError
 from test_grpc import GrpcTestCase
 from test_named import in_threads
 
@@ -18,31 +19,61 @@ class DescribedNode(ClusterNode):
 
 
 class Described(QuorumTestCase, GrpcTestCase):
-    def test_an_early_joiner_leaves_the_defaults_to_the_first_node_and_keeps_its_folder(self) -> None:
-        ports = (port for _ in range(200) for port in free_ports(1) if port + 10_000 not in PORTS)
+    def described(self, name: str, *peers: ClusterNode) -> DescribedNode:
+        # The ports for peers lie 10,000 higher, where they must not meet those of other tests.
+        port = next(port for _ in range(200) for port in free_ports(1) if port + 10_000 not in PORTS)
+        listed = ["-peers", ",".join(f"{peer.name}@localhost:{peer.peer_port}" for peer in peers)]
+        # Tests run side by side, so the first node must not take the default ports.
         own = ["--http-addr", ":0", "--resp-addr", ":0", "--peer-addr", ":0"]
-        first = DescribedNode(self.folder, "node1", next(ports), *own)
-        early = DescribedNode(self.folder, "node2", next(ports), "-peers", f"node1@localhost:{first.peer_port}")
-        self.addCleanup(first.kill)
-        self.addCleanup(early.kill)
+        node = DescribedNode(self.folder, name, port, *(listed if peers else own))
+        self.addCleanup(node.kill)
+        return node
+
+    def test_a_node_finds_its_folder_without_peers_and_refuses_two(self) -> None:
+        node = self.described("node2").start("--data-dir", "data-node2")
+        self.cli(node, "put", "city", "Utrecht")
+        self.assertEqual(self.cli(node.restart_after_kill(), "get", "city").strip(), "Utrecht")
+        node.kill()
+        shutil.copytree(self.folder / "data-node2", self.folder / "data")
+        self.assert_refuses_to_start(node, CONFIG_INVALID, "two data directories", "--data-dir")
+        (self.folder / "default.yaml").write_text("data_dir: ./data\n")
+        self.assertNotIn("data-node2", node.start("--config", "default.yaml").log())
+
+    def test_a_mistyped_id_or_a_given_default_port_makes_no_folder(self) -> None:
+        first = self.described("node1").start()
+        second = self.described("node2", first)
+        second.flags += ["--http-addr", "127.0.0.1:8080"]
+        self.assert_refuses_to_start(second, ERROR, "locked")
+        first.kill()
+        self.assert_refuses_to_start(self.described("nod1", second), ERROR, "belongs to node 'node1'")
+        self.assertEqual([path.name for path in self.folder.glob("data*")], ["data"])
+
+    def test_nodes_that_wait_for_each_other_say_so(self) -> None:
+        a = self.described("node1", self.described("absent"))
+        a.spawn()
+        self.eventually(lambda: "waiting for a node of -peers" in a.log())
+        self.assertEqual(a.terminate(), OK)
+        b = self.described("node2", a)
+        a.spawn("-peers", f"node2@localhost:{b.peer_port}")
+        b.spawn()
+        self.eventually(lambda: CONFIG_INVALID in (a.process.poll(), b.process.poll()))
+        self.assertIn("wait for each other", a.log() + b.log())
+
+    def test_an_early_joiner_leaves_the_defaults_to_the_first_node_and_keeps_its_folder(self) -> None:
+        first = self.described("node1")
+        early = self.described("node2", first)
         early.spawn()
         self.eventually(lambda: "waiting for a node of -peers" in early.log())
-        time.sleep(5)
+        self.assertEqual(early.http("GET", "/livez", port=early.peer_port).status, 200)
+        self.assertIn(b"-peers", early.http("GET", "/readyz", port=early.peer_port).data)
         first.start()
         early.wait_ready().kill()
         self.assertIn("data-node2", early.start("--http-addr", ":0").log())
 
     def test_three_servers_start_with_addr_id_and_peers(self) -> None:
-        # The ports for peers lie 10,000 higher, where they must not meet those of other tests.
-        ports = (port for _ in range(200) for port in free_ports(1) if port + 10_000 not in PORTS)
-        # Tests run side by side, so the first node must not take the default ports.
-        flags = ["--http-addr", ":0", "--resp-addr", ":0", "--peer-addr", ":0"]
         nodes: list[ClusterNode] = []
         for number in (1, 2, 3):
-            nodes.append(DescribedNode(self.folder, f"node{number}", next(ports), *flags))
-            self.addCleanup(nodes[-1].kill)
-            nodes[-1].start()
-            flags = ["-peers", ",".join(f"{node.name}@localhost:{node.grpc_port}" for node in nodes)]
+            nodes.append(self.described(f"node{number}", *nodes).start())
         self.assertCountEqual([path.name for path in self.folder.glob("data*")], ["data", "data-node2", "data-node3"])
         self.create(nodes)
         self.connect(nodes[0]).Put(call=CALL, key=b"key1", value=b"value1")
