@@ -1,11 +1,14 @@
 #include "base/log.h"
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdio>
 #include <ctime>
 
 #include "base/json_escape.h"
+#include "base/log_setup.h"
+#include "base/status.h"
 
 namespace kvstore {
 namespace {
@@ -14,6 +17,8 @@ struct Settings {
     std::atomic<LogLevel> level{LogLevel::kInfo};
     std::atomic<LogSink> sink{nullptr};
     std::atomic<LogFormat> format{LogFormat::kJson};
+    std::atomic<LogSink> shareable_sink{nullptr};
+    std::string node;
 };
 
 Settings& settings() noexcept {
@@ -50,7 +55,42 @@ void append_timestamp(std::string& to) {
     to += 'Z';
 }
 
-std::string json_line(LogLevel level, std::string_view message, LogFields fields) {
+std::string_view whole_value(const LogField& field) {
+    return field.value();
+}
+
+std::string_view shareable_value(const LogField& field) {
+    constexpr auto kHarmless = std::to_array<std::string_view>({"node",
+                                                                "keyspace",
+                                                                "shard",
+                                                                "address",
+                                                                "http",
+                                                                "resp",
+                                                                "grpc",
+                                                                "durability",
+                                                                "step",
+                                                                "change",
+                                                                "stage",
+                                                                "trace_id",
+                                                                "span_id",
+                                                                "operation",
+                                                                "result"});
+    if (field.is_number() || std::ranges::find(kHarmless, field.name()) != kHarmless.end()) {
+        return field.value();
+    }
+    for (unsigned code = 1; code <= static_cast<unsigned>(Code::kNoLease); ++code) {
+        const std::string_view name = code_name(static_cast<Code>(code));
+        if (field.value().starts_with(name)) {
+            return name;
+        }
+    }
+    return "(withheld)";
+}
+
+std::string json_line(LogLevel level,
+                      std::string_view message,
+                      LogFields fields,
+                      std::string_view (*value_of)(const LogField&)) {
     std::string line = R"({"ts":")";
     append_timestamp(line);
     line += R"(","level":")";
@@ -62,10 +102,15 @@ std::string json_line(LogLevel level, std::string_view message, LogFields fields
         line += ",\"";
         append_json_escaped(line, field.name());
         line += field.is_number() ? "\":" : "\":\"";
-        append_json_escaped(line, field.value());
+        append_json_escaped(line, value_of(field));
         if (!field.is_number()) {
             line += '"';
         }
+    }
+    if (!settings().node.empty()) {
+        line += R"(,"node_id":")";
+        append_json_escaped(line, settings().node);
+        line += '"';
     }
     line += '}';
     return line;
@@ -105,12 +150,24 @@ void set_log_format(LogFormat format) noexcept {
     settings().format.store(format, std::memory_order_relaxed);
 }
 
+void set_log_node(std::string_view name) {
+    settings().node = name;
+}
+
+void set_shareable_log_sink(LogSink sink) noexcept {
+    settings().shareable_sink.store(sink, std::memory_order_release);
+}
+
 void log(LogLevel level, std::string_view message, LogFields fields) {
     if (level < log_level()) {
         return;
     }
+    const LogSink share = settings().shareable_sink.load(std::memory_order_acquire);
+    if (share != nullptr && level > LogLevel::kDebug) {
+        share(level, json_line(level, message, fields, shareable_value));
+    }
     std::string line = settings().format.load(std::memory_order_relaxed) == LogFormat::kJson
-                           ? json_line(level, message, fields)
+                           ? json_line(level, message, fields, whole_value)
                            : text_line(level, message, fields);
     if (const LogSink sink = settings().sink.load(std::memory_order_acquire)) {
         sink(level, line);

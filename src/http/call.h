@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "http/message.h"
 #include "http/outlet.h"
+#include "trace/context.h"
 
 namespace kvstore::http {
 
@@ -65,6 +66,8 @@ public:
     // From now on a read() fails with kDeadlineExceeded when no message comes for so long, and
     // wait_for_room() when the client takes nothing for so long.
     virtual void limit_silence(Duration span) = 0;
+
+    trace::Context trace;  // the service sets it, for its methods
 
 protected:
     ~Exchange() = default;

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "async/deadline.h"
@@ -14,6 +13,7 @@
 #include "base/time.h"
 #include "env/client_budget.h"
 #include "kv/session_token.h"
+#include "trace/context.h"
 #include "txn/request_id.h"
 
 namespace kvstore::security {
@@ -50,7 +50,7 @@ struct CallContext {
     // The caller's session. A read at any level is at least as fresh, and what it shows, or a
     // write does, is noted here before the call returns. Null: nobody keeps account.
     std::shared_ptr<SessionToken> session;
-    std::string trace;  // W3C traceparent, passed on
+    trace::Context trace;
     // The conditions of a write's operations are about this shard: in another, as of a keyspace
     // that was made anew, they do not hold, whatever revisions it has. 0: about any.
     ShardId conditions_of{};

@@ -9,6 +9,7 @@
 #include "cluster/directory.h"
 #include "kv/keyspace.h"
 #include "kv/limits.h"
+#include "trace/context.h"
 
 namespace kvstore::kv {
 
@@ -47,6 +48,7 @@ struct Options {
     // Without a log, a crash takes revisions back and they are given again. Then each start has a
     // number of its own, and positions of other starts are refused. 0: there is a log.
     std::uint64_t run = 0;
+    trace::Tracer* tracer = nullptr;  // null: tracing is off
 };
 
 }  // namespace kvstore::kv

@@ -9,6 +9,7 @@
 #include "kv/kv.h"
 #include "kv/readable.h"
 #include "kv/remote_read.h"
+#include "trace/span.h"
 
 namespace kvstore::kv {
 namespace {
@@ -42,6 +43,8 @@ async::Task<Result<RemoteAnswer>> Kv::ask(const CallContext* context,
                         ? context->session->text()
                         : std::string();
     Bytes request = encode_remote_read(*read);
+    trace::Span span(context->trace, env_, "remote read");
+    span.note("kvstore.shard", shard->id().value());
     auto asked = co_await shard->group().ask(std::move(request), whom(*read), context->deadline);
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
     Result<RemoteAnswer> answered = Status(Code::kUnavailable, "no answer");

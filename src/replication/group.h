@@ -22,6 +22,7 @@
 #include "env/cores.h"
 #include "mvcc/command.h"
 #include "mvcc/shard.h"
+#include "trace/context.h"
 
 namespace kvstore::replication {
 
@@ -40,10 +41,15 @@ public:
     // A command that waits for a lock holds up the later ones of its lane. A connection whose
     // commands must keep their order gives them one lane; connections may share it. 0: none.
     std::uint16_t lane = 0;
+    trace::Context trace;
 
 protected:
     ~Proposal() = default;
 };
+
+[[nodiscard]] inline bool is_traced(const Proposal* proposal) {
+    return proposal != nullptr && proposal->trace.is_set();
+}
 
 // The answer of a shard that was closed, since its keyspace was dropped (mvcc::kClosingHistoryMs).
 [[nodiscard]] inline Status closed_status() {

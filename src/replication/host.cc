@@ -11,14 +11,14 @@
 namespace kvstore::replication {
 namespace {
 
-metrics::Histogram* add_commit_latency(metrics::Registry* registry) {
-    if (registry == nullptr) {
-        return nullptr;
+std::uint64_t lag_of(const raft::NodeStatus& status) {
+    Index slowest = status.last_index;
+    for (const raft::PeerStatus& peer : status.peers) {
+        if (peer.id != status.id && status.soft.role == raft::Role::kLeader) {
+            slowest = std::min(slowest, peer.match);
+        }
     }
-    return &registry->add_histogram("kvstore_raft_commit_latency_seconds",
-                                    "Time from the first proposal of a batch to its commit.",
-                                    {},
-                                    metrics::Unit::kNanoseconds);
+    return status.last_index.value() - slowest.value();
 }
 
 }  // namespace
@@ -40,15 +40,15 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
                        .unwritten_max = options_.kept_log_memory_max},
               .first_index = options_.first_index,
               .first_term = options_.first_term,
-              .first_revision = options_.first_revision,
-              .commit_latency = add_commit_latency(options_.registry)},
+              .first_revision = options_.first_revision},
       ties_(std::move(ties)),
       routes_(RouteShared{.env = env,
                           .clock = clock_,
                           .transport = options_.transport,
                           .self = options_.self,
                           .locate = std::move(options_.locate),
-                          .bytes_max = options_.proposal_bytes_max}),
+                          .bytes_max = options_.proposal_bytes_max,
+                          .tracer = options_.tracer}),
       fenced_(env.disk),
       gate_(env.scheduler),
       compacting_(env.scheduler, 1),
@@ -84,17 +84,28 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
         clock_.look();  // a jump before the first tick is doubted too
     }
     if (options_.registry != nullptr) {
-        damaged_count_ = &options_.registry->add_gauge(
-            "kvstore_replication_damaged_replicas",
-            "Replicas of this node that take no part, since they are damaged.");
-        asleep_count_ = &options_.registry->add_gauge("kvstore_raft_groups_asleep",
-                                                      "Replicas here whose idle groups sleep.");
-        log_full_ = &options_.registry->add_gauge(
-            "kvstore_wal_disk_full", "1 while the disk has no room for the log, else 0.");
-        clock_distance_ =
-            &options_.registry->add_gauge("kvstore_clock_distance_milliseconds",
+        add_metrics(*options_.registry);
+    }
+}
+
+void NodeHost::add_metrics(metrics::Registry& registry) {
+    shared_.instruments.emplace(registry);
+    damaged_count_ =
+        &registry.add_gauge("kvstore_replication_damaged_replicas",
+                            "Replicas of this node that take no part, since they are damaged.");
+    asleep_count_ =
+        &registry.add_gauge("kvstore_raft_groups_asleep", "Replicas here whose idle groups sleep.");
+    log_full_ = &registry.add_gauge("kvstore_wal_disk_full",
+                                    "1 while the disk has no room for the log, else 0.");
+    clock_distance_ = &registry.add_gauge("kvstore_clock_distance_milliseconds",
                                           "How far the wall clock is ahead of the middle of all "
                                           "nodes' clocks; 0 while less than three are known.");
+    if (is_home()) {
+        disk_size_ =
+            &registry.add_gauge("kvstore_disk_size_bytes",
+                                "The size of the data directory's volume; 0: not known yet.");
+        disk_free_ = &registry.add_gauge("kvstore_disk_free_bytes",
+                                         "The room that is left on the data directory's volume.");
     }
 }
 
@@ -462,7 +473,8 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
             .voters = group.configuration().voters,
             .learners = group.configuration().learners,
             .elections_won = raft ? raft->counters.elections_won : 0,
-            .commits = group.check_commits()};
+            .commits = group.check_commits(),
+            .lag_entries = raft ? lag_of(*raft) : 0};
 }
 
 std::vector<ShardStatistics> NodeHost::statistics() {

@@ -109,6 +109,7 @@ struct HostSettings : Thresholds {
     rpc::Messenger* transport = nullptr;
     // Where the groups' instruments are added; null: nowhere.
     metrics::Registry* registry = nullptr;
+    trace::Tracer* tracer = nullptr;  // for commands of other nodes; null: tracing is off
 };
 
 struct HostOptions : HostSettings {
@@ -149,6 +150,7 @@ struct ShardStatistics {
     std::vector<NodeId> learners;
     std::uint64_t elections_won = 0;  // by the replica here, since the start
     Status commits{};  // not ok: the replica here leads, and no majority stores its entries
+    std::uint64_t lag_entries = 0;  // of the slowest follower, where the replica here leads
 };
 
 struct ReplicaStanding {

@@ -213,6 +213,10 @@ async::Task<void> NodeHost::release_loop() {
         count_damaged();
         const auto space = co_await env_.disk.space();
         shared_.free_bytes = space.ok() ? space->available : UINT64_MAX;
+        if (space.ok() && disk_size_ != nullptr) {
+            disk_size_->set(static_cast<std::int64_t>(space->total));
+            disk_free_->set(static_cast<std::int64_t>(space->available));
+        }
         history.keep(tend_replicas(), space.ok() ? *space : env::DiskSpace());
     }
 }

@@ -118,6 +118,7 @@ public:
     async::Task<Status> fence_missing(ShardId shard, std::string why) override;
     void set_level(Level level) override {
         shared_.level = std::clamp(level, shared_.level, kNewestLevel);
+        routes_.set_level(shared_.level);
     }
     void retire(const Status& why) override;
     [[nodiscard]] Status check_one_history() const override { return shared_.contradiction; }
@@ -223,6 +224,7 @@ private:
     async::Task<void> release_loop();
     async::Task<void> digest_loop();
     void count_damaged();
+    void add_metrics(metrics::Registry& registry);
     // Returns: their files of history.
     std::vector<storage::ChangeLog*> tend_replicas();
     async::Task<void> shorten_log();
@@ -267,6 +269,8 @@ private:
     metrics::Gauge* asleep_count_ = nullptr;
     metrics::Gauge* log_full_ = nullptr;
     metrics::Gauge* clock_distance_ = nullptr;
+    metrics::Gauge* disk_size_ = nullptr;
+    metrics::Gauge* disk_free_ = nullptr;
     std::vector<raft::Message> inbox_;  // of one call of on_messages(), to keep its capacity
     // Time goes on for groups until the last of them has stopped.
     async::Gate tick_gate_;

@@ -687,6 +687,7 @@ std::string Setting::environment_variable() const {
 std::span<const Setting> settings() {
     static const std::vector<Setting> kAll = [] {
         std::vector<Setting> all(kSettings.begin(), kSettings.end());
+        std::ranges::copy(observe_settings(), std::back_inserter(all));
         std::ranges::copy(security_settings(), std::back_inserter(all));
         std::ranges::copy(tls_settings(), std::back_inserter(all));
         std::ranges::copy(backup_settings(), std::back_inserter(all));

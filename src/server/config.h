@@ -27,6 +27,7 @@
 #include "security/settings.h"
 #include "server/balance.h"
 #include "server/machine_access.h"
+#include "server/observe_settings.h"
 #include "server/tls_settings.h"
 #include "storage/wal/wal.h"
 
@@ -155,6 +156,7 @@ struct Config {
     std::uint64_t disk_reserve_bytes = 64ULL << 20U;
     Sequence first_sequence{1};
 
+    ObserveSettings observe;
     LogLevel log_level = LogLevel::kInfo;
     Duration performance_log_interval = std::chrono::seconds(60);
 };

@@ -24,6 +24,11 @@ replication::HostOptions host_options(const Config& config, metrics::Registry& r
     static_cast<replication::Thresholds&>(options) = config.thresholds;
     options.registry = &registry;
     options.quorum = config.quorum;
+    options.wal.sync_nanoseconds =
+        &registry.add_histogram("kvstore_wal_sync_seconds",
+                                "Time that the disk takes to make the log durable.",
+                                {},
+                                metrics::Unit::kNanoseconds);
     options.wal.disk_reserve_bytes = config.disk_reserve_bytes;
     options.wal.first_sequence = config.first_sequence;
     options.wal.durability = config.durability;
@@ -76,7 +81,8 @@ std::size_t client_bytes_of(const Config& config) {
 }  // namespace
 
 Node::Node(StartKey /*key*/, env::Env& env, Config config)
-    : tls_(env),
+    : plain_env_(env),
+      tls_(env),
       env_(tls_.env()),
       config_(std::move(config)),
       budget_(env_, client_bytes_of(config_)),
@@ -101,6 +107,7 @@ async::Task<Result<std::unique_ptr<Node>>> Node::start(env::Env* env,
 
 async::Task<Status> Node::open() {
     KVSTORE_CO_TRY_OK(check_config(config_));
+    KVSTORE_CO_TRY(traces_, TraceExporter::start(plain_env_, config_, registry_));
     KVSTORE_CO_TRY_OK(co_await open_storage());
     KVSTORE_CO_TRY_OK(listen_for_redis());
     if (cluster_ != nullptr) {
@@ -140,6 +147,7 @@ async::Task<Status> Node::open() {
     add_budget_metrics();
     add_engine_metrics();
     add_core_metrics();
+    add_process_metrics();
     if (env_.cores.count() > 1) {
         co_await start_other_cores();
     }
@@ -150,6 +158,7 @@ async::Task<Status> Node::open() {
              {{"node", config_.id},
               {"http", http_listener_->local().to_string()},
               {"resp", resp_listener_->local().to_string()},
+              {"grpc", grpc_listener_->local().to_string()},
               {"durability", durability_name(config_.durability)},
               {"cores", env_.cores.count()}});
     if (directory_.level < kNewestLevel) {
@@ -193,6 +202,7 @@ async::Task<Status> Node::open_storage() {
     }
     replication::HostOptions options = host_options(config_, registry_);
     options.self = directory_.number;
+    options.tracer = tracer();
     options.directory_level = directory_.level;
     options.reply_bytes_max = budget_.bytes_max();
     KVSTORE_CO_TRY_OK(co_await tls_.open(&config_, &registry_));
@@ -233,6 +243,7 @@ async::Task<Status> Node::open_store() {
     store_options.cluster_id = cluster_id_of(directory_.cluster_id);
     store_options.is_new = !directory_.has_begun;
     store_options.level = directory_.level;
+    store_options.tracer = tracer();
     if (config_.durability == storage::Durability::kMemory) {
         store_options.run = env_.entropy.next() | 1U;
     }
@@ -348,6 +359,7 @@ void Node::make_front_ends() {
     facts.grpc_address = told.grpc.to_string();
     facts.resp_address = told.resp.to_string();
     facts.started = started_;
+    facts.inspector = &inspector_.emplace(*kv_, config_, registry_);
     facts.encryption = config_.encryption;
     facts.certificates = certificates_.get();
     rest_ = std::make_unique<rest::RestService>(
@@ -667,6 +679,9 @@ async::Task<Status> Node::stop() {
     }
     if (cluster_) {
         co_await cluster_->stop_transport();
+    }
+    if (traces_) {
+        co_await traces_->stop();
     }
     co_return stopped;
 }

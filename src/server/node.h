@@ -33,7 +33,9 @@
 #include "server/front_cores.h"
 #include "server/front_door.h"
 #include "server/leader_watch.h"
+#include "server/node_inspector.h"
 #include "server/node_tls.h"
+#include "server/trace_exporter.h"
 
 namespace kvstore::server {
 
@@ -109,6 +111,8 @@ private:
     void add_budget_metrics();
     void add_engine_metrics();
     void add_core_metrics();
+    void add_process_metrics();
+    [[nodiscard]] trace::Tracer* tracer() { return traces_ ? &traces_->tracer() : nullptr; }
     std::vector<rest::ReadyCheck> ready_checks();
     Status fenced_replicas();
     Status clock_status();
@@ -120,6 +124,8 @@ private:
     [[nodiscard]] std::string name_of(NodeId node);
 
     metrics::Registry registry_;
+    env::Env& plain_env_;
+    std::unique_ptr<TraceExporter> traces_;  // null: tracing is off
     NodeTls tls_;
     env::Env& env_;  // of tls_
     Config config_;
@@ -138,6 +144,7 @@ private:
     env::SharedBudget budget_;
     FrontDoor door_;
     LeaderWatch leaders_;
+    std::optional<NodeInspector> inspector_;
     std::unique_ptr<rest::RestService> rest_;
     std::unique_ptr<grpc::GrpcService> grpc_;
     std::unique_ptr<http::Server> http_;

@@ -38,6 +38,9 @@ void Node::add_metrics() {
     wal_counter("kvstore_wal_records_total",
                 "Group commits written to the log.",
                 &storage::WalStatistics::record_count);
+    wal_counter("kvstore_wal_entries_total",
+                "Entries written to the log.",
+                &storage::WalStatistics::entry_count);
     wal_counter("kvstore_wal_bytes_written_total",
                 "Bytes written to the log.",
                 &storage::WalStatistics::bytes_written);
@@ -53,17 +56,6 @@ void Node::add_metrics() {
         "Requests and connections that were malformed, too large, too slow or too many.",
         {},
         [this] { return static_cast<double>(http_->totals().refused_count); }));
-    registrations_.push_back(
-        registry_.add_counter_callback("kvstore_raft_leader_elections_total",
-                                       "Elections that a replica of this node won.",
-                                       {},
-                                       [this] {
-                                           double won = 0;
-                                           for (const auto& shard : host_->statistics()) {
-                                               won += static_cast<double>(shard.elections_won);
-                                           }
-                                           return won;
-                                       }));
     registrations_.push_back(registry_.add_gauge_callback(
         "kvstore_shards_without_leader",
         "Shards with a replica here that no leader serves: their voters cannot be reached.",
@@ -167,6 +159,29 @@ void Node::add_core_metrics() {
                     .count();
             }));
     }
+}
+
+void Node::add_process_metrics() {
+    const auto usage = config_.process_usage;
+    if (usage == nullptr) {
+        return;
+    }
+    const auto start = env_.clock.wall_now().time_since_epoch() - (env_.clock.now() - started_);
+    registry_.add_gauge("process_start_time_seconds", "When the process began, since 1970.")
+        .set(std::chrono::floor<std::chrono::seconds>(start).count());
+    registry_
+        .add_gauge("kvstore_memory_limit_bytes",
+                   "The memory that the process may use; 0: not known.")
+        .set(static_cast<std::int64_t>(usage().limit_bytes));
+    registrations_.push_back(registry_.add_gauge_callback(
+        "process_resident_memory_bytes", "The memory that the process holds.", {}, [usage] {
+            return static_cast<double>(usage().resident_bytes);
+        }));
+    registrations_.push_back(registry_.add_counter_callback(
+        "process_cpu_seconds_total", "Processor time of all threads.", {}, [usage] {
+            const env::ProcessUsage used = usage();
+            return std::chrono::duration<double>(used.user_time + used.system_time).count();
+        }));
 }
 
 // "Monitor the performance via logs": a line now and then, when there was something to tell.

@@ -220,6 +220,14 @@ class RollingUpgrade(MixedClusterTestCase):
 
 
 class MixedVersions(MixedClusterTestCase):
+    def test_a_traced_write_is_taken_by_a_leader_of_the_released_program(self):
+        old = self.mixed_node("n1", self.released).start()
+        collector = f"http://127.0.0.1:{free_ports(1)[0]}"
+        new = self.mixed_node("n2", BINARY, "--join", old.peer_address)
+        self.cli(old, "member", "add", "n2", "--learner")
+        new.start("--trace-endpoint", collector, "--trace-sample-ratio", "1")
+        self.eventually(lambda: new.http("PUT", "/v1/keys/a", {"value": "1"}).status < 300)
+
     def test_leaders_followers_and_states_of_both_programs_get_along(self):
         """Each program leads the other, and fills new replicas from what the other has written."""
         nodes = self.mixed_cluster(*[self.released] * 3)

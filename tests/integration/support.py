@@ -38,7 +38,7 @@ DATA_RACE = 66  # the thread sanitizer ends a server with it
 
 def clean_environment():
     """Ours, without settings that would change what a server does."""
-    kept = {k: v for k, v in os.environ.items() if not k.startswith("KVSTORE_")}
+    kept = {k: v for k, v in os.environ.items() if not k.startswith(("KVSTORE_", "OTEL_"))}
     kept.pop("NODE_ADDRESS", None)
     return kept | CORES
 

@@ -160,6 +160,7 @@ class HttpApi(ServerTestCase):
         erased = self.call("POST", "/v1/erase", {"prefix": "a"}, admin).json()
         self.call("POST", "/v1/erase/files", {"position": erased["position"]}, admin)
         self.call("GET", "/v1/encryption", None, admin)
+        self.call("GET", "/v1/debug", None, admin)
         self.call("POST", "/v1/encryption/rotate", None, admin, status=400)
 
     def test_the_server_hands_out_its_contract(self):

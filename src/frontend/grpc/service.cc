@@ -96,18 +96,12 @@ GrpcService::GrpcService(kv::Access& kv,
                          kv::Administration& administration,
                          metrics::Registry& registry,
                          IsReady is_ready)
-    : shared_(std::make_unique<Shared>(Shared{
-          .kv = kv,
-          .administration = administration,
-          .requests = registry.add_counter(
-              "kvstore_requests_total", "Requests answered, by protocol.", {{"protocol", "grpc"}}),
-          .writes = kv::add_writes_counter(registry),
-          .duration = registry.add_histogram("kvstore_request_duration_seconds",
-                                             "Time from a whole request to its answer.",
-                                             {{"protocol", "grpc"}},
-                                             metrics::Unit::kNanoseconds,
-                                             metrics::HistogramForm::kSummary),
-          .is_ready = std::move(is_ready)})) {}
+    : shared_(std::make_unique<Shared>(
+          Shared{.kv = kv,
+                 .administration = administration,
+                 .meter = kv::RequestMeter(kv.env(), registry, kv.options().tracer, "grpc"),
+                 .writes = kv::add_writes_counter(registry),
+                 .is_ready = std::move(is_ready)})) {}
 
 GrpcService::~GrpcService() = default;
 
@@ -116,11 +110,13 @@ bool GrpcService::try_call(const http::Request& head, ByteView message, Bytes& r
         return false;
     }
     const MonotonicTime begin = shared_->kv.env().clock.now();
+    trace::Span span = shared_->begin_span(head);
     if (!try_get(*shared_, head, message, reply)) {
+        span.drop();
         return false;
     }
-    shared_->requests.add();
-    shared_->record_since(begin);
+    shared_->meter.count();
+    shared_->meter.record_since(begin);
     return true;
 }
 
@@ -132,28 +128,41 @@ bool GrpcService::try_begin(const http::Request& head,
 }
 
 http::CallEnd GrpcService::refuse(const Status& why) {
+    shared_->meter.count();
+    shared_->meter.count_fault(kv::fault_of(why.code()));
     return end_of(why);
 }
 
 async::Task<http::CallEnd> GrpcService::call(http::Exchange* exchange) {
     const std::string& path = exchange->head().path;
     const auto* const method = std::ranges::find(kMethods, path, &Method::path);
-    shared_->requests.add();
+    shared_->meter.count();
     if (method == kMethods.end()) {
+        shared_->meter.count_fault(kv::Fault::kClient);
         co_return end_of(
             {Code::kUnimplemented,
              "this server has no method " + path + "; reflection lists what there is"});
     }
     const MonotonicTime begin = shared_->kv.env().clock.now();
+    trace::Span span =
+        method->need != Need::kNothing ? shared_->begin_span(exchange->head()) : trace::Span();
+    exchange->trace = span.context();
     if (method->need > Need::kKeys) {
         const Status admitted = co_await admit_call(&shared_->kv, &exchange->head(), method->need);
         if (!admitted.ok()) {
+            shared_->note_error(admitted.code(), span);
             co_return end_of(admitted);
         }
     }
     http::CallEnd end = co_await method->answer(shared_.get(), exchange);
     if (method->timed == Method::Timed::kYes) {
-        shared_->record_since(begin);
+        shared_->meter.record_since(begin);
+    }
+    const Code code = status_of(end).code();
+    // A client ends a stream by going away, or by its deadline.
+    if (method->timed == Method::Timed::kYes ||
+        (code != Code::kUnavailable && code != Code::kDeadlineExceeded)) {
+        shared_->note_error(code, span);
     }
     co_return end;
 }

@@ -54,9 +54,9 @@ void ReplyWriter::simple(std::string_view text) {
     to_->append("\r\n");
 }
 
-void ReplyWriter::error(std::string_view text) {
+void ReplyWriter::error(std::string_view text, Code cause) {
     if (errors_ != nullptr) {
-        errors_->count_error(text);
+        errors_->count_error(text, cause);
     }
     to_->push_back('-');
     // Errors are text to every client, and may quote what one sent.
@@ -68,7 +68,7 @@ void ReplyWriter::error(std::string_view text) {
 }
 
 void ReplyWriter::status(const Status& why) {
-    error(error_text(why));
+    error(error_text(why), why.code());
 }
 
 void ReplyWriter::bulk(ByteView bytes) {

@@ -16,7 +16,7 @@ enum class Protocol : std::uint8_t { kResp2 = 2, kResp3 = 3 };
 // Counts the errors that clients were told, by their first word.
 class ErrorCounter {
 public:
-    virtual void count_error(std::string_view error) = 0;
+    virtual void count_error(std::string_view error, Code cause) = 0;
 
 protected:
     ~ErrorCounter() = default;
@@ -32,7 +32,7 @@ public:
     void simple(std::string_view text);
     void ok() { to_->append("+OK\r\n"); }
     // `text` begins with the error's code, "ERR no such key"; line ends in it become blanks.
-    void error(std::string_view text);
+    void error(std::string_view text, Code cause = Code::kInvalidArgument);
     // Says the same in Redis' words, with its effect where that is not known.
     void status(const Status& why);
     void bulk(ByteView bytes);

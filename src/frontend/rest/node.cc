@@ -130,8 +130,28 @@ async::Task<http::Response> RestService::show_status(http::Request /*request*/,
 }
 
 async::Task<http::Response> RestService::show_metrics(http::Request /*request*/) {
+    if (facts_.inspector != nullptr) {
+        facts_.inspector->refresh_metrics();
+    }
     co_return text_response(
         200, metrics::Registry::kContentType, registry_.expose(kv_.env().clock.now()));
+}
+
+// NOLINTNEXTLINE(readability-make-member-function-const): a row of the table of routes
+async::Task<http::Response> RestService::show_report(http::Request /*request*/) {
+    const NodeReport report =
+        facts_.inspector != nullptr ? facts_.inspector->report() : NodeReport();
+    json::array settings;
+    for (const NodeReport::Setting& setting : report.settings) {
+        json::object shown{{"name", setting.name}, {"default", setting.is_default}};
+        if (setting.value) {
+            shown["value"] = *setting.value;
+        }
+        settings.push_back(std::move(shown));
+    }
+    const json::object body{
+        {"settings", std::move(settings)}, {"kernel", report.kernel}, {"log", report.log}};
+    co_return json_response(200, body);
 }
 
 async::Task<http::Response> RestService::show_readiness(http::Request request) {

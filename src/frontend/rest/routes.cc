@@ -73,6 +73,7 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kOperate, kPost, "/v1/erase/files", false, &S::scrub_files},
         {kObserve, kGet, "/v1/encryption", false, &S::show_encryption},
         {kSecure, kPost, "/v1/encryption/rotate", false, &S::rotate_key},
+        {kOperate, kGet, "/v1/debug", false, &S::show_report},
         {kObserve, kGet, "/metrics", false, &S::show_metrics},
         {kNothing, kGet, "/readyz", false, &S::show_readiness},
         {kNothing, kGet, "/", false, &S::show_readiness},

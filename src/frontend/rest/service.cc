@@ -28,6 +28,14 @@ bool asks_for_health(const http::Request& request) {
     return request.path == "/readyz" || request.path == "/" || asks_for_life(request);
 }
 
+kv::Fault fault_of_status(unsigned status) {
+    if (status < 400 || status == 404) {
+        return kv::Fault::kNone;
+    }
+    const bool is_ours = status == 429 || (status >= 500 && status != 501 && status != 505);
+    return is_ours ? kv::Fault::kServer : kv::Fault::kClient;
+}
+
 // A value is kept as it comes. What is said of its coding would be lost, and readers would get
 // compressed bytes without knowing.
 bool has_coded_body(const http::Request& request) {
@@ -93,15 +101,8 @@ RestService::RestService(kv::Access& kv,
       ready_(std::move(ready)),
       administration_(administration),
       guard_(std::move(guard)),
-      measured_{
-          .requests = registry.add_counter(
-              "kvstore_requests_total", "Requests answered, by protocol.", {{"protocol", "http"}}),
-          .writes = kv::add_writes_counter(registry),
-          .duration = registry.add_histogram("kvstore_request_duration_seconds",
-                                             "Time from a whole request to its answer.",
-                                             {{"protocol", "http"}},
-                                             metrics::Unit::kNanoseconds,
-                                             metrics::HistogramForm::kSummary)} {}
+      meter_(kv.env(), registry, kv.options().tracer, "http"),
+      writes_(kv::add_writes_counter(registry)) {}
 
 bool RestService::asks_for_data(const http::Request& request) {
     const auto route = std::ranges::find_if(routes(), [&request](const Route& each) {
@@ -156,14 +157,21 @@ Result<kv::CallContext> RestService::context_of(const http::Request& request,
         }
         context.deadline = async::Deadline::after(kv_.env().clock.now(), *span);
     }
-    context.trace = request.header("traceparent").value_or("");
     return context;
 }
 
 void RestService::record_since(MonotonicTime begin) {
-    const Duration span = kv_.env().clock.now() - begin;
-    measured_.requests.add();
-    measured_.duration.record(static_cast<std::uint64_t>(span.count()));
+    meter_.count();
+    meter_.record_since(begin);
+}
+
+void RestService::note_status(unsigned status, trace::Span& span) {
+    const kv::Fault fault = fault_of_status(status);
+    meter_.count_fault(fault);
+    span.note("http.response.status_code", status);
+    if (fault == kv::Fault::kServer) {
+        span.fail(http::reason_phrase(status));
+    }
 }
 
 bool RestService::try_handle(const http::Request& request, http::Response& response) {
@@ -172,9 +180,12 @@ bool RestService::try_handle(const http::Request& request, http::Response& respo
     }
     if (request.path.starts_with(kKeysPrefix)) {
         const MonotonicTime begin = kv_.env().clock.now();
+        trace::Span span = meter_.begin_span_of(request, "GET /v1/keys/{name}");
         if (!guard_.passes_at_once(request) || !try_get_key(request, response)) {
+            span.drop();
             return false;
         }
+        note_status(response.status, span);
         record_since(begin);
         return true;
     }
@@ -187,23 +198,29 @@ bool RestService::try_handle(const http::Request& request, http::Response& respo
 
 async::Task<http::Response> RestService::handle(http::Request request) {
     const MonotonicTime begin = kv_.env().clock.now();
+    const bool is_probe = asks_for_health(request);
+    trace::Span span =
+        is_probe ? trace::Span() : meter_.begin_span_of(request, http::method_name(request.method));
     // Whether a node is ready is no secret, and balancers call it by any name.
-    const Status guarded = asks_for_health(request) ? Status() : guard_.check(request);
+    const Status guarded = is_probe ? Status() : guard_.check(request);
     http::Response response;
     if (guarded.ok() && has_coded_body(request)) {
         response = coding_refused(request);
     } else if (guarded.ok()) {
         const http::Headers for_page = guard_.for_page(request);
-        response = co_await dispatch(std::move(request));
+        response = co_await dispatch(std::move(request), &span);
         response.headers.insert(response.headers.end(), for_page.begin(), for_page.end());
     } else {
         response = problem(guarded);
+    }
+    if (!is_probe) {
+        note_status(response.status, span);
     }
     record_since(begin);
     co_return response;
 }
 
-async::Task<http::Response> RestService::dispatch(http::Request request) {
+async::Task<http::Response> RestService::dispatch(http::Request request, trace::Span* span) {
     const http::Method method = method_of(request);
     std::string allowed;
     for (const Route& route : routes()) {
@@ -211,6 +228,9 @@ async::Task<http::Response> RestService::dispatch(http::Request request) {
             continue;
         }
         if (route.method == method) {
+            if (span->is_open()) {
+                span->rename(route.pattern());
+            }
             kv::CallContext context;
             if (kv_.is_guarded() && route.need != Need::kNothing) {
                 const Status admitted = co_await admit(&route, &request, &context);
@@ -221,7 +241,8 @@ async::Task<http::Response> RestService::dispatch(http::Request request) {
             if (route.need == Need::kKeys) {
                 co_return co_await answer_in_session(std::get<DataAnswer>(route.answer),
                                                      std::move(request),
-                                                     std::move(context.caller));
+                                                     std::move(context.caller),
+                                                     span->context());
             }
             co_return co_await answer_route(&route, std::move(request), std::move(context));
         }
@@ -313,7 +334,8 @@ async::Task<http::Response> RestService::show_time(http::Request /*request*/) {
 
 async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
                                                            http::Request request,
-                                                           security::CallerHandle caller) {
+                                                           security::CallerHandle caller,
+                                                           trace::Context parent) {
     auto context = context_of(request, std::move(caller));
     if (!context.ok()) {
         co_return problem(context.status());
@@ -328,6 +350,7 @@ async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
     }
     env::ReadLoan loan(request.account);
     context->loan = &loan;
+    context->trace = parent;
     const bool is_write = method_of(request) != http::Method::kGet &&
                           answer != &RestService::batch_get &&
                           answer != &RestService::take_snapshot;
@@ -342,13 +365,15 @@ async::Task<http::Response> RestService::answer_in_session(DataAnswer answer,
     }
     http::Response response = co_await (this->*answer)(std::move(request), *context);
     if (is_write && response.status < 300) {
-        measured_.writes.add();
+        writes_.add();
     }
     put_session(response, *context->session);
     co_return response;
 }
 
 http::Response RestService::refuse(unsigned status, std::string_view why) {
+    meter_.count();
+    meter_.count_fault(fault_of_status(status));
     return problem(status, http::reason_phrase(status), why);
 }
 

@@ -9,11 +9,13 @@
 #include "base/callback.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "frontend/rest/inspector.h"
 #include "frontend/rest/page_guard.h"
 #include "http/message.h"
 #include "http/server.h"
 #include "kv/access.h"
 #include "kv/administration.h"
+#include "kv/request_meter.h"
 #include "metrics/registry.h"
 #include "security/certificate_office.h"
 
@@ -42,6 +44,7 @@ struct NodeFacts {
     MonotonicTime started;
     KeyRotation* encryption = nullptr;  // null: the node's files are plain
     security::CertificateOffice* certificates = nullptr;
+    Inspector* inspector = nullptr;  // null: the service is no part of a server
 };
 
 // Lifetime  Owned by the node, above kv and below the HTTP server.
@@ -63,21 +66,16 @@ public:
     http::Response refuse(unsigned status, std::string_view why) override;
 
 private:
-    struct Measured {
-        metrics::Counter& requests;
-        metrics::Counter& writes;
-        metrics::Histogram& duration;
-    };
-
     struct Route;
     static const std::vector<Route>& routes();
     // Routes for data get the request's level and session; others its caller alone.
     using DataAnswer = async::Task<http::Response> (RestService::*)(http::Request, kv::CallContext);
 
-    async::Task<http::Response> dispatch(http::Request request);
+    async::Task<http::Response> dispatch(http::Request request, trace::Span* span);
     async::Task<http::Response> answer_in_session(DataAnswer answer,
                                                   http::Request request,
-                                                  security::CallerHandle caller);
+                                                  security::CallerHandle caller,
+                                                  trace::Context parent);
     async::Task<http::Response> answer_route(const Route* route,
                                              http::Request request,
                                              kv::CallContext context);
@@ -87,6 +85,7 @@ private:
     async::Task<Status> admit(const Route* route,
                               const http::Request* request,
                               kv::CallContext* context);
+    void note_status(unsigned status, trace::Span& span);
     void record_since(MonotonicTime begin);
 
     // ---- keys ----
@@ -149,6 +148,7 @@ private:
     async::Task<http::Response> show_life(http::Request request);
     // That the process runs.
     static http::Response life();
+    async::Task<http::Response> show_report(http::Request request);
     async::Task<http::Response> show_openapi(http::Request request);
     async::Task<http::Response> save(http::Request request);
     async::Task<http::Response> compact(http::Request request);
@@ -168,7 +168,7 @@ private:
     [[nodiscard]] kv::KeyspaceHandle keyspace_of(const http::Request& request) const;
     // The tag of a record that `shard` of the keyspace holds.
     [[nodiscard]] Etag etag_of(const kv::Keyspace& keyspace, ShardId shard, Revision mod_revision);
-    // Level, session, deadline and trace. Errors: kInvalidArgument.
+    // Level, session and deadline. Errors: kInvalidArgument.
     [[nodiscard]] Result<kv::CallContext> context_of(const http::Request& request,
                                                      security::CallerHandle caller) const;
 
@@ -178,7 +178,8 @@ private:
     Callback<std::vector<ReadyCheck>()> ready_;
     kv::Administration& administration_;
     PageGuard guard_;
-    Measured measured_;
+    kv::RequestMeter meter_;
+    metrics::Counter& writes_;
 };
 
 }  // namespace kvstore::rest

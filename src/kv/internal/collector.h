@@ -46,7 +46,9 @@ public:
           bytes_max_(context.previous_bytes_max),
           loan_(context.loan),
           done_(env.scheduler),
-          timer_(env.clock) {}
+          timer_(env.clock) {
+        trace = context.trace;
+    }
     virtual ~Collector() = default;
 
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;

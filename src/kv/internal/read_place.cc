@@ -5,6 +5,7 @@
 #include "base/planted_bug.h"
 #include "kv/readable.h"
 #include "kv/shard_records.h"
+#include "trace/span.h"
 
 namespace kvstore::kv {
 namespace {
@@ -103,6 +104,8 @@ async::Task<Status> begin_read(env::Env* env,
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
     const bool is_ahead = as_of > shard->group().revision() && !shard->group().can_read_now();
     if (is_ahead || !suits_level(*context, shard->id(), shard->group())) {
+        trace::Span span(context->trace, *env, "read barrier");
+        span.note("kvstore.shard", shard->id().value());
         const Status barrier = co_await shard->group().read_barrier(context->deadline);
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
         KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));

@@ -27,6 +27,7 @@ struct CallHead {
     ShardId shard;
     std::uint32_t epoch = 0;  // of the place at which the caller knows the shard
     CallKind kind = CallKind::kOperation;
+    bool is_traced = false;  // Proposal::trace follows the head
     std::uint16_t lane = 0;  // Proposal::lane
 };
 

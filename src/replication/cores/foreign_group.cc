@@ -63,6 +63,19 @@ Bytes& ShardCaller::begin_call(CallHead head) {
     return request_;
 }
 
+Bytes& ShardCaller::begin_proposal(CallHead head, const Proposal* proposal) {
+    if (proposal == nullptr) {
+        return begin_call(head);
+    }
+    head.lane = proposal->lane;
+    head.is_traced = proposal->trace.is_set();
+    Bytes& request = begin_call(head);
+    if (head.is_traced) [[unlikely]] {
+        put_fixed(request, proposal->trace);
+    }
+    return request;
+}
+
 Status ShardCaller::end_call(env::CoreId core, CallHead head, Proposal* proposal, KeysRead* read) {
     if (spare_.empty()) {
         spare_.push_back(std::make_unique<Call>(*this));
@@ -132,16 +145,14 @@ ForeignGroup::ForeignGroup(ShardCaller& caller, const ShardPlace& place)
       window_(place.window) {}
 
 Status ForeignGroup::propose(const mvcc::Operation& operation, Proposal* proposal) {
-    CallHead head = head_of(CallKind::kOperation);
-    head.lane = proposal != nullptr ? proposal->lane : 0;
-    put_operation(caller_.begin_call(head), operation);
+    const CallHead head = head_of(CallKind::kOperation);
+    put_operation(caller_.begin_proposal(head, proposal), operation);
     return caller_.end_call(there_, head, proposal, /*read=*/nullptr);
 }
 
 Status ForeignGroup::propose(const mvcc::Command& command, Proposal* proposal) {
-    CallHead head = head_of(CallKind::kCommand);
-    head.lane = proposal != nullptr ? proposal->lane : 0;
-    put_command(caller_.begin_call(head), command);
+    const CallHead head = head_of(CallKind::kCommand);
+    put_command(caller_.begin_proposal(head, proposal), command);
     return caller_.end_call(there_, head, proposal, /*read=*/nullptr);
 }
 

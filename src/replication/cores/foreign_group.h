@@ -47,6 +47,7 @@ private:
 
     // Returns: the request so far, for the caller to go on with.
     Bytes& begin_call(CallHead head);
+    Bytes& begin_proposal(CallHead head, const Proposal* proposal);
     // Sends the request. One of the two pointers is told the reply.
     Status end_call(env::CoreId core, CallHead head, Proposal* proposal, KeysRead* read);
     void tell_outcome(CallHead head, Decoder reply, Proposal* proposal);

@@ -163,7 +163,7 @@ ShardServer::Served* ShardServer::find_served(const CallHead& head) const {
 void ShardServer::on_call_ahead(ByteView request) {
     Decoder call(request);
     const auto head = call.fixed<CallHead>();
-    if (has_log_ || head.kind != CallKind::kOperation) {
+    if (has_log_ || head.is_traced || head.kind != CallKind::kOperation) {
         return;
     }
     if (const Served* const served = find_served(head)) {
@@ -199,6 +199,7 @@ void ShardServer::propose(Queue& queue, CallHead head, Decoder call, const env::
     Visit& visit = push(queue, path);
     visit.state = Visit::State::kProposed;
     visit.lane = head.lane;
+    visit.trace = head.is_traced ? call.fixed<trace::Context>() : trace::Context();
     visit.is_command = head.kind == CallKind::kCommand;
     Status taken;
     if (visit.is_command) {

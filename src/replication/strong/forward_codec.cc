@@ -6,11 +6,19 @@ namespace kvstore::replication {
 namespace {
 
 constexpr std::uint8_t kFormat = 1;
+constexpr std::uint8_t kTracedFormat = 129;
 
 }  // namespace
 
 void encode_forward_request(const ForwardRequest& request, Bytes& to) {
-    put_fixed(to, kFormat);
+    if (const trace::Ids& ids = request.trace.ids; ids.is_valid()) {
+        put_fixed(to, kTracedFormat);
+        put_fixed(to, ids.trace_high);
+        put_fixed(to, ids.trace_low);
+        put_fixed(to, ids.span);
+    } else {
+        put_fixed(to, kFormat);
+    }
     put_fixed(to, request.kind);
     put_varint(to, request.shard.value());
     switch (request.kind) {
@@ -27,13 +35,18 @@ Result<ForwardRequest> decode_forward_request(ByteView bytes) {
     Decoder decoder(bytes);
     ForwardRequest request;
     const auto format = decoder.fixed<std::uint8_t>();
+    if (format == kTracedFormat) {
+        request.trace.ids.trace_high = decoder.fixed<std::uint64_t>();
+        request.trace.ids.trace_low = decoder.fixed<std::uint64_t>();
+        request.trace.ids.span = decoder.fixed<std::uint64_t>();
+    }
     request.kind = decoder.fixed<ForwardKind>();
     request.shard = ShardId(decoder.varint());
     const Status unreadable(Code::kCorruption, "unreadable request about a shard");
     if (!decoder.ok()) {
         return unreadable;
     }
-    if (format != kFormat || request.kind < ForwardKind::kPropose ||
+    if ((format != kFormat && format != kTracedFormat) || request.kind < ForwardKind::kPropose ||
         request.kind > ForwardKind::kDiverged) {
         return Status(Code::kUnimplemented, "a request about a shard of a later version");
     }

@@ -7,6 +7,9 @@
 //         4 digests     nothing
 //         5 diverged    the digest that a majority holds (digest_trail.h)
 //
+// From level 2 on, a traced request has format 129, and behind that byte the two halves of its
+// trace id and its span id, 8 bytes each.
+//
 // Answers: an outcome (mvcc/outcome_codec.h); a leader (format (1 byte: 1), node, term); what the asked
 // service says; digests (digest_trail.h); nothing. Integers are varints. docs/internals/wire.md
 // shows an example.
@@ -38,6 +41,7 @@ struct ForwardRequest {
     // kPropose: the command, which the leader stamps; kAsk: the question; kDiverged: the digest. A
     // view.
     ByteView body{};
+    trace::Context trace{};  // only its ids travel
 };
 
 void encode_forward_request(const ForwardRequest& request, Bytes& to);

@@ -72,6 +72,20 @@ TEST(ForwardCodec, WhatIsCutShortOrWrongIsRefused) {
     EXPECT_EQ(decode_forward_request("\x01\x06\x10").status().code(), Code::kUnimplemented);
 }
 
+TEST(ForwardCodec, ATracedRequestKeepsItsIds) {
+    const trace::Ids ids{.trace_high = 1, .trace_low = 2, .span = 3};
+    Bytes bytes;
+    encode_forward_request({.kind = ForwardKind::kPropose, .body = "put", .trace = {.ids = ids}},
+                           bytes);
+
+    const auto decoded = decode_forward_request(bytes);
+
+    ASSERT_TRUE(decoded.ok());
+    EXPECT_EQ(decoded->trace.ids, ids);
+    EXPECT_EQ(decoded->body, "put");
+    EXPECT_EQ(decode_forward_request(bytes.substr(0, 20)).status().code(), Code::kCorruption);
+}
+
 TEST(ForwardCodec, AnAnswerWhoLeadsComesBackOrIsRefused) {
     Bytes bytes;
     encode_leader_answer({.leader = NodeId(300), .term = Term(1ULL << 40U)}, bytes);

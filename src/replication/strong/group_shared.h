@@ -3,13 +3,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "metrics/histogram.h"
 #include "raft/messages.h"
+#include "replication/metrics.h"
 #include "replication/node_clock.h"
 #include "replication/node_count.h"
 #include "replication/raft_timing.h"
@@ -77,7 +78,7 @@ struct GroupShared {
     // Whether the log takes another entry of a usual size. Errors: as storage::Wal::check_append().
     [[nodiscard]] Status log_health() const;
     [[nodiscard]] bool is_log_full() const { return log_health().code() == Code::kDiskFull; }
-    metrics::Histogram* commit_latency = nullptr;  // null: not measured
+    std::optional<GroupInstruments> instruments{};  // nullopt: not measured
 };
 
 }  // namespace kvstore::replication

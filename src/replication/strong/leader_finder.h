@@ -12,12 +12,14 @@
 #include "base/bytes.h"
 #include "base/callback.h"
 #include "base/id.h"
+#include "base/level.h"
 #include "base/time.h"
 #include "env/env.h"
 #include "replication/node_count.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/raft_group.h"
 #include "rpc/transport.h"
+#include "trace/context.h"
 
 namespace kvstore::replication {
 
@@ -30,6 +32,8 @@ struct RouteShared {
     Callback<std::vector<NodeId>(ShardId)> locate{};
     NodeCount bytes{};  // of what is on its way to other nodes, or waits for it
     std::size_t bytes_max = 0;
+    trace::Tracer* tracer = nullptr;  // null: tracing is off
+    Level level = kFirstLevel;        // of the cluster
 
     // The other nodes with a replica.
     [[nodiscard]] std::vector<NodeId> others(ShardId shard);

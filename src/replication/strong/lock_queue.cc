@@ -34,7 +34,11 @@ txn::Rank rank_of(const mvcc::Command& command) {
 class LockQueue::Tracked final : public Proposal {
 public:
     Tracked(LockQueue& queue, txn::Id id, mvcc::Step step, Proposal* told)
-        : queue_(queue), id_(id), step_(step), told_(told) {}
+        : queue_(queue), id_(id), step_(step), told_(told) {
+        if (is_traced(told)) {
+            trace = told->trace;
+        }
+    }
     virtual ~Tracked() = default;
 
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override {

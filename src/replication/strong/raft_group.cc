@@ -121,6 +121,9 @@ void RaftGroup::take(raft::Ready ready) {
         write_ready();
     }
     KVSTORE_ASSERT(committed.empty() || committed.back().index <= log_.last_index());
+    if (!committed.empty()) {
+        meter_.on_committed(committed.back().index);
+    }
     for (raft::Entry& entry : committed) {
         apply_.push(std::move(entry));
     }
@@ -132,6 +135,7 @@ void RaftGroup::note_role(const raft::SoftState& soft) {
     if (watcher_ != nullptr) {
         watcher_->on_leader_change();
     }
+    meter_.on_leader(soft.leader, node_->term());
     hand_over_.forget();
     if (soft.role == raft::Role::kLeader) {
         lost_at_.reset();
@@ -184,12 +188,7 @@ void RaftGroup::on_durable(Index last) {
         return;
     }
     hand_over_.on_durable(last, shared_.env.clock.now());
-    if (shared_.commit_latency != nullptr && !pending_.empty()) {
-        const MonotonicTime now = shared_.env.clock.now();
-        shared_.commit_latency->record(static_cast<std::uint64_t>((now - batch_began_).count()));
-        // What came since belongs to the next batch.
-        batch_began_ = now;
-    }
+    meter_.on_durable(last);
     persisted_through(shared_.wal->durable_write());
 }
 
@@ -289,6 +288,7 @@ void RaftGroup::on_applied(Index index) {
     if (node_) {
         KVSTORE_ASSERT(index <= node_->commit_index());
         node_->on_applied(index);
+        meter_.on_applied(index);
         trim_log();
         if (node_->is_leader() && apply_.meta().term == node_->term() && !is_caught_up_) {
             is_caught_up_ = true;

@@ -33,6 +33,7 @@
 #include "replication/strong/commit_watch.h"
 #include "replication/strong/entry_payload.h"
 #include "replication/strong/group_meta.h"
+#include "replication/strong/group_meter.h"
 #include "replication/strong/group_shared.h"
 #include "replication/strong/hand_over.h"
 #include "replication/strong/history_check.h"
@@ -366,7 +367,7 @@ private:
     PendingChanges changes_;                // of membership
     std::optional<MonotonicTime> lost_at_;  // when leadership with proposals under way was lost
     std::optional<MonotonicTime> stalled_at_;
-    MonotonicTime batch_began_;
+    GroupMeter meter_{shared_, id_};
     Index last_change_;  // of the last change of membership that was proposed here
     Term served_term_;   // of the newest leader of which an entry is applied
 

@@ -95,6 +95,9 @@ void RaftGroup::step(raft::Message message) {
         }
         reserve_room(bytes);
     }
+    if (message.kind == raft::MessageKind::kTimeoutNow) {
+        meter_.on_asked_to_lead(message.term);
+    }
     node_->step(std::move(message));
     run_soon();
 }

@@ -80,6 +80,7 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
     if (!node_ && apply_.can_apply_at_once() &&
         operation.kind != mvcc::OperationKind::kDeleteRange) {
         KVSTORE_TRY_OK(admit({}));
+        const trace::Span span = meter_.span_of(proposal);
         apply_.apply_at_once(stamp, proposed, proposal);
         return {};
     }
@@ -146,11 +147,9 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
 
 Status RaftGroup::gather(ByteView command, Proposal* proposal) {
     KVSTORE_TRY_OK(admit(command));
-    if (node_ && pending_.empty()) {
-        batch_began_ = shared_.env.clock.now();
-    }
     pending_.gather(proposal, command.size());
     if (!node_) {
+        const trace::Span span = meter_.span_of(proposal);
         const Index index = last_index().next();
         pending_.place_gathered({.term = apply_.meta().term, .first = index});
         apply_.push({.term = apply_.meta().term, .index = index, .data = arena_.seal(command)});
@@ -161,6 +160,9 @@ Status RaftGroup::gather(ByteView command, Proposal* proposal) {
             apply_.commit_later();
         }
         return {};
+    }
+    if (is_traced(proposal)) [[unlikely]] {
+        meter_.on_gathered(*proposal, gathered_.size());
     }
     reserve_room(command.size());
     gathered_.push_back(arena_.seal(command));
@@ -179,10 +181,12 @@ void RaftGroup::propose_gathered() {
     }
     gathered_.clear();
     pending_.place_gathered(*proposed);
+    meter_.on_placed(proposed->first);
 }
 
 void RaftGroup::refuse_gathered(const Status& why) {
     gathered_.clear();
+    meter_.on_refused();
     pending_.refuse_gathered(why);
 }
 

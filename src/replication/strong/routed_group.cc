@@ -11,6 +11,7 @@
 #include "replication/strong/expiry_times.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/long_command.h"
+#include "trace/span.h"
 #include "wire/topics.h"
 
 namespace kvstore::replication {
@@ -55,9 +56,14 @@ public:
         }
     }
     // Its group is gone, and the answer is still to come: it owns itself from now on.
-    static void orphan(std::unique_ptr<Forward> forward) { forward.release()->group_ = nullptr; }
+    static void orphan(std::unique_ptr<Forward> forward) {
+        forward->span.fail("no answer");
+        forward->span.end();
+        forward.release()->group_ = nullptr;
+    }
 
     void fail(const Status& why) {
+        span.fail(code_name(why.code()));
         if (proposal != nullptr) {
             proposal->on_failed(as_told(why));
         }
@@ -69,6 +75,7 @@ public:
     MonotonicTime give_up;
     KnownLeader sent_to{};
     MonotonicTime sent_at{};
+    trace::Span span;
 
 private:
     RoutedGroup* group_;
@@ -248,6 +255,10 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
     auto added = std::make_unique<Forward>(
         this, proposal, std::move(command), shared_.env.clock.now() + kPatience);
     added->number = next_number_++;
+    if (is_traced(proposal)) [[unlikely]] {
+        added->span = trace::Span(proposal->trace, shared_.env, "route");
+        added->span.note("kvstore.shard", shard_.value());
+    }
     waiting_.emplace(added->number, std::move(added));
     push_soon();
     return {};
@@ -326,11 +337,13 @@ bool RoutedGroup::start_first(const KnownLeader& leader) {
         return true;
     }
     scratch_.clear();
-    encode_forward_request({.kind = ForwardKind::kPropose,
-                            .shard = shard_,
-                            .term = leader.term,
-                            .body = first.command},
-                           scratch_);
+    encode_forward_request(
+        {.kind = ForwardKind::kPropose,
+         .shard = shard_,
+         .term = leader.term,
+         .body = first.command,
+         .trace = shared_.level > kFirstLevel ? first.span.context() : trace::Context()},
+        scratch_);
     const async::Deadline deadline{.at = shared_.env.clock.now() + kAnswerPatience};
     const Status started =
         shared_.transport->start_call(leader.node, wire::kForwardTopic, scratch_, deadline, &first);

@@ -110,6 +110,7 @@ void serve_proposal(RaftGroup* group, const ForwardRequest& request, rpc::Respon
     RemoteProposal* const proposal =
         std::make_unique<RemoteProposal>(std::move(responder)).release();
     proposal->lane = lane_of(command);
+    proposal->trace = request.trace;
     const Status taken = group->propose(command, proposal);
     if (!taken.ok()) {
         proposal->on_failed(taken);
@@ -238,12 +239,15 @@ async::Task<void> Routes::finish(async::Deadline deadline) {
 void Routes::on_messages(NodeId /*from*/, rpc::Received /*messages*/) {}
 
 void Routes::on_call(NodeId from, rpc::Received received, rpc::Responder responder) {
-    const Result<ForwardRequest> request = decode_forward_request(received.bytes);
+    Result<ForwardRequest> request = decode_forward_request(received.bytes);
     if (!request.ok()) {
         log_warning("a request about a shard could not be read",
                     {{"from", from.value()}, {"reason", request.status().to_string()}});
         responder.fail(request.status());
         return;
+    }
+    if (request->trace.ids.is_valid()) {
+        request->trace.tracer = shared_.tracer;
     }
     RoutedGroup* const route = find_with_replica(request->shard);
     RaftGroup* const group = route != nullptr ? route->replica() : nullptr;

@@ -48,6 +48,7 @@ public:
     void share_bytes(std::atomic<std::uint64_t>* sum) {
         shared_.bytes.share(sum, shared_.bytes_max);
     }
+    void set_level(Level level) { shared_.level = level; }
     void set_ask_server(AskServer* server) { ask_server_ = server; }
     [[nodiscard]] AskServer* ask_server() const { return ask_server_; }
     void tick();

@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "metrics/histogram.h"
 
 namespace kvstore::storage {
 
@@ -56,6 +57,7 @@ struct WalOptions {
     Sequence first_sequence{1};
     // Gathered but unwritten bytes above which is_backed_up() is true.
     std::uint64_t buffer_bytes_max = 64ULL << 20U;
+    metrics::Histogram* sync_nanoseconds = nullptr;  // null: not measured
 };
 
 // What recovery finds, in the order in which it was written.

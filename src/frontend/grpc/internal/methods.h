@@ -8,6 +8,7 @@
 #include "frontend/grpc/service.h"
 #include "http/call.h"
 #include "kv/access.h"
+#include "kv/request_meter.h"
 #include "metrics/registry.h"
 
 namespace kvstore::grpc {
@@ -16,16 +17,20 @@ namespace kvstore::grpc {
 struct Shared {
     kv::Access& kv;
     kv::Administration& administration;  // of the home core
-    metrics::Counter& requests;
+    kv::RequestMeter meter;
     metrics::Counter& writes;
-    metrics::Histogram& duration;
     GrpcService::IsReady is_ready;
     // For those who watch the node's health, so that many cost no more than one.
     bool was_ready = false;
     std::optional<MonotonicTime> was_ready_at{};
 
-    void record_since(MonotonicTime begin) const {
-        duration.record(static_cast<std::uint64_t>((kv.env().clock.now() - begin).count()));
+    // Requires: the path is that of a method.
+    [[nodiscard]] trace::Span begin_span(const http::Request& head) {
+        return meter.begin_span_of(head, std::string_view(head.path).substr(1));
+    }
+    void note_error(Code code, trace::Span& span) {
+        meter.count_fault(kv::fault_of(code));
+        kv::note_error(span, code);
     }
 };
 

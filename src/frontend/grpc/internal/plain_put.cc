@@ -16,12 +16,18 @@ namespace {
 // Lifetime  Owns itself from its proposal until its outcome, which may come after its call's end.
 class PlainPut final : public replication::Proposal {
 public:
-    PlainPut(Shared& shared, kv::SessionToken session, http::UnaryAnswer& answer)
+    PlainPut(Shared& shared,
+             const http::Request& head,
+             kv::SessionToken session,
+             http::UnaryAnswer& answer)
         : shared_(shared),
           session_(std::move(session)),
           answer_(&answer),
           timer_(shared.kv.env().clock),
-          begin_(shared.kv.env().clock.now()) {}
+          begin_(shared.kv.env().clock.now()),
+          span_(shared.begin_span(head)) {
+        trace = span_.context();
+    }
     virtual ~PlainPut() = default;
 
     static void propose(std::unique_ptr<PlainPut> put,
@@ -33,7 +39,7 @@ public:
         self.self_ = std::move(put);
         if (deadline.at != MonotonicTime::max()) {
             self.timer_.start(deadline.at,
-                              [&self] { self.tell({.end = end_of(kv::late_outcome_status())}); });
+                              [&self] { self.tell_failure(kv::late_outcome_status()); });
         }
         const Status taken =
             self.shared_.kv.submit(context, keyspace, operation, &self, &self.shard_);
@@ -75,13 +81,19 @@ private:
         if (why.code() == Code::kNotFound && why.effect() == Effect::kNone) {
             answer_->set(std::nullopt);
         } else {
-            tell({.end = end_of(why)});
+            tell_failure(why);
         }
     }
 
+    void tell_failure(const Status& why) {
+        shared_.note_error(why.code(), span_);
+        tell({.end = end_of(why)});
+    }
+
     void tell(http::UnaryEnd end) {
-        shared_.requests.add();
-        shared_.record_since(begin_);
+        span_.end();
+        shared_.meter.count();
+        shared_.meter.record_since(begin_);
         std::exchange(answer_, nullptr)->set(std::move(end));
     }
 
@@ -90,6 +102,7 @@ private:
     http::UnaryAnswer* answer_;  // null once it is told; `shared_` may be gone then
     env::Timer timer_;
     MonotonicTime begin_;
+    trace::Span span_;
     ShardId shard_;
     Code code_ = Code::kOk;
     bool is_created_ = false;
@@ -128,7 +141,7 @@ bool try_put(Shared& shared,
         !shared.kv.may(judged, kv::Verb::kWrite, keyspace->info().name, operation.key)) {
         return false;
     }
-    PlainPut::propose(std::make_unique<PlainPut>(shared, std::move(session), answer),
+    PlainPut::propose(std::make_unique<PlainPut>(shared, head, std::move(session), answer),
                       judged,
                       *keyspace,
                       operation,

@@ -107,7 +107,7 @@ async::Task<Result<Target>> target_of(kv::Access* kv,
     Target target{.context = {}, .keyspace = find_keyspace(*kv, *call)};
     KVSTORE_CO_TRY(target.context, context_of(*call));
     target.context.deadline = exchange->deadline();
-    target.context.trace = exchange->head().header("traceparent").value_or("");
+    target.context.trace = exchange->trace;
     target.context.loan = loan;
     target.context.previous_bytes_max = kReplyValuesBytesMax;
     if (kv->is_guarded()) {

@@ -137,6 +137,16 @@ Outcome client_request(Call& call) {
     return call.ok();
 }
 
+// CLIENT TRACE traceparent
+Outcome client_trace(Call& call) {
+    const auto parent = trace::parse_traceparent(call[2]);
+    call.session().use_trace(parent);
+    return parent ? call.ok()
+                  : call.fail(
+                        "ERR CLIENT TRACE takes a W3C traceparent: 00-, 32 hexadecimal digits of "
+                        "the trace, -, 16 of the span, -01");
+}
+
 bool* flag_of(Session::Facts& facts, std::string_view name) {
     return name == "no-evict" ? &facts.is_no_evict : &facts.is_no_touch;
 }
@@ -174,6 +184,7 @@ constexpr auto kSubcommands = std::to_array<Subcommand>({
     {"session", -2, client_session},
     {"setinfo", 4, client_setinfo},
     {"setname", 3, client_setname},
+    {"trace", 3, client_trace},
     {"unblock", -3, client_nothing_blocked},
     {"unpause", 2, client_unpause},
 });
@@ -184,6 +195,9 @@ Outcome client_command(Call& call) {
     // Refused when it is queued, so that the transaction does not run without its id.
     if (call.is_trial() && equals_ignoring_case(call[1], "request")) {
         return call.fail("ERR CLIENT REQUEST is not allowed inside MULTI; send it before MULTI");
+    }
+    if (call.is_trial() && equals_ignoring_case(call[1], "trace")) {
+        return call.fail("ERR CLIENT TRACE is not allowed inside MULTI; send it before MULTI");
     }
     return run_subcommand(call, kSubcommands);
 }

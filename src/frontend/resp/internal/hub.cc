@@ -77,6 +77,7 @@ Hub::Hub(kv::Access& kv,
       command_statistics_(CommandTable::all().size()),
       started_ms_(turn_ms()),
       random_state_(kv.env().entropy.next()),
+      meter_(kv.env(), registry, kv.options().tracer, "resp"),
       commands_total_(registry.add_counter("kvstore_resp_commands_total",
                                            "Commands of Redis clients that were taken.")),
       writes_total_(kv::add_writes_counter(registry)),
@@ -208,6 +209,14 @@ Slot& Hub::take_slot() {
 
 void Hub::release(Slot& slot) {
     --taken_slot_count_;
+    if (slot.began) {
+        meter_.record_since(*slot.began);
+        slot.began.reset();
+    }
+    if (slot.trace.is_set()) [[unlikely]] {
+        slot.trace = {};
+        slot.span.end();
+    }
     if (free_slot_count_ >= kFreeSlotsMax || slot.reply.capacity() > kKeptReplyBytesMax ||
         slot.arguments.byte_count() > kKeptReplyBytesMax) {
         delete &slot;
@@ -296,6 +305,7 @@ async::Task<void> Hub::run_load(Slot* slot) {
     const std::shared_ptr<env::ClientAccount> account = slot->session->account();
     env::ReadLoan loan(account.get());
     context.loan = &loan;
+    context.trace = slot->trace;
     const kv::KeyspaceHandle keyspace = slot->keyspace;
     const auto found = co_await kv_.get_many(
         context, keyspace, std::move(keys), budget_.bytes_max(), sight_of(*slot->spec));
@@ -557,7 +567,9 @@ void Hub::end_idle_sessions() {
 
 // ---- statistics ----
 
-void Hub::count_error(std::string_view error) {
+void Hub::count_error(std::string_view error, Code cause) {
+    last_error_ = cause;
+    meter_.count_fault(kv::fault_of(cause));
     ++statistics_.errors;
     errors_total_.add();
     const std::string_view code = error.substr(0, error.find(' '));

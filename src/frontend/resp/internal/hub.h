@@ -28,6 +28,7 @@
 #include "frontend/resp/reply_writer.h"
 #include "frontend/resp/server.h"
 #include "kv/access.h"
+#include "kv/request_meter.h"
 #include "metrics/registry.h"
 
 namespace kvstore::resp {
@@ -201,7 +202,9 @@ public:
         return command_statistics_[CommandTable::number_of(spec)];
     }
     [[nodiscard]] Totals totals();
-    void count_error(std::string_view error) override;
+    void count_error(std::string_view error, Code cause) override;
+    [[nodiscard]] Code last_error() const { return last_error_; }
+    [[nodiscard]] kv::RequestMeter& meter() { return meter_; }
     void count_call(const CommandSpec& spec) {
         ++statistics_of(spec).calls;
         ++statistics_.commands;
@@ -274,6 +277,8 @@ private:
     std::uint64_t random_state_;
     std::string run_id_;
 
+    Code last_error_ = Code::kOk;
+    kv::RequestMeter meter_;
     metrics::Counter& commands_total_;
     metrics::Counter& writes_total_;
     metrics::Counter& errors_total_;

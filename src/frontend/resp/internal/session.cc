@@ -233,6 +233,7 @@ void Session::process() {
     }
     const ByteView input = connection_.input();
     std::size_t taken = 0;
+    std::size_t count = 0;
     bool is_done = false;
     while (!is_done) {
         if (!can_parse()) {
@@ -241,6 +242,7 @@ void Session::process() {
         }
         const RequestParser::Outcome outcome = gather(input, taken);
         const std::size_t run = run_gathered(taken);
+        count += run;
         if (run < gathered_.size()) {
             parser_.rewind();
             is_stalled_ = true;
@@ -251,6 +253,9 @@ void Session::process() {
             reply_in_turn("ERR Protocol error: " + std::string(parser_.error()));
             is_closing_ = true;
         }
+    }
+    if (count > 0) {
+        measure_commands(count);
     }
     connection_.consume(taken);
     if (gathered_arguments_.capacity() > kKeptArgumentsMax) {
@@ -311,6 +316,7 @@ void Session::hint_at_key(const Gathered& request) {
 // Returns: how many were taken; `taken` is behind the last of them. Fewer than were gathered: the
 // next has to wait.
 std::size_t Session::run_gathered(std::size_t& taken) {
+    const bool is_tracing = hub_.meter().is_tracing();
     for (std::size_t i = 0; i < gathered_.size(); ++i) {
         const Gathered& request = gathered_[i];
         if (i > 0 && !can_parse()) {
@@ -320,8 +326,8 @@ std::size_t Session::run_gathered(std::size_t& taken) {
             Arguments(gathered_arguments_).subspan(request.first, request.count);
         request_bytes_ = request.end - taken;
         if (!arguments.empty() &&
-            !(has_mode_ || is_guarded_ ? dispatch_in_mode(request.spec, arguments)
-                                       : dispatch(request.spec, arguments))) {
+            !(has_mode_ || is_guarded_ || is_tracing ? dispatch_traced(request.spec, arguments)
+                                                     : dispatch(request.spec, arguments))) {
             needs_no_slots_ = !is_write_next_;
             return i;
         }
@@ -557,6 +563,9 @@ Slot& Session::push_slot(const CommandSpec& spec, Slot::State state) {
     slot.is_silent = reply_mode_ != ReplyMode::kOn && reply_mode_ != ReplyMode::kSkipNext;
     slot.answer.reply = writer(slot.reply);
     slot.answer.number = 0;
+    if (reads_.trace.is_set()) [[unlikely]] {
+        slot.trace = reads_.trace;
+    }
     if (last_ == nullptr) {
         first_ = &slot;
     } else {

@@ -121,6 +121,9 @@ public:
     // Requires: no handler of this core is running.
     void push(std::initializer_list<ByteView> words);
 
+    // CLIENT TRACE: the parent of the next command or EXEC (session_trace.cc).
+    void use_trace(std::optional<trace::Parent> parent);
+
     // ---- access (session_access.cc) ----
 
     [[nodiscard]] security::Origin origin() const;
@@ -226,6 +229,8 @@ private:
 
     bool dispatch(const CommandSpec* spec, Arguments arguments);
     bool dispatch_in_mode(const CommandSpec* spec, Arguments arguments);
+    bool dispatch_traced(const CommandSpec* spec, Arguments arguments);
+    void measure_commands(std::size_t count);
     bool enqueue(const CommandSpec& spec, Arguments arguments);
     void reject(const CommandSpec* spec, std::string_view error);
     void reply_in_turn(std::string_view error);
@@ -322,6 +327,7 @@ private:
     const bool& is_guarded_;    // of the core
 
     txn::RequestId request_;
+    std::optional<trace::Parent> next_trace_;
     Subscriptions subscriptions_;
 };
 

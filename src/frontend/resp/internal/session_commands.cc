@@ -30,6 +30,7 @@ Outcome Session::submit_slowly(Slot& slot,
     context.consistency = kv::Consistency::kLinearizable;
     context.previous_bytes_max = kSlowValuesBytesMax;
     context.request = request;
+    context.trace = slot.trace;
     hub_.kv().submit_slowly(std::move(context), std::move(keyspace), command, &slot);
     return Outcome::kSubmitted;
 }

@@ -19,7 +19,8 @@ void Session::expect_across(Slot& slot, const mvcc::Command& command) {
 
 std::optional<MovingSession> Session::try_release() {
     const bool is_idle = !has_slots() && !is_processing_ && !is_closing_ && !has_input_ended_ &&
-                         !has_mode_ && !transaction_.is_open() && transaction_.watched().empty();
+                         !has_mode_ && !next_trace_ && !transaction_.is_open() &&
+                         transaction_.watched().empty();
     std::unique_ptr<env::DetachedConnection> stream = is_idle ? connection_.detach() : nullptr;
     if (stream == nullptr) {
         return std::nullopt;

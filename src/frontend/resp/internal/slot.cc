@@ -77,6 +77,7 @@ void Slot::on_read_failed(const Status& why) {
 void Slot::finish() {
     if (!reply.empty() && reply.front() == '-') {
         ++hub_.statistics_of(*spec).failed_calls;
+        kv::note_error(span, hub_.last_error());
     } else if ((spec->flags & kFlagWrite) != 0 ||
                (transaction != nullptr && transaction->has_written())) {
         hub_.count_write();

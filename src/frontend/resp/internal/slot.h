@@ -8,8 +8,10 @@
 #include <span>
 
 #include "base/bytes.h"
+#include "base/time.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/reply_writer.h"
+#include "trace/span.h"
 
 namespace kvstore::resp {
 
@@ -63,6 +65,8 @@ public:
     Bytes reply;
     Answer answer;
     std::unique_ptr<Transaction> transaction;
+    std::optional<MonotonicTime> began;  // set in the last of the commands that came together
+    trace::Span span;                    // open only while `trace` is set
 
 private:
     Hub& hub_;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <variant>
 
@@ -25,6 +26,12 @@ struct RestService::Route {
     bool is_prefix;  // `path` ends in '/', and what follows is a name
     std::variant<PlainAnswer, DataAnswer, DeskAnswer> answer;
     std::string_view suffix = {};  // behind the name
+
+    // "PUT /v1/keys/{name}": it holds nothing that a client has sent.
+    [[nodiscard]] std::string pattern() const {
+        std::string text(http::method_name(method));
+        return text.append(" ").append(path).append(is_prefix ? "{name}" : "").append(suffix);
+    }
 
     [[nodiscard]] bool matches(std::string_view requested) const {
         if (!is_prefix) {

@@ -418,8 +418,9 @@ async::Task<Status> Log::write_record(RecordBuffer* buffer) {
     const bool is_durable = options_.durability == Durability::kAlways;
     const std::shared_ptr<env::File> file = current_.file;
     if (is_durable && !planted_bug(PlantedBug::kWalSkipSync)) {
+        const MonotonicTime began = env_->clock.now();
         KVSTORE_CO_TRY_OK(co_await file->write_durable(current_.offset, bytes));
-        statistics_.sync_count += 1;
+        count_sync(began);
     } else {
         KVSTORE_CO_TRY_OK(co_await file->write(current_.offset, bytes));
     }

@@ -157,6 +157,7 @@ private:
     void on_sync_timer();
     async::Task<void> sync_in_time();
     async::Task<Status> sync_current();
+    void count_sync(MonotonicTime began);
 
     // ---- marking the end of a quiet log ----
     void start_quiet_timer();

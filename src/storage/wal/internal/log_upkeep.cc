@@ -59,12 +59,21 @@ async::Task<Status> Log::sync_current() {
     // The file is held: the log may move on to the next segment meanwhile.
     const std::shared_ptr<env::File> file = current_.file;
     const Sequence reached = end_.last;
+    const MonotonicTime began = env_->clock.now();
     if (!planted_bug(PlantedBug::kWalSkipSync)) {
         KVSTORE_CO_TRY_OK(co_await file->sync());
     }
-    statistics_.sync_count += 1;
+    count_sync(began);
     end_.durable = std::max(end_.durable, reached);
     co_return Status();
+}
+
+void Log::count_sync(MonotonicTime began) {
+    statistics_.sync_count += 1;
+    if (options_.sync_nanoseconds != nullptr) {
+        const Duration span = env_->clock.now() - began;
+        options_.sync_nanoseconds->record(static_cast<std::uint64_t>(span.count()));
+    }
 }
 
 // ---- marking the end ----

@@ -1,0 +1,35 @@
+// The instruments that the groups of one core share.
+#pragma once
+
+#include "metrics/registry.h"
+
+namespace kvstore::replication {
+
+struct GroupInstruments {
+    explicit GroupInstruments(metrics::Registry& registry)
+        : commit_latency(
+              registry.add_histogram("kvstore_raft_commit_latency_seconds",
+                                     "Time from the first proposal of a batch to its commit.",
+                                     {},
+                                     metrics::Unit::kNanoseconds)),
+          elections(registry.add_counter("kvstore_raft_leader_elections_total",
+                                         "Elections that a replica of this node won.")),
+          first_leaders(add_changes(registry, "start")),
+          asked_leaders(add_changes(registry, "asked")),
+          lost_leaders(add_changes(registry, "lost")) {}
+
+    metrics::Histogram& commit_latency;
+    metrics::Counter& elections;
+    metrics::Counter& first_leaders;
+    metrics::Counter& asked_leaders;
+    metrics::Counter& lost_leaders;
+
+private:
+    static metrics::Counter& add_changes(metrics::Registry& registry, const char* reason) {
+        return registry.add_counter("kvstore_raft_leader_changes_total",
+                                    "Elections that a replica of this node won, by their reason.",
+                                    {{"reason", reason}});
+    }
+};
+
+}  // namespace kvstore::replication
