@@ -17,6 +17,7 @@
 #include "cli/client_command.h"
 #include "cli/compact_command.h"
 #include "cli/demo_command.h"
+#include "cli/doctor_command.h"
 #include "cli/encryption_command.h"
 #include "cli/exit_code.h"
 #include "cli/output.h"
@@ -137,6 +138,14 @@ constexpr auto kCommands = std::to_array<Command>({
      .aliases = "",
      .help = "have a node lead",
      .run = run_client<move_leader_command>},
+    {.name = "doctor",
+     .aliases = "",
+     .help = "find what is wrong with a cluster",
+     .run = run_client<doctor_command>},
+    {.name = "debug",
+     .aliases = "",
+     .help = "write a support bundle without secrets",
+     .run = run_client<debug_command>},
     {.name = "endpoint",
      .aliases = "",
      .help = "ask each endpoint how it is",

@@ -14,6 +14,7 @@
 #include "base/build_info.h"
 #include "base/hidden_keys.h"
 #include "base/log.h"
+#include "base/log_setup.h"
 #include "base/parse.h"
 #include "cli/directory_runtime.h"
 #include "cli/first_start.h"
@@ -24,6 +25,7 @@
 #include "cli/slots.h"
 #include "cli/tls_files.h"
 #include "metrics/registry.h"
+#include "posix/diagnostics.h"
 #include "posix/host_names.h"
 #include "posix/log_writer.h"
 #include "posix/machine.h"
@@ -240,7 +242,11 @@ ExitCode serve_until_stopped(posix::Runtime& runtime,
         "Lines of the log that were not written, since nothing took them.",
         {},
         [&writer] { return static_cast<double>(writer.dropped_count()); });
-    writer.write(banner(config, node));
+    if (config.observe.log_format != LogFormat::kJson) {
+        writer.write(banner(config, node));
+    } else if (config.insecure) {
+        log_warning("--insecure: anyone who reaches this node's addresses can read and write");
+    }
     if (const std::string welcome = take_welcome(config, node); !welcome.empty()) {
         writer.write(welcome);
     }
@@ -335,6 +341,13 @@ Result<server::Config> read_server_config(const std::vector<std::string>& argume
     config.process_usage = posix::process_usage;
     config.host_names = posix::own_host_names();
     config.own_hosts = posix::own_addresses();
+    config.observe.read_clock = posix::unix_nanoseconds;
+    config.observe.recent_log = posix::recent_log;
+    config.observe.kernel = posix::kernel_name();
+    if (const Status taken = server::apply_otel_environment(config, lookup_environment);
+        !taken.ok()) {
+        log_warning("the OTEL_* variables are ignored", {{"reason", taken.message()}});
+    }
     if (!flags.config_file.empty()) {
         KVSTORE_TRY(const std::string content, read_small_file(flags.config_file));
         KVSTORE_TRY_OK(server::apply_yaml(config, content, flags.config_file));
@@ -376,7 +389,9 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         return ExitCode::kConfigInvalid;
     }
     set_log_level(config->log_level);
-    set_log_format(::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson);
+    set_log_format(config->observe.log_format.value_or(
+        ::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson));
+    posix::keep_recent_log();
 
     // Process 1 of a container ignores signals for which it has no handler.
     for (const int signal : {SIGTERM, SIGINT}) {
@@ -387,6 +402,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     if (!slot.ok()) {
         return refuse_home(*config, slot.status());
     }
+    set_log_node(config->id);
     if (const Status settled = settle_server_config(*config); !settled.ok()) {
         write_error("kvstore server: " + std::string(settled.message()) + "\n");
         return ExitCode::kConfigInvalid;
