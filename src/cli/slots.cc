@@ -60,13 +60,13 @@ std::vector<std::string> slots_to_try(const server::Config& config) {
         return {config.id};
     }
     std::vector<std::string> names;
+    std::vector<std::string> spare;
     for (int number = 1; number <= kSlotsMax; ++number) {
-        names.push_back("n" + std::to_string(number));
-    }
-    std::ranges::stable_partition(names, [&config](const std::string& name) {
+        const std::string name = "n" + std::to_string(number);
         const std::string folder = config.data_dir + "/" + name;
-        return is_of_a_cluster(folder) && !is_marked_as_removed(folder);
-    });
+        (is_of_a_cluster(folder) && !is_marked_as_removed(folder) ? names : spare).push_back(name);
+    }
+    names.insert(names.end(), spare.begin(), spare.end());
     return names;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "crypto/digest.h"
 #include "security/secrets.h"
 #include "security/stage_changes.h"
 
