@@ -6,7 +6,7 @@ import unittest
 import zipfile
 
 from cluster_support import free_ports
-from security_support import PLAIN, SecurityTestCase, grant
+from security_support import PLAIN, SecurityTestCase, bearer, grant
 from support import clean_environment
 
 USAGE, UNAVAILABLE, DENIED = 2, 4, 5
@@ -68,7 +68,10 @@ class Doctor(SecurityTestCase):
         self.cli(node, "put", "planted-key", "planted-value", "--keyspace", "shop")
         self.secure(node)
         self.add_user(node, "planted-user", grant("read", "planted"))
-        self.eventually(lambda: "planted.jwks" in node.log())
+        # A token makes the node look for the issuer's keys, and log the name of their file.
+        head = base64.urlsafe_b64encode(b'{"alg":"RS256","kid":"planted"}').decode().rstrip("=")
+        token = bearer(f"{head}.e30.plantedA")
+        self.eventually(lambda: node.http("GET", "/v1/status", None, token) and "planted.jwks" in node.log())
         login = self.admins[node]["Authorization"].split()[1]
         password = base64.b64decode(login).decode().split(":", 1)[1]
         words = (*self.zip, "--endpoints", f"127.0.0.1:{node.http_port}")
@@ -78,7 +81,7 @@ class Doctor(SecurityTestCase):
 
         files = self.take_bundle()
         self.assertEqual(json.loads(files["manifest.json"])["missing"], [])
-        self.assertIn('"level":"warning"', files["nodes/1-n1/log.jsonl"])
+        self.assertIn('"reason":"(withheld)"', files["nodes/1-n1/log.jsonl"])
         self.assertIn('"keyspace":"shop"', files["shards.json"])
         settings = json.loads(files["nodes/1-n1/settings.json"])["settings"]
         self.assertIn({"name": "log.level", "default": False, "value": "debug"}, settings)

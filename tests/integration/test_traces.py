@@ -59,7 +59,7 @@ class Traces(SecurityTestCase):
 
     def test_a_transaction_reaches_each_of_its_shards(self) -> None:
         node = self.started(*self.flags)
-        self.cli(node, "keyspace", "create", "db1", "--split-at", "m")
+        self.cli(node, "keyspace", "create", "redis/1", "--split-at", "m")
         parent, other = traceparent(), traceparent()
         with node.redis() as redis:
             redis("SELECT", 1)

@@ -3,6 +3,14 @@
 #include <utility>
 
 namespace kvstore::replication {
+namespace {
+
+// The followers may have made the majority before this disk is done.
+constexpr auto kHasEnded = [](const auto& command) {
+    return !command.whole.is_open() && !command.sync.is_open();
+};
+
+}  // namespace
 
 trace::Span GroupMeter::begin_span(const trace::Context& parent) const {
     trace::Span span(parent, shared_.env, "propose");
@@ -42,10 +50,7 @@ void GroupMeter::on_durable(Index last) {
             command.sync.end();
         }
     }
-    // The followers may have made the majority before this disk was done.
-    std::erase_if(traced_, [](const Traced& command) {
-        return !command.whole.is_open() && !command.sync.is_open();
-    });
+    std::erase_if(traced_, kHasEnded);
 }
 
 void GroupMeter::on_committed(Index last) {
@@ -69,6 +74,7 @@ void GroupMeter::on_applied(Index last) {
             command.whole.end();
         }
     }
+    std::erase_if(traced_, kHasEnded);
 }
 
 void GroupMeter::on_leader(NodeId leader, Term term) {
