@@ -42,9 +42,8 @@ Status set_trace_service(Config& config, std::string_view text) {
 
 Status set_trace_ratio(Config& config, std::string_view text) {
     double ratio = -1;
-    const char* const end = text.data() + text.size();
-    const bool is_share =
-        std::from_chars(text.data(), end, ratio).ptr == end && ratio >= 0 && ratio <= 1;
+    const bool is_share = std::from_chars(text.begin(), text.end(), ratio).ptr == text.end() &&
+                          ratio >= 0 && ratio <= 1;
     if (!is_share) {
         return {Code::kInvalidArgument,
                 "'" + clean_text(text) + "' is no share: write a number from 0 to 1, such as 0.01"};

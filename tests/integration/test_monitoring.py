@@ -78,7 +78,11 @@ class MonitoringFiles(ClusterTestCase):
         rules = [{"record": f"query{number}", "expr": query} for number, (query, _) in enumerate(queries())]
         (self.folder / "all.yml").write_text(yaml.safe_dump({"groups": [{"name": "all", "rules": rules}]}))
         self.promtool("check", "rules", self.folder / "all.yml")
-        exposition = OF_PROMETHEUS + self.started().http("GET", "/metrics").data.decode()
+        exported = self.started().http("GET", "/metrics").data
+        lint = subprocess.run(["promtool", "check", "metrics"], input=exported, capture_output=True, check=False)
+        # This name is in use, and keeps its unit.
+        self.assertEqual([line for line in lint.stderr.splitlines() if b"clock_distance_milli" not in line], [])
+        exposition = OF_PROMETHEUS + exported.decode()
         for query, shown in queries():
             self.assertEqual(unknown_words(query, shown, exposition), set(), query)
         wrong = 'sum by (a) (rate(b[1m])) / kvstore_requests_total{c=~"x",protocol="d"}'
