@@ -239,7 +239,8 @@ TEST_F(SimulatedBackups, TheMomentsAroundAFlushAndBeforeADropComeBack) {
     fill(50);
     const Values full = contents();
     const std::uint64_t full_ms = mark();
-    write({.kind = mvcc::OperationKind::kDeleteRange});
+    write({.kind = mvcc::OperationKind::kDeleteRange, .argument = "m"});
+    write({.kind = mvcc::OperationKind::kDeleteRange, .key = "m"});
     put("after", "1");
     const std::uint64_t flushed_ms = mark();
     world_.run_for(settings_.interval);

@@ -115,7 +115,7 @@ class Trial(BackupTestCase):
         for run in runs:
             run.result()
         self.wait_archived(nodes[0])
-        self.assertEqual(self.status(nodes[0])["gap_count"], 0)
+        self.assertEqual(self.status(nodes[0])["gaps"], 0)
         for node in nodes:
             node.kill()
 

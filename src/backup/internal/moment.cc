@@ -108,7 +108,9 @@ async::Task<Result<Moment>> find_moment(Repository* repository,
                          : from_ms <= cut.time_ms && cut.time_ms <= wish.time_ms) {
                 std::optional<Moment> found =
                     moment_at(*index, chapter, cut, wish.keyspace, lacking);
-                best = found ? std::move(found) : std::move(best);
+                if (found) {
+                    best = std::move(found);
+                }
             }
         }
         if (is_exact) {

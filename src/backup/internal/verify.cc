@@ -104,7 +104,10 @@ async::Task<Status> Verifier::verify_all(Status known) {
     job_.bytes_total = 2 * index_.bytes;  // once for the hashes, and once for the digests
     KVSTORE_CO_TRY_OK(note(known));
     KVSTORE_CO_TRY_OK(co_await verify_fixtures());
-    const std::vector<ObjectRef> lists{index_.erasures};
+    std::vector<ObjectRef> lists{index_.erasures};
+    for (const Trail& trail : index_.trails) {
+        lists.push_back(trail.leases);
+    }
     KVSTORE_CO_TRY_OK(co_await verify_objects(lists));
     for (const ChapterRef& ref : index_.all_chapters()) {
         const Result<Chapter> chapter = co_await repository_.load_chapter(&index_, ref);

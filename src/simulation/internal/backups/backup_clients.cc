@@ -63,13 +63,17 @@ async::Task<Result<transactions::Values>> read_copy(Desk desk) {
     co_return co_await transactions::scan_range(desk, transactions::KeyRange(), /*page_rows=*/0);
 }
 
-async::Task<Result<bool>> drop_former_copies(Desk desk) {
-    for (const kv::KeyspaceInfo& keyspace : desk.kv->keyspaces()) {
+async::Task<Result<bool>> drop_shelved(kv::Kv* kv) {
+    for (const kv::KeyspaceInfo& keyspace : kv->keyspaces()) {
         if (keyspace.name.find("@replaced") != std::string::npos) {
-            KVSTORE_CO_TRY_OK(co_await desk.kv->drop_keyspace(desk.context, keyspace.name));
+            KVSTORE_CO_TRY_OK(co_await kv->drop_keyspace(kv::CallContext(), keyspace.name));
         }
     }
     co_return true;
+}
+
+async::Task<Result<bool>> drop_former_copies(Desk desk) {
+    return at_home(desk, drop_shelved(&desk.kv->home()));
 }
 
 // Repeats a call until it works.

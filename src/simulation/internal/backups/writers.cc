@@ -45,7 +45,7 @@ void Writers::touch(std::size_t writer, std::uint64_t shard, transactions::Owned
     } else if (dice < 9) {
         state[key] += number;
         owned.add(kAppend, key, number);
-    } else if (dice < 11) {
+    } else if (dice < 11 || owned.command.conditions.size() > 1) {
         state.erase(key);
         owned.add(kDelete, key);
     } else {
@@ -66,7 +66,8 @@ async::Task<void> Writers::write(std::size_t writer) {
         const auto owned = std::make_shared<transactions::OwnedCommand>();
         const std::uint64_t shard = caller_.any_shard();
         touch(writer, shard, *owned);
-        if (caller_.random().chance(1, 4)) {
+        if (caller_.random().chance(1, 4) &&
+            owned->command.operations.back().kind != mvcc::OperationKind::kDeleteRange) {
             touch(writer, (shard + 1) % caller_.shards(), *owned);
         }
         for (;;) {
