@@ -208,7 +208,8 @@ private:
             if (leads() && tended.ok()) {
                 co_await drop_unfinished();
             }
-            if (leads() && !desk_.seen().needs_history() && !desk_.seen().lent.empty()) {
+            if (leads() && archiver_ == nullptr && !desk_.seen().needs_history() &&
+                !desk_.seen().lent.empty()) {
                 static_cast<void>(co_await desk_.take_history_back(&work_));
             }
         }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "kv/excerpt.h"
 #include "kv/snapshot.h"
 
 namespace kvstore::kv {
@@ -12,6 +13,8 @@ namespace {
 // Watches that are no further behind are told of the deletes.
 constexpr Duration kDeletesShown = std::chrono::seconds(1);
 constexpr Duration kOldLogPause = std::chrono::milliseconds(100);
+// History that goes before the archive has it leaves a gap there.
+constexpr Duration kArchivePatience = std::chrono::seconds(20);
 constexpr Duration kOldLogPatience = std::chrono::seconds(30);
 
 async::Task<Status> forget_past(Kv* kv, KeyspaceHandle keyspace, Position::Place place) {
@@ -49,7 +52,9 @@ async::Task<Result<Erased>> erase_range(
         co_return taken.status().with_unknown_effect();
     }
     co_await kv->env().clock.sleep(kDeletesShown);
+    const auto archived_by = async::Deadline::after(kv->env().clock.now(), kArchivePatience);
     for (const Position::Place& place : taken->places) {
+        co_await wait_until_archived(kv, place.shard, place.revision, archived_by);
         const Status forgotten = co_await forget_past(kv, keyspace, place);
         if (!forgotten.ok()) {
             co_return forgotten.with_unknown_effect();

@@ -21,6 +21,16 @@ ShardPoint point_of(const replication::ReplicaFacts& facts) {
         .revision = facts.revision, .digest = facts.digest, .clock_ahead_ms = facts.clock_ahead_ms};
 }
 
+Revision floor_in(const cluster::ClusterView& view, ShardId id, std::uint64_t bytes) {
+    const auto floors = decode_fields<HistoryFloors>(
+        view.rows.find(kHistoryFloorsKey).value_or(Bytes()), kHistoryFloorsKey);
+    if (!floors.ok() || bytes > floors->bytes_max) {
+        return Revision(UINT64_MAX);
+    }
+    const auto found = std::ranges::find(floors->shards, id, &std::pair<ShardId, Revision>::first);
+    return found != floors->shards.end() ? found->second : Revision();
+}
+
 void pack_change(Bytes& to, const mvcc::Change& change) {
     using Kind = mvcc::PackedRow::Kind;
     mvcc::PackedRow row{.revision = change.revision, .key = change.key};
@@ -139,13 +149,20 @@ async::Task<Result<Bytes>> answer_excerpt_question(Kv* kv,
 }
 
 Revision Kv::history_floor(ShardId id, std::uint64_t bytes) {
-    const auto floors = decode_fields<HistoryFloors>(
-        view()->rows.find(kHistoryFloorsKey).value_or(Bytes()), kHistoryFloorsKey);
-    if (!floors.ok() || bytes > floors->bytes_max) {
-        return Revision(UINT64_MAX);
+    // While it opens, it has not read the floors yet.
+    return !is_home() || is_open_ ? floor_in(*view(), id, bytes) : Revision();
+}
+
+async::Task<void> wait_until_archived(Kv* kv,
+                                      ShardId id,
+                                      Revision revision,
+                                      async::Deadline deadline) {
+    constexpr Duration kBetweenFloors = std::chrono::milliseconds(100);
+    // A floor is one below the archived revision.
+    while (revision != Revision() && floor_in(*kv->view(), id, 0).value() < revision.value() - 1 &&
+           !deadline.has_passed(kv->env().clock.now()) && Inner::of(*kv).enter().status().ok()) {
+        co_await kv->env().clock.sleep(kBetweenFloors);
     }
-    const auto found = std::ranges::find(floors->shards, id, &std::pair<ShardId, Revision>::first);
-    return found != floors->shards.end() ? found->second : Revision();
 }
 
 }  // namespace kvstore::kv

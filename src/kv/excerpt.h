@@ -92,4 +92,10 @@ struct HistoryFloors {
     static auto fields(auto& it) { return std::tie(it.bytes_max, it.shards); }
 };
 
+// Suspends: while history waits for the archive to take `revision`, until `deadline` at most.
+async::Task<void> wait_until_archived(Kv* kv,
+                                      ShardId id,
+                                      Revision revision,
+                                      async::Deadline deadline);
+
 }  // namespace kvstore::kv

@@ -81,7 +81,8 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
         },
         [this, id](std::uint64_t bytes) {
             AskServer* const server = routes_.ask_server();
-            return server != nullptr ? server->history_floor(id, bytes) : Revision(UINT64_MAX);
+            // While the node starts or stops, it does not know what the archive needs.
+            return server != nullptr ? server->history_floor(id, bytes) : Revision();
         });
     replicas_.emplace(id,
                       Replica{.description = std::move(description),

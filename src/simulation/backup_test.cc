@@ -13,6 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "base/random.h"
+#include "kv/erasure.h"
 #include "kv/leases.h"
 #include "kv/snapshot.h"
 #include "simulation/internal/backups/far_store.h"
@@ -368,6 +369,20 @@ TEST_F(SimulatedBackups, AnErasedPrefixNeverComesBackAndARewriteRemovesItsBytes)
     EXPECT_EQ(job({.kind = JobKind::kRewrite}), Code::kOk);
     EXPECT_FALSE(is_stored("top-secret") || is_stored("person"));
     EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+}
+
+TEST_F(SimulatedBackups, AnErasureLeavesNoGapEvenIfTheArchiverChanges) {
+    settings_.interval = seconds(10);
+    begin();
+    follow();
+    fill(10);
+
+    ASSERT_TRUE(run(kv::erase_range(&kv(), {}, shop(), "a", "b")).ok());
+    put("b", "later");
+    follow({.every = seconds(1'000)});
+
+    EXPECT_EQ(status().gap_count, 0U);
+    EXPECT_EQ(restored(), contents());
 }
 
 TEST_F(SimulatedBackups, EachJobGoesOnWhenAllNodesLosePowerInAnyPhase) {

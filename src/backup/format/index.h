@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -42,13 +43,12 @@ struct Trail {
         ShardId id{};
         Bytes range_start{};
         Revision archived{};
-        // Tells whether the shard still has the same past: the hash of the archived revision's
-        // changes, or while none is archived the shard's digest.
-        std::uint64_t proof = 0;
-        bool has_changes = false;
+        // Of the archived revision, where known. They tell whether the shard still has that past.
+        std::optional<std::uint64_t> digest{};
+        std::optional<std::uint64_t> changes_hash{};
 
         static auto fields(auto& it) {
-            return std::tie(it.id, it.range_start, it.archived, it.proof, it.has_changes);
+            return std::tie(it.id, it.range_start, it.archived, it.digest, it.changes_hash);
         }
     };
 

@@ -96,7 +96,7 @@ private:
     async::Task<Status> round();
     void open_trails(const TakenCut& cut);
     async::Task<Status> follow(TrailId id, const Cuts* cuts, std::map<TrailId, std::string>* ended);
-    async::Task<Status> copy_changes(TrailId id, std::size_t shard, Revision until);
+    async::Task<Status> copy_changes(TrailId id, std::size_t shard, kv::ShardPoint goal);
     async::Task<Status> check_same_past(Trail::Shard shard);
     async::Task<Status> put_changes(Piece piece, Bytes rows, std::uint64_t proof);
     async::Task<Status> copy_leases(TrailId id);

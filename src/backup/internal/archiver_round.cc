@@ -100,7 +100,7 @@ void Archiver::open_trails(const TakenCut& cut) {
                 trail.shards.push_back({.id = shard.id(),
                                         .range_start = shard.range_start(),
                                         .archived = seen.points[i].revision,
-                                        .proof = seen.points[i].digest});
+                                        .digest = seen.points[i].digest});
                 same_past_.insert(shard.id());
             }
             index_.trails.push_back(std::move(trail));
@@ -130,7 +130,7 @@ async::Task<Status> Archiver::follow(TrailId id,
     std::vector<async::Task<Status>> copies;
     copies.reserve(goal.size() + 1);
     for (std::size_t i = 0; i < goal.size(); ++i) {
-        copies.push_back(with(&copies_, copy_changes(id, i, goal[i].revision)));
+        copies.push_back(with(&copies_, copy_changes(id, i, goal[i])));
     }
     copies.push_back(copy_leases(id));
     const std::vector<Status> copied =
@@ -149,16 +149,18 @@ async::Task<Status> Archiver::follow(TrailId id,
 async::Task<Status> Archiver::check_same_past(Trail::Shard shard) {
     KVSTORE_CO_TRY(const kv::Excerpt now,
                    co_await load_patiently(&kv_, shard.id, kv::ExcerptQuestion()));
-    bool is_same = now.point.revision > shard.archived ||
-                   (now.point.revision == shard.archived &&
-                    (shard.has_changes || now.point.digest == shard.proof));
-    if (is_same && shard.has_changes) {
+    bool is_same = now.point.revision >= shard.archived;
+    if (now.point.revision == shard.archived && shard.digest) {
+        is_same = now.point.digest == shard.digest;
+    } else if (is_same && shard.changes_hash) {
         const kv::ExcerptQuestion last{.kind = kv::ExcerptQuestion::Kind::kChanges,
                                        .after = Revision(shard.archived.value() - 1),
                                        .through = shard.archived,
                                        .bytes = 1};
-        KVSTORE_CO_TRY(const kv::Excerpt again, co_await load_patiently(&kv_, shard.id, last));
-        is_same = again.last_hash == shard.proof;
+        // An erasure compacts up to that very revision. If more is gone, the next copy tells.
+        const Result<kv::Excerpt> again = co_await load_patiently(&kv_, shard.id, last);
+        KVSTORE_CO_TRY_OK(again.status().code() == Code::kCompacted ? Status() : again.status());
+        is_same = !again.ok() || again->last_hash == shard.changes_hash;
     }
     if (!is_same) {
         co_return Status(Code::kCompacted, "a shard has lost writes that the archive has");
@@ -167,7 +169,8 @@ async::Task<Status> Archiver::check_same_past(Trail::Shard shard) {
     co_return Status();
 }
 
-async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, Revision until) {
+async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::ShardPoint goal) {
+    const Revision until = goal.revision;
     const Trail::Shard known = index_.find(id)->shards[shard];
     KVSTORE_CO_TRY_OK(work_.check());
     if (!same_past_.contains(known.id)) {
@@ -197,6 +200,9 @@ async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, Revisi
             piece.after = piece.through;
         }
     }
+    if (piece.through == until) {
+        index_.find(id)->shards[shard].digest = goal.digest;
+    }
     co_return read;
 }
 
@@ -205,8 +211,8 @@ async::Task<Status> Archiver::put_changes(Piece piece, Bytes rows, std::uint64_t
     Trail::Shard& shard = index_.find(piece.trail)->shards[piece.shard];
     KVSTORE_ASSERT(shard.archived == piece.after);
     shard.archived = piece.through;
-    shard.proof = proof;
-    shard.has_changes = true;
+    shard.changes_hash = proof;
+    shard.digest.reset();
     index_.open.pieces.push_back(std::move(piece));
     co_return Status();
 }

@@ -369,15 +369,27 @@ TEST_F(ReplicationMaintenance, AFullDiskDelaysExpiryAndReadsStillHideWhatRanOut)
 
 // ---- history ----
 
+struct WithoutArchive final : AskServer {
+    void on_ask(ShardId /*shard*/,
+                rpc::Received /*request*/,
+                rpc::Responder /*responder*/) override {}
+};
+
 TEST_F(ReplicationMaintenance, HistoryThatIsOldEnoughIsForgottenAndSwept) {
+    WithoutArchive server;
     must_open();
     create(kA, 10'000);
     for (int i = 0; i < 600; ++i) {
         propose(kA, put_of("k", std::to_string(i)));
     }
     wait(told_.back());
+    host_->set_ask_server(&server);
     world_.run_for(seconds(5));
     EXPECT_EQ(change_count(), 600U) << "within its time it stays";
+    host_->set_ask_server(/*server=*/nullptr);
+    world_.run_for(seconds(30));
+    EXPECT_EQ(change_count(), 600U) << "and while it is not known what an archive needs";
+    host_->set_ask_server(&server);
 
     world_.run_for(seconds(30));
     put(kA, "k", "new");

@@ -1,0 +1,118 @@
+"""Restores on real nodes: into other clusters, over a keyspace in use, and onto a disk that fills."""
+
+# mypy: allow-untyped-calls
+import concurrent.futures
+import os
+import pathlib
+import subprocess
+import unittest
+
+from backup_support import BackupTestCase
+from security_support import SecurityTestCase, grant
+from support import RedisError, Server
+
+FORMAT_1 = pathlib.Path(__file__).resolve().parents[1] / "compat/backups/format-1"
+
+
+class Restores(BackupTestCase):
+    def save(self, node: Server) -> None:
+        self.cli(node, "backup", "init", self.place)
+        self.cli(node, "backup", "create", "saved")
+
+    def test_a_repository_of_format_1_opens_whole(self) -> None:
+        node = self.node("n1").start()
+        key = self.folder / "recovery"
+        key.write_text("-".join(["01234567"] * 8))
+        source = ("--from", FORMAT_1, "--recovery-key-file", key)
+        self.cli(node, "backup", "verify", *source)
+        self.cli(node, "backup", "restore", "second", *source)
+        self.cli(node, "backup", "restore", "first", "--keyspace", "shop", "--as", "before", *source)
+        self.assertEqual(self.contents(node, "before"), {"a": "1", "z": "1"})
+        self.assertEqual(self.contents(node, "shop"), {"a": "2"})
+        self.assertEqual(self.contents(node, "carts"), {"c": "3"})
+
+    def test_one_node_is_restored_onto_three_that_then_lose_one(self) -> None:
+        old = self.node("old").start()
+        self.create([old], "redis/1", split_at=["5"], engine="memory")
+        self.create([old], "redis/2", replication="quorum")
+        saved = {str(number): str(number * number) for number in range(2500)}
+        with old.redis() as client:
+            for database in range(3):
+                client("SELECT", database)
+                client.pipeline([("SET", key, value) for key, value in saved.items()])
+        self.save(old)
+        nodes = self.cluster(3)
+        self.wait_healthy(*nodes)
+
+        self.assertIn("another cluster", self.cli(nodes[0], "backup", "init", self.place, expect=6))
+        self.cli(nodes[1], "backup", "restore", "--from", self.place)
+
+        nodes.pop().kill()
+        self.wait_healthy(*nodes)
+        for keyspace in ("default", "redis/1", "redis/2"):
+            self.assertEqual(self.contents(nodes[0], keyspace), saved)
+
+    def test_a_keyspace_in_use_is_replaced_at_one_moment_for_all_nodes(self) -> None:
+        nodes = self.cluster(3)
+        self.wait_healthy(*nodes)
+        self.cli(nodes[0], "put", "count", "1000000")
+        self.save(nodes[0])
+        self.cli(nodes[0], "put", "count", "0")
+        clients = [self.enterContext(node.redis()) for node in nodes]
+        self.assertIn("--replace", self.cli(nodes[0], "backup", "restore", expect=1))
+
+        counts = []
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            restore = pool.submit(self.cli, nodes[0], "backup", "restore", "--replace")
+            while not restore.done():
+                counts += [client.pipeline([("INCR", "count")])[0] for client in clients]
+        restore.result()
+
+        counts = [count for count in counts if not isinstance(count, RedisError)]
+        counts += [client("INCR", "count") for client in clients]
+        self.assertEqual(counts, sorted(set(counts)))
+        self.assertGreater(counts[-3], 1_000_000)
+
+    def test_a_disk_that_fills_fails_the_restore_and_gets_its_room_back(self) -> None:
+        disk = self.folder / "disk"
+        disk.mkdir()
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", disk], check=False).returncode != 0:
+            self.skipTest("may not mount a small file system")
+        self.addCleanup(subprocess.run, ["umount", "-l", disk], check=False)
+        large = self.node("large").start()
+        with large.redis() as client:
+            for number in range(120):
+                client("SET", number, os.urandom(1 << 20))
+        self.save(large)
+        small = self.started("--wal-segment-bytes", "4MiB", data_dir=disk / "data")
+        self.cli(small, "put", "own", "1")
+
+        self.assertIn("no space", self.cli(small, "backup", "restore", "--from", self.place, "--replace", expect=1))
+
+        self.assertEqual(self.contents(small), {"own": "1"})
+        self.eventually(lambda: b"@" not in small.http("GET", "/v1/keyspaces").data)
+        self.eventually(lambda: small.http("PUT", "/v1/keys/own", {"value": "2"}).status == 200)
+
+
+class Users(SecurityTestCase):
+    def test_a_removed_user_comes_back_only_when_asked_for_and_then_disabled(self) -> None:
+        node = self.secured()
+
+        def do(job: str, **body: bool) -> None:
+            self.admin(node, "POST", f"/v1/admin/backup/{job}", body)
+            self.eventually(lambda: self.admin(node, "GET", "/v1/admin/backup")["jobs"][0]["state"] == "done")
+
+        login = self.add_user(node, "gone", grant("read"))
+        self.admin(node, "POST", "/v1/admin/backup/init", {"url": str(self.folder / "backups")})
+        do("create")
+        self.admin(node, "DELETE", "/v1/auth/users/gone")
+
+        do("restore")
+        self.assertNotIn("gone", str(self.admin(node, "GET", "/v1/auth/users")))
+        do("restore", with_users=True)
+        self.assertIn("gone", str(self.admin(node, "GET", "/v1/auth/users")))
+        self.assertEqual(node.http("GET", "/v1/keys/a", None, login).status, 401)
+
+
+if __name__ == "__main__":
+    unittest.main()
