@@ -56,7 +56,7 @@ std::string take_welcome(const server::Config& config, server::Node& node) {
 }
 
 void warn_of_missing_volume(const std::string& folder) {
-    if (::getpid() == 1 && posix::is_on_root_device(folder)) {
+    if (::getpid() == 1 && posix::is_on_root_mount(folder)) {
         log_warning("the data directory is on no volume, so the data end with the container",
                     {{"data_dir", folder}});
     }

@@ -15,11 +15,12 @@ bool is_file_locked(const std::string& path) {
            whole.l_type != F_UNLCK;
 }
 
-bool is_on_root_device(const std::string& path) {
-    struct stat root = {};
-    struct stat entry = {};
-    return ::stat("/", &root) == 0 && ::stat(path.c_str(), &entry) == 0 &&
-           root.st_dev == entry.st_dev;
+bool is_on_root_mount(const std::string& path) {
+    struct statx root = {};
+    struct statx entry = {};
+    return ::statx(AT_FDCWD, "/", 0, STATX_MNT_ID, &root) == 0 &&
+           ::statx(AT_FDCWD, path.c_str(), 0, STATX_MNT_ID, &entry) == 0 &&
+           (entry.stx_mask & STATX_MNT_ID) != 0 && root.stx_mnt_id == entry.stx_mnt_id;
 }
 
 }  // namespace kvstore::posix

@@ -43,6 +43,14 @@ cluster::Liveness liveness_of(const cluster::NodeLiveness& known) {
     return cluster::Liveness::kDead;
 }
 
+// A peer with old records may still accept a node that the others refuse.
+bool is_accepted_by(const std::vector<rpc::PeerStatus>& peers) {
+    return std::ranges::any_of(peers, &rpc::PeerStatus::is_connected) &&
+           std::ranges::none_of(peers, [](const rpc::PeerStatus& peer) {
+               return peer.refusal.code() == Code::kPermissionDenied;
+           });
+}
+
 cluster::Positions positions_of(replication::Host& host) {
     cluster::Positions positions;
     for (const replication::ShardStatistics& shard : host.statistics()) {
@@ -470,8 +478,7 @@ async::Task<void> ClusterNode::find_moved_peers() {
         co_await look_for_other_history();
         const std::vector<rpc::PeerStatus> peers = transport_->peers();
         look_for_twin(peers);
-        has_met_member_ =
-            has_met_member_ || std::ranges::any_of(peers, &rpc::PeerStatus::is_connected);
+        has_met_member_ = has_met_member_ || is_accepted_by(peers);
         if (!exclusion_.ok()) {
             // A refused copy that went on calling would be let in while the original restarts, and
             // the original would then be refused in turn.

@@ -163,6 +163,10 @@ async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
     }
     co_await stop_transport();
     transport_.reset();
+    if (config_.learner && joined.status().code() == Code::kInvalidArgument) {
+        co_return joined.status().with_context(
+            "--learner (with older members, use `kvstore member add NAME --learner` instead)");
+    }
     if (!joined.ok()) {
         co_return joined.status();
     }

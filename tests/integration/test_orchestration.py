@@ -32,7 +32,7 @@ class Orchestration(QuorumTestCase):
         return node.http("GET", f"{MEMBERS}/{name}/stoppable").json()
 
     def test_a_removed_node_stays_out_while_it_runs_and_rejoins_at_a_start(self) -> None:
-        a, b, _, d = self.start_all(self.pods(4, 3, "--rejoin"))
+        a, b, c, d = self.start_all(self.pods(4, 3, "--rejoin"))
         self.wait_connected(a, d)
         self.cli(a, "put", "city", "Utrecht")
         self.cli(a, "node", "decommission", "p3")
@@ -47,6 +47,7 @@ class Orchestration(QuorumTestCase):
         self.eventually(lambda: self.verdict(a, "p1").get("stoppable"))
         b.terminate()
         self.eventually(lambda: a.http("DELETE", f"{MEMBERS}/2").status == 200, seconds=90)
+        self.wait_connected(a, c, d)
         b.spawn()
         self.eventually(lambda: self.numbers(a).get("p1") == 6)
         self.assertTrue(b.is_running())
