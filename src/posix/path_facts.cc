@@ -1,0 +1,26 @@
+#include "posix/path_facts.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "posix/internal/posix_file.h"
+
+namespace kvstore::posix {
+
+bool is_file_locked(const std::string& path) {
+    const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    struct flock whole = {};
+    whole.l_type = F_WRLCK;
+    return file.is_open() && ::fcntl(file.value(), F_OFD_GETLK, &whole) == 0 &&
+           whole.l_type != F_UNLCK;
+}
+
+bool is_on_root_mount(const std::string& path) {
+    struct statx root = {};
+    struct statx entry = {};
+    return ::statx(AT_FDCWD, "/", 0, STATX_MNT_ID, &root) == 0 &&
+           ::statx(AT_FDCWD, path.c_str(), 0, STATX_MNT_ID, &entry) == 0 &&
+           (entry.stx_mask & STATX_MNT_ID) != 0 && root.stx_mnt_id == entry.stx_mnt_id;
+}
+
+}  // namespace kvstore::posix
