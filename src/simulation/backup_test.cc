@@ -13,6 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "base/random.h"
+#include "kv/erasure.h"
 #include "kv/leases.h"
 #include "kv/snapshot.h"
 #include "simulation/internal/backups/far_store.h"
@@ -239,7 +240,8 @@ TEST_F(SimulatedBackups, TheMomentsAroundAFlushAndBeforeADropComeBack) {
     fill(50);
     const Values full = contents();
     const std::uint64_t full_ms = mark();
-    write({.kind = mvcc::OperationKind::kDeleteRange});
+    write({.kind = mvcc::OperationKind::kDeleteRange, .argument = "m"});
+    write({.kind = mvcc::OperationKind::kDeleteRange, .key = "m"});
     put("after", "1");
     const std::uint64_t flushed_ms = mark();
     world_.run_for(settings_.interval);
@@ -367,6 +369,20 @@ TEST_F(SimulatedBackups, AnErasedPrefixNeverComesBackAndARewriteRemovesItsBytes)
     EXPECT_EQ(job({.kind = JobKind::kRewrite}), Code::kOk);
     EXPECT_FALSE(is_stored("top-secret") || is_stored("person"));
     EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+}
+
+TEST_F(SimulatedBackups, AnErasureLeavesNoGapEvenIfTheArchiverChanges) {
+    settings_.interval = seconds(10);
+    begin();
+    follow();
+    fill(10);
+
+    ASSERT_TRUE(run(kv::erase_range(&kv(), {}, shop(), "a", "b")).ok());
+    put("b", "later");
+    follow({.every = seconds(1'000)});
+
+    EXPECT_EQ(status().gap_count, 0U);
+    EXPECT_EQ(restored(), contents());
 }
 
 TEST_F(SimulatedBackups, EachJobGoesOnWhenAllNodesLosePowerInAnyPhase) {
