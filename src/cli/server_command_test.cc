@@ -131,7 +131,7 @@ TEST_F(ServerCommandLine, TakesEveryFlagWithOneDashOrTwoAndWithBlankOrEquals) {
     for (const server::Setting& setting : server::settings()) {
         // These need files or each other; config_test.cc and test_tls.py set them.
         if (setting.name.starts_with("tls.") || setting.name.starts_with("security.jwt.") ||
-            setting.name == "join_token") {
+            setting.name.starts_with("backup.") || setting.name == "join_token") {
             continue;
         }
         const std::string flag = setting.flag();
