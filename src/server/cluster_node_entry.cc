@@ -54,7 +54,7 @@ async::Task<Status> ClusterNode::settle_identity() {
 
 // A node that waits to join does not listen for peers, so any node that answers is a member.
 async::Task<bool> ClusterNode::is_cluster_running() {
-    const std::unique_ptr<rpc::Transport> stranger = make_transport(nullptr);
+    const std::unique_ptr<rpc::Transport> stranger = make_transport(/*registry=*/nullptr);
     const std::vector<env::Address> addresses = given_addresses();
     bool is_running = false;
     for (std::size_t i = 0; i < addresses.size() && !is_running; ++i) {
@@ -80,11 +80,11 @@ async::Task<Status> ClusterNode::found_with_others() {
     cluster::number_founders(founders);
     const auto self = std::ranges::find(founders, config_.id, &Founder::name);
     self->store = data_.store;
-    const std::unique_ptr<rpc::Transport> stranger = make_transport(nullptr);
+    const std::unique_ptr<rpc::Transport> stranger = make_transport(/*registry=*/nullptr);
     data_.number = self->number;
     data_.cluster_id = cluster_id_text(cluster::cluster_id_for(founders));
 
-    transport_ = make_transport(nullptr);
+    transport_ = make_transport(/*registry=*/nullptr);
     meeting_ = std::make_unique<cluster::MeetingService>(*self);
     transport_->add_service(cluster::kMeetingTopic, meeting_.get());
     const auto listened = transport_->listen(config_.peer_addr);
@@ -122,7 +122,7 @@ async::Task<Status> ClusterNode::found_with_others() {
 }
 
 async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
-    transport_ = make_transport(nullptr);
+    transport_ = make_transport(/*registry=*/nullptr);
     const MonotonicTime began = env_.clock.now();
     cluster::NodeFacts mine = facts();
     mine.joins_as_learner = config_.learner;
