@@ -22,6 +22,7 @@ public:
     explicit NodeService(const Parts& parts)
         : kv_(parts.kv),
           warden_(parts.warden),
+          is_node_encrypted_(parts.is_node_encrypted),
           desk_(parts.kv, parts.outside, parts.settings),
           work_(kv_.env(), kRequestPatience),
           gate_(kv_.env().scheduler),
@@ -30,6 +31,9 @@ public:
               "The date up to which every keyspace can be restored; 0: never.")),
           scheduled_(parts.registry.add_gauge("kvstore_backup_scheduled",
                                               "1 while changes are to be archived.")),
+          damaged_(parts.registry.add_gauge(
+              "kvstore_backup_damaged",
+              "1 from when damage is found until a verify of everything finds none.")),
           gaps_(parts.registry.add_counter("kvstore_backup_gaps_total",
                                            "Gaps in the archive that needed a new base.")) {
         kv::follow_records(kv_,
@@ -54,7 +58,7 @@ public:
     }
 
     async::Task<Result<std::string>> init(kv::RepositoryPlace place) override {
-        return inside(init_repository(&desk_, &work_, std::move(place)));
+        return inside(init_repository(&desk_, &work_, std::move(place), is_node_encrypted_));
     }
     async::Task<Result<std::string>> rotate_key(kv::RepositoryPlace place) override {
         return inside(rotate_keys(&desk_, &work_, std::move(place)));
@@ -118,6 +122,7 @@ private:
             steer_runner(desk_.seen());
             const DeskRow& row = desk_.seen();
             archived_.set(static_cast<std::int64_t>(row.archived_ms / kMsOfASecond));
+            damaged_.set(row.damage.empty() ? 0 : 1);
             scheduled_.set(row.schedule ? 1 : 0);
             const std::uint64_t known =
                 std::exchange(gap_count_, row.gap_count).value_or(row.gap_count);
@@ -235,6 +240,7 @@ private:
 
     kv::Kv& kv_;
     kv::Warden& warden_;
+    bool is_node_encrypted_;
     Desk desk_;
     Work work_;
     async::Gate gate_;
@@ -248,6 +254,7 @@ private:
 
     metrics::Gauge& archived_;
     metrics::Gauge& scheduled_;
+    metrics::Gauge& damaged_;
     metrics::Counter& gaps_;
     std::optional<std::uint64_t> gap_count_;  // at the last look
 };

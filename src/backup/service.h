@@ -25,6 +25,7 @@ public:
         Outside& outside;
         metrics::Registry& registry;
         Settings settings;
+        bool is_node_encrypted = false;
     };
 
     [[nodiscard]] static std::unique_ptr<Service> start(const Parts& parts);

@@ -50,7 +50,7 @@ public:
         return value;
     }
     chrono::milliseconds fraction() {
-        if (!take(".")) {
+        if (!take(".") && !take(",")) {
             return 0ms;
         }
         std::int64_t ms = 100 * number(1, 9);
@@ -99,8 +99,9 @@ std::optional<chrono::seconds> take_offset(Scanner& text) {
         return std::nullopt;
     }
     chrono::seconds offset = chrono::hours(text.number(2, 23));
-    text.take(":");
-    offset += chrono::minutes(text.number(2, 59));
+    if (text.take(":") || text.digit_count() != 0) {
+        offset += chrono::minutes(text.number(2, 59));
+    }
     return is_behind ? -offset : offset;
 }
 
@@ -147,13 +148,25 @@ Result<WallTime> parse_calendar_time(Scanner text, WallTime now, TimeZone zone) 
     return offset ? Result<WallTime>(shown - *offset) : find_in_zone(shown, zone);
 }
 
+// Also "15 seconds" and "9 s".
+std::optional<Duration> parse_spoken_span(std::string_view text) {
+    const std::size_t blank = text.find(' ');
+    const std::string_view unit = blank != std::string_view::npos ? text.substr(blank + 1) : "";
+    for (const std::string_view word : {"seconds", "minutes", "hours", "days"}) {
+        if (!unit.empty() && word.starts_with(unit)) {
+            return parse_duration(std::string(text.substr(0, blank)) + word.front());
+        }
+    }
+    return parse_duration(text);
+}
+
 Result<WallTime> parse_any_time(std::string_view text, WallTime now, TimeZone zone) {
     constexpr std::string_view kAgo = " ago";
     if (text == "now") {
         return now;
     }
     const auto span =
-        parse_duration(text.substr(0, text.size() - (text.ends_with(kAgo) ? kAgo.size() : 0)));
+        parse_spoken_span(text.substr(0, text.size() - (text.ends_with(kAgo) ? kAgo.size() : 0)));
     if (span && text != "0") {
         return now - chrono::ceil<chrono::milliseconds>(*span);
     }

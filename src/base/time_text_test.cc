@@ -25,6 +25,9 @@ std::string meaning(std::string_view text, TimeZone zone = amsterdam) {
 
 TEST(TimeText, AllSpellingsOfAMomentAgree) {
     for (const char* text : {"10m ago",
+                             "10 minutes ago",
+                             "600 s ago",
+                             "2026-12-19 00:20:00,0+01",
                              "10m",
                              "00:20:00",
                              "0:20",

@@ -47,6 +47,10 @@ Status unknown_flag(std::span<const FlagSpec> flags, const std::string& name) {
 
 }  // namespace
 
+bool Arguments::is_repeated(std::string_view flag) const {
+    return std::ranges::count(flags_, flag, &std::pair<std::string, std::string>::first) > 1;
+}
+
 std::optional<std::string> Arguments::value(std::string_view flag) const {
     for (auto at = flags_.rbegin(); at != flags_.rend(); ++at) {
         if (at->first == flag) {

@@ -24,6 +24,7 @@ public:
     [[nodiscard]] bool has(std::string_view flag) const { return value(flag).has_value(); }
     // The last one given; empty for a flag without a value.
     [[nodiscard]] std::optional<std::string> value(std::string_view flag) const;
+    [[nodiscard]] bool is_repeated(std::string_view flag) const;
     [[nodiscard]] const std::vector<std::string>& words() const { return words_; }
     // How many words stand before "--"; nullopt without it.
     [[nodiscard]] std::optional<std::size_t> words_before_dashes() const { return dashes_at_; }

@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <set>
 #include <utility>
 
 #include "cli/backup_job.h"
 #include "cli/backup_text.h"
-#include "cli/login.h"
+#include "cli/input.h"
 #include "cli/output.h"
 #include "cli/shown_text.h"
 #include "cli/time_flag.h"
@@ -32,8 +33,8 @@ constexpr auto kFlags = std::to_array<FlagSpec>({
     {.name = "recovery-key-file",
      .value = "FILE",
      .help = "a file here with the recovery key; - is stdin"},
-    {.name = "every", .value = "TIME", .help = "between two bases [24h]"},
-    {.name = "keep", .value = "TIME", .help = "how far back a restore can go [30d]"},
+    {.name = "every", .value = "TIME", .help = "between two bases [as before, or 24h]"},
+    {.name = "keep", .value = "TIME", .help = "how far back a restore can go [as before, or 30d]"},
     {.name = "incremental", .value = "", .help = "only the changes since the last backup"},
     {.name = "rewrite", .value = "", .help = "also put old objects under the new key"},
     {.name = "follow", .value = "", .help = "wait for the newest job"},
@@ -78,11 +79,13 @@ Ending do_job(Request request) {
 
 Ending init(Request request) {
     KVSTORE_CO_TRY(const auto answer, co_await request.post());
-    co_return print_answer(*request.session,
-                           answer,
-                           "backups go to " + shown_member(request.body, "url") +
-                               "; `kvstore backup start` begins them\n" +
-                               recovery_key_text(answer));
+    co_return print_answer(
+        *request.session,
+        answer,
+        "backups go to " + shown_member(request.body, "url") +
+            (shown_member(request.body, "key").find(':') != std::string::npos ? ", encrypted"
+                                                                              : ", not encrypted") +
+            "; `kvstore backup start` begins them\n" + recovery_key_text(answer));
 }
 
 Ending start(Request request) {
@@ -114,8 +117,11 @@ Ending show_status(Request request) {
 Ending rotate_key(Request request) {
     const bool rewrites = request.body.erase("rewrite") != 0;
     KVSTORE_CO_TRY(const auto answer, co_await request.post());
-    print_answer(
-        *request.session, answer, "new objects get a new key\n" + recovery_key_text(answer));
+    print_answer(*request.session,
+                 answer,
+                 "new objects get a new key\n" +
+                     (answer.empty() ? "  the recovery key that you gave stays valid\n"
+                                     : recovery_key_text(answer)));
     if (!rewrites) {
         co_return ExitCode::kOk;
     }
@@ -174,6 +180,35 @@ constexpr auto kActions = std::to_array<Action>({
     {"cancel", "", "", cancel},
 });
 
+// The file may be the saved output of `backup init`. Without a key as that prints it, the server gets
+// all lines but comments.
+Result<std::string> read_recovery_key(const std::string& path) {
+    constexpr std::size_t kPrintedSize = 71;
+    constexpr std::size_t kTextBytesMax = 16U << 10U;
+    constexpr std::string_view kKeyCharacters = "0123456789abcdefABCDEF-";
+    KVSTORE_TRY(LineReader reader, LineReader::open(path));
+    std::string typed;
+    std::set<std::string> printed;
+    while (typed.size() < kTextBytesMax) {
+        KVSTORE_TRY(const std::optional<std::string> line, reader.next());
+        if (!line) {
+            break;
+        }
+        const std::string text = (line->starts_with('#') ? "" : *line) + " ";
+        typed += text;
+        for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
+            end = text.find_first_not_of(kKeyCharacters, at);
+            if (end - at == kPrintedSize) {
+                printed.insert(text.substr(at, kPrintedSize));
+            }
+        }
+    }
+    if (printed.size() > 1 || typed.empty()) {
+        return invalid(path + " must hold one recovery key, that of the last rotation");
+    }
+    return printed.empty() ? typed : *printed.begin();
+}
+
 // Each flag becomes the member of its name.
 async::Task<Status> add_flag(Request* request, FlagSpec flag) {
     std::string member(flag.name);
@@ -187,7 +222,7 @@ async::Task<Status> add_flag(Request* request, FlagSpec flag) {
         KVSTORE_CO_TRY(value, co_await read_time_flag(request->session, std::string(flag.name)));
     } else if (flag.name == "recovery-key-file") {
         member = "recovery_key";
-        KVSTORE_CO_TRY(value, read_secret(value));
+        KVSTORE_CO_TRY(value, read_recovery_key(value));
     }
     set_bytes(request->body, member, value);
     co_return Status();
@@ -205,6 +240,9 @@ Ending carry_out(ClientSession* session, Action action, std::string folder, std:
         std::ranges::any_of(kFlags, is_stray) ||
         (arguments.has("keyspace") && !action.takes("keyspace"))) {
         co_return invalid("usage: kvstore backup " + action.usage());
+    }
+    if (arguments.is_repeated("keyspace") || arguments.is_repeated("prefix")) {
+        co_return invalid("give one --keyspace and one --prefix; run the command for each");
     }
     if (has_word) {
         set_bytes(request.body, action.word == "URL" ? "url" : "name", session->word(word_at));

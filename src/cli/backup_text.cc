@@ -59,7 +59,9 @@ std::string job_line(const json::object& job) {
     std::string text = shown_member(job, "kind") + led(" ", shown_member(job, "name")) +
                        led(" of ", shown_member(job, "keyspace")) +
                        led(" as ", shown_member(job, "as")) + ": " + shown_member(job, "state");
-    if (const auto keys = static_cast<std::uint64_t>(number_of(job, "keys"))) {
+    if (const auto keys = static_cast<std::uint64_t>(number_of(job, "keys"));
+        keys != 0 ||
+        (shown_member(job, "kind") == "restore" && shown_member(job, "state") == "done")) {
         text += ", " + with_thousands(keys) + (keys == 1 ? " key" : " keys");
     }
     if (number_of(job, "bytes_done") != 0) {
@@ -134,7 +136,8 @@ std::string backup_list_text(const json::object& listing) {
         text +=
             "backup " + shown_member(*named, "name") + " of " + time_of(*named, "time_ms") + "\n";
     }
-    return text + size_of(listing, "bytes") + " in the repository\n";
+    return text + size_of(listing, "bytes") + " of data in the repository" +
+           led("\ndamaged: ", shown_member(listing, "damage")) + "\n";
 }
 
 }  // namespace kvstore::cli

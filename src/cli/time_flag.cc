@@ -1,5 +1,6 @@
 #include "cli/time_flag.h"
 
+#include <cstdlib>
 #include <ctime>
 
 #include "base/time_text.h"
@@ -15,6 +16,21 @@ std::chrono::seconds local_zone(std::chrono::sys_seconds moment) {
     return std::chrono::seconds(parts.tm_gmtoff);
 }
 
+// The C library takes an unknown name for UTC, and calls the zone after the name's beginning.
+Status check_zone_is_known() {
+    const char* const variable = std::getenv("TZ");
+    std::string_view name = variable != nullptr ? variable : "";
+    name.remove_prefix(name.starts_with(':') ? 1 : 0);
+    ::tzset();
+    const std::string shown = ::tzname[0];
+    if (::timezone == 0 && name.starts_with(shown + "/")) {
+        return {
+            Code::kInvalidArgument,
+            "TZ names a time zone that this machine does not know; correct it, or install tzdata"};
+    }
+    return {};
+}
+
 }  // namespace
 
 async::Task<Result<std::string>> read_time_flag(ClientSession* session, std::string flag) {
@@ -22,6 +38,7 @@ async::Task<Result<std::string>> read_time_flag(ClientSession* session, std::str
     if (!text) {
         co_return std::string();
     }
+    KVSTORE_CO_TRY_OK(check_zone_is_known());
     const auto clock = co_await ask_desk(session, http::Method::kGet, "/v1/time");
     if (clock.status().code() == Code::kNotFound) {
         co_return Status(Code::kUnimplemented, "the server is too old for --" + flag);

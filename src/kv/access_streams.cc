@@ -94,8 +94,9 @@ async::Task<Result<Erased>> Access::erase(CallContext context,
     BackupDesk desk(*this, std::move(context));
     const Result<bool> noted =
         co_await desk.note_erasure(keyspace->info().name, std::move(prefix), &erased.position);
-    if (!noted.ok()) {
-        co_return noted.status().with_unknown_effect().with_context(
+    if (const Status done = noted.ok() ? keyspace->check_not_dropped() : noted.status();
+        !done.ok()) {
+        co_return done.with_unknown_effect().with_context(
             "the keys are deleted, but a restore could bring them back; erase them again");
     }
     erased.has_backups = *noted;

@@ -112,10 +112,12 @@ async::Task<Result<std::string>> BackupDesk::rotate_key(RepositoryPlace place) {
 }
 
 async::Task<Status> BackupDesk::set_schedule(std::optional<BackupSchedule> schedule) {
-    const std::string action = schedule
-                                   ? "backup start --every " + format_duration(schedule->every) +
-                                         " --keep " + format_duration(schedule->keep)
-                                   : "backup stop";
+    const auto given = [](const char* name, Duration span) {
+        return span != Duration() ? name + format_duration(span) : "";
+    };
+    const std::string action = schedule ? "backup start" + given(" --every ", schedule->every) +
+                                              given(" --keep ", schedule->keep)
+                                        : "backup stop";
     KVSTORE_CO_TRY_OK(check(Needs::kBackup, action));
     co_return co_await at_home(&Backups::set_schedule, schedule);
 }

@@ -19,13 +19,14 @@ struct Position;
 // A repository and the way into it.
 struct RepositoryPlace {
     std::string url{};           // a folder, or s3://BUCKET/PREFIX; empty: the cluster's own
-    std::string key{};           // where the external key is; empty: none
+    std::string key{};           // where the external key is; empty or "none": there is none
     std::string recovery_key{};  // opens it without the external key; never stored
 };
 
+// 0: as it last was; at first a day and 30 days.
 struct BackupSchedule {
-    Duration every = std::chrono::hours(24);  // between bases
-    Duration keep = std::chrono::hours(30 * 24);
+    Duration every{};  // between bases
+    Duration keep{};
 };
 
 // Long work. A cluster does one job at a time, and goes on with it when a node dies.
@@ -95,6 +96,7 @@ struct BackupListing {
 
     std::vector<Span> spans;  // by keyspace, then oldest first
     std::vector<Named> named;
+    std::string damage;  // empty: none is known
     std::uint64_t bytes = 0;
 };
 

@@ -238,6 +238,9 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
     }
     std::size_t at = 0;
     for (const Operation& operation : operations) {
+        if (constexpr std::size_t kHintsAhead = 8; at + kHintsAhead < operations.size()) {
+            engine_.hint(storage::Table::kCurrent, operations[at + kHintsAhead].key);
+        }
         result_ = OperationResult();
         KVSTORE_TRY_OK(apply_operation(operation));
         if (unfinished_ == nullptr || !unfinished_->has_value()) {

@@ -141,6 +141,9 @@ bool sizes_are_allowed(const Operation& operation) {
         case OperationKind::kCopy:
             return operation.key.size() <= kKeyBytesMax &&
                    operation.argument.size() <= kKeyBytesMax;
+        case OperationKind::kLoad:
+            return operation.key.size() <= kKeyBytesMax &&
+                   operation.argument.size() <= kValueBytesMax + sizeof(RecordHead);
         default:
             return operation.key.size() <= kKeyBytesMax &&
                    operation.argument.size() <= kValueBytesMax;

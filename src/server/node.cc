@@ -333,7 +333,8 @@ async::Task<void> Node::start_backups() {
          .warden = *warden_,
          .outside = config_.backup_outside != nullptr ? *config_.backup_outside : outside_,
          .registry = registry_,
-         .settings = config_.backup});
+         .settings = config_.backup,
+         .is_node_encrypted = config_.encryption != nullptr});
     kv_->access().set_backups(backups_.get());
 }
 

@@ -192,6 +192,73 @@ TEST_F(SimulatedBackups, ADamagedBackupReplacesNothingAndLeavesNothingBehind) {
     EXPECT_EQ(kv().keyspaces().size(), 2U);
 }
 
+TEST_F(SimulatedBackups, ANewBackupNeedsNothingThatTheRepositoryHasLost) {
+    begin(1, "key");
+    ASSERT_TRUE(run(kv::grant_lease(&kv(), {}, shop(), 1'000'000'000)).ok());
+    fill(10);
+    follow();
+    for (const std::string folder : {"keys", "lists", "base", "log", "cuts"}) {
+        fill(20, seconds(1));
+        std::erase_if(store_.objects,
+                      [&](const auto& object) { return object.first.starts_with(folder); });
+
+        ASSERT_EQ(job({.name = folder, .is_incremental = true}), Code::kOk);
+
+        EXPECT_EQ(restored({.name = folder, .from = {.url = "other", .key = "key"}}), contents());
+        EXPECT_EQ(status().trouble.empty(), folder == "keys") << folder;
+    }
+}
+
+TEST_F(SimulatedBackups, ARepositoryThatWasEmptiedOrFailedAVerifyHealsByItself) {
+    begin(1, "key");
+    fill(10);
+    follow();
+    fill(20, seconds(1));
+
+    store_.objects.clear();
+    world_.run_for(seconds(15));
+    EXPECT_NE(run(backups().list({}))->damage, "");
+    EXPECT_EQ(restored({.from = {.url = "other", .key = "key"}}), contents());
+
+    for (auto& [name, object] : store_.objects) {
+        object += name.starts_with("base/") ? "x" : "";
+    }
+    EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kCorruption);
+    world_.run_for(seconds(15));
+    EXPECT_EQ(restored(), contents());
+}
+
+TEST_F(SimulatedBackups, SlowBasesAndDeletedBackupsLeaveNothingBehind) {
+    settings_.rate = 100;
+    begin();
+    put("a", "first-value");
+    follow({.every = seconds(1), .keep = seconds(20)});
+    fill(20);
+    put("a", "");
+    world_.run_for(seconds(100));
+    EXPECT_FALSE(is_stored("first-value"));
+
+    ASSERT_TRUE(run(backups().set_schedule({})).ok());
+    ASSERT_EQ(job({}), Code::kOk);
+    ASSERT_EQ(job({.name = "middle"}), Code::kOk);
+    const std::string its_base = std::prev(store_.objects.lower_bound("base0"))->first;
+    ASSERT_EQ(job({}), Code::kOk);
+    ASSERT_EQ(job({.kind = JobKind::kDelete, .name = "middle"}), Code::kOk);
+    EXPECT_FALSE(store_.objects.contains(its_base));
+}
+
+TEST_F(SimulatedBackups, RevisionsRiseOverRestoresOfADroppedKeyspace) {
+    begin();
+    ASSERT_EQ(job({}), Code::kOk);
+    Revision last;
+    for (int i = 0; i < 2; ++i) {
+        ASSERT_TRUE(run(kv().drop_keyspace({}, "shop")).ok());
+        ASSERT_EQ(restored({.replaces = true}), Values());
+        const Revision next = put("a", "1");
+        EXPECT_GT(next, std::exchange(last, next));
+    }
+}
+
 TEST_F(SimulatedBackups, HistoryWaitsWhileTheStoreIsFull) {
     begin();
     follow();
@@ -362,6 +429,9 @@ TEST_F(SimulatedBackups, AnErasedPrefixNeverComesBackAndARewriteRemovesItsBytes)
     ASSERT_EQ(job({}), Code::kOk);
     const kv::Position now = *run(kv::take_snapshot(&kv(), {}, shop(), "", ""));
 
+    ASSERT_TRUE(run(backups().begin({.kind = JobKind::kRestore})).ok());
+    EXPECT_EQ(run(backups().note_erasure("shop", "per", &now)).status().code(), Code::kConflict);
+    last_job();
     ASSERT_TRUE(*run(backups().note_erasure("shop", "per", &now)));
 
     EXPECT_EQ(restored(), (Values{{"a", "stays"}}));

@@ -49,6 +49,13 @@ class OnANode(SecurityTestCase):
         self.assertIn("a base every 1h", self.ask(node, "backup start --every 1h --keep 2d"))
         self.ask(node, "backup delete first")
         self.ask(node, "backup stop")
+        self.assertIn("every 2h, kept for 2d", self.ask(node, "backup start --every 2h"))
+        self.assertIn("backup stop", self.ask(node, f"backup init {place}2", expect=6))
+        self.ask(node, "backup stop")
+        self.assertIn("--key none", self.ask(node, f"backup init {place}2", expect=2))
+        self.assertIn("not encrypted", self.ask(node, f"backup init {place}2 --key none"))
+        for saved in (f'{{"recovery_key": "{secret}"}}', f"# safe\r\n{secret[:30]}\r\n{secret[30:].upper()}"):
+            self.ask(node, f"backup list --from {place} --recovery-key-file -", stdin=saved)
         self.assertIn("no job is running", self.ask(node, "backup cancel"))
 
     def test_a_database_goes_to_a_file_and_back(self) -> None:
@@ -80,8 +87,10 @@ class OnANode(SecurityTestCase):
             ("restore --replace --keyspace=", "must not be empty"),
             ("restore --replace --prefix=", "must not be empty"),
             ("start --keep 30", "duration"),
+            ("restore --keyspace a --keyspace b", "one --keyspace"),
         ):
             self.assertIn(told, self.ask(node, "backup " + words, expect=2))
+        self.assertIn("time zone", self.ask(node, "backup restore --to-time 0:00", expect=2, TZ="Europe/Berln"))
         for path, body in (("restore?keyspace=a", None), ("restore", {"replace": "no"}), ("restore", {"time": "1m"})):
             self.assertEqual(node.http("POST", "/v1/admin/backup/" + path, body).status, 400)
         self.assertEqual(node.http("GET", "/v1/admin/backup").json()["jobs"], [])

@@ -4,6 +4,7 @@
 import concurrent.futures
 import os
 import pathlib
+import shutil
 import subprocess
 import unittest
 
@@ -73,6 +74,29 @@ class Restores(BackupTestCase):
         self.assertEqual(counts, sorted(set(counts)))
         self.assertGreater(counts[-3], 1_000_000)
 
+    def test_the_largest_value_is_saved_once_and_comes_back(self) -> None:
+        node, value = self.node("n1", "--limits-value-bytes-max", "24MiB").start(), os.urandom(24 << 20)
+        with node.redis(timeout=120) as client:
+            client("SET", "a", value)
+            client("SAVETOFILE", "one")
+            client("LOADFROMFILE", "one", "REPLACE")
+            self.assertTrue(client("GET", "a") == value)
+        self.assertLess((node.data_dir / "files/one").stat().st_size, 1.1 * len(value))
+
+    def test_older_copies_of_a_node_and_of_a_repository_are_refused(self) -> None:
+        node = self.node("n1").start()
+        self.save(node)
+        node.terminate()
+        copy = self.started("--id", "n1", data_dir=shutil.copytree(node.data_dir, self.folder / "copy"))
+        shutil.copytree(self.place, self.place + "-old")
+        self.cli(node.start(), "backup", "create")
+
+        self.assertIn("older copy", self.cli(node, "backup", "init", self.place + "-old", expect=6))
+        for _ in range(3):
+            self.assertIn("is ahead of this cluster", self.cli(copy, "backup", "delete", "saved", expect=6))
+        self.cli(copy, "backup", "init", self.place)
+        self.cli(copy, "backup", "create", "of-the-copy")
+
     def test_a_disk_that_fills_fails_the_restore_and_gets_its_room_back(self) -> None:
         disk = self.folder / "disk"
         disk.mkdir()
@@ -105,12 +129,12 @@ class Users(SecurityTestCase):
         login = self.add_user(node, "gone", grant("read"))
         self.admin(node, "POST", "/v1/admin/backup/init", {"url": str(self.folder / "backups")})
         do("create")
-        self.admin(node, "DELETE", "/v1/auth/users/gone")
+        self.admin(node, "DELETE", "/v1/security/users/gone")
 
         do("restore")
-        self.assertNotIn("gone", str(self.admin(node, "GET", "/v1/auth/users")))
+        self.assertNotIn("gone", str(self.admin(node, "GET", "/v1/security/users")))
         do("restore", with_users=True)
-        self.assertIn("gone", str(self.admin(node, "GET", "/v1/auth/users")))
+        self.assertIn("gone", str(self.admin(node, "GET", "/v1/security/users")))
         self.assertEqual(node.http("GET", "/v1/keys/a", None, login).status, 401)
 
 

@@ -18,14 +18,7 @@ ErasedKeys::ErasedKeys(Seeds seeds,
                        std::size_t shard)
     : seeds_(std::move(seeds)) {
     for (const Erasure& erasure : erasures) {
-        if (erasure.name != trail.name || erasure.keyspace < trail.keyspace) {
-            continue;
-        }
-        Revision until(erasure.keyspace == trail.keyspace ? 0 : UINT64_MAX);
-        for (const auto& [id, revision] : erasure.until) {
-            until = id == trail.shards[shard].id ? revision : until;
-        }
-        if (until != Revision()) {
+        if (const Revision until = erasure.reach_in(trail, shard); until != Revision()) {
             Revision& known = by_size_[erasure.prefix_size][erasure.prefix];
             known = std::max(known, until);
         }

@@ -13,25 +13,10 @@
 
 namespace kvstore::backup {
 
-using Fingerprint = std::pair<std::uint64_t, std::uint64_t>;
-
 [[nodiscard]] inline Fingerprint fingerprint_of(const Seeds& seeds, ByteView key) {
     return {hash64(key, seeds.first), hash64(key, seeds.second)};
 }
 [[nodiscard]] Fingerprint fingerprint_of(const Seeds& seeds, const mvcc::PackedRow& row);
-
-struct Erasure {
-    std::string name{};
-    ShardId keyspace{};  // earlier keyspaces of the name lose the prefix altogether
-    std::uint64_t prefix_size = 0;
-    Fingerprint prefix{};
-    std::vector<std::pair<ShardId, Revision>> until{};  // later writes stay
-
-    static auto fields(auto& it) {
-        return std::tie(it.name, it.keyspace, it.prefix_size, it.prefix, it.until);
-    }
-    friend bool operator==(const Erasure&, const Erasure&) = default;
-};
 
 // The erasures of one shard of a trail. Immutable.
 class ErasedKeys {

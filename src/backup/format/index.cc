@@ -1,23 +1,15 @@
 #include "backup/format/index.h"
 
 #include <algorithm>
-#include <array>
-#include <ctime>
 #include <set>
 
 namespace kvstore::backup {
 namespace {
 
-constexpr std::uint64_t kSecondMs = 1'000;
-
 template <typename List, typename Id, typename Member>
 auto* find_in(List& list, const Id& id, Member member) {
     const auto found = std::ranges::find(list, id, member);
     return found != list.end() ? &*found : nullptr;
-}
-
-std::uint64_t next_whole_second(std::uint64_t time_ms) {
-    return (time_ms + kSecondMs - 1) / kSecondMs * kSecondMs;
 }
 
 // Whether its keyspace lives on, and has no later base that was proved.
@@ -43,9 +35,26 @@ bool has_expired(const ArchiveIndex& index, const Base& base, std::uint64_t now_
     const auto pins = [&base](const Label& label) {
         return base.covers(label.cut.number);
     };
-    return index.age_ms >= base.last_age_ms + index.keep_ms &&
-           now_ms >= base.last_ms + index.keep_ms && std::ranges::none_of(index.labels, pins) &&
+    const bool is_old =
+        index.age_ms >= base.last_age_ms + index.keep_ms && now_ms >= base.last_ms + index.keep_ms;
+    return (is_old || !base.is_scheduled) && std::ranges::none_of(index.labels, pins) &&
            !is_last_resort(index, base);
+}
+
+// Whether each base, also one that is still to come, begins behind it.
+bool has_expired(const ArchiveIndex& index, const Erasure& erasure) {
+    for (const Trail& trail : index.trails) {
+        for (std::size_t i = 0; i < trail.shards.size(); ++i) {
+            Revision oldest = trail.shards[i].archived;
+            for (const Base& base : index.bases) {
+                oldest = base.trail == trail.id ? std::min(oldest, base.shards[i].began) : oldest;
+            }
+            if (oldest < erasure.reach_in(trail, i)) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 // The parts of a span that bases still cover.
@@ -73,6 +82,18 @@ std::vector<Span> kept_parts(const ArchiveIndex& index, const Span& span) {
 }
 
 }  // namespace
+
+Revision Erasure::reach_in(const Trail& trail, std::size_t shard) const {
+    if (name != trail.name || keyspace < trail.keyspace) {
+        return {};
+    }
+    if (keyspace != trail.keyspace) {
+        return Revision(UINT64_MAX);
+    }
+    const auto* const found =
+        find_in(until, trail.shards[shard].id, &std::pair<ShardId, Revision>::first);
+    return found != nullptr ? found->second : Revision();
+}
 
 const Trail* ArchiveIndex::find(TrailId id) const {
     return find_in(trails, id, &Trail::id);
@@ -186,6 +207,7 @@ bool ArchiveIndex::expire(std::uint64_t now_ms) {
     std::erase_if(trails, [this](const Trail& trail) {
         return !trail.is_open && find_in(bases, trail.id, &Base::trail) == nullptr;
     });
+    std::erase_if(erasures, [this](const Erasure& each) { return has_expired(*this, each); });
     std::erase_if(chapters, [this](const ChapterRef& chapter) {
         return std::ranges::none_of(bases,
                                     [&](const Base& base) { return base.reaches(chapter.number); });
@@ -198,11 +220,15 @@ kv::BackupListing ArchiveIndex::listing() const {
     shown.bytes = bytes;
     for (const Span& span : spans) {
         for (const Span& part : kept_parts(*this, span)) {
-            const std::uint64_t from_ms = next_whole_second(part.first.time_ms);
+            const std::uint64_t from_ms = part.first.time_ms;
+            const Base* const base = find_base(span.trail, part.last.number);
+            const bool has_bases_only = find(span.trail)->is_quorum();
+            const std::uint64_t to_ms =
+                has_bases_only && base != nullptr ? base->first_ms : part.last.time_ms;
             shown.spans.push_back({.keyspace = find(span.trail)->name,
                                    .from_ms = from_ms,
-                                   .to_ms = std::max(from_ms, part.last.time_ms),
-                                   .has_bases_only = find(span.trail)->is_quorum(),
+                                   .to_ms = std::max(from_ms, to_ms),
+                                   .has_bases_only = has_bases_only,
                                    .end = part.end});
         }
     }
@@ -234,14 +260,6 @@ Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
         return Status(Code::kCorruption, "the index of the backup contradicts itself");
     }
     return index;
-}
-
-std::string cut_time_text(std::uint64_t time_ms) {
-    const auto seconds = static_cast<std::time_t>(next_whole_second(time_ms) / kSecondMs);
-    std::tm parts{};
-    ::gmtime_r(&seconds, &parts);
-    std::array<char, 40> text{};
-    return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &parts)};
 }
 
 }  // namespace kvstore::backup

@@ -108,6 +108,7 @@ struct Base {
     std::uint64_t key_count = 0;    // at its proof
     bool is_proved = false;         // it was read back, and its digests were right
     bool is_open = true;            // later cuts may use it
+    bool is_scheduled = false;      // if not, only a name keeps it
 
     [[nodiscard]] bool is_whole() const { return shards_done == shards.size(); }
     [[nodiscard]] bool covers(CutNumber cut) const { return first_cut <= cut && cut <= last_cut; }
@@ -132,6 +133,7 @@ struct Base {
                         it.last_age_ms,
                         it.key_count,
                         it.is_proved,
+                        it.is_scheduled,
                         it.is_open);
     }
 };
@@ -220,6 +222,23 @@ struct Label {
 // Random numbers of one repository, for the fingerprints of keys.
 using Seeds = std::pair<std::uint64_t, std::uint64_t>;
 
+using Fingerprint = std::pair<std::uint64_t, std::uint64_t>;
+
+struct Erasure {
+    std::string name{};
+    ShardId keyspace{};  // earlier keyspaces of the name lose the prefix altogether
+    std::uint64_t prefix_size = 0;
+    Fingerprint prefix{};
+    std::vector<std::pair<ShardId, Revision>> until{};  // later writes stay
+
+    // Up to which revision it holds for a shard of the trail; 0: not at all.
+    [[nodiscard]] Revision reach_in(const Trail& trail, std::size_t shard) const;
+    static auto fields(auto& it) {
+        return std::tie(it.name, it.keyspace, it.prefix_size, it.prefix, it.until);
+    }
+    friend bool operator==(const Erasure&, const Erasure&) = default;
+};
+
 struct ArchiveIndex {
     std::uint64_t cluster = 0;
     Seeds seeds{};
@@ -237,7 +256,9 @@ struct ArchiveIndex {
     std::vector<Label> labels{};
     std::vector<ChapterRef> chapters{};
     Chapter open{};
-    ObjectRef erasures{};  // a list of Erasure
+    std::vector<Erasure> erasures{};  // while an object may hold their keys
+    std::uint64_t healed_count = 0;   // of the damages that the cluster has counted
+    BaseId sound_base{};              // earlier ones may be damaged
 
     // The last job that changed it, so that another node can go on with that.
     std::uint64_t job = 0;
@@ -283,6 +304,8 @@ struct ArchiveIndex {
                         it.chapters,
                         it.open,
                         it.erasures,
+                        it.healed_count,
+                        it.sound_base,
                         it.job,
                         it.job_base,
                         it.job_chapter);
@@ -290,7 +313,5 @@ struct ArchiveIndex {
 };
 
 [[nodiscard]] ChapterRef ref_of(const Chapter& chapter, ObjectRef object);
-// "2026-12-18T14:05:00Z", rounded up, so that a restore to it finds the cut.
-[[nodiscard]] std::string cut_time_text(std::uint64_t time_ms);
 
 }  // namespace kvstore::backup

@@ -74,34 +74,35 @@ Status Archiver::trouble() const {
 }
 
 async::Task<Status> Archiver::open() {
-    // Twice only where the system shard was set back, and has forgotten terms.
-    for (std::uint64_t stored_term = 0; term_ <= stored_term;) {
-        std::uint64_t term = 0;
-        Desk::Edit claim = [&](DeskRow& row) {
-            term = row.term = std::max(row.term, stored_term) + 1;
-            return Status();
-        };
-        KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(claim)));
-        term_ = term;
-        const auto open_own = [this] {
-            return desk_.open(&work_, {});
-        };
-        KVSTORE_CO_TRY(OpenedRepository opened, co_await work_.insist(open_own));
-        if (!opened.loaded.passed_over.ok()) {
-            log_error("the archive goes on from an older index",
-                      {{"reason", opened.loaded.passed_over.to_string()}});
-        }
-        repository_ = std::move(opened.repository);
-        index_ = std::move(opened.loaded.index);
-        newest_ = opened.loaded.ref;
-        KVSTORE_CO_TRY(const auto stored, co_await repository_->list_few(ObjectKind::kIndex));
-        stored_term = std::max(newest_.serial.term, stored.empty() ? 0 : stored[0].serial.term);
+    const auto reach_own = [this] {
+        return desk_.reach(&work_, desk_.seen().url, Opening::kExisting);
+    };
+    KVSTORE_CO_TRY(const auto locked, co_await work_.insist(reach_own));
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(locked.get(), desk_.seen().index));
+    std::uint64_t term = 0;
+    Desk::Edit claim = [&](DeskRow& row) {
+        term = ++row.term;
+        newest_ = row.index;
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(claim)));
+    term_ = term;
+    const auto open_own = [this] {
+        return desk_.open(&work_, {});
+    };
+    KVSTORE_CO_TRY(OpenedRepository opened, co_await work_.insist(open_own));
+    if (opened.loaded.ref.serial > newest_.serial) {
+        co_return opened.loaded.ref.serial.term > term_ ? deposed_status() : other_writer_status();
     }
+    repository_ = std::move(opened.repository);
+    index_ = std::move(opened.loaded.index);
+    newest_ = opened.loaded.ref;
     if (index_.cluster != kv_.options().cluster_id) {
         co_return Status(Code::kConflict,
                          "the repository belongs to the cluster from before the recovery; it can "
                          "still be restored. Give `kvstore backup init` an empty folder");
     }
+    KVSTORE_CO_TRY_OK(co_await note_damage(opened.loaded.passed_over));
     repository_->begin_term(term_);
     index_.keep_ms = plan_.schedule ? whole_ms(plan_.schedule->keep) : index_.keep_ms;
     co_return co_await repository_->put_fixtures(index_.cluster);
@@ -225,24 +226,14 @@ async::Task<Status> Archiver::seal_chapter() {
     co_return Status();
 }
 
-async::Task<Status> Archiver::archive_erasures(std::vector<Erasure> erasures) {
-    KVSTORE_CO_TRY(auto all,
-                   co_await repository_->load_fields<std::vector<Erasure>>(index_.erasures));
-    for (Erasure& erasure : erasures) {
-        if (std::ranges::find(all, erasure) == all.end()) {
-            all.push_back(std::move(erasure));
-        }
-    }
-    KVSTORE_CO_TRY(index_.erasures, co_await put(ObjectKind::kList, encode_fields(all)));
-    co_return Status();
-}
-
 async::Task<Status> Archiver::commit() {
     constexpr std::size_t kChapterRefBytes = 48;
     const std::vector<Erasure> erasures =
         plan_.file.empty() ? desk_.seen().erasures : std::vector<Erasure>();
-    if (!erasures.empty()) {
-        KVSTORE_CO_TRY_OK(co_await archive_erasures(erasures));
+    for (const Erasure& erasure : erasures) {
+        if (std::ranges::count(index_.erasures, erasure) == 0) {
+            index_.erasures.push_back(erasure);
+        }
     }
     // Chapters grow with their number, so an index grows with the square root of the archive.
     if (encode_fields(index_.open).size() >=

@@ -2,7 +2,7 @@
 //
 //   cuts    takes a cut each second, and keeps it in memory
 //   rounds  copies the changes up to those cuts, and commits a new index
-//   chores  writes bases, proves them, and removes what no kept cut needs
+//   chores  writes bases, proves them, takes the census, and removes what no kept cut needs
 //
 // An index counts once the system shard names it, which only the newest term can make it do. Every
 // index is true all the same, so a reader without the cluster may take any.
@@ -85,10 +85,9 @@ private:
     async::Task<Status> take_cut();
     void keep_cut(TakenCut cut);
     async::Task<Status> round_loop();
-    // These three require the turn of rounds.
+    // These two require the turn of rounds.
     async::Task<Status> commit();
     async::Task<Status> seal_chapter();
-    async::Task<Status> archive_erasures(std::vector<Erasure> erasures);
     async::Task<Status> publish(ObjectRef ref, std::vector<Erasure> erasures);
     async::Task<Result<ObjectRef>> put(ObjectKind kind, Bytes content);
 
@@ -125,8 +124,20 @@ private:
     async::Task<Status> rewrite_lists();
     async::Task<Status> rewrite_chapter(Work* work, kv::BackupJob* job, ChapterNumber number);
     async::Task<Status> rewrite_list(ObjectRef* list, Rewritten* done);
-    async::Task<Status> rewrite_piece(Piece* piece, const std::vector<Erasure>* erasures);
+    async::Task<Status> rewrite_piece(Piece* piece);
     async::Task<Status> sweep_for(kv::BackupJob* job);
+
+    // ---- archiver_census.cc ----
+    [[nodiscard]] static Status other_writer_status();
+    async::Task<Status> check_is_only_writer(Repository* repository, ObjectRef known);
+    // Requires the turn of rounds.
+    async::Task<Status> look_at_repository();
+    // Requires the turn of chores.
+    async::Task<Status> take_census();
+    async::Task<Status> find_needed_objects();
+    async::Task<Status> find_objects(std::map<std::string, ObjectRef> wanted);
+    // Errors: `found`, unless it is kCorruption.
+    async::Task<Status> note_damage(Status found);
 
     // ---- archiver_sweep.cc; both require the turn of chores ----
     async::Task<Status> sweep();
@@ -147,6 +158,8 @@ private:
     ObjectRef newest_;                               // the objects of the last two indexes
     ObjectRef former_;
     MonotonicTime aged_at_{};
+    MonotonicTime census_at_{};
+    MonotonicTime advanced_at_{};  // a base, or its proof
     std::uint64_t written_bytes_ = 0;
     async::Semaphore rounds_;
     async::Semaphore chores_;

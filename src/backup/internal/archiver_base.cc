@@ -36,6 +36,9 @@ async::Task<Status> Archiver::do_chores() {
             wants_cut_ = wants_cut_ || lent.ok();
         }
     }
+    if (plan_.file.empty() && clock_.now() >= census_at_) {
+        KVSTORE_CO_TRY_OK(co_await take_census());
+    }
     open_bases();
     std::vector<BaseId> unproved;
     for (const Base& base : index_.bases) {
@@ -51,7 +54,7 @@ async::Task<Status> Archiver::do_chores() {
         retry_at_.clear();
         troubles_.erase("a base");
     }
-    if (unproved.empty() && plan_.file.empty() && std::exchange(wants_sweep_, false)) {
+    if (plan_.file.empty() && std::exchange(wants_sweep_, false)) {
         const Status swept = co_await sweep();
         troubles_["removing old objects"] = swept;
     }
@@ -64,8 +67,11 @@ const Base* Archiver::newest_base(TrailId trail) const {
     return found != index_.bases.rend() ? &*found : nullptr;
 }
 
-// Whether a running `create` can do with it.
+// Whether it is sound, and a running `create` can do with it.
 bool Archiver::is_fresh(const Base& base) const {
+    if (base.id < index_.sound_base) {
+        return false;
+    }
     const JobRecord* const running = desk_.seen().running();
     if (running == nullptr || running->job.id != index_.job || base.id >= index_.job_base) {
         return true;
@@ -74,6 +80,12 @@ bool Archiver::is_fresh(const Base& base) const {
 }
 
 void Archiver::open_bases() {
+    // A base from before the job has begun here would not count for it.
+    if (const DeskRow& row = desk_.seen();
+        row.is_running(plan_.file.empty() ? JobKind::kCreate : JobKind::kSaveFile) &&
+        row.running()->job.id != index_.job) {
+        return;
+    }
     const std::uint64_t now_ms = kv_.now_ms();
     const auto is_old = [&](const Base& base) {
         const auto [early, late] = std::minmax(base.began_ms, now_ms);
@@ -168,6 +180,7 @@ async::Task<Status> Archiver::write_base_object(BaseId id) {
         co_await async::next_turn(kv_.env().scheduler);
     }
     troubles_["a base"] = read;
+    advanced_at_ = read.ok() ? clock_.now() : advanced_at_;
     retry_at_[id] = clock_.now() + (read.ok() ? Duration() : kAfterSilentShard);
     const Duration allowed =
         Duration(std::chrono::seconds(1)) * static_cast<std::int64_t>(rows.size()) /
@@ -199,6 +212,7 @@ async::Task<Status> Archiver::prove(BaseId id) {
     kv::BackupJob progress;
     Verifier verifier(*repository_, *stored, desk_.settings(), progress);
     verifier.rest = [this](Duration spent) {
+        advanced_at_ = clock_.now();
         return rest(spent, Duration());
     };
     const Result<std::uint64_t> proved = co_await verifier.prove_base(&*base);

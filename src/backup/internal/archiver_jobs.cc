@@ -16,7 +16,7 @@ async::Task<Status> Archiver::wait_until(Work* work,
         KVSTORE_CO_TRY_OK(co_await work->pause(kNap));
         job->trouble = trouble();
         job->bytes_done += written_bytes_ - std::exchange(written, written_bytes_);
-        well_at = job->trouble.ok() ? clock_.now() : well_at;
+        well_at = job->trouble.ok() ? clock_.now() : std::max(well_at, advanced_at_);
         if (clock_.now() - well_at > kStuckMax) {
             co_return job->trouble;
         }
@@ -41,23 +41,27 @@ async::Task<Status> Archiver::create(Work* work, kv::BackupJob* job) {
     KVSTORE_CO_TRY_OK(co_await wait_until(work, job, is_known));
     const std::string name = job->order.name;
     if (const Label* const label = index_.find_label(name)) {
-        job->time_ms = label->cut.time_ms;
         if (label->job != job->id) {
             co_return Status(
                 Code::kAlreadyExists,
                 "a backup named '" + name +
                     "' exists; choose another name, or remove it with `kvstore backup delete`");
         }
+        job->time_ms = label->cut.time_ms;
         co_return co_await with(&rounds_, commit());
     }
     if (std::exchange(index_.job, job->id) != job->id) {
         index_.job_base = BaseId(index_.last_id + 1);
     }
+    if (plan_.file.empty()) {
+        KVSTORE_CO_TRY_OK(co_await with(&chores_, take_census()));
+    }
     // The cut must have begun while the bases were there.
     std::optional<MonotonicTime> since;
     const auto has_cut = [&] {
         wants_round_ = wants_round_ || since.has_value();
-        if (!has_fresh_bases()) {
+        if (!has_fresh_bases() ||
+            (plan_.file.empty() && desk_.seen().damage_count > index_.healed_count)) {
             since.reset();
         } else if (!since) {
             since = clock_.now();
@@ -79,9 +83,12 @@ async::Task<Status> Archiver::create(Work* work, kv::BackupJob* job) {
             if (job->order.is_incremental) {
                 job->notes.push_back(
                     "keyspace '" + index_.find(base.trail)->name +
-                    "' needed a new base, since no history leads from the last one");
+                    "' needed a new base, since no history leads from a sound one");
             }
         }
+    }
+    if (const Status left = trouble(); !left.ok()) {
+        job->notes.push_back("there is trouble with " + std::string(left.message()));
     }
     co_return co_await with(&rounds_, commit());
 }
@@ -157,11 +164,12 @@ async::Task<Status> Archiver::rewrite_lists() {
     for (Trail& trail : index_.trails) {
         KVSTORE_CO_TRY_OK(co_await rewrite_list(&trail.leases, &done));
     }
-    co_return co_await rewrite_list(&index_.erasures, &done);
+    co_return Status();
 }
 
-async::Task<Status> Archiver::rewrite_piece(Piece* piece, const std::vector<Erasure>* erasures) {
-    const ErasedKeys erased(index_.seeds, *erasures, *index_.find(piece->trail), piece->shard);
+async::Task<Status> Archiver::rewrite_piece(Piece* piece) {
+    const ErasedKeys erased(
+        index_.seeds, index_.erasures, *index_.find(piece->trail), piece->shard);
     // A rotation ends the term.
     const bool may_have_old_key =
         repository_->keys().size() > 1 && piece->object.serial.term < term_;
@@ -192,13 +200,11 @@ async::Task<Status> Archiver::rewrite_chapter(Work* work,
         co_return Status();
     }
     KVSTORE_CO_TRY(Chapter chapter, co_await repository_->load_fields<Chapter>(find()->object));
-    KVSTORE_CO_TRY(const auto erasures,
-                   co_await repository_->load_fields<std::vector<Erasure>>(index_.erasures));
     for (Piece& piece : chapter.pieces) {
         KVSTORE_CO_TRY_OK(work->check());
         if (index_.needs(number, piece)) {
             job->bytes_done += piece.object.size;
-            KVSTORE_CO_TRY_OK(co_await rewrite_piece(&piece, &erasures));
+            KVSTORE_CO_TRY_OK(co_await rewrite_piece(&piece));
         }
     }
     Rewritten done;

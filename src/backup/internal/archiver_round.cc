@@ -36,6 +36,7 @@ bool are_alike(const Standing& one, const Standing& other) {
 }  // namespace
 
 async::Task<Status> Archiver::round() {
+    KVSTORE_CO_TRY_OK(co_await look_at_repository());
     Cuts cuts;
     for (; !cuts_.empty() && cuts.size() < kCutsOfARoundMax; cuts_.pop_front()) {
         cuts.push_back(std::move(cuts_.front()));
@@ -328,6 +329,7 @@ bool Archiver::extend_bases(const Trail& trail,
         base.last_ms = index_.last_cut.time_ms;
         base.last_age_ms = index_.age_ms;
         base.last_chapter = index_.open.number;
+        base.is_scheduled = base.is_scheduled || plan_.schedule.has_value();
         is_covered = true;
     }
     return is_covered;

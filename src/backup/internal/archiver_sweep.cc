@@ -14,7 +14,7 @@ async::Task<Status> Archiver::sweep() {
     KVSTORE_CO_TRY_OK(co_await with(&rounds_, commit()));
     const std::shared_ptr<const ArchiveIndex> index = committed_;
     const Serial until = newest_.serial;
-    std::set<Serial> kept{index->erasures.serial, rules_.serial};
+    std::set<Serial> kept{rules_.serial};
     KVSTORE_CO_TRY_OK(co_await with(&rounds_, commit()));
 
     std::uint64_t bytes = 0;

@@ -117,6 +117,7 @@ async::Task<Result<OpenedRepository>> Desk::open(Work* work, kv::RepositoryPlace
     KVSTORE_CO_TRY(opened.loaded, co_await repository.load_index(newest));
     if (opened.loaded.index.seeds == row.seeds) {
         opened.new_erasures = row.erasures;
+        opened.damage = is_own ? row.damage_text() : "";
     } else if (is_own) {
         co_return Status(
             Code::kCorruption,

@@ -97,6 +97,11 @@ struct DeskRow {
     KeyBox box{};
     Seeds seeds{};
     std::optional<kv::BackupSchedule> schedule{};
+    kv::BackupSchedule last_schedule{.every = std::chrono::hours(24),
+                                     .keep = std::chrono::days(30)};
+    Revision restored_revision{};  // the highest at which a restore began
+    std::string damage{};  // the last that was found, until a verify of everything finds none
+    std::uint64_t damage_count = 0;  // each asks for new bases
 
     // Only the archiver of this term may write what follows.
     std::uint64_t term = 0;
@@ -121,6 +126,12 @@ struct DeskRow {
         return schedule.has_value() || is_running(JobKind::kCreate);
     }
     [[nodiscard]] bool needs_history() const { return follows() || is_running(JobKind::kSaveFile); }
+    // For people; empty: none is known.
+    [[nodiscard]] std::string damage_text() const {
+        return damage.empty()
+                   ? ""
+                   : damage + ", so earlier backups may be lost; see `kvstore backup verify`";
+    }
     // Errors: kConflict.
     [[nodiscard]] Status check_has_repository() const;
 
@@ -131,6 +142,10 @@ struct DeskRow {
                         it.box,
                         it.seeds,
                         it.schedule,
+                        it.last_schedule,
+                        it.restored_revision,
+                        it.damage,
+                        it.damage_count,
                         it.term,
                         it.index,
                         it.floors,
@@ -147,6 +162,7 @@ struct OpenedRepository {
     std::unique_ptr<Repository> repository;
     LoadedIndex loaded{};
     std::vector<Erasure> new_erasures{};
+    std::string damage{};      // that this cluster knows of
     bool is_followed = false;  // this cluster is archiving to it
 };
 

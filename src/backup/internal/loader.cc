@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "async/all_of.h"
 #include "kv/staging.h"
 
 namespace kvstore::backup {
@@ -11,8 +10,8 @@ namespace {
 
 // Other shards of the core wait while one command is applied.
 constexpr std::size_t kLoadRowsMax = 1'000;
-constexpr std::size_t kLoadBytes = 512U << 10U;
-constexpr std::size_t kLoadsAtOnce = 16;
+constexpr std::size_t kLoadBytes = 256U << 10U;
+constexpr std::size_t kLoadsAtOnce = 64;
 
 }  // namespace
 
@@ -69,7 +68,6 @@ async::Task<Status> Loader::put_leaderless(const std::vector<mvcc::Operation>* p
 
 async::Task<Status> Loader::send(Bytes batch) {
     KVSTORE_CO_TRY(const std::vector<mvcc::PackedRow> rows, mvcc::unpack_rows(batch));
-    co_await sending_.acquire();
     std::vector<mvcc::Operation> operations;
     operations.reserve(rows.size());
     for (const mvcc::PackedRow& row : rows) {
@@ -97,8 +95,50 @@ async::Task<Status> Loader::send(Bytes batch) {
         const Result<std::int64_t> loaded = co_await work_.insist(load);
         sent = loaded.status();
     }
-    sending_.release();
     co_return sent;
+}
+
+async::Task<void> Loader::send_in_turn(Bytes batch, std::multiset<std::uint64_t>::iterator step) {
+    const Status sent = co_await send(std::move(batch));
+    if (sent.ok()) {
+        unsent_steps_.erase(step);
+    }
+    failure_ = failure_.ok() ? sent : failure_;
+    sending_.release();
+}
+
+// The merge runs ahead of the shard by kLoadsAtOnce commands, so that both are always at work.
+async::Task<Status> Loader::send_all(Merge* merge) {
+    RestoreProgress& progress = record_.restore;
+    const std::uint64_t bytes_before = record_.job.bytes_done;
+    const std::uint64_t first_step = goal_.keyspace->is_quorum() ? 0 : progress.steps_done;
+    async::Gate sends(kv_.env().scheduler);
+    for (std::uint64_t step = 0; failure_.ok() && !merge->is_done(); ++step) {
+        progress.steps_done =
+            std::max(first_step, unsent_steps_.empty() ? step : *unsent_steps_.begin());
+        Merge::Sink sink = [this](const mvcc::PackedRow& row) {
+            take(row);
+        };
+        const Status merged = co_await merge->step(std::move(sink));
+        failure_ = failure_.ok() ? merged : failure_;
+        for (Bytes& batch : std::exchange(batches_, {})) {
+            if (step < first_step || !failure_.ok()) {
+                break;
+            }
+            const bool goes_alone = batch.size() > 2 * kLoadBytes;
+            co_await sending_.acquire();
+            auto sending = send_in_turn(std::move(batch), unsent_steps_.insert(step));
+            if (goes_alone) {
+                co_await std::move(sending);
+            } else {
+                sends.spawn(std::move(sending));
+            }
+        }
+        record_.job.key_count = progress.keys_done + key_count_;
+        record_.job.bytes_done = bytes_before + merge->bytes_read();
+    }
+    co_await sends.close();
+    co_return failure_;
 }
 
 async::Task<Status> Loader::compare_digest() {
@@ -130,28 +170,7 @@ async::Task<Status> Loader::fill(Merge* merge) {
         KVSTORE_CO_TRY(const std::int64_t stamp, co_await work_.insist(begin));
         began_ = Version(static_cast<std::uint64_t>(stamp));
     }
-    const std::uint64_t bytes_before = record_.job.bytes_done;
-    // The rows of one step are sent while the next is merged.
-    for (std::uint64_t merged = 0; !merge->is_done() || !batches_.empty(); ++merged) {
-        std::vector<async::Task<Status>> tasks;
-        for (Bytes& batch : std::exchange(batches_, {})) {
-            if (merged > progress.steps_done || !is_strong) {
-                tasks.push_back(send(std::move(batch)));
-            }
-        }
-        if (!merge->is_done()) {
-            tasks.insert(tasks.begin(),
-                         merge->step([this](const mvcc::PackedRow& row) { take(row); }));
-        }
-        const std::vector<Status> outcomes =
-            co_await async::all_of(&kv_.env().scheduler, std::move(tasks));
-        for (const Status& outcome : outcomes) {
-            KVSTORE_CO_TRY_OK(outcome);
-        }
-        progress.steps_done = std::max(progress.steps_done, merged);
-        record_.job.key_count = progress.keys_done + key_count_;
-        record_.job.bytes_done = bytes_before + merge->bytes_read();
-    }
+    KVSTORE_CO_TRY_OK(co_await send_all(merge));
     if (is_strong) {
         KVSTORE_CO_TRY_OK(co_await compare_digest());
     }

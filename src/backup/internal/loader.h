@@ -1,6 +1,7 @@
 // Fills one shard of a keyspace that is being restored.
 #pragma once
 
+#include <set>
 #include <vector>
 
 #include "backup/internal/desk.h"
@@ -27,6 +28,8 @@ public:
 private:
     // Runs off the core.
     void take(const mvcc::PackedRow& row);
+    async::Task<Status> send_all(Merge* merge);
+    async::Task<void> send_in_turn(Bytes batch, std::multiset<std::uint64_t>::iterator step);
     async::Task<Status> send(Bytes batch);
     async::Task<Status> put_leaderless(const std::vector<mvcc::Operation>* puts);
     async::Task<Status> compare_digest();
@@ -44,6 +47,8 @@ private:
     std::uint64_t digest_ = 0;
     std::uint64_t key_count_ = 0;
     async::Semaphore sending_;
+    std::multiset<std::uint64_t> unsent_steps_;  // of the merge, once for each command under way
+    Status failure_;
 };
 
 }  // namespace kvstore::backup

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <optional>
 
+#include "base/time_text.h"
+
 namespace kvstore::backup {
 namespace {
 
@@ -59,9 +61,9 @@ Status no_such_moment(const ArchiveIndex& index,
         }
     }
     std::string text = "the backup does not hold " + what;
-    text += wish.time_ms != 0 ? " at " + cut_time_text(wish.time_ms) : "";
-    text += earlier != 0 ? "; the last moment before is " + cut_time_text(earlier) : "";
-    text += later != UINT64_MAX ? "; the first moment after is " + cut_time_text(later) : "";
+    text += wish.time_ms != 0 ? " at " + format_time(wish.time_ms) : "";
+    text += earlier != 0 ? "; the last moment before is " + format_time(earlier) : "";
+    text += later != UINT64_MAX ? "; the first moment after is " + format_time(later) : "";
     text += lacking != wish.keyspace ? "; --keyspace restores the others" : "";
     return {Code::kNotFound, text + "; see `kvstore backup list`"};
 }
@@ -96,9 +98,17 @@ async::Task<Result<Moment>> find_moment(Repository* repository,
     const std::uint64_t earliest_ms = wish.time_ms - std::min(wish.time_ms, kReachBackMs);
     std::optional<Moment> best;
     std::string lacking = wish.keyspace;
-    for (const ChapterRef& ref : index->all_chapters()) {
+    // Newest first, so that damage of an older chapter does not matter.
+    std::vector<ChapterRef> chapters = index->all_chapters();
+    if (!is_exact) {
+        std::ranges::reverse(chapters);
+    }
+    for (const ChapterRef& ref : chapters) {
         if (is_exact ? ref.last_cut < wish.cut
                      : ref.earliest_ms > wish.time_ms || ref.latest_ms < earliest_ms) {
+            continue;
+        }
+        if (best && ref.latest_ms <= best->cut.time_ms) {
             continue;
         }
         KVSTORE_CO_TRY(const Chapter chapter, co_await repository->load_chapter(index, ref));

@@ -4,6 +4,7 @@
 #include <cctype>
 #include <utility>
 
+#include "base/time_text.h"
 #include "kv/keyspace_record.h"
 #include "kv/position.h"
 
@@ -68,6 +69,54 @@ async::Task<Result<std::string>> add_key(Desk* desk,
     co_return drawn;
 }
 
+Status check_may_init(const DeskRow& row,
+                      const kv::RepositoryPlace& place,
+                      bool is_node_encrypted) {
+    if (row.schedule && row.url != place.url) {
+        return {Code::kConflict,
+                "the cluster is archiving to " + row.url +
+                    "; to leave that repository, run `kvstore backup stop` first"};
+    }
+    if (place.key.empty() && (row.box.generation != 0 || is_node_encrypted)) {
+        return {Code::kInvalidArgument,
+                "the cluster's data or backups are encrypted; give --key SOURCE, or --key none for "
+                "backups with plain values"};
+    }
+    return check_is_idle(row);
+}
+
+Status adopt_repository(DeskRow& row,
+                        const kv::RepositoryPlace& place,
+                        const KeyBox& box,
+                        const LoadedIndex& loaded) {
+    if (row.seeds != loaded.index.seeds) {
+        row = {.seeds = loaded.index.seeds,
+               .schedule = row.schedule,
+               .last_schedule = row.last_schedule,
+               .restored_revision = row.restored_revision,
+               .term = row.term,
+               .gap_count = loaded.index.gap_count,
+               .lent = row.lent,
+               .jobs = row.jobs};
+    }
+    if (loaded.ref.serial >= row.index.serial) {
+        row.index = loaded.ref;
+    } else if (row.url != place.url) {
+        return {Code::kConflict,
+                place.url + " is an older copy of " + row.url +
+                    "; copy it again, or give an empty folder"};
+    }
+    if (box.generation >= row.box.generation) {
+        row.box = box;
+        row.key = place.key;
+    }
+    row.url = place.url;
+    row.trouble.clear();
+    row.damage_count = std::max(row.damage_count, loaded.index.healed_count);
+    row.term = std::max(row.term, loaded.ref.serial.term) + 1;
+    return check_is_idle(row);
+}
+
 Status check_order(const kv::BackupOrder& order, std::uint64_t now_ms) {
     constexpr std::uint64_t kClockSlackMs = 2'000;
     const auto is_plain = [](unsigned char c) {
@@ -90,7 +139,7 @@ Status check_order(const kv::BackupOrder& order, std::uint64_t now_ms) {
     }
     if (order.time_ms > now_ms + kClockSlackMs) {
         return {Code::kInvalidArgument,
-                "that time is still to come; the cluster's clock says " + cut_time_text(now_ms)};
+                "that time is still to come; the cluster's clock says " + format_time(now_ms)};
     }
     if (!order.prefix.empty() && order.replaces) {
         return wrong(
@@ -107,12 +156,17 @@ Status check_order(const kv::BackupOrder& order, std::uint64_t now_ms) {
 
 async::Task<Result<std::string>> init_repository(Desk* desk,
                                                  Work* work,
-                                                 kv::RepositoryPlace place) {
+                                                 kv::RepositoryPlace place,
+                                                 bool is_node_encrypted) {
     trim_url(place.url);
+    Desk::Edit check = [&](const DeskRow& row) {
+        return check_may_init(row, place, is_node_encrypted);
+    };
+    KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(check)));
+    place.key = place.key == "none" ? "" : place.key;
     if (place.key.empty() && !place.recovery_key.empty()) {
         co_return Status(Code::kInvalidArgument, "a recovery key goes with --key");
     }
-    KVSTORE_CO_TRY_OK(co_await desk->edit(work, &check_is_idle));
     KVSTORE_CO_TRY(const auto repository, co_await desk->reach(work, place.url, Opening::kNew));
     LoadedIndex loaded{.ref = {}, .index = desk->first_index()};
     std::string recovery_key;
@@ -138,20 +192,7 @@ async::Task<Result<std::string>> init_repository(Desk* desk,
         KVSTORE_CO_TRY_OK(co_await repository->put_fixtures(loaded.index.cluster));
     }
     Desk::Edit adopt = [&](DeskRow& row) {
-        if (row.seeds != loaded.index.seeds) {
-            row = {.box = repository->box(),
-                   .seeds = loaded.index.seeds,
-                   .schedule = row.schedule,
-                   .term = row.term,
-                   .index = loaded.ref,
-                   .gap_count = loaded.index.gap_count,
-                   .lent = row.lent,
-                   .jobs = row.jobs};
-        }
-        row.url = place.url;
-        row.key = place.key;
-        ++row.term;
-        return check_is_idle(row);
+        return adopt_repository(row, place, repository->box(), loaded);
     };
     KVSTORE_CO_TRY_OK(co_await desk->edit(work, std::move(adopt)));
     co_return recovery_key;
@@ -198,10 +239,13 @@ async::Task<Status> change_schedule(Desk* desk,
                                     Work* work,
                                     std::optional<kv::BackupSchedule> schedule) {
     return desk->edit(work, [schedule](DeskRow& row) {
-        if (schedule && std::min(schedule->every, schedule->keep) < std::chrono::seconds(1)) {
+        kv::BackupSchedule& last = row.last_schedule;
+        last.every = schedule && schedule->every != Duration() ? schedule->every : last.every;
+        last.keep = schedule && schedule->keep != Duration() ? schedule->keep : last.keep;
+        if (std::min(last.every, last.keep) < std::chrono::seconds(1)) {
             return Status(Code::kInvalidArgument, "--every and --keep are at least 1s");
         }
-        row.schedule = schedule;
+        row.schedule = schedule ? std::optional(last) : std::nullopt;
         row.trouble = schedule ? row.trouble : "";
         return row.check_has_repository();
     });
@@ -217,7 +261,7 @@ async::Task<Result<kv::BackupStatus>> load_status(Desk* desk, Work* work) {
                             .schedule = row.schedule,
                             .archived_ms = row.archived_ms,
                             .gap_count = row.gap_count,
-                            .trouble = row.trouble};
+                            .trouble = row.trouble.empty() ? row.damage_text() : row.trouble};
     for (const JobRecord& record : row.jobs) {
         status.jobs.push_back(record.job);
     }
@@ -229,7 +273,9 @@ async::Task<Result<kv::BackupListing>> load_listing(Desk* desk,
                                                     kv::RepositoryPlace place) {
     trim_url(place.url);
     KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(work, std::move(place)));
-    co_return opened.loaded.index.listing();
+    kv::BackupListing listing = opened.loaded.index.listing();
+    listing.damage = opened.damage;
+    co_return listing;
 }
 
 async::Task<Result<kv::BackupJob>> add_job(Desk* desk, Work* work, kv::BackupOrder order) {
@@ -296,6 +342,12 @@ async::Task<Result<bool>> add_erasure(
     Desk::Edit add = [&](DeskRow& row) {
         has_repository = !row.url.empty();
         erasure.prefix = fingerprint_of(row.seeds, prefix);
+        // A running restore has read the erasures already.
+        if (row.is_running(JobKind::kRestore) &&
+            (row.running()->job.order.keyspace.empty() ||
+             row.running()->job.order.keyspace == erasure.name)) {
+            return check_is_idle(row);
+        }
         if (row.erasures.size() >= kWaitingErasuresMax) {
             return Status(Code::kConflict,
                           "too many erasures wait for the repository; see `kvstore backup status`");

@@ -6,7 +6,10 @@
 
 namespace kvstore::backup {
 
-async::Task<Result<std::string>> init_repository(Desk* desk, Work* work, kv::RepositoryPlace place);
+async::Task<Result<std::string>> init_repository(Desk* desk,
+                                                 Work* work,
+                                                 kv::RepositoryPlace place,
+                                                 bool is_node_encrypted);
 async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, kv::RepositoryPlace place);
 async::Task<Status> change_schedule(Desk* desk,
                                     Work* work,

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backup/internal/loader.h"
+#include "base/time_text.h"
 #include "kv/keyspace_record.h"
 #include "kv/staging.h"
 #include "kv/warden.h"
@@ -73,7 +74,10 @@ async::Task<Status> Restore::begin() {
             Code::kInvalidArgument,
             "--with-users needs a secured cluster; run `kvstore security enable` first");
     }
-    Revision highest = index_.highest_revision;
+    // Dropped results of earlier restores have handed out revisions too.
+    Revision highest = std::max(index_.highest_revision, parts_.desk.seen().restored_revision);
+    // Damage is to show before any keyspace has its name.
+    std::vector<ObjectRef> lists{job_.order.has_users ? moment_.rules : ObjectRef()};
     for (const Standing& standing : moment_.keyspaces) {
         KVSTORE_CO_TRY_OK(kv::check_keyspace_name(name_of(standing)));
         const auto check = [&] {
@@ -81,6 +85,12 @@ async::Task<Status> Restore::begin() {
         };
         KVSTORE_CO_TRY(const Revision in_use, co_await work_.insist(check));
         highest = std::max(highest, in_use);
+        lists.insert(lists.end(), {standing.leases_before, standing.leases_after});
+    }
+    std::erase(lists, ObjectRef());
+    for (const ObjectRef& list : lists) {
+        const Result<Bytes> content = co_await repository_.load(list);
+        KVSTORE_CO_TRY_OK(content.status());
     }
     progress_ = {.cut = moment_.cut.number,
                  .first_revision = highest.plus(kRevisionJump),
@@ -148,8 +158,7 @@ async::Task<Result<kv::KeyspaceHandle>> Restore::stage(const Standing* standing,
 }
 
 async::Task<Status> Restore::fill_all() {
-    KVSTORE_CO_TRY(auto erasures,
-                   co_await repository_.load_fields<std::vector<Erasure>>(index_.erasures));
+    std::vector<Erasure> erasures = index_.erasures;
     std::ranges::copy(parts_.source.new_erasures, std::back_inserter(erasures));
     struct Step {
         const Standing* standing;
@@ -264,12 +273,12 @@ async::Task<Status> Restore::publish(const Standing* standing) {
     std::string note = "keyspace '" + publication.name + "' is restored";
     if (trail.is_quorum()) {
         note += " from its base of " +
-                cut_time_text(index_.find_base(trail.id, moment_.cut.number)->began_ms) +
+                format_time(index_.find_base(trail.id, moment_.cut.number)->began_ms) +
                 ", since a quorum keyspace has no history";
     }
     if (const ShardId replaced = shown->info().restoration.replaced;
         replaced != ShardId() && job_.order.replaces) {
-        note += "; its former keys stay for a day in '" +
+        note += "; its former keys, if it had any, stay for a day in '" +
                 kv::shelved_name(publication.name, replaced) + "'";
     }
     job_.notes.push_back(std::move(note));

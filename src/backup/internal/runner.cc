@@ -6,6 +6,7 @@
 #include "backup/internal/verify.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/time_text.h"
 
 namespace kvstore::backup {
 namespace {
@@ -17,6 +18,25 @@ constexpr std::uint64_t kNearEnoughMs = 2'000;
 
 Status not_ours_status() {
     return {Code::kConflict, "the job has ended, or another node does it"};
+}
+
+bool verifies_everything(const kv::BackupOrder& order) {
+    return order.kind == JobKind::kVerify && order.name.empty() && order.time_ms == 0;
+}
+
+// Tells the archiver and the operator what a job has learned of the cluster's own repository.
+void note_findings(DeskRow& row, const kv::BackupJob& job) {
+    const kv::BackupOrder& order = job.order;
+    if (order.kind >= JobKind::kSaveFile ||
+        (!order.from.url.empty() && order.from.url != row.url)) {
+        return;
+    }
+    if (job.state == JobState::kFailed && job.trouble.code() == Code::kCorruption) {
+        row.damage = "job " + std::to_string(job.id) + " found damage";
+        ++row.damage_count;
+    } else if (job.state == JobState::kDone && verifies_everything(order)) {
+        row.damage.clear();
+    }
 }
 
 }  // namespace
@@ -52,6 +72,8 @@ async::Task<Status> Runner::save() {
             return not_ours_status();
         }
         row.jobs[0] = record_;
+        row.restored_revision = std::max(row.restored_revision, record_.restore.first_revision);
+        note_findings(row, record_.job);
         kv::BackupJob& job = row.jobs[0].job;
         job.bytes_total = job.bytes_total != 0 ? std::max(job.bytes_total, job.bytes_done) : 0;
         if (job.state == JobState::kRunning && job.trouble.ok()) {
@@ -121,6 +143,12 @@ async::Task<Status> Runner::save_file() {
     co_await running.close();
     KVSTORE_CO_TRY_OK(done);
     KVSTORE_CO_TRY_OK(co_await save());
+    for (const cluster::NodeRecord& node : desk_.kv().view()->metadata.nodes) {
+        if (node.id == desk_.kv().self()) {
+            record_.job.notes.push_back("the file is in files/ of the data directory of " +
+                                        node.name);
+        }
+    }
     co_return co_await archiver.finish_file();
 }
 
@@ -131,9 +159,11 @@ async::Task<Result<OpenedRepository>> Runner::open_source() {
         co_return co_await desk_.open_file(&work_, order.name);
     }
     while (record_.has_recovery_key && recovery_key_.empty()) {
-        record_.job.trouble = Status(Code::kUnavailable,
-                                     "the node was restarted, and a recovery key is never stored; "
-                                     "run the same command again");
+        record_.job.trouble = Status(
+            Code::kUnavailable,
+            "the node was restarted, and a recovery key is never stored; "
+            "run the command again" +
+                (order.time_ms != 0 ? ", with the time '" + format_time(order.time_ms) + "'" : ""));
         KVSTORE_CO_TRY_OK(co_await work_.pause(kJobStepPatience));
     }
     kv::RepositoryPlace place = order.from;
@@ -194,7 +224,7 @@ async::Task<Status> Runner::perform() {
     }
     KVSTORE_CO_TRY(OpenedRepository source, co_await open_source());
     Verifier verifier(*source.repository, source.loaded.index, desk_.settings(), job);
-    if (job.order.kind == JobKind::kVerify && job.order.name.empty() && job.order.time_ms == 0) {
+    if (verifies_everything(job.order)) {
         co_return co_await verifier.verify_all(source.loaded.passed_over);
     }
     KVSTORE_CO_TRY(Moment moment, co_await choose_moment(&source));

@@ -104,7 +104,8 @@ async::Task<Status> Verifier::verify_all(Status known) {
     job_.bytes_total = 2 * index_.bytes;  // once for the hashes, and once for the digests
     KVSTORE_CO_TRY_OK(note(known));
     KVSTORE_CO_TRY_OK(co_await verify_fixtures());
-    std::vector<ObjectRef> lists{index_.erasures};
+    std::vector<ObjectRef> lists;
+    lists.reserve(index_.trails.size());
     for (const Trail& trail : index_.trails) {
         lists.push_back(trail.leases);
     }
@@ -142,7 +143,8 @@ async::Task<Status> Verifier::verify_all(Status known) {
 
 async::Task<Status> Verifier::verify_moment(const Moment* moment) {
     job_.time_ms = moment->cut.time_ms;
-    std::vector<ObjectRef> lists{index_.erasures, moment->rules};
+    KVSTORE_CO_TRY_OK(co_await verify_fixtures());
+    std::vector<ObjectRef> lists{moment->rules};
     for (const Standing& standing : moment->keyspaces) {
         const Result<std::uint64_t> proved =
             co_await prove(index_.find_base(standing.trail, moment->cut.number), &standing);

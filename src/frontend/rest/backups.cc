@@ -159,17 +159,16 @@ DeskReply rotate_backup_key(DeskCall* call) {
 
 DeskReply start_backups(DeskCall* call) {
     Members body(call->request, {"every", "keep"});
-    kv::BackupSchedule schedule;
-    if (const std::uint64_t every = body.span_ms("every")) {
-        schedule.every = std::chrono::milliseconds(every);
-    }
-    if (const std::uint64_t keep = body.span_ms("keep")) {
-        schedule.keep = std::chrono::milliseconds(keep);
-    }
+    const kv::BackupSchedule schedule{.every = std::chrono::milliseconds(body.span_ms("every")),
+                                      .keep = std::chrono::milliseconds(body.span_ms("keep"))};
     KVSTORE_CO_TRY_OK(check_request(*call, body));
     kv::BackupDesk desk(call->access, call->context);
     KVSTORE_CO_TRY_OK(co_await desk.set_schedule(schedule));
-    co_return schedule_object(schedule);
+    const Result<kv::BackupStatus> status = co_await desk.status();
+    if (!status.ok()) {
+        co_return status.status().with_unknown_effect();
+    }
+    co_return schedule_object(status->schedule.value_or(schedule));
 }
 
 DeskReply stop_backups(DeskCall* call) {
@@ -185,7 +184,8 @@ DeskReply list_backups(DeskCall* call) {
     KVSTORE_CO_TRY_OK(check_request(*call, body));
     kv::BackupDesk desk(call->access, call->context);
     KVSTORE_CO_TRY(const kv::BackupListing listing, co_await desk.list(place));
-    json::object answer{{"bytes", listing.bytes}, {"now_ms", call->access.now_ms()}};
+    json::object answer{
+        {"bytes", listing.bytes}, {"damage", listing.damage}, {"now_ms", call->access.now_ms()}};
     json::array& spans = answer["spans"].emplace_array();
     for (const kv::BackupListing::Span& span : listing.spans) {
         spans.push_back(json::object{{"keyspace", span.keyspace},

@@ -40,6 +40,13 @@ async::Task<Status> run_job(AwaitedCall* call, kv::BackupOrder order) {
     if (job.state == kCancelled) {
         co_return Status(Code::kConflict, "the job was cancelled");
     }
+    if (job.trouble.code() == Code::kAlreadyExists && !job.order.replaces) {
+        co_return Status(Code::kAlreadyExists,
+                         "the database is in use; add REPLACE, or SELECT an empty one");
+    }
+    if (job.trouble.message().find(" --") != std::string_view::npos) {
+        co_return job.trouble.with_context("use `kvstore load-from-file`");
+    }
     co_return job.state == kDone ? Status() : job.trouble;
 }
 

@@ -1,0 +1,147 @@
+// Notices when the repository changes behind the archiver's back.
+//
+// Each round looks for the marker, and for indexes of another writer. A census looks for every object
+// that the newest cut needs. After damage, new bases and lists make later cuts independent of it.
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "backup/internal/archiver.h"
+#include "base/log.h"
+
+namespace kvstore::backup {
+
+Status Archiver::other_writer_status() {
+    return {
+        Code::kConflict,
+        "the repository is ahead of this cluster: a copy of its data directories has written "
+        "there, or this is that copy. Run `kvstore backup stop` on the copy, and `kvstore backup "
+        "init` with the same URL and key on the cluster that is to go on"};
+}
+
+async::Task<Status> Archiver::check_is_only_writer(Repository* repository, ObjectRef known) {
+    KVSTORE_CO_TRY(const auto later,
+                   co_await repository->list_page(folder_of(ObjectKind::kIndex), known.name()));
+    Serial newest;
+    for (const std::string& name : later) {
+        newest = ObjectRef::parse(name).value_or(ObjectRef{.serial = newest}).serial;
+    }
+    if (newest.term <= desk_.seen().term) {
+        co_return Status();
+    }
+    const auto load_row = [this] {
+        return desk_.load();
+    };
+    KVSTORE_CO_TRY(const DeskRow row, co_await work_.insist(load_row));
+    co_return newest.term > row.term ? other_writer_status() : Status();
+}
+
+async::Task<Status> Archiver::look_at_repository() {
+    if (!plan_.file.empty()) {
+        co_return Status();
+    }
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(repository_.get(), newest_));
+    const Result<Bytes> marker = co_await repository_->load_raw(std::string(kMarkerName));
+    if (marker.status().code() == Code::kNotFound) {
+        census_at_ = clock_.now();
+    }
+    if (const std::uint64_t count = desk_.seen().damage_count; count > index_.healed_count) {
+        index_.healed_count = count;
+        index_.sound_base = BaseId(index_.last_id + 1);
+        census_at_ = clock_.now();
+        rules_version_.clear();
+        for (Trail& trail : index_.trails) {
+            trail.leases = {};
+            trail.leases_hash = 0;
+        }
+    }
+    co_return Status();
+}
+
+// A listing may be old, so only a load says that an object is missing.
+async::Task<Status> Archiver::find_objects(std::map<std::string, ObjectRef> wanted) {
+    while (!wanted.empty()) {
+        const auto [name, object] = *wanted.begin();
+        const std::string just_before = name.substr(0, name.size() - 1);
+        KVSTORE_CO_TRY(const auto names,
+                       co_await repository_->list_page(folder_of(object.kind), just_before));
+        for (const std::string& listed : names) {
+            wanted.erase(listed);
+        }
+        if (wanted.erase(name) != 0) {
+            const Result<Bytes> content = co_await repository_->load(object);
+            KVSTORE_CO_TRY_OK(content.status());
+        }
+    }
+    co_return Status();
+}
+
+async::Task<Status> Archiver::find_needed_objects() {
+    ArchiveIndex present = *committed_;
+    std::erase_if(present.bases, [this](const Base& base) {
+        return !base.is_open || base.id < index_.sound_base;
+    });
+    std::vector<ObjectRef> lists{rules_};
+    for (const Trail& trail : index_.trails) {
+        lists.push_back(trail.leases);
+    }
+    std::erase(lists, ObjectRef());
+    for (const ObjectRef& list : lists) {
+        const Result<Bytes> content = co_await repository_->load(list);
+        KVSTORE_CO_TRY_OK(content.status());
+    }
+    std::map<std::string, ObjectRef> wanted;
+    for (const ChapterRef& ref : present.all_chapters()) {
+        if (std::ranges::none_of(present.bases,
+                                 [&](const Base& base) { return base.reaches(ref.number); })) {
+            continue;
+        }
+        KVSTORE_CO_TRY(const Chapter chapter, co_await repository_->load_chapter(&present, ref));
+        for (const Piece& piece : chapter.pieces) {
+            if (present.needs(ref.number, piece)) {
+                wanted.emplace(piece.object.name(), piece.object);
+            }
+        }
+    }
+    co_return co_await find_objects(std::move(wanted));
+}
+
+async::Task<Status> Archiver::take_census() {
+    constexpr Duration kBetweenCensuses = std::chrono::hours(1);
+    census_at_ = clock_.now() + kBetweenCensuses;
+    KVSTORE_CO_TRY_OK(co_await repository_->put_fixtures(index_.cluster));
+    // The keys are in memory, but the next archiver will need the external one.
+    const kv::RepositoryPlace place{.key = desk_.seen().key};
+    const auto keys = co_await open_key_box(&desk_.outside(), repository_->box(), place);
+    troubles_["the external key"] = keys.status();
+    census_at_ = keys.ok() ? census_at_ : clock_.now() + std::chrono::minutes(1);
+    const Status found = co_await find_needed_objects();
+    co_return co_await note_damage(found);
+}
+
+async::Task<Status> Archiver::note_damage(Status found) {
+    if (found.code() != Code::kCorruption) {
+        co_return found;
+    }
+    // A newer archiver may have removed the object.
+    bool is_noted = false;
+    Desk::Edit note = [&](DeskRow& row) {
+        is_noted = row.term == term_;
+        if (is_noted) {
+            row.damage = found.message();
+            row.damage_count = std::max(row.damage_count, index_.healed_count + 1);
+        }
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(note)));
+    if (is_noted) {
+        log_error("the backup is damaged; new bases begin", {{"reason", found.to_string()}});
+    }
+    wants_cut_ = true;
+    co_return Status();
+}
+
+}  // namespace kvstore::backup
