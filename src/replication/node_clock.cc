@@ -75,6 +75,11 @@ std::uint64_t NodeClock::earliest_ms() const {
     return date(at, earliest_.believed(earliest_offset(at)));
 }
 
+std::uint64_t NodeClock::latest_ms() const {
+    const bool is_undecided = !has_bounds_ && !peers_.empty();
+    return std::max(wall_ms(), is_undecided ? date(counted(), peers_.begin()->second.offset) : 0);
+}
+
 void NodeClock::look() {
     const MonotonicTime at = counted();
     wall_.look(wall_offset(at), at);

@@ -58,6 +58,8 @@ public:
     // The same, but the earliest that it may be while nobody can say which of two is wrong. 0 while
     // there are other nodes and none was heard yet.
     [[nodiscard]] std::uint64_t earliest_ms() const;
+    // The latest that it may be then.
+    [[nodiscard]] std::uint64_t latest_ms() const;
     // Takes a date for certain that has stood for kDoubt. To be called several times a second.
     void look();
     // Counts time, also while the machine sleeps, and never jumps. Says nothing of dates.

@@ -520,6 +520,55 @@ bool reads_bring_no_values_beyond_their_room(RingCluster& cluster) {
     return cluster.run(1, lacks_value(&cluster.kv(1), &room));
 }
 
+bool a_forgotten_key_is_not_learned_from_a_replica_that_is_behind(RingCluster& cluster) {
+    constexpr Consistency kCausal = Consistency::kCausal;
+    cluster.begin();
+    EXPECT_TRUE(cluster.put(1, "k", "1", Consistency::kAll).ok());
+    cluster.kill({3});
+    cluster.session = std::make_shared<kv::SessionToken>();
+    for (std::size_t i = 1; i <= kv::SessionToken::kMarksMax + 1; ++i) {
+        EXPECT_TRUE(cluster.put(1, Bytes(i, 'k'), "100", kCausal).ok());
+    }
+    cluster.kill({1, 2});
+    cluster.start({3});
+    EXPECT_FALSE(cluster.write(3, kAddToK, kCausal).ok());
+    EXPECT_FALSE(cluster.write(3, kPersistK, kCausal).ok());
+    EXPECT_EQ(cluster.get(3, "k", kOne), "1");
+    EXPECT_EQ(cluster.get(3, "k", kCausal), "refused");
+    cluster.start({1, 2});
+    return cluster.write(3, kAddToK, kCausal).ok() && cluster.get(3, "k", kCausal) == "101";
+}
+
+bool the_slower_of_two_clocks_shortens_no_lifetime(RingCluster& cluster) {
+    cluster.begin();
+    cluster.kill({2, 3});
+    cluster.host(2).jump_wall_clock(-std::chrono::minutes(10));
+    cluster.start({2});
+    EXPECT_TRUE(cluster.put(2, "k", "v").ok());
+    EXPECT_TRUE(cluster.write(2, ending_after(300'000)).ok());
+    return cluster.get(1, "k") == "v";
+}
+
+bool a_far_stamp_outlives_no_put_of_its_session_and_no_flush(RingCluster& cluster) {
+    cluster.begin();
+    cluster.kill({1, 2, 3});
+    cluster.host(3).jump_wall_clock(std::chrono::hours(1));
+    cluster.start({3});
+    cluster.session = std::make_shared<kv::SessionToken>();
+    EXPECT_TRUE(cluster.put(3, "k", "first", Consistency::kCausal).ok());
+    cluster.kill({3});
+    cluster.host(3).jump_wall_clock(-std::chrono::hours(1));
+    cluster.start({1, 2});
+    EXPECT_FALSE(cluster.put(1, "k", "second", Consistency::kCausal).ok());
+    cluster.start({3});
+    EXPECT_TRUE(cluster.put(1, "k", "second", Consistency::kCausal).ok() && cluster.settles());
+    EXPECT_EQ(cluster.get(2, "k"), "second");
+    kv::Kv& kv = cluster.kv(1);
+    EXPECT_TRUE(cluster.run(1, kv.delete_range({}, kv.find_keyspace("q"), "", "")).ok());
+    return cluster.get(2, "k") == "absent" &&
+           cluster.put(1, "new", "v")->stamp.milliseconds() < kv.now_ms() + 1000;
+}
+
 struct Story {
     const char* name;
     bool (*holds)(RingCluster&);
@@ -573,6 +622,9 @@ std::vector<Story> quorum_stories() {
             {"RoomOfReads", reads_bring_no_values_beyond_their_room},
             {"MixedBatch", a_batch_reads_the_writes_before_it},
             {"PowerCut", an_unsynced_replica_compares_before_it_answers},
+            {"ForgottenKey", a_forgotten_key_is_not_learned_from_a_replica_that_is_behind},
+            {"SlowClock", the_slower_of_two_clocks_shortens_no_lifetime},
+            {"FarStamp", a_far_stamp_outlives_no_put_of_its_session_and_no_flush},
             {"FlushAndDrop", a_flush_and_a_drop_reach_an_absent_node}};
 }
 

@@ -50,14 +50,23 @@ void address(KeyCall& call,
     if (call.seen != Version()) {
         call.seen_head = context.session->seen_head(mark_of(call));
     }
-    if (!call.change && context.consistency == Consistency::kCausal &&
-        context.session->has_forgotten(mark_of(call))) {
+    const bool is_blind = call.change && call.change->kind < ChangeKind::kSetEnd;
+    if (is_blind || level == quorum::Wanted::kAll ||
+        !context.session->has_forgotten(mark_of(call))) {
+        return;
+    }
+    if (context.consistency != Consistency::kCausal) {
+        call.may_be_behind_session = true;
+    } else if (call.change) {
+        call.seen = KeyCall::kSeenAnything;  // at another level it could pass an earlier write
+    } else {
         call.level = quorum::Wanted::kAll;
     }
 }
 
 void note_seen(SessionToken* session, const KeyCall& call) {
-    if (session != nullptr && call.status.ok() && call.version != Version()) {
+    if (session != nullptr && call.status.ok() && call.version != Version() &&
+        !call.may_be_behind_session) {
         session->note_row(mark_of(call), Revision(call.version.raw()), call.head);
     }
 }

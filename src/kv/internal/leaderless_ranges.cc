@@ -111,12 +111,16 @@ async::Task<Result<std::uint64_t>> delete_range(
     Inner* inner, const CallContext* context, KeyspaceHandle keyspace, Bytes from, Bytes to) {
     KVSTORE_CO_TRY_OK(check_no_request(*context));
     std::uint64_t deleted = 0;
-    if (from.empty() && to.empty()) {
-        async::Task<Status> flush = flush_ring(&inner->kv().home(), keyspace->info().shard);
-        KVSTORE_CO_TRY_OK(co_await env::on_core(&inner->env(), env::kHomeCore, std::move(flush)));
-        co_return deleted;
-    }
     CallContext unlent = *context;
+    if (from.empty() && to.empty()) {
+        auto flush = flush_ring(&inner->kv().home(), keyspace->info().shard);
+        KVSTORE_CO_TRY(const bool is_done,
+                       co_await env::on_core(&inner->env(), env::kHomeCore, std::move(flush)));
+        if (is_done) {
+            co_return deleted;
+        }
+        unlent.consistency = Consistency::kLinearizable;
+    }
     unlent.loan = nullptr;  // it holds one page at a time
     mvcc::ScanRequest rest{.from = std::move(from), .to = std::move(to), .keys_only = true};
     for (bool is_first = true; is_first || rest.cursor != 0; is_first = false) {

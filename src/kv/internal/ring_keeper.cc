@@ -204,7 +204,7 @@ async::Task<Status> spread_ring(Kv* kv, RingHandle ring) {
 }
 
 // The stamp lies above all that a read could show, whatever the clocks say.
-async::Task<Status> flush_ring(Kv* kv, ShardId keyspace) {
+async::Task<Result<bool>> flush_ring(Kv* kv, ShardId keyspace) {
     KVSTORE_CO_TRY(const RingHandle ring, co_await read_ring(kv, keyspace));
     const Surveyed surveyed = co_await survey_members(*kv, ring, Survey::kPlain);
     Version stamp(kv->now_ms(), 0);
@@ -223,10 +223,14 @@ async::Task<Status> flush_ring(Kv* kv, ShardId keyspace) {
                              "deleting all keys needs R replicas of every part; nothing was done");
         }
     }
+    if (quorum::StampClock::is_far(stamp, kv->now_ms())) {
+        co_return false;
+    }
     Callback<void(quorum::Ring&)> flush = [stamp](quorum::Ring& next) {
         next.floor.flush = std::max(next.floor.flush, stamp);
     };
-    co_return co_await renew_ring(kv, keyspace, std::move(flush));
+    KVSTORE_CO_TRY_OK(co_await renew_ring(kv, keyspace, std::move(flush)));
+    co_return true;
 }
 
 async::Task<Status> close_ring(Kv* kv, ShardId keyspace) {

@@ -46,7 +46,8 @@ async::Task<replication::slices::Surveyed> survey_members(Kv& kv,
 async::Task<Status> spread_ring(Kv* kv, quorum::RingHandle ring);
 
 // Deletes all keys by one stamp in the ring. Errors: kNotFound; those of a write.
-async::Task<Status> flush_ring(Kv* kv, ShardId keyspace);
+// Returns: false: nothing was done, since that stamp would lift all later writes far ahead.
+async::Task<Result<bool>> flush_ring(Kv* kv, ShardId keyspace);
 // Has the replicas refuse all requests. Errors: as flush_ring().
 async::Task<Status> close_ring(Kv* kv, ShardId keyspace);
 

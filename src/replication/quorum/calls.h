@@ -24,6 +24,9 @@ public:
     // Called once, on the caller's core, and never from inside SliceHost::submit().
     virtual void on_done() = 0;
 
+    // As `seen`: the session may have seen anything, so the look asks all replicas.
+    static constexpr Version kSeenAnything{UINT64_MAX};
+
     ShardId slice;
     quorum::Token token = 0;
     ByteView key;
@@ -31,8 +34,9 @@ public:
     quorum::Wanted level = quorum::Wanted::kQuorum;
     bool wants_previous = false;
     bool was_forwarded = false;
-    Version seen;     // by the session; a read shows nothing older
-    Bytes seen_head;  // the same, as quorum::session_head()
+    bool may_be_behind_session = false;  // for the caller
+    Version seen;                        // by the session; a read shows nothing older
+    Bytes seen_head;                     // the same, as quorum::session_head()
     async::Deadline deadline;
     env::CoreId origin;
     // For the values of all calls of one request. The one that uses it up is the last with a value.

@@ -43,6 +43,22 @@ bool needs_row(const KeyCall* call) {
     return call->change && call->change->kind >= ChangeKind::kSetEnd;
 }
 
+// Has the look wait for what the sessions have seen. A put just stamps above that, unless it lies too
+// far ahead to be believed. Returns: whether the look must ask all replicas.
+bool wait_for_sessions(Round& round, std::span<KeyCall* const> batch, const Shared& shared) {
+    bool asks_all = false;
+    for (const KeyCall* const call : batch) {
+        if (call->seen == KeyCall::kSeenAnything) {
+            asks_all = true;
+        } else if (call->seen != Version() &&
+                   (needs_row(call) || quorum::StampClock::is_far(call->seen, shared.now_ms()))) {
+            round.seen = std::max(round.seen, call->seen);
+            quorum::merge_heads(round.seen_head, call->seen_head);
+        }
+    }
+    return asks_all;
+}
+
 }  // namespace
 
 Coordinator::Coordinator(Slice& slice)
@@ -201,19 +217,19 @@ async::Task<Status> Coordinator::write(ByteView place, Batch batch) {
 
 async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
     const bool is_blind = std::ranges::none_of(batch, needs_row);
-    const bool may_stand_in = is_blind && (round->level == Wanted::kOne ||
-                                           planted_bug(PlantedBug::kQuorumCountsStandIns));
+    const bool asks_all = wait_for_sessions(*round, batch, slice_.shared);
+    const bool may_stand_in =
+        is_blind && round->seen == Version() &&
+        (round->level == Wanted::kOne || planted_bug(PlantedBug::kQuorumCountsStandIns));
     const async::Deadline deadline = round->deadline;
     const auto wait_at_most = [&](Duration span) {
         round->deadline.at = std::min(deadline.at, slice_.now() + span);
     };
     round->wants_value = !is_blind || std::ranges::any_of(batch, &KeyCall::wants_previous);
-    for (const KeyCall* const call : batch) {
-        round->seen = is_blind ? Version() : std::max(round->seen, call->seen);
-        quorum::merge_heads(round->seen_head, is_blind ? ByteView() : call->seen_head);
-    }
     wait_at_most(may_stand_in ? slice_.patience_at_one(batch[0]->token) : kRequestPatience);
+    round->level = asks_all ? Wanted::kAll : round->level;
     Status status = co_await slice_.rounds.run(*round, Round::Kind::kLook);
+    round->level = batch[0]->level;
     if (may_stand_in && status.code() == Code::kUnavailable) {
         status = co_await look_for_stand_in(round, Status());
     }
@@ -262,7 +278,13 @@ void Coordinator::apply_changes(Round& round, Batch batch) {
                                     .life = life,
                                     .may_be_behind = may_be_behind};
         KVSTORE_ASSERT(call->change.has_value());
-        call->changed = quorum::apply(*call->change, writer, round.row);
+        quorum::Change change = *call->change;
+        if (change.is_span) {
+            // While two clocks disagree, a key must not end early by either.
+            const std::uint64_t latest_ms = slice_.shared.groups.clock.latest_ms();
+            change.end_ms += latest_ms > now_ms + NodeClock::kSkewMsMax ? latest_ms - now_ms : 0;
+        }
+        call->changed = quorum::apply(change, writer, round.row);
         call->version = session_time(round.row);
         call->head = quorum::session_head(round.row);
         if (call->changed.code == Code::kOk && round.fresh == Version()) {
