@@ -163,3 +163,9 @@ groups:
         annotations:
           summary: "The backup has a span of time that cannot be restored."
           runbook_url: docs/operate/runbooks.md#kvstorebackupgap
+      - alert: KvstoreBackupDamaged
+        expr: max by (job, cluster) (kvstore_backup_damaged) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Objects of the backup repository are missing or damaged."
+          runbook_url: docs/operate/runbooks.md#kvstorebackupdamaged

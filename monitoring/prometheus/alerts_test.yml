@@ -330,3 +330,17 @@ tests:
     input_series:
       - {series: 'kvstore_backup_gaps_total{instance="a"}', values: '1 1'}
     alert_rule_test: [{alertname: KvstoreBackupGap, eval_time: 1m, exp_alerts: []}]
+
+  - name: KvstoreBackupDamaged fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_backup_damaged{instance="a"}', values: '0 1'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreBackupDamaged",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{value: 1}]
+  - name: KvstoreBackupDamaged is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_backup_damaged{instance="a"}', values: '1 0'}
+    alert_rule_test: [{alertname: KvstoreBackupDamaged, eval_time: 1m, exp_alerts: []}]

@@ -223,7 +223,8 @@ async::Task<Result<bool>> flush_ring(Kv* kv, ShardId keyspace) {
                              "deleting all keys needs R replicas of every part; nothing was done");
         }
     }
-    if (quorum::StampClock::is_far(stamp, kv->now_ms())) {
+    if (constexpr std::uint64_t kAheadMsMax = 60'000;
+        stamp.milliseconds() > kv->now_ms() + kAheadMsMax) {
         co_return false;
     }
     Callback<void(quorum::Ring&)> flush = [stamp](quorum::Ring& next) {
