@@ -124,6 +124,14 @@ std::string sample_of(const server::Setting& setting) {
     if (setting.name == "audit.on_failure") {
         return "refuse";
     }
+    for (const auto& [name, sample] : {std::pair("log.format", "json"),
+                                       std::pair("trace.endpoint", "http://127.0.0.1:4318"),
+                                       std::pair("trace.headers", "a=b"),
+                                       std::pair("trace.sample_ratio", "0.5")}) {
+        if (setting.name == name) {
+            return sample;
+        }
+    }
     return "sample";
 }
 

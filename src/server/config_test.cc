@@ -104,6 +104,11 @@ constexpr Sample kSamples[] = {
     {"audit.bytes_max", "32MiB", "33554432"},
     {"io_uring", "off", "false"},
     {"log.level", "error", "error"},
+    {"log.format", "json", "json"},
+    {"trace.endpoint", "http://127.0.0.1:4318", "http://127.0.0.1:4318"},
+    {"trace.headers", "a=b", "a=b"},
+    {"trace.service_name", "shop", "shop"},
+    {"trace.sample_ratio", "0.5", "0.5"},
     {"log.performance_interval", "0", "0s"},
 };
 
@@ -226,6 +231,8 @@ TEST_F(Configuration, RefusesValuesThatMakeNoSenseAndKeepsTheOldOne) {
         {"lsm.compression", "gzip"},
         {"wal.segment_bytes", "1KiB"},
         {"log.level", "loud"},
+        {"log.format", "xml"},
+        {"trace.sample_ratio", "1.5"},
         {"io_uring", ""},
     };
     for (const auto& [name, text] : kBad) {
