@@ -13,6 +13,7 @@ import dev_clients
 import dev_coverage
 import dev_grpc
 import dev_image
+import dev_kubernetes
 import dev_lint
 import dev_new
 import dev_package
@@ -79,6 +80,7 @@ def parser():
     add.add_argument("words", nargs="+")
     dev_raft.add_commands(command)
     dev_clients.add_commands(command)
+    dev_kubernetes.add_commands(command)
     add = command("package", "make the packages of server and clients")
     add.add_argument("--check", action="store_true", help="also install them in fresh roots, and use them there")
     command("image", "build the container image with buildah, and run it and the Compose files")
@@ -118,6 +120,7 @@ def test(options: argparse.Namespace) -> Counts:
     )
     if options.name is None and options.preset == "dev":
         counts.add(dev_clients.test())
+        counts.add(dev_kubernetes.check())
     return counts
 
 
@@ -157,6 +160,7 @@ def dispatch(options):
         "setup": lambda: None if options.server else set_up_clients(),
         "image": dev_image.check,
         "clients": lambda: dev_clients.check(options),
+        "kubernetes": lambda: dev_kubernetes.dispatch(options),
         "package": lambda: dev_package.check() if options.check else dev_package.package(),
         "generate": lambda: dev_clients.generate(options.check),
         "lint": lambda: lint(options),

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 
 import dev_clients
 import dev_grpc
+import dev_kubernetes
 import dev_lint
 import dev_package
 import dev_raft
@@ -177,6 +178,7 @@ def stage_clients() -> Counts:
 FIRST_STAGES = (("setup", stage_setup), ("lint", dev_lint.lint))
 STAGES = (
     ("clients: generated code, linters and types", stage_client_sources),
+    ("Kubernetes and Terraform: linters, chart, unit tests of the operator", dev_kubernetes.check),
     ("dev build, proofs and tests", stage_dev),
     ("gRPC: buf and the official clients", dev_grpc.check),
     ("consensus core: etcd/raft's corpus, lock-step, planted bugs, small worlds", dev_raft.gates),

@@ -1,0 +1,36 @@
+# For clients. The label kvstore.io/serving=false takes a pod out before its decommission.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "kvstore.name" . | quote }}
+  labels:
+    {{- include "kvstore.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector:
+    {{- include "kvstore.selector" . | nindent 4 }}
+    kvstore.io/serving: "true"
+  ports:
+    - {name: http, port: 8080, targetPort: http}
+    - {name: grpc, port: 9090, targetPort: grpc}
+    - {name: redis, port: 6379, targetPort: redis}
+---
+# Gives each pod its name. Founders must find each other before any is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "kvstore.name" . }}-nodes
+  labels:
+    {{- include "kvstore.labels" . | nindent 4 }}
+    app.kubernetes.io/component: node
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "kvstore.selector" . | nindent 4 }}
+  ports:
+    - {name: http, port: 8080, targetPort: http}
+    - {name: peer, port: 7070, targetPort: peer}

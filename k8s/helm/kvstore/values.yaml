@@ -1,0 +1,84 @@
+# docs/operate/kubernetes.md is the guide to this chart.
+
+replicaCount: 3
+# How many pods found the cluster together: 1, 3 or 5. All others join.
+# Later it may only become 0, which means that the cluster exists.
+founders: 3
+# To lower replicaCount, decommission the highest pods, and then repeat the new count here.
+decommissionedTo: 0
+# The name of the Service, and the prefix of all other names. Empty: from the release's name.
+fullnameOverride: ""
+
+image:
+  repository: kvstore/kvstore
+  tag: ""  # empty: the chart's appVersion
+  digest: ""  # wins over the tag
+  pullSecrets: []
+# Runs once to create the two Secrets below. It is not used if you bring both.
+secretsImage:
+  repository: kvstore/operator
+  tag: ""
+  digest: ""
+
+auth:
+  # false: no logins and no TLS. It cannot be changed later.
+  enabled: true
+  # A Secret whose key `password` is the first password of the user admin.
+  existingSecret: ""
+tls:
+  # A Secret with an authority: tls.crt and tls.key sign, and ca.crt is trusted.
+  existingSecret: ""
+  # Further names and addresses in the nodes' certificates, such as a load balancer's.
+  extraHosts: []
+  # Lets clients log in without TLS.
+  plainClients: false
+
+storage:
+  size: 10Gi
+  className: ""  # empty: the default class
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 1Gi}
+# Settings of `kvstore server`, as in its YAML file.
+config: {}
+# Secrets whose keys become variables, such as AWS_ACCESS_KEY_ID.
+envFromSecrets: []
+# Secrets whose keys become files in /etc/kvstore/secrets/NAME/.
+mountSecrets: []
+
+service:
+  type: ClusterIP
+  annotations: {}
+# For HTTP. Tell the controller to call the pods with TLS, or set tls.plainClients.
+ingress:
+  enabled: false
+  className: ""
+  host: ""
+  tlsSecret: ""
+  annotations: {}
+# Opens port 7070 to the cluster's own pods only.
+networkPolicy:
+  enabled: true
+pdb:
+  enabled: true
+
+zone:
+  enabled: true
+  topologyKey: topology.kubernetes.io/zone
+# true: a pod waits rather than share a machine. `affinity` may replace this rule.
+oneNodePerMachine: false
+affinity: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+metrics:
+  # These two need the resource definitions of the Prometheus operator.
+  serviceMonitor: false
+  rules: false
+  # A ConfigMap with the label grafana_dashboard.
+  dashboards: false
+  # A Secret whose key `key` is an API key with the right `observe`.
+  apiKeySecret: ""
+  labels: {}

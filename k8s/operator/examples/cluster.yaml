@@ -1,0 +1,9 @@
+apiVersion: kvstore.io/v1alpha1
+kind: KVStoreCluster
+metadata:
+  name: shop
+spec:
+  image: kvstore/kvstore:0.1.0
+  replicas: 3
+  storage:
+    size: 10Gi

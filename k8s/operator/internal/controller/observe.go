@@ -1,0 +1,146 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"kvstore.example/kvstore/k8s/operator/internal/kube"
+	"kvstore.example/kvstore/k8s/operator/internal/objects"
+	"kvstore.example/kvstore/k8s/operator/internal/plan"
+)
+
+const (
+	intentAnnotation    = "kvstore.io/intent"
+	withdrawnAnnotation = "kvstore.io/withdrawn"
+	machineAnnotation   = "volume.kubernetes.io/selected-node"
+	replicasMax         = 99
+)
+
+// ordinalOf returns N for the name PREFIX-N.
+func ordinalOf(name, prefix string) (int, bool) {
+	i, _ := strconv.Atoi(strings.TrimPrefix(name, prefix+"-"))
+	return i, i >= 0 && i < replicasMax && name == fmt.Sprintf("%s-%d", prefix, i)
+}
+
+func byOrdinal[T any](list []T, prefix string, nameOf func(*T) string) map[int]*T {
+	found := map[int]*T{}
+	for at := range list {
+		if i, ok := ordinalOf(nameOf(&list[at]), prefix); ok {
+			found[i] = &list[at]
+		}
+	}
+	return found
+}
+
+// span returns the highest ordinal plus one.
+func span[T any](things map[int]T) (count int) {
+	for i := range things {
+		count = max(count, i+1)
+	}
+	return count
+}
+
+func (p *pass) readClaims(ctx context.Context) error {
+	claims, err := kube.List[corev1.PersistentVolumeClaim](ctx, p.kube, kube.Claims, objects.Selector(p.cluster).String())
+	p.claims = byOrdinal(claims, objects.DataVolume+"-"+p.cluster.Name, (*corev1.PersistentVolumeClaim).GetName)
+	return err
+}
+
+// observe fills p.world. It reads the members after the pods: a node that has
+// no pod and then is no member cannot have joined in between.
+func (p *pass) observe(ctx context.Context) error {
+	c := p.cluster
+	pods, err := kube.List[corev1.Pod](ctx, p.kube, kube.Pods, objects.Selector(c).String())
+	if err := errors.Join(err, p.readClaims(ctx)); err != nil {
+		return err
+	}
+	p.pods = byOrdinal(pods, c.Name, (*corev1.Pod).GetName)
+	p.world = plan.World{
+		Replicas: c.Spec.Replicas, ReadyTimeout: c.Spec.ReadyTimeout.Duration, ReplaceAfter: c.Spec.ReplaceAfter.Duration,
+		FinishUpgrades: c.Spec.FinishUpgrades, ClusterID: c.Status.ClusterID, Size: int(*p.set.Spec.Replicas),
+	}
+	p.addNodes(max(p.world.Size, c.Spec.Replicas, span(p.pods), span(p.claims)))
+	for i, pod := range p.pods {
+		p.world.Nodes[i].Pod = p.describePod(pod)
+	}
+	for i, claim := range p.claims {
+		if p.world.Nodes[i].Claim, err = p.describeClaim(ctx, claim, p.pods[i]); err != nil {
+			return err
+		}
+	}
+	if err := p.askCluster(ctx); err != nil {
+		p.world.Silence = err.Error()
+	}
+	return nil
+}
+
+func (p *pass) addNodes(count int) {
+	for i := len(p.world.Nodes); i < count; i++ {
+		p.world.Nodes = append(p.world.Nodes, plan.Node{Name: objects.PodName(p.cluster, i)})
+	}
+}
+
+func conditionOf(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == kind {
+			return condition
+		}
+	}
+	return corev1.PodCondition{LastTransitionTime: pod.CreationTimestamp}
+}
+
+func (p *pass) describePod(pod *corev1.Pod) *plan.Pod {
+	ready := conditionOf(pod, corev1.PodReady)
+	seen := &plan.Pod{
+		Scheduled:   pod.Spec.NodeName != "",
+		Ready:       ready.Status == corev1.ConditionTrue,
+		Since:       time.Since(ready.LastTransitionTime.Time),
+		Trouble:     conditionOf(pod, corev1.PodScheduled).Message,
+		Terminating: pod.DeletionTimestamp != nil,
+		Outdated:    pod.Labels[appsv1.StatefulSetRevisionLabel] != p.set.Status.UpdateRevision,
+	}
+	if age := time.Since(pod.CreationTimestamp.Time); p.signer != nil && age > objects.CertificateLifetime*2/3 {
+		seen.Outdated, seen.Expired = true, age > objects.CertificateLifetime
+	}
+	if since, err := time.Parse(time.RFC3339Nano, pod.Annotations[withdrawnAnnotation]); err == nil {
+		seen.Withdrawn, seen.AwayFor = true, time.Since(since)
+	}
+	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		if container.Name == objects.ServerContainer {
+			seen.Running = container.State.Running != nil
+		}
+		if waiting := container.State.Waiting; waiting != nil && seen.Trouble == "" {
+			lastWords := ptr.Deref(container.LastTerminationState.Terminated, corev1.ContainerStateTerminated{}).Message
+			seen.Trouble = strings.TrimSpace(waiting.Reason + " " + cmp.Or(lastWords, waiting.Message))
+		}
+	}
+	return seen
+}
+
+func (p *pass) describeClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim, pod *corev1.Pod) (*plan.Claim, error) {
+	isBound := claim.Status.Phase == corev1.ClaimBound
+	seen := &plan.Claim{
+		Intent:      plan.Intent(claim.Annotations[intentAnnotation]),
+		Terminating: claim.DeletionTimestamp != nil,
+		TooSmall:    isBound && claim.Spec.Resources.Requests.Storage().Cmp(p.cluster.Spec.Storage.Size) < 0,
+		Lost:        claim.Status.Phase == corev1.ClaimLost,
+	}
+	name := claim.Annotations[machineAnnotation]
+	if !isBound || name == "" || pod == nil || conditionOf(pod, corev1.PodScheduled).Reason != corev1.PodReasonUnschedulable {
+		return seen, nil
+	}
+	machine, err := kube.Find[metav1.PartialObjectMetadata](ctx, p.kube.In(""), kube.Machines, name)
+	seen.Stranded = machine == nil
+	return seen, err
+}

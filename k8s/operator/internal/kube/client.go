@@ -1,0 +1,141 @@
+// Package kube reads and writes typed objects at the API server, without a cache.
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+)
+
+// Kind names a kind of object.
+type Kind struct{ APIVersion, Name, Plural string }
+
+// The kinds that the operator uses. deploy/operator.yaml grants the rights to them.
+var (
+	Clusters        = Kind{"kvstore.io/v1alpha1", "KVStoreCluster", "kvstoreclusters"}
+	Backups         = Kind{"kvstore.io/v1alpha1", "KVStoreBackup", "kvstorebackups"}
+	Schedules       = Kind{"kvstore.io/v1alpha1", "KVStoreSchedule", "kvstoreschedules"}
+	Claims          = Kind{"v1", "PersistentVolumeClaim", "persistentvolumeclaims"}
+	ConfigMaps      = Kind{"v1", "ConfigMap", "configmaps"}
+	Events          = Kind{"v1", "Event", "events"}
+	Machines        = Kind{"v1", "Node", "nodes"}
+	Pods            = Kind{"v1", "Pod", "pods"}
+	Secrets         = Kind{"v1", "Secret", "secrets"}
+	Services        = Kind{"v1", "Service", "services"}
+	StatefulSets    = Kind{"apps/v1", "StatefulSet", "statefulsets"}
+	Leases          = Kind{"coordination.k8s.io/v1", "Lease", "leases"}
+	NetworkPolicies = Kind{"networking.k8s.io/v1", "NetworkPolicy", "networkpolicies"}
+	Budgets         = Kind{"policy/v1", "PodDisruptionBudget", "poddisruptionbudgets"}
+)
+
+// Fields is a part of an object, as JSON has it.
+type Fields = map[string]any
+
+// Client works in one namespace, or in all of them.
+type Client struct {
+	rest      *rest.RESTClient
+	namespace string
+}
+
+// New returns a client for all namespaces.
+func New(config *rest.Config) (Client, error) {
+	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(config))
+	return Client{rest: client}, err
+}
+
+// In returns a client for that namespace.
+func (c Client) In(namespace string) Client { return Client{c.rest, namespace} }
+
+func (c Client) at(request *rest.Request, kind Kind) *rest.Request {
+	root := "/api"
+	if strings.Contains(kind.APIVersion, "/") {
+		root = "/apis"
+	}
+	return request.AbsPath(root, kind.APIVersion).NamespaceIfScoped(c.namespace, c.namespace != "").Resource(kind.Plural)
+}
+
+func send(ctx context.Context, request *rest.Request, answer any) error {
+	result := request.Do(ctx)
+	if err := result.Error(); err != nil || answer == nil {
+		return err
+	}
+	body, _ := result.Raw()
+	return json.Unmarshal(body, answer)
+}
+
+// Find returns the object, or nil if there is none.
+func Find[T any](ctx context.Context, c Client, kind Kind, name string) (*T, error) {
+	object := new(T)
+	err := send(ctx, c.at(c.rest.Get(), kind).Name(name), object)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading %s %s: %w", kind.Name, name, err)
+	}
+	return object, nil
+}
+
+// List returns the objects with those labels.
+func List[T any](ctx context.Context, c Client, kind Kind, selector string) ([]T, error) {
+	var list struct{ Items []T }
+	if err := send(ctx, c.at(c.rest.Get(), kind).Param("labelSelector", selector), &list); err != nil {
+		return nil, fmt.Errorf("listing %s: %w", kind.Plural, err)
+	}
+	return list.Items, nil
+}
+
+// write sends `body`, and gives `object` its new resource version.
+func (c Client) write(ctx context.Context, request *rest.Request, kind Kind, object metav1.Object, body any) error {
+	encoded, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	var stored metav1.PartialObjectMetadata
+	if err := send(ctx, c.at(request, kind).Body(encoded), &stored); err != nil {
+		return fmt.Errorf("writing %s %s: %w", kind.Name, object.GetName(), err)
+	}
+	object.SetResourceVersion(stored.ResourceVersion)
+	if kind != Leases {
+		slog.Debug("wrote", "path", request.URL().Path)
+	}
+	return nil
+}
+
+// Create fails if the object exists.
+func (c Client) Create(ctx context.Context, kind Kind, object metav1.Object) error {
+	return c.write(ctx, c.rest.Post(), kind, object, object)
+}
+
+// Update fails if the object has changed since it was read.
+func (c Client) Update(ctx context.Context, kind Kind, object metav1.Object) error {
+	return c.write(ctx, c.rest.Put().Name(object.GetName()), kind, object, object)
+}
+
+// UpdateStatus fails if the object has changed since it was read.
+func (c Client) UpdateStatus(ctx context.Context, kind Kind, object metav1.Object) error {
+	return c.write(ctx, c.rest.Put().Name(object.GetName()).SubResource("status"), kind, object, object)
+}
+
+// Patch merges `fields` into the object. It fails if that has changed since it was read.
+func (c Client) Patch(ctx context.Context, kind Kind, object metav1.Object, fields Fields) error {
+	if fields["metadata"] == nil {
+		fields["metadata"] = Fields{}
+	}
+	fields["metadata"].(Fields)["resourceVersion"] = object.GetResourceVersion()
+	return c.write(ctx, c.rest.Patch(types.MergePatchType).Name(object.GetName()), kind, object, fields)
+}
+
+// Delete fails if the object has changed since it was read.
+func (c Client) Delete(ctx context.Context, kind Kind, object metav1.Object) error {
+	options := metav1.NewRVDeletionPrecondition(object.GetResourceVersion())
+	return c.write(ctx, c.rest.Delete().Name(object.GetName()), kind, object, options)
+}

@@ -1,0 +1,36 @@
+"""The images that the rig can "pull": files as the Dockerfiles lay them out, with their settings."""
+
+import dataclasses
+import json
+import os
+import pathlib
+import re
+
+from rig_api import ROOT, WORK, run
+
+
+@dataclasses.dataclass
+class Image:
+    files: pathlib.Path
+    entrypoint: list[str]
+    arguments: list[str]
+    variables: dict[str, str]
+
+
+def described_by(dockerfile: str, files: pathlib.Path) -> Image:
+    stage = (ROOT / dockerfile).read_text().replace("\\\n", " ").split("\nFROM ")[-1]
+    lines = dict(re.findall(r"^(ENV|ENTRYPOINT|CMD) (.*)", stage, re.MULTILINE))
+    variables = {"PATH": "/usr/bin", **dict(re.findall(r"(\w+)=(\S+)", lines.get("ENV", "")))}
+    return Image(files, json.loads(lines["ENTRYPOINT"]), json.loads(lines["CMD"]), variables)
+
+
+def make_images() -> dict[str, Image]:
+    """The tag `next` holds KVSTORE_NEXT_BIN, or else the same server again."""
+    version = re.findall(r'appVersion: "(.+)"', (ROOT / "k8s/helm/kvstore/Chart.yaml").read_text())[0]
+    run("install", "-D", os.environ["KVSTORE_OPERATOR_BIN"], WORK / "operator/usr/bin/kvstore-operator")
+    images = {f"kvstore/operator:{version}": described_by("k8s/operator/Dockerfile", WORK / "operator")}
+    server = os.environ["KVSTORE_BIN"]
+    for tag, program in ((version, server), ("next", os.environ.get("KVSTORE_NEXT_BIN", server))):
+        run(ROOT / "deploy/docker/rootfs.sh", program, WORK / tag)
+        images[f"kvstore/kvstore:{tag}"] = described_by("deploy/docker/Dockerfile", WORK / tag)
+    return images

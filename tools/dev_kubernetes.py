@@ -1,0 +1,145 @@
+"""./dev kubernetes: the chart, the manifests, the operator and Terraform."""
+
+import argparse
+import os
+import pathlib
+import re
+import shutil
+import socket
+import subprocess
+import sys
+from collections.abc import Callable
+
+import clients_go
+import dev_clients
+import dev_readme
+import dev_results
+from dev_common import BUILD, ROOT, Counts, Failure, environment, run, run_captured, say
+from dev_test import run_scripts
+
+FOLDER = BUILD / "kubernetes"
+CHART = ROOT / "k8s/helm/kvstore"
+MANIFESTS = ROOT / "k8s/manifests"
+OPERATOR = ROOT / "k8s/operator"
+TESTS = ROOT / "tests/kubernetes"
+# Debian has none of these programs. The names are those of conda-forge.
+PACKAGES = {
+    "chart": ["kubernetes-helm=4"],
+    "terraform": ["opentofu=1", "terraform-provider-aws=6", "terraform-provider-helm=3", "terraform-provider-kubernetes=3"],
+    "rig": ["kubernetes-server=1.34", "kubernetes-client=1.34", "etcd", "kubernetes-helm=4"],
+}
+
+
+class Unavailable(Failure):
+    """This machine cannot run a check."""
+
+
+def add_commands(command: Callable[[str, str], argparse.ArgumentParser]) -> None:
+    add = command("kubernetes", "check the chart, the operator and Terraform; see tests/kubernetes/README.md")
+    add.add_argument("step", choices=["check", "test", "rig", "manifests"])
+    add.add_argument("pattern", nargs="?", help="for test: a part of a test's name")
+
+
+def dispatch(options: argparse.Namespace) -> Counts | int:
+    if options.step == "test":
+        return test_in_rig(options.pattern)
+    if options.step == "manifests":
+        return write_manifests()
+    return check() if options.step == "check" else serve_rig()
+
+
+def provide(group: str) -> dict[str, str]:
+    """Installs a group of PACKAGES. Returns: variables that lead to it."""
+    prefix, wanted = FOLDER / group, " ".join(PACKAGES[group])
+    stamp = prefix / "installed"
+    if not stamp.exists() or stamp.read_text() != wanted:
+        if not shutil.which("micromamba"):
+            raise Unavailable(f"micromamba is not installed, and is needed to get {wanted} from conda-forge")
+        shutil.rmtree(prefix, ignore_errors=True)
+        run(["micromamba", "create", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", *PACKAGES[group]],
+            quiet=True)
+        stamp.write_text(wanted)
+    return {"PATH": f"{prefix}/bin:{os.environ['PATH']}"}
+
+
+def render_manifests() -> dict[str, str]:
+    """Returns: the files of k8s/manifests by name, which are the chart with its defaults."""
+    command = ["helm", "template", "kvstore", str(CHART), "--skip-tests"]
+    text = subprocess.run(command, env=environment(provide("chart")), stdout=subprocess.PIPE, text=True, check=True).stdout
+    text = re.sub(r"(?m)^ *(helm.sh/chart|app.kubernetes.io/managed-by): .*\n", "", text)
+    files: dict[str, str] = {}
+    for part in text.split("---\n# Source: kvstore/templates/")[1:]:
+        name, document = part.split("\n", 1)
+        files.setdefault(name, "# Made from k8s/helm/kvstore by `./dev kubernetes manifests`.\n")
+        files[name] += f"---\n{document.strip()}\n"
+    return files
+
+
+def write_manifests() -> int:
+    files = render_manifests()
+    shutil.rmtree(MANIFESTS, ignore_errors=True)
+    MANIFESTS.mkdir()
+    for name, text in files.items():
+        (MANIFESTS / name).write_text(text)
+    return 0
+
+
+def lint_operator() -> None:
+    if unformatted := run_captured([clients_go.toolchain() / "gofmt", "-l", OPERATOR], 60)[1]:
+        raise Failure(f"gofmt -w mends these:\n{unformatted}")
+    for words in (["mod", "tidy", "-diff"], ["vet", "./..."], ["run", clients_go.STATICCHECK, "./..."]):
+        clients_go.go(*words, cwd=OPERATOR)
+
+
+def test_operator() -> Counts:
+    code, output = run_captured(["go", "test", "-vet=off", "-v", "./..."], 1200, clients_go.settings(), OPERATOR)
+    counts = Counts(passed=len(re.findall(r"(?m)^--- PASS", output)))
+    if code != 0:
+        say(output)
+        counts.failures.append((f"operator: {dev_results.how_it_ended(code)}", "./dev kubernetes check"))
+    return counts
+
+
+def check() -> Counts:
+    """All that needs neither an API server nor kvstore."""
+    lint_operator()
+    counts = test_operator()
+    for group in ("chart", "terraform"):
+        try:
+            counts.add(run_scripts([TESTS / f"test_{group}.py"], None, "dev", provide(group)))
+        except Unavailable as reason:
+            counts.skips.append((f"test_{group}", str(reason)))
+    return counts
+
+
+def run_isolated(folder: pathlib.Path, words: list[str], descriptors: tuple[int, ...] = ()) -> int:
+    """Runs a Python script that starts the rig. Its logs go to `folder`."""
+    if os.geteuid() != 0 or dev_readme.missing_namespaces("rig"):
+        raise Unavailable("the rig needs root, and a machine that gives it namespaces")
+    settings = provide("rig") | {
+        "KVSTORE_OPERATOR_BIN": str(FOLDER / "kvstore-operator"),
+        "KVSTORE_RIG_FOLDER": str(folder),
+        "PYTHONPATH": f"{TESTS}:{ROOT}/tests/integration:{ROOT}/clients/python/src",
+    }
+    dev_clients.provide_server()
+    clients_go.go("build", "-o", settings["KVSTORE_OPERATOR_BIN"], ".", cwd=OPERATOR)
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
+    say(f"logs go to {folder.relative_to(ROOT)}")
+    command = ["setpriv", "--pdeathsig=KILL", *dev_readme.ISOLATED, sys.executable, *words]
+    return subprocess.call(command, env=environment(settings), pass_fds=descriptors, process_group=0,
+                           stdin=subprocess.DEVNULL)
+
+
+def test_in_rig(pattern: str | None) -> Counts:
+    folder = FOLDER / re.sub(r"\W", "-", f"test-{pattern or 'all'}")
+    report = folder / "report.json"
+    words = [ROOT / "tools/py_test_runner.py", TESTS / "test_kubernetes.py", report, *filter(None, [pattern])]
+    counts: Counts = dev_results.from_unittest("kubernetes", run_isolated(folder, list(map(str, words))), "", report)
+    counts.failures = [(name, "./dev kubernetes test NAME") for name, _ in counts.failures]
+    return counts
+
+
+def serve_rig() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return run_isolated(FOLDER / "by-hand", [str(TESTS / "rig.py"), str(listener.fileno())], (listener.fileno(),))
