@@ -22,10 +22,12 @@ CHART = ROOT / "k8s/helm/kvstore"
 MANIFESTS = ROOT / "k8s/manifests"
 OPERATOR = ROOT / "k8s/operator"
 TESTS = ROOT / "tests/kubernetes"
-# Debian has none of these programs. The names are those of conda-forge.
+# A rig ends with ./dev, however that ends.
+IN_RIG = ["setpriv", "--pdeathsig=KILL", *dev_readme.ISOLATED, sys.executable]
+# Debian lacks most of these programs. The names are those of conda-forge.
 PACKAGES = {
-    "chart": ["kubernetes-helm=4"],
-    "terraform": ["opentofu=1", "terraform-provider-aws=6", "terraform-provider-helm=3", "terraform-provider-kubernetes=3"],
+    "chart": ["kubernetes-helm=4.2"],
+    "terraform": ["opentofu=1.11", *(f"terraform-provider-{each}" for each in ("aws=6.46", "helm=3.1", "kubernetes=3.1"))],
     "rig": ["kubernetes-server=1.34", "kubernetes-client=1.34", "etcd", "kubernetes-helm=4"],
 }
 
@@ -37,7 +39,7 @@ class Unavailable(Failure):
 def add_commands(command: Callable[[str, str], argparse.ArgumentParser]) -> None:
     add = command("kubernetes", "check the chart, the operator and Terraform; see tests/kubernetes/README.md")
     add.add_argument("step", choices=["check", "test", "rig", "manifests"])
-    add.add_argument("pattern", nargs="?", help="for test: a part of a test's name")
+    add.add_argument("pattern", nargs="?", default="", help="for test: a part of a test's name")
 
 
 def dispatch(options: argparse.Namespace) -> Counts | int:
@@ -112,34 +114,50 @@ def check() -> Counts:
     return counts
 
 
-def run_isolated(folder: pathlib.Path, words: list[str], descriptors: tuple[int, ...] = ()) -> int:
-    """Runs a Python script that starts the rig. Its logs go to `folder`."""
+def prepare_rig() -> dict[str, str]:
     if os.geteuid() != 0 or dev_readme.missing_namespaces("rig"):
         raise Unavailable("the rig needs root, and a machine that gives it namespaces")
     settings = provide("rig") | {
-        "KVSTORE_OPERATOR_BIN": str(FOLDER / "kvstore-operator"),
-        "KVSTORE_RIG_FOLDER": str(folder),
+        "KVSTORE_RIG_IMAGES": str(images := fresh_folder("images")),
         "PYTHONPATH": f"{TESTS}:{ROOT}/tests/integration:{ROOT}/clients/python/src",
     }
     dev_clients.provide_server()
-    clients_go.go("build", "-o", settings["KVSTORE_OPERATOR_BIN"], ".", cwd=OPERATOR)
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir()
-    say(f"logs go to {folder.relative_to(ROOT)}")
-    command = ["setpriv", "--pdeathsig=KILL", *dev_readme.ISOLATED, sys.executable, *words]
-    return subprocess.call(command, env=environment(settings), pass_fds=descriptors, process_group=0,
-                           stdin=subprocess.DEVNULL)
+    clients_go.go("build", "-o", images / "operator/usr/bin/kvstore-operator", ".", cwd=OPERATOR)
+    for variable, name in (("KVSTORE_BIN", "server"), ("KVSTORE_NEXT_BIN", "next")):
+        if variable in os.environ:
+            run([ROOT / "deploy/docker/rootfs.sh", os.environ[variable], images / name])
+    return settings
 
 
-def test_in_rig(pattern: str | None) -> Counts:
-    folder = FOLDER / re.sub(r"\W", "-", f"test-{pattern or 'all'}")
-    report = folder / "report.json"
-    words = [ROOT / "tools/py_test_runner.py", TESTS / "test_kubernetes.py", report, *filter(None, [pattern])]
-    counts: Counts = dev_results.from_unittest("kubernetes", run_isolated(folder, list(map(str, words))), "", report)
+def fresh_folder(name: str) -> pathlib.Path:
+    shutil.rmtree(FOLDER / name, ignore_errors=True)
+    (FOLDER / name).mkdir()
+    return FOLDER / name
+
+
+def test_in_rig(pattern: str) -> Counts:
+    """Each script has a rig of its own. They run side by side, since they mostly wait."""
+    scripts = [path for path in sorted(TESTS.glob("test_rig_*.py"))
+               if any(pattern in name for name in (path.stem, *re.findall(r"def (test_\w+)", path.read_text())))]
+    if not scripts:
+        raise Failure(f"no script tests/kubernetes/test_rig_*.py, and no test in them, has '{pattern}' in its name")
+    settings, running, counts = prepare_rig(), {}, Counts()
+    for script in scripts:
+        folder = fresh_folder(script.stem)
+        say(f"{script.stem}: logs go to {folder.relative_to(ROOT)}")
+        command = [*IN_RIG, f"{ROOT}/tools/py_test_runner.py", str(script), f"{folder}/report.json", pattern]
+        with open(folder / "test.log", "wb") as log:
+            variables = environment(settings | {"KVSTORE_RIG_FOLDER": str(folder)})
+            running[folder] = subprocess.Popen(command, env=variables, stdout=log, stderr=log)
+    for folder, process in running.items():
+        counts.add(dev_results.from_unittest(folder.name, process.wait(), "", folder / "report.json"))
+        say((folder / "test.log").read_text())
     counts.failures = [(name, "./dev kubernetes test NAME") for name, _ in counts.failures]
     return counts
 
 
 def serve_rig() -> int:
+    variables = environment(prepare_rig() | {"KVSTORE_RIG_FOLDER": str(fresh_folder("by-hand"))})
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        return run_isolated(FOLDER / "by-hand", [str(TESTS / "rig.py"), str(listener.fileno())], (listener.fileno(),))
+        command = [*IN_RIG, str(TESTS / "rig.py"), str(listener.fileno())]
+        return subprocess.call(command, env=variables, pass_fds=[listener.fileno()], process_group=0)

@@ -27,10 +27,12 @@ def described_by(dockerfile: str, files: pathlib.Path) -> Image:
 def make_images() -> dict[str, Image]:
     """The tag `next` holds KVSTORE_NEXT_BIN, or else the same server again."""
     version = re.findall(r'appVersion: "(.+)"', (ROOT / "k8s/helm/kvstore/Chart.yaml").read_text())[0]
-    run("install", "-D", os.environ["KVSTORE_OPERATOR_BIN"], WORK / "operator/usr/bin/kvstore-operator")
-    images = {f"kvstore/operator:{version}": described_by("k8s/operator/Dockerfile", WORK / "operator")}
-    server = os.environ["KVSTORE_BIN"]
-    for tag, program in ((version, server), ("next", os.environ.get("KVSTORE_NEXT_BIN", server))):
-        run(ROOT / "deploy/docker/rootfs.sh", program, WORK / tag)
-        images[f"kvstore/kvstore:{tag}"] = described_by("deploy/docker/Dockerfile", WORK / tag)
-    return images
+    folder = WORK / "images"
+    run("cp", "-a", os.environ["KVSTORE_RIG_IMAGES"], folder)
+    server = described_by("deploy/docker/Dockerfile", folder / "server")
+    newer = dataclasses.replace(server, files=folder / "next")
+    return {
+        f"kvstore/operator:{version}": described_by("k8s/operator/Dockerfile", folder / "operator"),
+        f"kvstore/kvstore:{version}": server,
+        "kvstore/kvstore:next": newer if newer.files.exists() else server,
+    }

@@ -50,7 +50,7 @@ spec:
                   type: object
                   default: {}
                   x-kubernetes-validations:
-                    - rule: self.?className == oldSelf.?className
+                    - rule: has(self.className) == has(oldSelf.className) && (!has(self.className) || self.className == oldSelf.className)
                       fieldPath: .className
                       message: cannot be changed; restore a backup into a new cluster
                   properties:
@@ -135,7 +135,7 @@ spec:
                   type: object
                   required: [url]
                   x-kubernetes-validations:
-                    - rule: self.url != oldSelf.url || self.?key == oldSelf.?key
+                    - rule: self.url != oldSelf.url || (has(self.key) == has(oldSelf.key) && (!has(self.key) || self.key == oldSelf.key))
                       fieldPath: .key
                       message: changes only with the url; for the same repository, run `kvstore backup rotate-key`
                   properties:

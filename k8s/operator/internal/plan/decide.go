@@ -98,8 +98,8 @@ func (d *decider) degrade(reason, format string, values ...any) {
 // unsettled names the wanted pods and the members that cannot be relied on yet.
 func (d *decider) unsettled() []string {
 	return append(
-		names(d.wanted(), func(n Node) bool { return !n.isSettled() }),
-		names(d.Nodes[d.Replicas:], func(n Node) bool { return n.isMember() && !n.isSettled() })...)
+		troubles(d.wanted(), func(n Node) bool { return !n.isSettled() }),
+		troubles(d.Nodes[d.Replicas:], func(n Node) bool { return n.isMember() && !n.isSettled() })...)
 }
 
 // ifStoppable returns `step` once the server has said that it can do without that node.

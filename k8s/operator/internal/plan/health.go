@@ -45,8 +45,24 @@ func (d *decider) judgeHealth() {
 	}
 }
 
+// troubles is like names, and adds what Kubernetes says against each pod.
+func troubles(nodes []Node, test func(Node) bool) (found []string) {
+	for _, n := range nodes {
+		switch {
+		case !test(n):
+		case n.Pod == nil:
+			found = append(found, n.Name+" (no pod; see the StatefulSet's events)")
+		case n.Pod.Trouble != "":
+			found = append(found, n.Name+" ("+n.Pod.Trouble+")")
+		default:
+			found = append(found, n.Name)
+		}
+	}
+	return found
+}
+
 func (d *decider) judgeSilence() {
-	away := names(d.Nodes[:d.Size], func(n Node) bool { return !n.IsReady() })
+	away := troubles(d.Nodes[:d.Size], func(n Node) bool { return !n.IsReady() })
 	switch {
 	case len(away) == 0:
 		d.degrade("Unreachable", "the pods are ready, but the operator gets no answer: %s", d.Silence)

@@ -24,8 +24,10 @@ func (d *decider) takeBack() Step {
 	n := d.Nodes[i]
 	d.progress("ScalingUp", "%s is wanted again", n.Name)
 	switch {
+	case !n.isMember() && n.hasPod() && n.Pod.Withdrawn:
+		return Step{DeletePod, i} // It has left already, and joins anew when it starts.
 	case !n.isMember():
-		return Step{DeleteClaim, i}
+		return Step{Unmark, i}
 	case n.Member.Decommissioning:
 		return Step{Recommission, i}
 	case n.hasPod() && n.Pod.Withdrawn:

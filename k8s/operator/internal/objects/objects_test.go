@@ -1,0 +1,57 @@
+package objects
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/diff"
+	"sigs.k8s.io/yaml"
+
+	"kvstore.example/kvstore/k8s/operator/internal/api"
+	"kvstore.example/kvstore/k8s/operator/internal/kubetest"
+)
+
+// manifest decodes a document of k8s/manifests, and refuses unknown fields.
+func manifest[T any](t *testing.T, file string, number int) (object T) {
+	documents := bytes.Split(kubetest.Must(os.ReadFile("../../../manifests/"+file)), []byte("\n---\n"))
+	if err := yaml.UnmarshalStrict(documents[number], &object); err != nil {
+		t.Fatal(err)
+	}
+	return object
+}
+
+func TestTheOperatorAndTheChartMakeTheSameObjects(t *testing.T) {
+	charts := manifest[appsv1.StatefulSet](t, "statefulset.yaml", 1).Spec.Template.Spec
+	c := &api.Cluster{ObjectMeta: metav1.ObjectMeta{Name: "kvstore"}}
+	c.Spec.Image, c.Spec.Resources = charts.Containers[0].Image, charts.Containers[0].Resources
+	c.Spec.Auth.Enabled, c.Spec.Zone.Enabled, c.Spec.Zone.TopologyKey = true, true, corev1.LabelTopologyZone
+	ours := podSpec(c)
+	// They differ in where the founders stand, and in how long a certificate lasts.
+	for _, pod := range []corev1.PodSpec{charts, ours} {
+		server, signer := &pod.Containers[0], &pod.InitContainers[0]
+		server.Env = slices.DeleteFunc(server.Env, func(v corev1.EnvVar) bool { return v.Name == "KVSTORE_INITIAL_CLUSTER" })
+		signer.Args = slices.DeleteFunc(signer.Args, func(word string) bool { return strings.HasPrefix(word, "--expires=") })
+	}
+
+	for _, pair := range [][2]any{
+		{charts, ours},
+		{manifest[corev1.Service](t, "services.yaml", 1).Spec.Selector, ClientService(c).Spec.Selector},
+		{manifest[corev1.Service](t, "services.yaml", 1).Spec.Ports, ClientService(c).Spec.Ports},
+		{manifest[corev1.Service](t, "services.yaml", 2).Spec, NodeService(c).Spec},
+		{manifest[policyv1.PodDisruptionBudget](t, "disruption-budget.yaml", 1).Spec, Budget(c).Spec},
+		{manifest[networkingv1.NetworkPolicy](t, "network-policy.yaml", 1).Spec, NetworkPolicy(c).Spec},
+	} {
+		if !equality.Semantic.DeepEqual(pair[0], pair[1]) {
+			t.Error(diff.Diff(pair[0], pair[1]))
+		}
+	}
+}

@@ -1,0 +1,4 @@
+output "host" {
+  description = "The name of the Service within Kubernetes."
+  value       = module.kvstore.host
+}
