@@ -67,7 +67,7 @@ def show(command, env=None) -> None:
     say("$ " + " ".join([*settings, shlex.join(words)]))
 
 
-def environment(extra=None):
+def environment(extra: dict[str, str] | None = None) -> dict[str, str]:
     """The environment of every child: ours, a home for ccache, and git that trusts the clone."""
     env = dict(os.environ)
     env.setdefault("HOME", str(BUILD))

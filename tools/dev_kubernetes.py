@@ -27,8 +27,9 @@ IN_RIG = ["setpriv", "--pdeathsig=KILL", *dev_readme.ISOLATED, sys.executable]
 # Debian lacks most of these programs. The names are those of conda-forge.
 PACKAGES = {
     "chart": ["kubernetes-helm=4.2"],
-    "terraform": ["opentofu=1.11", *(f"terraform-provider-{each}" for each in ("aws=6.46", "helm=3.1", "kubernetes=3.1"))],
-    "rig": ["kubernetes-server=1.34", "kubernetes-client=1.34", "etcd", "kubernetes-helm=4"],
+    "terraform": ["opentofu=1.11", "terraform-provider-aws=6.46", "terraform-provider-helm=3.1",
+                  "terraform-provider-kubernetes=3.1"],
+    "rig": ["kubernetes-server=1.34", "kubernetes-client=1.34", "etcd", "kubernetes-helm=4.2"],
 }
 
 
@@ -67,7 +68,7 @@ def provide(group: str) -> dict[str, str]:
 def render_manifests() -> dict[str, str]:
     """Returns: the files of k8s/manifests by name, which are the chart with its defaults."""
     command = ["helm", "template", "kvstore", str(CHART), "--skip-tests"]
-    text = subprocess.run(command, env=environment(provide("chart")), stdout=subprocess.PIPE, text=True, check=True).stdout
+    text = subprocess.check_output(command, env=environment(provide("chart")), text=True)
     text = re.sub(r"(?m)^ *(helm.sh/chart|app.kubernetes.io/managed-by): .*\n", "", text)
     files: dict[str, str] = {}
     for part in text.split("---\n# Source: kvstore/templates/")[1:]:

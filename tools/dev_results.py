@@ -57,7 +57,7 @@ def reason_of(text):
     return " ".join(lines) or "no reason given"
 
 
-def from_unittest(name, code, output, report_path):
+def from_unittest(name, code, output, report_path) -> Counts:
     """Counts of one Python test file, run by py_test_runner.py."""
     again = f"./dev test {name}"
     if not report_path.exists():
@@ -71,7 +71,7 @@ def from_unittest(name, code, output, report_path):
     return counts
 
 
-def how_it_ended(code):
+def how_it_ended(code: int | None) -> str:
     if code is None:
         return "out of time"
     return f"killed by signal {-code}" if code < 0 else f"exit code {code}"

@@ -173,7 +173,7 @@ def run_binary(module, path, preset, pattern, settings):
     return counts
 
 
-def run_scripts(scripts, pattern, preset, settings):
+def run_scripts(scripts, pattern, preset, settings) -> Counts:
     """Side by side, since most of them wait for processes; the last ones by themselves."""
     counts = Counts()
     with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:

@@ -61,7 +61,8 @@ def files_of(pod: Object, kind: str, source: Object) -> dict[str, str]:
         return {item["path"]: field_of(pod, item["fieldRef"]) for item in source["items"]}
     if kind == "serviceAccountToken":
         path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/serviceaccounts/{pod['spec']['serviceAccountName']}"
-        return {source["path"]: call("POST", path + "/token", {"spec": {"expirationSeconds": 86400}})["status"]["token"]}
+        granted = call("POST", path + "/token", {"spec": {"expirationSeconds": 86400}})
+        return {source["path"]: granted["status"]["token"]}
     if kind not in ("secret", "configMap"):
         raise Missing(f"the rig has no volumes of the kind {kind}")
     data = load_data(pod, kind, source.get("name") or source["secretName"])

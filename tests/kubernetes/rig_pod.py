@@ -71,8 +71,8 @@ class Pod:
                 self.report(container, state={"waiting": {"reason": reason, "message": str(missing)}})
                 pause = 2
                 continue
-            last_words = self.log.read_text(errors="replace")[-400:] if code else ""
-            ended = {"terminated": {"exitCode": code, "reason": "Error" if code else "Completed", "message": last_words}}
+            tail = self.log.read_text(errors="replace")[-400:] if code else ""
+            ended = {"terminated": {"exitCode": code, "reason": "Error" if code else "Completed", "message": tail}}
             if self.stopping.is_set() or policy == "Never" or (code == 0 and not is_service):
                 self.report(container, state=ended, ready=False)
                 return code == 0

@@ -22,7 +22,8 @@ class Chart(unittest.TestCase):
         return {thing["kind"]: thing for thing in yaml.safe_load_all(done.stdout) if thing}
 
     def test_passes_the_linter_with_all_values_in_the_tree(self):
-        for values in (CHART / "values.yaml", "k8s/helm/production-values.yaml", "terraform/modules/kvstore/tests/values.yaml"):
+        for values in (CHART / "values.yaml", "k8s/helm/production-values.yaml",
+                       "terraform/modules/kvstore/tests/values.yaml"):
             done = helm("lint", "--strict", CHART, "--values", values)
             self.assertEqual(done.returncode, 0, done.stdout)
             self.render("--values", values)

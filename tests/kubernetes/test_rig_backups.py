@@ -20,7 +20,8 @@ class Backups(OperatorCase):
         self.assertEqual(self.status(name)["phase"], phase, self.status(name))
 
     def test_backs_up_archives_and_restores(self):
-        self.sh("kubectl create secret generic s3 " + " ".join(f"--from-literal={k}={v}" for k, v in S3_VARIABLES.items()))
+        variables = " ".join(f"--from-literal={name}={value}" for name, value in S3_VARIABLES.items())
+        self.sh(f"kubectl create secret generic s3 {variables}")
         self.sh("kubectl create secret generic backup-key --from-literal=key=$(openssl rand -hex 32)")
         self.create(**ACCESS)
         self.kvstore("put city Utrecht")
@@ -44,7 +45,8 @@ class Backups(OperatorCase):
 
         self.name = "copy"
         self.create(replicas=1, **ACCESS)
-        self.apply("KVStoreBackup", "all", cluster="copy", restore={"backup": "before-sale", "from": REPOSITORY, "replace": True})
+        self.apply("KVStoreBackup", "all", cluster="copy",
+                   restore={"backup": "before-sale", "from": REPOSITORY, "replace": True})
         self.assert_ends("all")
         self.assertEqual(self.kvstore("get city"), "Utrecht")
 
@@ -55,7 +57,8 @@ class Backups(OperatorCase):
         time.sleep(1)
         self.kvstore("put city Leiden")
         wait_for("the archive", lambda: self.resource("kvstoreschedules/daily")["status"]["lastSuccess"] > moment)
-        self.apply("KVStoreBackup", "then", cluster="shop", restore={"toTime": moment, "keyspace": "default", "as": "then"})
+        self.apply("KVStoreBackup", "then", cluster="shop",
+                   restore={"toTime": moment, "keyspace": "default", "as": "then"})
         self.assert_ends("then")
         self.assertEqual(self.kvstore("get city --keyspace then"), "Delft")
 
@@ -80,4 +83,5 @@ class Certificates(OperatorCase):
             self.wait_until()
 
         for pod in self.uids("pods"):
-            self.sh(f"openssl s_client -verify_return_error -CAfile {WORK}/new/ca.crt {pod}.shop-nodes.{self.namespace}:8080")
+            self.sh(f"openssl s_client -verify_return_error -CAfile {WORK}/new/ca.crt "
+                    f"{pod}.shop-nodes.{self.namespace}:8080")

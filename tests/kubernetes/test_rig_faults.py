@@ -37,7 +37,8 @@ class Faults(OperatorCase):
         pods = self.rig.kubelet.pods_in(self.namespace)
         before = [(pod.ready_changed, 0) for pod in pods]
 
-        self.sh(f"timeout 20 redis-benchmark -h shop.{self.namespace} -t set -r 10000 -c 100 -P 16 -l -q || [ $? = 124 ]")
+        self.sh(f"timeout 20 redis-benchmark -h shop.{self.namespace} -t set -r 10000 -c 100 -P 16 -l -q "
+                "|| [ $? = 124 ]")
 
         self.assertEqual([(pod.ready_changed, pod.failed_liveness_probes) for pod in pods], before)
         self.assertGreater(int(self.sh(f"redis-cli -h shop.{self.namespace} dbsize")), 1000)

@@ -52,7 +52,8 @@ class Installs(RigCase):
             self.roll_out()
         with self.no_failed_request("chart: grow the volumes, and replace one"):
             for claim in self.uids("persistentvolumeclaims"):
-                self.sh(f"kubectl patch pvc {claim}" + """ -p '{"spec":{"resources":{"requests":{"storage":"200Gi"}}}}'""")
+                self.sh(f"kubectl patch pvc {claim}"
+                        """ -p '{"spec":{"resources":{"requests":{"storage":"200Gi"}}}}'""")
             self.sh(f"kubectl delete statefulset my-kvstore --cascade=orphan; {upgrade} --set storage.size=200Gi")
             self.sh("kubectl delete pvc/data-my-kvstore-1 pod/my-kvstore-1")
             self.roll_out()

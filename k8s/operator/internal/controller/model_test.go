@@ -253,7 +253,7 @@ func (m *model) takeOrder(verb string, order admin.Order) {
 	case "init":
 		kept := kubetest.Get[corev1.Secret](&m.api, "secrets/shop-recovery")
 		m.expect(string(kept.Data[objects.RecoveryKey]) == order.RecoveryKey, "the recovery key is not kept")
-		a.URL, a.Encrypted = order.URL, true
+		a.URL, a.Encrypted = strings.TrimRight(order.URL, "/"), true
 	case "start":
 		a.Schedule = &admin.Schedule{Every: "1d", Keep: order.Keep}
 	case "stop":
