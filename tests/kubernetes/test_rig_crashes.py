@@ -1,4 +1,4 @@
-"""An operator that keeps dying, and resources that are deleted."""
+"""An operator that keeps dying, and pods and resources that are deleted."""
 
 import threading
 
@@ -32,6 +32,19 @@ class Crashes(OperatorCase):
         print(f"  the operator was killed {kills} times")
         self.assertGreater(kills, 20)
         self.assertEqual([member["state"] for member in self.members().values()], ["active"] * 3)
+
+    def test_without_a_majority_it_waits_for_the_pods(self):
+        self.create(replaceAfter="1s")
+        claims = self.uids("persistentvolumeclaims")
+
+        self.sh("kubectl cordon -l kubernetes.io/hostname; kubectl delete pod shop-1 shop-2")
+        try:
+            self.wait_until("NoMajority", "unschedulable")
+        finally:
+            self.sh("kubectl uncordon -l kubernetes.io/hostname")
+        self.wait_until()
+
+        self.assertEqual(self.uids("persistentvolumeclaims"), claims)
 
     def test_data_outlive_the_resource_unless_the_policy_says_delete(self):
         self.create(replicas=1)

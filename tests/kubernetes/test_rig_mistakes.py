@@ -1,5 +1,6 @@
 """Wrong resources and wrong changes."""
 
+from rig_api import wait_for
 from rig_case import IMAGE, OperatorCase
 
 
@@ -46,6 +47,19 @@ class Mistakes(OperatorCase):
             self.wait_until()
 
         self.assertEqual([name for name, uid in self.uids("pods").items() if uid != before[name]], ["shop-2"])
+
+    def test_a_scale_down_can_be_taken_back_early_and_late(self):
+        self.create(replicas=4)
+
+        with self.no_failed_request("take a scale-down back"):
+            for step in ("Withdraw", "Decommission"):
+                self.change(replicas=3)
+                wait_for(step, lambda: self.sh(f"kubectl get events --field-selector reason={step} -o name"))
+                self.change(replicas=4)
+                self.wait_until()
+
+        self.assertEqual(len(self.sh("kubectl get pods -l kvstore.io/serving=true -o name").split()), 4)
+        self.assertEqual([member["state"] for member in self.members().values()], ["active"] * 4)
 
     def test_scaling_below_the_replication_factor_waits_until_that_is_lowered(self):
         self.create()

@@ -11,6 +11,7 @@ import (
 
 	"kvstore.example/kvstore/k8s/operator/internal/api"
 	"kvstore.example/kvstore/k8s/operator/internal/authority"
+	"kvstore.example/kvstore/k8s/operator/internal/kube"
 	"kvstore.example/kvstore/k8s/operator/internal/kubetest"
 )
 
@@ -153,6 +154,15 @@ func TestAHelmReleaseOfTheSameNameIsLeftAlone(t *testing.T) {
 		m.api.Merge(clusterKey, `{"metadata": {"deletionTimestamp": "2000-01-01T00:00:00Z"}}`)
 		m.step()
 		m.expect(m.claim(0).DeletionTimestamp == nil && len(m.cluster().Finalizers) == 0, "want the claim kept")
+	})
+}
+
+func TestAnotherClustersServiceIsLeftAlone(t *testing.T) {
+	inModel(t, func(m *model) {
+		m.api.Merge("services/shop-nodes", `{"kind": "Service", "metadata": {"labels": {%q: %q, %q: "shop-nodes"}}}`,
+			kube.ManagerLabel, kube.Manager, kube.InstanceLabel)
+		m.step()
+		m.expectReason("StepFailed")
 	})
 }
 

@@ -18,13 +18,15 @@ const (
 	Manager = "kvstore-operator"
 	// ManagerLabel tells the operator's objects from others.
 	ManagerLabel = "app.kubernetes.io/managed-by"
+	// InstanceLabel names the cluster of an object.
+	InstanceLabel = "app.kubernetes.io/instance"
 
 	// appliedAnnotation reveals fields that are no longer wanted.
 	appliedAnnotation = "kvstore.io/applied"
 )
 
 // Apply makes a server-side apply, unless that would change nothing.
-// It refuses to take over an object that the operator did not make.
+// It refuses to take over an object that the operator did not make for this cluster.
 func (c Client) Apply(ctx context.Context, kind Kind, object metav1.Object) error {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
@@ -45,8 +47,8 @@ func (c Client) Apply(ctx context.Context, kind Kind, object metav1.Object) erro
 	case err != nil:
 		return err
 	case live == nil:
-	case live.GetLabels()[ManagerLabel] != Manager:
-		return fmt.Errorf("the %s %s exists and is not the operator's; give the cluster another name", kind.Name, live.GetName())
+	case live.GetLabels()[ManagerLabel] != Manager || live.GetLabels()[InstanceLabel] != object.GetLabels()[InstanceLabel]:
+		return fmt.Errorf("the %s %s exists and belongs to something else; give the cluster another name", kind.Name, live.GetName())
 	case covers(live.Object, wanted.Object):
 		return nil
 	}

@@ -38,7 +38,7 @@ const (
 
 // Selector returns the labels of a cluster's pods and claims.
 func Selector(c *api.Cluster) labels.Set {
-	return labels.Set{nameLabel: "kvstore", "app.kubernetes.io/instance": c.Name, "app.kubernetes.io/component": "node"}
+	return labels.Set{nameLabel: "kvstore", kube.InstanceLabel: c.Name, "app.kubernetes.io/component": "node"}
 }
 
 // PodName is also the name of the member.
@@ -55,7 +55,7 @@ func servingLabels(c *api.Cluster) labels.Set {
 func ownedBy(c *api.Cluster, suffix string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Name:   c.Name + suffix,
-		Labels: labels.Set{nameLabel: "kvstore", "app.kubernetes.io/instance": c.Name, kube.ManagerLabel: kube.Manager},
+		Labels: labels.Set{nameLabel: "kvstore", kube.InstanceLabel: c.Name, kube.ManagerLabel: kube.Manager},
 		OwnerReferences: []metav1.OwnerReference{{
 			APIVersion: kube.Clusters.APIVersion, Kind: kube.Clusters.Name, Name: c.Name, UID: c.UID, Controller: ptr.To(true),
 		}},
