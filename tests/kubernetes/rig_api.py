@@ -60,10 +60,15 @@ def exchange(method: str, path: str, body: Object | None = None) -> Iterator[htt
         yield connection.getresponse()
 
 
-def call(method: str, path: str, body: Object | None = None) -> Object:
+def call(method: str, path: str, body: Object | None = None, tries: int = 5) -> Object:
     """Returns: nothing if the object is missing, or another writer came first."""
-    with exchange(method, path, body) as response:
-        answer: Object = json.load(response)
+    try:
+        with exchange(method, path, body) as response:
+            answer: Object = json.load(response)
+    except (OSError, http.client.HTTPException):  # A busy API server drops connections.
+        if tries == 1:
+            raise
+        return call(method, path, body, tries - 1)
     if response.status >= 300 and response.status not in (404, 409):
         raise OSError(f"{method} {path}: {answer}")
     return answer if response.status < 300 else {}

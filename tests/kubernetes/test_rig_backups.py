@@ -43,6 +43,10 @@ class Backups(OperatorCase):
 
         self.check_schedule()
 
+        self.change(backup={"url": "s3://vault/plain", "key": "none"})
+        self.apply("KVStoreBackup", "plain", cluster="shop")
+        self.assert_ends("plain")
+
         self.name = "copy"
         self.create(replicas=1, **ACCESS)
         self.apply("KVStoreBackup", "all", cluster="copy",

@@ -63,6 +63,9 @@ type Repository struct {
 	Key string `json:"key,omitempty"`
 }
 
+// IsEncrypted is false also for the key "none", by which a user asks for plain backups.
+func (r *Repository) IsEncrypted() bool { return r.Key != "" && r.Key != "none" }
+
 // ClusterStatus is what the operator saw last.
 type ClusterStatus struct {
 	ObservedGeneration int64              `json:"observedGeneration,omitempty"`

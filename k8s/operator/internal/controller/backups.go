@@ -66,13 +66,13 @@ func (p *pass) ensureRepository(ctx context.Context, present admin.Archive) erro
 	case wanted == nil:
 		return nil
 	case present.URL == strings.TrimRight(wanted.URL, "/"):
-		if wanted.Key != "" && !present.Encrypted {
+		if wanted.IsEncrypted() && !present.Encrypted {
 			return errors.New("the cluster's spec.backup.key is set, but the repository is not encrypted; give it a new url")
 		}
 		return nil
 	}
 	order := admin.Order{Verb: "init", URL: wanted.URL, Key: wanted.Key}
-	if wanted.Key != "" {
+	if wanted.IsEncrypted() {
 		// A key that the server draws is shown once, and a crash would lose it.
 		secret, err := p.ensureSecret(ctx, p.cluster.Name+"-recovery", objects.RecoverySecret, true)
 		if err != nil {
