@@ -130,6 +130,12 @@ public:
                 "the last two hours are in no backup",
                 "`kvstore backup status` tells why");
         }
+        if (node.find_metric("kvstore_backup_damaged").value_or(0) > 0) {
+            add(Weight::kWarning,
+                "",
+                "the backup is damaged",
+                "`kvstore backup verify` tells where");
+        }
         if (node.find_metric("kvstore_backup_gaps_total").value_or(0) > 0) {
             add(Weight::kWarning,
                 "",

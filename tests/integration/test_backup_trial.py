@@ -83,7 +83,7 @@ class Trial(BackupTestCase):
             for step in writer.steps[: last + 1]:
                 model.update(step.changes)
             earliest = max(earliest, writer.steps[last].called)
-            latest = min([latest, *(step.returned for step in writer.steps[last + 1 : last + 2])])
+            latest = min([latest, *(step.returned for step in writer.steps[last + 1:last + 2])])
         self.assertEqual(copy, {key: value for key, value in model.items() if value})
         self.assertLessEqual(earliest, latest, "it has a write without one that was answered before")
         return second - latest
@@ -129,7 +129,7 @@ class Trial(BackupTestCase):
         steps = sum(len(writer.steps) for writer in writers)
         self.assertGreater(steps, SECONDS)
         ages.sort()
-        print(f"trial: {steps} steps, {len(ages)} restores; early by {ages[len(ages) // 2]:.1f} s, worst {ages[-1]:.1f}")
+        print(f"trial: {steps} steps, {len(ages)} restores; early {ages[len(ages) // 2]:.1f} s, worst {ages[-1]:.1f}")
 
 
 if __name__ == "__main__":

@@ -91,7 +91,7 @@ def under_load(binary: str, seconds: float) -> Iterator[str]:
                 if not call(node, "backup", "cancel"):
                     raise RuntimeError("the base ended before the measurement; give fewer --seconds")
             call(node, "backup", "stop")
-    without, changes, base = map(statistics.median, (plain, archiving, basing))
+    without, changes, base = (statistics.median(taken) for taken in (plain, archiving, basing))
     lag = statistics.quantiles(lags, n=100, method="inclusive")[98]
     yield f"SET/s without backups | {without / 1e3:.0f} k |"
     yield f"while changes are archived | {changes / without:.2f} of that |"

@@ -52,11 +52,11 @@ void Loader::take(const mvcc::PackedRow& row) {
     ++key_count_;
 }
 
-async::Task<Status> Loader::put_leaderless(const std::vector<mvcc::Operation>* puts) {
+async::Task<Status> Loader::put_leaderless(const std::vector<mvcc::Operation>* writes) {
     kv::CallContext context;
     context.deadline = work_.deadline();
     KVSTORE_CO_TRY(const kv::BatchOutcome outcome,
-                   co_await kv_.execute_batch(context, goal_.keyspace, puts));
+                   co_await kv_.execute_batch(context, goal_.keyspace, writes));
     for (const Result<kv::OperationOutcome>& put : outcome.operations) {
         KVSTORE_CO_TRY_OK(put.status());
         if (put->code != Code::kOk) {

@@ -31,7 +31,7 @@ private:
     async::Task<Status> send_all(Merge* merge);
     async::Task<void> send_in_turn(Bytes batch, std::multiset<std::uint64_t>::iterator step);
     async::Task<Status> send(Bytes batch);
-    async::Task<Status> put_leaderless(const std::vector<mvcc::Operation>* puts);
+    async::Task<Status> put_leaderless(const std::vector<mvcc::Operation>* writes);
     async::Task<Status> compare_digest();
 
     kv::Kv& kv_;

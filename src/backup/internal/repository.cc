@@ -33,7 +33,7 @@ Repository::Repository(Work& work, std::unique_ptr<ObjectStore> store)
 }
 
 Repository::~Repository() {
-    work_.stores.remove(store_.get());
+    std::erase(work_.stores, store_.get());
 }
 
 async::Task<Status> Repository::unlock(Outside* outside, KeyBox box, kv::RepositoryPlace place) {

@@ -25,12 +25,12 @@ Status Work::check() const {
 async::Task<Status> Work::pause(Duration span) {
     KVSTORE_CO_TRY_OK(check());
     async::Event over(env_.scheduler);
-    const auto place = pauses_.insert(pauses_.end(), &over);
+    pauses_.push_back(&over);
     const env::TimerId timer = env_.clock.start_timer(env_.clock.now() + std::max(span, Duration()),
                                                       [&over] { over.set(); });
     co_await over;
     env_.clock.cancel_timer(timer);
-    pauses_.erase(place);
+    std::erase(pauses_, &over);
     co_return check();
 }
 

@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <list>
 #include <map>
 #include <type_traits>
+#include <vector>
 
 #include "async/deadline.h"
 #include "async/sync.h"
@@ -78,7 +78,7 @@ public:
         }
     }
 
-    std::list<ObjectStore*> stores;
+    std::vector<ObjectStore*> stores;
 
 private:
     [[nodiscard]] static bool may_pass(const Status& why);
@@ -86,7 +86,7 @@ private:
     env::Env& env_;
     Duration patience_;
     bool is_stopped_ = false;
-    std::list<async::Event*> pauses_;
+    std::vector<async::Event*> pauses_;
     std::uint64_t step_count_ = 0;
     std::map<std::uint64_t, Status> troubles_;
 };
