@@ -70,6 +70,9 @@ def setup(verbose=True, more=()) -> None:
     try:
         run([*as_root, *quiet_apt, "apt-get", "update", "-q"])
         run([*as_root, *quiet_apt, *install])
+        # After the next boot these would hold kvstore's default ports.
+        if (services := sorted({"prometheus", "redis-server"} & {*missing})) and shutil.which("systemctl"):
+            run([*as_root, "systemctl", "disable", *services], check=False)
         # A package may bring newer system headers with older dates, which the build would not notice.
         for stale in BUILD.glob("*/CMakeFiles/*/*.pch"):
             stale.unlink()
