@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <set>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -114,6 +116,27 @@ async::Task<void> give_owner_a_moment(env::Clock* clock, std::string folder) {
     }
 }
 
+bool is_port_taken(env::Env& env, const env::Address& address) {
+    return env.network.listen(address, {}).status().code() == Code::kAlreadyExists;
+}
+
+// Of several new nodes, the one that makes the default folder gets it, if the default ports are free.
+bool claim_defaults(posix::Runtime& runtime, const server::Config& config) {
+    env::Env& env = runtime.env();
+    std::error_code error;
+    const bool has_made = std::filesystem::create_directory(config.data_dir, error);
+    if (!has_made) {
+        runtime.block_on(give_owner_a_moment(&env.clock, config.data_dir));
+    }
+    const bool are_taken =
+        is_folder_in_use(config.data_dir) || is_port_taken(env, config.http_addr) ||
+        is_port_taken(env, config.resp_addr) || is_port_taken(env, config.peer_addr);
+    if (are_taken && has_made) {
+        std::filesystem::remove(config.data_dir, error);  // only if it is still empty
+    }
+    return !are_taken;
+}
+
 Result<bool> is_new_neighbour(const server::Config& config, const FolderFacts& shared) {
     const auto peers = server::parse_peers(config.peers);
     const auto& given = config.given;
@@ -129,27 +152,32 @@ Result<bool> is_new_neighbour(const server::Config& config, const FolderFacts& s
         KVSTORE_TRY_OK(server::check_config(settled));
         KVSTORE_TRY_OK(
             runtime.block_on(wait_with_probes(&runtime.env(), settled.grpc_addr, *peers)));
-    } else {
-        runtime.block_on(give_owner_a_moment(&runtime.env().clock, config.data_dir));
+        return !claim_defaults(runtime, config);
     }
+    runtime.block_on(give_owner_a_moment(&runtime.env().clock, config.data_dir));
     return is_folder_in_use(config.data_dir);
 }
 
-void leave_default_ports(server::Config& config) {
-    if (!config.given.contains("http.addr")) {
+// Free ports are left too where a first node may still come for them.
+void leave_default_ports(server::Config& config, const FolderFacts& shared) {
+    posix::Runtime runtime({.root_directory = config.data_dir, .use_io_uring = false});
+    const bool has_neighbours = !config.peers.empty() || !shared.owner.empty();
+    const auto leaves = [&](std::string_view setting, const env::Address& address) {
+        return !config.given.contains(setting) &&
+               (has_neighbours || is_port_taken(runtime.env(), address));
+    };
+    if (leaves("http.addr", config.http_addr)) {
         config.http_addr.port = 0;
     }
-    if (!config.given.contains("resp.addr")) {
+    if (leaves("resp.addr", config.resp_addr)) {
         config.resp_addr.port = 0;
     }
-    if (config.given.contains("peer.addr")) {
+    if (!leaves("peer.addr", config.peer_addr)) {
         return;
     }
     const int port = config.grpc_addr.port + kPeerPortDistance;
     config.peer_addr.port = static_cast<std::uint16_t>(port <= UINT16_MAX ? port : 0);
-    posix::Runtime runtime({.root_directory = config.data_dir, .use_io_uring = false});
-    if (runtime.env().network.listen(config.peer_addr, {}).status().code() ==
-        Code::kAlreadyExists) {
+    if (is_port_taken(runtime.env(), config.peer_addr)) {
         config.peer_addr.port = 0;
     }
 }
@@ -164,9 +192,8 @@ Status make_room_beside_neighbours(server::Config& config) {
     const FolderFacts shared = load_folder_facts(config.data_dir);
     const FolderFacts own = load_folder_facts(own_folder);
     if (shared.owner == config.id && own.owner == config.id) {
-        return {Code::kInvalidArgument,
-                "node '" + config.id + "' has two data directories, " + config.data_dir + " and " +
-                    own_folder + "; choose one with --data-dir"};
+        log_warning("this node has two data directories; --data-dir chooses one",
+                    {{"used", config.data_dir}, {"unused", own_folder}});
     }
     if (shared.owner == config.id) {
         return {};
@@ -177,7 +204,7 @@ Status make_room_beside_neighbours(server::Config& config) {
     }
     if (moves) {
         config.data_dir = own_folder;
-        leave_default_ports(config);
+        leave_default_ports(config, shared);
     }
     return {};
 }

@@ -1,9 +1,9 @@
 """What the Dynamo-style description promises: its cluster start, its Get and Put, and its ten tests by name."""
 
-import shutil
 import time
 import unittest
 
+from chaos_network import Network, NoNetwork
 from cluster_support import PORTS, ClusterNode, free_ports, metric
 from quorum_support import CALL, SPACE, QuorumTestCase, numbered
 from support import BINARY, CONFIG_INVALID, CORRUPTION, ERROR, OK, RedisError
@@ -29,15 +29,26 @@ class Described(QuorumTestCase, GrpcTestCase):
         self.addCleanup(node.kill)
         return node
 
-    def test_a_node_finds_its_folder_without_peers_and_refuses_two(self) -> None:
+    def test_a_node_finds_its_folder_without_peers_and_warns_of_two(self) -> None:
         node = self.described("node2").start("--data-dir", "data-node2")
         self.cli(node, "put", "city", "Utrecht")
         self.assertEqual(self.cli(node.restart_after_kill(), "get", "city").strip(), "Utrecht")
         node.kill()
-        shutil.copytree(self.folder / "data-node2", self.folder / "data")
-        self.assert_refuses_to_start(node, CONFIG_INVALID, "two data directories", "--data-dir")
         (self.folder / "default.yaml").write_text("data_dir: ./data\n")
         self.assertNotIn("data-node2", node.start("--config", "default.yaml").log())
+        self.assertRegex(node.restart_after_kill().log(), r"(?s)two data directories.*  data +\./data ")
+
+    def test_default_ports_go_to_the_node_that_finds_them_free(self) -> None:
+        try:
+            self.addCleanup(Network(0).close)
+        except NoNetwork as why:
+            self.skipTest(str(why))
+        first = self.described("node1")
+        first.flags = ["--id", "node1"]
+        first.start("--data-dir", "data-node1")
+        self.assertEqual(first.restart_after_kill().http_port, 8080)
+        self.described("node2", first).start()
+        self.assertCountEqual([path.name for path in self.folder.glob("data*")], ["data-node1", "data-node2"])
 
     def test_a_mistyped_id_or_a_given_default_port_makes_no_folder(self) -> None:
         first = self.described("node1").start()
