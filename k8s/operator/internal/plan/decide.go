@@ -105,9 +105,14 @@ func (d *decider) unsettled() []string {
 // ifStoppable returns `step` once the server has said that it can do without that node.
 func (d *decider) ifStoppable(step Step) Step {
 	n := d.Nodes[step.N]
+	// The server counts on a deleted pod until the signal reaches it.
+	ending := names(d.Nodes, func(other Node) bool { return other.Name != n.Name && other.isEnding() })
 	switch {
 	case !n.isMember():
 		return step
+	case len(ending) > 0:
+		d.Progressing = Note{"WaitingForPods", "waiting for the end of " + strings.Join(ending, ", ")}
+		return Step{}
 	case n.Verdict == nil:
 		return Step{AskStoppable, step.N}
 	case n.Verdict.Stoppable:

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,6 +48,9 @@ func TestDecide(t *testing.T) {
 		stranded  change = func(_ *World, n *Node) { n.Pod, n.Claim.Stranded, n.Member.Dead = &Pod{Since: time.Hour}, true, true }
 		full      change = func(_ *World, n *Node) { n.Member.DiskFull, n.Claim.TooSmall = true, true }
 		canFinish change = func(w *World, _ *Node) { w.CanFinishUpgrade = true }
+		otherEnds change = func(w *World, _ *Node) { w.Nodes[0].Pod.Terminating = true }
+		otherDead change = func(w *World, _ *Node) { w.Nodes[0].Member.Dead = true }
+		deleted   change = func(_ *World, n *Node) { n.Claim.Terminating = true }
 	)
 	for name, c := range map[string]struct {
 		changes []change
@@ -61,6 +65,9 @@ func TestDecide(t *testing.T) {
 		"a restart asks the server":                {[]change{upgrade, unasked}, Step{AskStoppable, 3}, "Upgrading"},
 		"a needed node stays, though drained":      {[]change{upgrade, drained, needed}, Step{}, "WaitingForQuorum"},
 		"a needed node stays, though unready":      {[]change{upgrade, unready, needed}, Step{}, "WaitingForQuorum"},
+		"no pod goes while another ends":           {[]change{upgrade, unready, otherEnds}, Step{}, "WaitingForPods"},
+		"no volume goes while another pod ends":    {[]change{deleted, unready, otherEnds}, Step{}, "WaitingForPods"},
+		"a pod on a dead machine holds nothing up": {[]change{upgrade, unready, otherEnds, otherDead}, Step{DeletePod, 3}, "Upgrading"},
 		"a new pod settles before the next goes":   {[]change{upgrade, recent}, Step{}, "Upgrading"},
 		"a pod that is never ready stops upgrades": {[]change{upgrade, stalled}, Step{}, "UpgradeStalled"},
 		"a stalled upgrade allows scaling":         {[]change{upgrade, stalled, shrink}, Step{MarkLeave, 3}, "UpgradeStalled"},
@@ -83,6 +90,17 @@ func TestDecide(t *testing.T) {
 		if d := Decide(w); d.Step != c.step || cmp.Or(d.Degraded, d.Progressing).Reason != c.reason {
 			t.Errorf("%s: got %+v", name, d)
 		}
+	}
+}
+
+func TestARecoveredClusterIsToldHowToGoOn(t *testing.T) {
+	w := healthy()
+	for _, n := range w.Nodes {
+		n.Pod.ClusterID = "recovered"
+	}
+
+	if d := Decide(w); !strings.Contains(d.Degraded.Message, "status.clusterID") {
+		t.Fatal(d)
 	}
 }
 

@@ -16,7 +16,8 @@ func (d *decider) findsForeignData() bool {
 			continue
 		}
 		if expected = cmp.Or(expected, n.Pod.ClusterID); n.Pod.ClusterID != expected {
-			d.degrade(ForeignData, "%s belongs to the cluster %s, not to %s; give it its own volume back, or an empty one",
+			d.degrade(ForeignData, "%s belongs to the cluster %s, not to %s; if you recovered it, keep its volume and "+
+				"set status.clusterID to the new id; otherwise give it its own volume back, or an empty one",
 				n.Name, n.Pod.ClusterID, expected)
 			return true
 		}

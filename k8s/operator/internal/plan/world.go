@@ -103,6 +103,11 @@ func (n Node) isSettled() bool {
 	return n.IsReady() && n.Pod.Since >= SettleTime && n.isMember() && !n.Member.Decommissioning
 }
 
+// On a dead machine a deleted pod stays for ever, so it counts only while its member lives.
+func (n Node) isEnding() bool {
+	return n.Pod != nil && n.Pod.Terminating && n.isMember() && !n.Member.Dead
+}
+
 func (n Node) intends(intent Intent) bool { return n.hasClaim() && n.Claim.Intent == intent }
 
 // Kubernetes keeps a deleted claim until the pod that uses it has ended.
