@@ -45,6 +45,7 @@ class Chart(unittest.TestCase):
             "ingress.enabled=true": "ingress.host", "config.data_dir=/tmp": "config.data_dir",
             "metrics.serviceMonitor=true": "metrics.apiKeySecret", "fullnameOverride=a.b": "fullnameOverride",
             "auth.enabled=false,tls.existingSecret=ca": "auth.enabled", "resources.limit.cpu=1": "limit",
+            "replicaCount=5,decommissionedTo=3": "decommissionedTo",
         }.items():
             with self.subTest(values):
                 self.assertRegex(helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{name}")

@@ -12,6 +12,9 @@
 {{- if and (eq $founders 1) (gt $replicas 1) }}
   {{- fail "with founders=1, a pod that loses its volume would found a second cluster; set founders=3, or 0 if the cluster exists" }}
 {{- end }}
+{{- if and (int .Values.decommissionedTo) (lt (int .Values.decommissionedTo) $replicas) }}
+  {{- fail "decommissionedTo is below replicaCount, and would later let nodes stop that hold data; set decommissionedTo=0" }}
+{{- end }}
 {{- if and (not .Values.auth.enabled) (or .Values.auth.existingSecret .Values.tls.existingSecret) }}
   {{- fail "auth.enabled=false turns logins and TLS off; remove auth.existingSecret and tls.existingSecret" }}
 {{- end }}
