@@ -7,6 +7,7 @@
 #include "cli/arguments.h"
 #include "cli/directory_runtime.h"
 #include "cli/output.h"
+#include "cli/rejoin.h"
 #include "cli/text_table.h"
 #include "posix/machine.h"
 #include "posix/private_files.h"
@@ -109,6 +110,8 @@ async::Task<Result<ExitCode>> recover_directory(DirectoryRuntime* files, const A
             "Nothing was recovered. If you want a second cluster, add --second-cluster.\n");
         co_return ExitCode::kError;
     }
+    // Otherwise a start with --rejoin would set the recovered data aside.
+    KVSTORE_CO_TRY_OK(clear_removal_mark(env->disk.native_path("")));
     KVSTORE_CO_TRY(const auto recovered, co_await server::recover_alone(env, &directory));
     write_output(shards_text(recovered) + "\nNode " + directory.node_id +
                  " is a cluster of its own now. Start it as before. Then start each other node\n"

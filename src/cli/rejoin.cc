@@ -75,6 +75,18 @@ bool is_marked_as_removed(const std::string& folder) {
     return std::filesystem::is_directory(folder + "/" + kRemovingFolder, error);
 }
 
+Status clear_removal_mark(const std::string& folder) {
+    std::error_code error;
+    const std::filesystem::path mark = std::filesystem::path(folder) / kRemovingFolder;
+    std::filesystem::remove(mark, error);
+    if (error) {
+        return {Code::kIoError,
+                "cannot remove " + mark.string() + ": " + error.message() +
+                    "; if --rejoin has put files there, move them back"};
+    }
+    return {};
+}
+
 Status set_removed_data_aside(server::Config& config) {
     const bool is_marked = is_marked_as_removed(config.data_dir);
     if (!config.rejoin) {

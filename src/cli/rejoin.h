@@ -15,6 +15,10 @@ namespace kvstore::cli {
 
 [[nodiscard]] bool is_marked_as_removed(const std::string& folder);
 
+// For a node that is to go on with its data. Blocks. Requires: the folder is locked.
+// Errors: kIoError, also if the folder is half emptied.
+Status clear_removal_mark(const std::string& folder);
+
 // Empties a marked data directory, and keeps one that was ever emptied from founding. Blocks.
 // Errors: kConflict: a server runs on it. kInvalidArgument: it is half emptied, and `rejoin` is
 //         off. Those of the disk.
