@@ -270,21 +270,24 @@ bool is_removed_self(const Members& members, NodeId self, std::string_view calle
                                   called == std::to_string(self.value());
 }
 
-async::Task<internal::NodePositions> ask_for_positions(Members* members,
-                                                       env::Clock* clock,
-                                                       const ClusterState* state) {
-    internal::NodePositions all;
+async::Task<void> ask_for_positions(Members* members,
+                                    env::Clock* clock,
+                                    const ClusterState* state,
+                                    internal::ReplicaFacts* facts) {
+    facts->positions.clear();
+    facts->silent.clear();
     for (const PlacementNode& node : state->input.nodes) {
         if (!is_member(node.state) || node.liveness != Liveness::kAlive) {
             continue;
         }
         const auto deadline = async::Deadline::after(clock->now(), std::chrono::seconds(1));
         auto told = co_await members->positions(node.id, deadline);
-        if (told.status().code() != Code::kInvalidArgument) {
-            all[node.id] = told.ok() ? *std::move(told) : Positions();
+        if (told.ok()) {
+            facts->positions[node.id] = *std::move(told);
+        } else if (told.status().code() != Code::kInvalidArgument) {
+            facts->silent.push_back(node.id);
         }
     }
-    co_return all;
 }
 
 }  // namespace
@@ -359,7 +362,7 @@ async::Task<Result<std::vector<std::string>>> ClusterAdministration::judge_stop(
         co_return reasons;
     }
     env::Clock& clock = parts_.env.clock;
-    facts.positions = co_await ask_for_positions(&parts_.members, &clock, &state);
+    co_await ask_for_positions(&parts_.members, &clock, &state, &facts);
     facts.goals = internal::foremost_of(facts.positions);
     const MonotonicTime end = clock.now() + kCatchUpPatience;
     for (;;) {
@@ -368,7 +371,7 @@ async::Task<Result<std::vector<std::string>>> ClusterAdministration::judge_stop(
             co_return reasons;
         }
         co_await clock.sleep(kPause);
-        facts.positions = co_await ask_for_positions(&parts_.members, &clock, &state);
+        co_await ask_for_positions(&parts_.members, &clock, &state, &facts);
     }
 }
 

@@ -171,7 +171,10 @@ async::Task<Result<Positions>> Members::positions(NodeId node, async::Deadline d
     co_return internal::decode_positions(answer.bytes);
 }
 
-Positions Members::own_positions() {
+Result<Positions> Members::own_positions() {
+    if (is_about_to_stop_) {
+        return Status(Code::kUnavailable, "the server is stopping");
+    }
     return parts_.positions ? parts_.positions() : Positions();
 }
 
@@ -560,7 +563,8 @@ async::Task<Result<Bytes>> Members::answer(NodeId from, Bytes request) {
         co_return internal::encode_program(program);
     }
     if (std::holds_alternative<internal::PositionsRequest>(decoded)) {
-        co_return internal::encode_positions(own_positions());
+        KVSTORE_CO_TRY(const Positions own, own_positions());
+        co_return internal::encode_positions(own);
     }
     co_return internal::encode_shard_report(own_report(), parts_.directory.view()->level());
 }

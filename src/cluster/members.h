@@ -148,7 +148,9 @@ public:
     //         one that does not understand `rise_to`; those of a call and of the disk.
     async::Task<Result<Program>> program(NodeId node, Level rise_to, async::Deadline deadline);
     // Errors: kInvalidArgument: the program of `node` does not know the question; those of a call.
+    //         kUnavailable: it is about to stop.
     async::Task<Result<Positions>> positions(NodeId node, async::Deadline deadline);
+    void expect_stop() { is_about_to_stop_ = true; }
 
     // rpc::Service
     void on_messages(NodeId from, rpc::Received messages) override;
@@ -180,7 +182,7 @@ private:
 
     async::Task<void> run();
     [[nodiscard]] ShardReport own_report() const;
-    [[nodiscard]] Positions own_positions();
+    [[nodiscard]] Result<Positions> own_positions();
     async::Task<Result<Program>> own_program(Level rise_to);
     void refresh_locally();
     async::Task<void> fetch();
@@ -209,6 +211,7 @@ private:
     async::Gate gate_;
     internal::Alarm alarm_;
     bool is_running_ = false;
+    bool is_about_to_stop_ = false;
     Status standing_;
     MapVersion told_version_;  // the highest that was told
     NodeId told_by_;           // asked first; 0: has been asked

@@ -657,6 +657,12 @@ std::vector<cluster::LedShard> ClusterNode::led_with_others() const {
     return led;
 }
 
+void ClusterNode::expect_stop() {
+    if (members_ != nullptr) {
+        members_->expect_stop();
+    }
+}
+
 async::Task<void> ClusterNode::give_leaders_away() {
     if (actor_ == nullptr) {
         co_return;

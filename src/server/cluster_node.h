@@ -81,6 +81,8 @@ public:
     // This process serves no client from now on.
     void exclude(const std::string& why);
 
+    // From now on this node does not count when another asks whether it may stop.
+    void expect_stop();
     // Hands the leadership of its shards to others, as far as they take it in a moment.
     async::Task<void> give_leaders_away();
     async::Task<void> stop_cluster();

@@ -633,6 +633,9 @@ async::Task<void> Node::stop_front_ends() {
 
 async::Task<Status> Node::stop() {
     is_stopping_ = true;
+    if (cluster_) {
+        cluster_->expect_stop();
+    }
     const Duration notice = config_.shutdown_delay.value_or(door_.notice());
     if (rest_ != nullptr && notice > Duration()) {
         log_info("serving on for a moment, so that those who watch /readyz learn of the stop");

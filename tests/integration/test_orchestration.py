@@ -53,6 +53,21 @@ class Orchestration(QuorumTestCase):
         self.assertTrue(b.is_running())
         self.assertEqual(self.cli(d, "get", "city").strip(), "Utrecht")
 
+    def test_a_removed_node_keeps_its_data_once_it_is_recovered(self) -> None:
+        a, b = self.start_all(self.pods(2, 2, "--rejoin"))
+        self.wait_healthy(a, b)
+        self.wait_replicas(a, b)
+        self.cli(a, "put", "city", "Utrecht")
+        a.kill()
+        b.kill()
+        moved = a.data_dir / "removing/shards"
+        moved.mkdir(parents=True)
+        self.assertIn("move them back", self.recover(a, "--yes", expect=ERROR))
+        moved.rmdir()
+        self.recover(a, "--yes")
+        a.start()
+        self.eventually(lambda: a.http("GET", "/v1/keys/city").status == 200)
+
     def test_a_sole_founder_with_an_empty_volume_founds_no_second_cluster(self) -> None:
         a, b, _ = self.start_all(self.pods(3, 1))
         self.eventually(lambda: self.verdict(b, "p0").get("stoppable"))
@@ -75,6 +90,14 @@ class Orchestration(QuorumTestCase):
         self.eventually(lambda: self.verdict(a, "n3")["stoppable"])
         c.start()
         self.eventually(lambda: self.verdict(a, "n2")["stoppable"])
+
+    def test_a_node_in_its_shutdown_delay_does_not_count_for_another_stop(self) -> None:
+        a, _, c = self.cluster(3, "--shutdown-delay", "10m")
+        self.eventually(lambda: self.verdict(a, "n2").get("stoppable"))
+        c.process.terminate()
+        reason = "shard 1 would have 1 of 3 replicas and needs 2; n3 is stopping or does not answer"
+        for asked in (a, c):
+            self.eventually(lambda: reason in self.verdict(asked, "n2").get("reasons", []))
 
     def test_a_learner_takes_replicas_only_once_it_is_promoted(self) -> None:
         first = self.node("n1").start()

@@ -10,11 +10,14 @@ namespace {
 constexpr std::size_t kReasonsMax = 20;
 
 // Each `trouble_of` is empty where there is none.
-std::string_view trouble_of_node(const ClusterState& state, NodeId id) {
+std::string_view trouble_of_node(const ClusterState& state, const ReplicaFacts& facts, NodeId id) {
     const auto node = std::ranges::find(state.input.nodes, id, &PlacementNode::id);
     if (node == state.input.nodes.end() || !is_member(node->state) ||
         node->liveness != Liveness::kAlive) {
         return "does not answer";
+    }
+    if (std::ranges::count(facts.silent, id) > 0) {
+        return "is stopping or does not answer";
     }
     const bool is_stuck = node->disk == DiskState::kFull || node->disk == DiskState::kFailed ||
                           node->disk == DiskState::kHung;
@@ -41,6 +44,7 @@ std::string_view trouble_of_replica(const PlacementShard& shard,
 // Returns: the end of a reason; empty: `needed` of `holders` remain without `stopping`.
 template <typename Trouble>
 std::string shortfall(const ClusterState& state,
+                      const ReplicaFacts& facts,
                       const std::vector<NodeId>& holders,
                       std::size_t needed,
                       NodeId stopping,
@@ -51,7 +55,7 @@ std::string shortfall(const ClusterState& state,
         if (id == stopping) {
             continue;
         }
-        std::string_view trouble = trouble_of_node(state, id);
+        std::string_view trouble = trouble_of_node(state, facts, id);
         trouble = trouble.empty() ? trouble_of(id) : trouble;
         if (trouble.empty()) {
             ++left;
@@ -76,7 +80,7 @@ std::string need_of_shard(const ClusterState& state,
         return {};
     }
     std::string need =
-        shortfall(state, shard.voters, (shard.voters.size() / 2) + 1, node, [&](NodeId id) {
+        shortfall(state, facts, shard.voters, (shard.voters.size() / 2) + 1, node, [&](NodeId id) {
             return trouble_of_replica(shard, facts, id);
         });
     if (!need.empty()) {
@@ -88,7 +92,10 @@ std::string need_of_shard(const ClusterState& state,
     return shard.is_changing ? "is changing its members or its leader" : "";
 }
 
-std::string need_of_ring(const ClusterState& state, const RingHealth& health, NodeId node) {
+std::string need_of_ring(const ClusterState& state,
+                         const ReplicaFacts& facts,
+                         const RingHealth& health,
+                         NodeId node) {
     const quorum::RingHandle ring = state.view->metadata.find_ring(health.keyspace);
     if (ring == nullptr || ring->is_closed) {
         return {};
@@ -102,7 +109,7 @@ std::string need_of_ring(const ClusterState& state, const RingHealth& health, No
                 continue;
             }
             std::string need = shortfall(
-                state, holders->nodes, std::max(holders->r, holders->w), node, trouble_of);
+                state, facts, holders->nodes, std::max(holders->r, holders->w), node, trouble_of);
             if (!need.empty()) {
                 return need;
             }
@@ -128,7 +135,7 @@ std::vector<std::string> reasons_against_stop(const ClusterState& state,
                                               NodeId node) {
     std::vector<std::string> reasons;
     for (const RingHealth& ring : facts.rings) {
-        if (const std::string need = need_of_ring(state, ring, node); !need.empty()) {
+        if (const std::string need = need_of_ring(state, facts, ring, node); !need.empty()) {
             reasons.push_back("quorum keyspace '" + ring.name + "' " + need);
         }
     }

@@ -14,7 +14,8 @@ using NodePositions = std::map<NodeId, Positions>;
 
 struct ReplicaFacts {
     NodePositions positions;
-    Positions goals;  // a replica below the goal of its shard is behind
+    std::vector<NodeId> silent;  // taken for alive, but stopping or out of reach
+    Positions goals;             // a replica below the goal of its shard is behind
     std::vector<RingHealth> rings;
 };
 

@@ -64,6 +64,12 @@ TEST_F(StopRules, AMissingReplicaIsBehindAndAnOlderProgramIsNot) {
     EXPECT_THAT(against(1), IsEmpty());
 }
 
+TEST_F(StopRules, AStoppingNodeCountsForNoShardAndNoRing) {
+    facts_.silent = {NodeId(3)};
+    EXPECT_THAT(against(1), ElementsAre(HasSubstr("'carts'"), HasSubstr("n3 is stopping")));
+    EXPECT_THAT(against(3), IsEmpty());
+}
+
 TEST_F(StopRules, DamageAndFullDisksDoNotCount) {
     state_.input.shards[0].damaged = {NodeId(2)};
     EXPECT_THAT(against(1), ElementsAre(HasSubstr("n2 has a damaged replica")));
