@@ -75,7 +75,7 @@ void take_field(Decoder& from, T& field) {
             take_field(from, field.emplace());
         }
     } else if constexpr (requires { field.value(); }) {
-        field = T(static_cast<typename T::value_type>(from.varint()));
+        field = T(static_cast<T::value_type>(from.varint()));
     } else if constexpr (requires { typename T::period; }) {
         field = T(zigzag_decode(from.varint()));
     } else if constexpr (requires { field.begin(); }) {

@@ -38,7 +38,7 @@ Status choose_name(server::Config& config) {
     if (!is_listed(host)) {
         host.resize(std::min(host.size(), host.find('.')));
     }
-    if (!is_listed(host) && config.join.empty()) {
+    if ((!is_listed(host) || is_listed(config.id)) && config.join.empty()) {
         return {};
     }
     return server::find_setting("id")

@@ -21,7 +21,7 @@ namespace kvstore::backup {
     return static_cast<std::uint64_t>(span / std::chrono::milliseconds(1));
 }
 
-[[nodiscard]] inline const Status& status_of(const Status& status) {
+[[nodiscard]] inline Status status_of(const Status& status) {
     return status;
 }
 template <typename T>

@@ -27,7 +27,7 @@ Result<std::uint64_t> judge_keys_copy(ByteView content) {
 Result<std::unique_ptr<KeyService>> service_of_setting(env::Env& env,
                                                        std::string_view setting,
                                                        std::string_view text,
-                                                       KeyAccess access) {
+                                                       const KeyAccess& access) {
     Result<KeyLocator> locator = parse_key_locator(text);
     if (!locator.ok()) {
         return locator.status().with_context(setting);

@@ -39,6 +39,9 @@ func (p *pass) finalize(ctx context.Context) error {
 	if p.cluster.Spec.DeletionPolicy != deleteData || !ownsClaims || isOrphaning {
 		return p.setFinalizer(ctx, false)
 	}
+	if p.cluster.Spec.Paused {
+		return nil
+	}
 	if set != nil {
 		return p.kube.Delete(ctx, kube.StatefulSets, set) // It would make the claims anew.
 	}

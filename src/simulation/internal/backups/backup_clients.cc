@@ -29,11 +29,13 @@ async::Task<T> at_home(const Desk& desk, async::Task<T> task) {
 }
 
 async::Task<Result<std::string>> ask_to_init(Desk desk, std::string key) {
-    return at_home(desk, desk.member->node->backups().init({.url = "far", .key = std::move(key)}));
+    const kv::RepositoryPlace place{.url = "far", .key = std::move(key)};
+    co_return co_await at_home(desk, desk.member->node->backups().init(place));
 }
 
 async::Task<Result<std::string>> ask_to_rotate(Desk desk, std::string key) {
-    return at_home(desk, desk.member->node->backups().rotate_key({.key = std::move(key)}));
+    const kv::RepositoryPlace place{.key = std::move(key)};
+    co_return co_await at_home(desk, desk.member->node->backups().rotate_key(place));
 }
 
 async::Task<Result<bool>> ask_to_schedule(Desk desk, std::optional<kv::BackupSchedule> schedule) {
@@ -51,7 +53,7 @@ async::Task<Result<kv::BackupJob>> ask_to_begin(Desk desk, kv::BackupOrder order
 }
 
 async::Task<Result<kv::BackupStatus>> ask_for_status(Desk desk) {
-    return at_home(desk, desk.member->node->backups().status());
+    co_return co_await at_home(desk, desk.member->node->backups().status());
 }
 
 async::Task<Result<transactions::Values>> read_copy(Desk desk) {
@@ -73,7 +75,7 @@ async::Task<Result<bool>> drop_shelved(kv::Kv* kv) {
 }
 
 async::Task<Result<bool>> drop_former_copies(Desk desk) {
-    return at_home(desk, drop_shelved(&desk.kv->home()));
+    co_return co_await at_home(desk, drop_shelved(&desk.kv->home()));
 }
 
 // Repeats a call until it works.
