@@ -45,6 +45,7 @@ class Chart(unittest.TestCase):
             "ingress.enabled=true": "ingress.host", "config.data_dir=/tmp": "config.data_dir",
             "metrics.serviceMonitor=true": "metrics.apiKeySecret", "fullnameOverride=a.b": "fullnameOverride",
             "auth.enabled=false,tls.existingSecret=ca": "auth.enabled", "resources.limit.cpu=1": "limit",
+            "replicaCount=5,decommissionedTo=3": "decommissionedTo", "userId=0": "userId",
         }.items():
             with self.subTest(values):
                 self.assertRegex(helm("template", CHART, "--set", values).stderr, f"(?s)Error.*{name}")
@@ -56,6 +57,13 @@ class Chart(unittest.TestCase):
     def test_own_secrets_need_no_job_and_no_rights(self):
         kinds = self.render("--set", "auth.existingSecret=a,tls.existingSecret=b").keys()
         self.assertFalse(kinds & {"Job", "Role", "Secret"})
+
+    def test_the_user_can_be_chosen_or_left_to_the_platform(self):
+        for user in (1000680000, None):
+            things = self.render(f"--set-json=userId={json.dumps(user)}")
+            for pod in (things["StatefulSet"]["spec"]["template"], things["Job"]["spec"]["template"], things["Pod"]):
+                context = pod["spec"]["securityContext"]
+                self.assertEqual({context.get(name) for name in ("runAsUser", "runAsGroup", "fsGroup")}, {user})
 
     def test_one_node_has_no_budget(self):
         self.assertNotIn("PodDisruptionBudget", self.render("--set", "replicaCount=1,founders=1"))

@@ -72,6 +72,8 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+# The user and group of all pods; keep it once there are data. null: the platform assigns them, as OpenShift does.
+userId: 65532
 
 metrics:
   # These two need the resource definitions of the Prometheus operator.

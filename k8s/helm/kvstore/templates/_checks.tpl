@@ -12,6 +12,9 @@
 {{- if and (eq $founders 1) (gt $replicas 1) }}
   {{- fail "with founders=1, a pod that loses its volume would found a second cluster; set founders=3, or 0 if the cluster exists" }}
 {{- end }}
+{{- if not (has (int .Values.decommissionedTo) (list 0 $replicas)) }}
+  {{- fail (printf "decommissionedTo (%d) differs from replicaCount (%d); set it to 0, or to the new count after a decommission" (int .Values.decommissionedTo) $replicas) }}
+{{- end }}
 {{- if and (not .Values.auth.enabled) (or .Values.auth.existingSecret .Values.tls.existingSecret) }}
   {{- fail "auth.enabled=false turns logins and TLS off; remove auth.existingSecret and tls.existingSecret" }}
 {{- end }}
@@ -34,6 +37,12 @@
   {{- with get $notes "kvstore.io/auth" }}
     {{- if ne . (toString $.Values.auth.enabled) }}
       {{- fail (printf "auth.enabled is %s in this release and cannot be changed" .) }}
+    {{- end }}
+  {{- end }}
+  {{- range .spec.volumeClaimTemplates }}
+    {{- $class := .spec.storageClassName | default "" }}
+    {{- if ne $class $.Values.storage.className }}
+      {{- fail (printf "storage.className is %q in this release, and claims keep their class; to change it for new claims, run `kubectl delete statefulset %s --cascade=orphan`, and try again" $class $name) }}
     {{- end }}
   {{- end }}
   {{- with get $notes "kvstore.io/size" }}
