@@ -118,6 +118,7 @@ def check() -> Counts:
 def prepare_rig() -> dict[str, str]:
     if os.geteuid() != 0 or dev_readme.missing_namespaces("rig"):
         raise Unavailable("the rig needs root, and a machine that gives it namespaces")
+    provide("terraform")
     settings = provide("rig") | {
         "KVSTORE_RIG_IMAGES": str(images := fresh_folder("images")),
         "PYTHONPATH": f"{TESTS}:{ROOT}/tests/integration:{ROOT}/clients/python/src",

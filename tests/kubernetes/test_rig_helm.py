@@ -1,10 +1,13 @@
-"""The manifests and the chart, by the commands of docs/operate/kubernetes.md."""
+"""The manifests and the chart, by the commands of kubernetes.md and terraform.md in docs/operate."""
 
+import re
 import subprocess
 import sys
 
-from rig_api import WORK, wait_for
+from dev_kubernetes import FOLDER
+from rig_api import ROOT, WORK, wait_for
 from rig_case import RigCase
+from test_terraform import link_providers
 
 
 class Installs(RigCase):
@@ -65,7 +68,23 @@ class Installs(RigCase):
         self.roll_out()
         self.kvstore("put hello world")
 
-        self.sh("helm upgrade kvstore k8s/helm/kvstore --reuse-values --set replicaCount=3,founders=0")
+        upgrade = "helm upgrade kvstore k8s/helm/kvstore --reuse-values"
+        self.assert_refused(f"{upgrade} --set storage.className=fast", "execution error.*storage.className")
+        self.sh(f"{upgrade} --set replicaCount=3,founders=0")
         self.roll_out()
 
         self.assertEqual(self.sh(f"redis-cli -h kvstore-2.kvstore-nodes.{self.namespace} get hello"), "world")
+
+    def test_terraform_applies_the_example_of_its_guide(self):
+        example = re.search(r"(?s)```hcl\n(.*?)```", (ROOT / "docs/operate/terraform.md").read_text())[1]
+        folder = WORK / "terraform"
+        link_providers(folder / "plugins")
+        (folder / "kvstore").symlink_to(ROOT)
+        (folder / "main.tf").write_text(example.replace("registry.example/", ""))
+        tofu = f"cd {folder}; KUBE_CONFIG_PATH=$KUBECONFIG {FOLDER}/terraform/bin/tofu"
+
+        self.sh(f"{tofu} init -plugin-dir={folder}/plugins; {tofu} apply -auto-approve")
+        self.addCleanup(self.sh, f"{tofu} destroy -auto-approve")
+
+        self.assertEqual(self.sh("kubectl -n kvstore exec kvstore-0 -- kvstore put hello world"), "OK")
+        self.assertIn("No changes", self.sh(f"{tofu} plan"))

@@ -8,7 +8,16 @@ import tempfile
 import unittest
 
 from dev_common import ROOT
+from dev_kubernetes import FOLDER
 from dev_readme import ISOLATED, missing_namespaces
+
+
+def link_providers(folder: pathlib.Path) -> None:
+    """The packages file the providers under Terraform's registry, and OpenTofu looks under its own."""
+    for provider in FOLDER.glob("terraform/plugins/*/hashicorp/*/*/*"):
+        link = folder.joinpath("registry.opentofu.org", *provider.parts[-4:])
+        link.parent.mkdir(parents=True)
+        link.symlink_to(provider)
 
 
 @unittest.skipIf(missing_namespaces("terraform"), "this machine gives no network namespaces")
@@ -18,11 +27,7 @@ class Terraform(unittest.TestCase):
         own_files = shutil.ignore_patterns(".terraform*", "*.tfstate*", "*.tfvars")
         shutil.copytree(ROOT / "terraform", self.copy / "terraform", ignore=own_files)
         (self.copy / "k8s").symlink_to(ROOT / "k8s")
-        # The packages file the providers under Terraform's registry, and OpenTofu looks under its own.
-        for provider in pathlib.Path(shutil.which("tofu")).parents[1].glob("plugins/*/hashicorp/*/*/*"):
-            link = self.copy.joinpath("plugins/registry.opentofu.org", *provider.parts[-4:])
-            link.parent.mkdir(parents=True)
-            link.symlink_to(provider)
+        link_providers(self.copy / "plugins")
 
     def tofu(self, folder, *words):
         done = subprocess.run(
