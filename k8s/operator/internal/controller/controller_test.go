@@ -178,3 +178,16 @@ func TestAnEditedServiceIsPutRightUnlessPaused(t *testing.T) {
 		}
 	})
 }
+
+func TestAPausedClusterKeepsItsClaimsWhenItIsDeleted(t *testing.T) {
+	inModel(t, func(m *model) {
+		m.wish(`"deletionPolicy": "Delete"`)
+		m.settle()
+		m.wish(`"paused": true`)
+
+		m.api.Merge(clusterKey, `{"metadata": {"deletionTimestamp": "2000-01-01T00:00:00Z"}}`)
+		m.step()
+		m.step()
+		m.expect(m.claim(0).DeletionTimestamp == nil && len(m.cluster().Finalizers) == 1, "want the deletion to wait")
+	})
+}
