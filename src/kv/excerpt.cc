@@ -17,8 +17,10 @@ namespace {
 constexpr std::uint64_t kExcerptBytesMax = 4U << 20U;
 
 ShardPoint point_of(const replication::ReplicaFacts& facts) {
-    return {
-        .revision = facts.revision, .digest = facts.digest, .clock_ahead_ms = facts.clock_ahead_ms};
+    return {.revision = facts.revision,
+            .digest = facts.digest,
+            .clock_ahead_ms = facts.clock_ahead_ms,
+            .has_history = facts.history_ms != 0};
 }
 
 Revision floor_in(const cluster::ClusterView& view, ShardId id, std::uint64_t bytes) {

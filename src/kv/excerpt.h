@@ -24,8 +24,11 @@ struct ShardPoint {
     Revision revision{};
     std::uint64_t digest = 0;
     std::int64_t clock_ahead_ms = 0;
+    bool has_history = false;
 
-    static auto fields(auto& it) { return std::tie(it.revision, it.digest, it.clock_ahead_ms); }
+    static auto fields(auto& it) {
+        return std::tie(it.revision, it.digest, it.clock_ahead_ms, it.has_history);
+    }
     friend bool operator==(const ShardPoint&, const ShardPoint&) = default;
 };
 

@@ -14,6 +14,7 @@
 
 #include "base/random.h"
 #include "kv/erasure.h"
+#include "kv/excerpt.h"
 #include "kv/leases.h"
 #include "kv/snapshot.h"
 #include "simulation/internal/backups/far_store.h"
@@ -320,6 +321,39 @@ TEST_F(SimulatedBackups, TheMomentsAroundAFlushAndBeforeADropComeBack) {
     EXPECT_EQ(restored({.time_ms = flushed_ms}), (Values{{"after", "1"}}));
     EXPECT_EQ(restored(), (Values{{"after", "1"}}));
     EXPECT_EQ(status().gap_count, 0U);
+}
+
+TEST_F(SimulatedBackups, HistoryThatReachedOnlyOneShardIsGivenToAll) {
+    history_ = Duration();
+    begin();
+    write({.kind = mvcc::OperationKind::kConfigure, .delta = 60'000});
+    follow();
+
+    fill(10, seconds(1));
+
+    EXPECT_EQ(status().gap_count, 0U);
+}
+
+async::Task<void> write_both_shards(kv::Kv* kv, kv::KeyspaceHandle keyspace) {
+    const mvcc::Command command{.operations = {{.kind = mvcc::OperationKind::kPut, .key = "a"},
+                                               {.kind = mvcc::OperationKind::kPut, .key = "z"}}};
+    for (;;) {
+        static_cast<void>(co_await kv->execute(kv::CallContext(), keyspace, &command));
+    }
+}
+
+TEST_F(SimulatedBackups, NoCutShowsHalfATransaction) {
+    begin(3);
+    const ShardId first = shop()->info().shard;
+    asked().host->spawn(write_both_shards(&kv(), shop()));
+
+    for (int i = 0; i < 200; ++i) {
+        world_.run_for(std::chrono::microseconds(random_.below(10'000)));
+        const auto points = run(kv::take_cluster_cut(&kv(), {{first, first.next()}}))->front();
+
+        ASSERT_EQ(points[0].revision, points[1].revision);
+    }
+    EXPECT_EQ(contents().size(), 2U);
 }
 
 TEST_F(SimulatedBackups, RetentionBoundsTheRepositoryAndSparesANamedBackup) {

@@ -169,7 +169,11 @@ async::Task<Status> Archiver::take_cut() {
 void Archiver::keep_cut(TakenCut cut) {
     std::uint64_t changes = 0;
     const std::map<ShardId, Revision> before = std::exchange(last_revisions_, {});
+    without_history_.clear();
     for (const TakenCut::Keyspace& keyspace : cut.keyspaces) {
+        if (!keyspace.has_history()) {
+            without_history_.insert(keyspace.id);
+        }
         for (std::size_t i = 0; i < keyspace.points.size(); ++i) {
             const Revision revision = last_revisions_[keyspace.id.plus(i)] =
                 keyspace.points[i].revision;

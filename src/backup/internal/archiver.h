@@ -8,6 +8,7 @@
 // index is true all the same, so a reader without the cluster may take any.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <memory>
@@ -62,6 +63,11 @@ private:
             std::string name;
             ShardId id;
             std::vector<kv::ShardPoint> points{};  // none: it did not answer
+
+            // A change of the option that was cut short has reached only some shards.
+            [[nodiscard]] bool has_history() const {
+                return std::ranges::all_of(points, &kv::ShardPoint::has_history);
+            }
         };
 
         std::uint64_t time_ms = 0;
@@ -174,7 +180,8 @@ private:
     bool wants_sweep_ = true;
     Cut whole_cut_{};  // the last one that has every keyspace
     MonotonicTime whole_cut_began_{};
-    std::set<ShardId> same_past_;  // checked in this term
+    std::set<ShardId> without_history_;  // keyspaces, at the last cut
+    std::set<ShardId> same_past_;        // checked in this term
     std::map<BaseId, MonotonicTime> whole_since_;
     std::map<BaseId, MonotonicTime> retry_at_;
     Bytes rules_version_;

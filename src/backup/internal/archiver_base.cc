@@ -29,7 +29,7 @@ async::Task<Status> Archiver::do_chores() {
         co_return Status();
     }
     for (const kv::KeyspaceInfo& keyspace : keyspaces()) {
-        if (keyspace.options.history == Duration() &&
+        if (without_history_.erase(keyspace.shard) != 0 &&
             keyspace.options.replication == kv::Replication::kStrong) {
             const Status lent = co_await desk_.lend_history(&work_, keyspace);
             troubles_["keyspace '" + keyspace.name + "'"] = lent;

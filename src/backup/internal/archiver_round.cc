@@ -85,7 +85,7 @@ void Archiver::open_trails(const TakenCut& cut) {
             continue;
         }
         kv::KeyspaceOptions options = keyspace->info().options;
-        const bool can_begin = options.history != Duration() || keyspace->is_quorum();
+        const bool can_begin = seen.has_history() || keyspace->is_quorum();
         if (std::ranges::count(desk_.seen().lent, seen.id) != 0) {
             options.history = Duration();
         }

@@ -141,6 +141,9 @@ ArchiveIndex Desk::first_index() const {
 }
 
 async::Task<Status> Desk::lend_history(Work* work, kv::KeyspaceInfo keyspace) {
+    if (keyspace.options.history != Duration()) {
+        co_return co_await set_history(&kv_, keyspace.name, keyspace.options.history);
+    }
     Edit note = [id = keyspace.shard](DeskRow& row) {
         std::erase(row.lent, id);
         row.lent.push_back(id);
@@ -154,7 +157,8 @@ async::Task<Status> Desk::take_history_back(Work* work) {
     const std::vector<ShardId> lent = seen().lent;
     for (const kv::KeyspaceInfo& keyspace : kv_.keyspaces()) {
         if (std::ranges::count(lent, keyspace.shard) != 0 &&
-            keyspace.options.history == kLentHistory && !kv::is_aside(keyspace.name)) {
+            (keyspace.options.history == kLentHistory || keyspace.options.history == Duration()) &&
+            !kv::is_aside(keyspace.name)) {
             KVSTORE_CO_TRY_OK(co_await set_history(&kv_, keyspace.name, Duration()));
         }
     }

@@ -197,7 +197,7 @@ public:
     // The index of a new repository.
     [[nodiscard]] ArchiveIndex first_index() const;
 
-    // Gives a minute of history to a keyspace without any, and takes all such minutes back.
+    // Gives every shard its keyspace's history, or else a minute; and takes all such minutes back.
     async::Task<Status> lend_history(Work* work, kv::KeyspaceInfo keyspace);
     async::Task<Status> take_history_back(Work* work);
 
