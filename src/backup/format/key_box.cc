@@ -18,7 +18,7 @@ crypto::SecretKey draw_secret(env::Entropy& entropy) {
 // People type it from paper, in any case and with any separators.
 Result<crypto::SecretKey> key_of_recovery(std::string text, ByteView salt) {
     std::erase_if(text, [](unsigned char c) { return std::isalnum(c) == 0; });
-    Bytes bytes = parse_hex(text).value_or(Bytes());
+    Bytes bytes = security::parse_hex_text(text).value_or(Bytes());
     if (bytes.size() != crypto::kSecretKeySize) {
         return Status(
             Code::kInvalidArgument,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include <lz4.h>
 
@@ -39,19 +38,6 @@ Status damaged_object(const ObjectRef& ref, std::string_view how) {
 
 }  // namespace
 
-std::optional<Bytes> parse_hex(std::string_view text) {
-    constexpr int kBase = 16;
-    Bytes bytes;
-    for (; text.size() >= 2; text.remove_prefix(2)) {
-        std::uint8_t byte = 0;
-        if (std::from_chars(text.begin(), text.begin() + 2, byte, kBase).ptr != text.begin() + 2) {
-            return std::nullopt;
-        }
-        put_fixed(bytes, byte);
-    }
-    return text.empty() ? std::optional(bytes) : std::nullopt;
-}
-
 Bytes object_hash(ByteView stored) {
     return crypto::sha256(stored).substr(0, kObjectHashSize);
 }
@@ -70,7 +56,7 @@ std::optional<ObjectRef> ObjectRef::parse(std::string_view name) {
     const std::string_view folder = name.substr(0, name.find('/') + 1);
     std::string digits(name.substr(folder.size()));
     std::erase(digits, '-');
-    const Bytes bytes = parse_hex(digits).value_or(Bytes());
+    const Bytes bytes = security::parse_hex_text(digits).value_or(Bytes());
     Decoder from(bytes);
     const ObjectRef ref{.kind = static_cast<ObjectKind>(std::ranges::find(kKindFolders, folder) -
                                                         kKindFolders.begin()),

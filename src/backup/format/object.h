@@ -75,7 +75,5 @@ struct SealedObject {
 Result<Bytes> open_object(const ObjectRef& ref, ByteView stored, const DataKeys& keys);
 
 [[nodiscard]] Bytes object_hash(ByteView stored);
-// Nullopt: it is not pairs of hexadecimal digits.
-[[nodiscard]] std::optional<Bytes> parse_hex(std::string_view text);
 
 }  // namespace kvstore::backup

@@ -32,10 +32,7 @@ async::Task<Status> Archiver::check_is_only_writer(Repository* repository, Objec
     if (newest.term <= desk_.seen().term) {
         co_return Status();
     }
-    const auto load_row = [this] {
-        return desk_.load();
-    };
-    KVSTORE_CO_TRY(const DeskRow row, co_await work_.insist(load_row));
+    KVSTORE_CO_TRY(const DeskRow row, co_await desk_.load(&work_));
     co_return newest.term > row.term ? other_writer_status() : Status();
 }
 
@@ -88,11 +85,7 @@ async::Task<Status> Archiver::find_needed_objects() {
     for (const Trail& trail : index_.trails) {
         lists.push_back(trail.leases);
     }
-    std::erase(lists, ObjectRef());
-    for (const ObjectRef& list : lists) {
-        const Result<Bytes> content = co_await repository_->load(list);
-        KVSTORE_CO_TRY_OK(content.status());
-    }
+    KVSTORE_CO_TRY_OK(co_await repository_->check_all(std::move(lists)));
     std::map<std::string, ObjectRef> wanted;
     for (const ChapterRef& ref : present.all_chapters()) {
         if (std::ranges::none_of(present.bases,

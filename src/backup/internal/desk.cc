@@ -48,6 +48,10 @@ async::Task<Result<DeskRow>> Desk::load() {
     co_return decode_desk(stored);
 }
 
+async::Task<Result<DeskRow>> Desk::load(Work* work) {
+    return work->insist([this] { return load(); });
+}
+
 std::optional<Bytes> Desk::floors_of(const DeskRow& row) const {
     kv::HistoryFloors floors{.bytes_max = settings_.hold_bytes_max};
     if (!row.is_running(JobKind::kSaveFile)) {
@@ -97,10 +101,7 @@ async::Task<Result<std::unique_ptr<Repository>>> Desk::reach(Work* work,
 }
 
 async::Task<Result<OpenedRepository>> Desk::open(Work* work, kv::RepositoryPlace place) {
-    const auto load_row = [this] {
-        return load();
-    };
-    KVSTORE_CO_TRY(const DeskRow row, co_await work->insist(load_row));
+    KVSTORE_CO_TRY(const DeskRow row, co_await load(work));
     const bool is_own = place.url.empty() || place.url == row.url;
     if (is_own) {
         KVSTORE_CO_TRY_OK(row.check_has_repository());

@@ -183,6 +183,8 @@ public:
     [[nodiscard]] const DeskRow& seen();
     // Linearizable.
     async::Task<Result<DeskRow>> load();
+    // The same, with the patience of `work`.
+    async::Task<Result<DeskRow>> load(Work* work);
     // Changes the newest row. `change` may run several times, also on its own result.
     // Errors: those of `change`; of a write, once `work` gives up.
     async::Task<Status> edit(Work* work, Edit change);

@@ -95,6 +95,15 @@ async::Task<Result<Bytes>> Repository::load(ObjectRef ref) {
     }
 }
 
+async::Task<Status> Repository::check_all(std::vector<ObjectRef> refs) {
+    std::erase(refs, ObjectRef());
+    for (const ObjectRef& ref : refs) {
+        const Result<Bytes> content = co_await load(ref);
+        KVSTORE_CO_TRY_OK(content.status());
+    }
+    co_return Status();
+}
+
 async::Task<Result<Chapter>> Repository::load_chapter(const ArchiveIndex* index, ChapterRef ref) {
     if (!ref.object.is_set()) {
         co_return index->open;

@@ -45,6 +45,8 @@ public:
     // ---- reading ----
 
     async::Task<Result<Bytes>> load(ObjectRef ref);
+    // Loads those that are set, until one fails.
+    async::Task<Status> check_all(std::vector<ObjectRef> refs);
     // Unchecked. Errors: also kNotFound.
     async::Task<Result<Bytes>> load_raw(std::string name);
     // Of a reference that is not set: the empty T.
@@ -67,7 +69,6 @@ public:
 
     // Requires: no other writer has this term.
     void begin_term(std::uint64_t term) { last_ = {.term = term}; }
-    [[nodiscard]] Serial last_serial() const { return last_; }
     async::Task<Result<SealedObject>> seal(ObjectKind kind, Bytes content);
     async::Task<Status> put_raw(std::string name, Bytes stored);
     async::Task<Result<ObjectRef>> put(ObjectKind kind, Bytes content);

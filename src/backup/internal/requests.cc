@@ -252,10 +252,7 @@ async::Task<Status> change_schedule(Desk* desk,
 }
 
 async::Task<Result<kv::BackupStatus>> load_status(Desk* desk, Work* work) {
-    const auto load = [desk] {
-        return desk->load();
-    };
-    KVSTORE_CO_TRY(const DeskRow row, co_await work->insist(load));
+    KVSTORE_CO_TRY(const DeskRow row, co_await desk->load(work));
     kv::BackupStatus status{.url = row.url,
                             .is_encrypted = row.box.generation != 0,
                             .schedule = row.schedule,

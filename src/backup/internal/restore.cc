@@ -87,11 +87,7 @@ async::Task<Status> Restore::begin() {
         highest = std::max(highest, in_use);
         lists.insert(lists.end(), {standing.leases_before, standing.leases_after});
     }
-    std::erase(lists, ObjectRef());
-    for (const ObjectRef& list : lists) {
-        const Result<Bytes> content = co_await repository_.load(list);
-        KVSTORE_CO_TRY_OK(content.status());
-    }
+    KVSTORE_CO_TRY_OK(co_await repository_.check_all(std::move(lists)));
     progress_ = {.cut = moment_.cut.number,
                  .first_revision = highest.plus(kRevisionJump),
                  .began_ms = kv_.now_ms()};

@@ -6,20 +6,10 @@
 #include <cstdint>
 
 #include "crypto/digest.h"
+#include "security/secrets.h"
 
 namespace kvstore::backup {
 namespace {
-
-std::string signature_hex(ByteView bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    std::string text;
-    for (const char c : bytes) {
-        const auto byte = static_cast<unsigned char>(c);
-        text += kDigits[byte / 16U];
-        text += kDigits[byte % 16U];
-    }
-    return text;
-}
 
 // "20130524T000000Z"
 std::string signing_time(WallTime time) {
@@ -64,7 +54,7 @@ void sign_request(AwsRequest& request,
     const std::string time = signing_time(scope.time);
     request.headers["x-amz-date"] = time;
     if (scope.service == "s3") {
-        request.headers["x-amz-content-sha256"] = signature_hex(body_digest);
+        request.headers["x-amz-content-sha256"] = security::hex_text(body_digest);
     }
     if (!credentials.token.empty()) {
         request.headers["x-amz-security-token"] = credentials.token;
@@ -76,7 +66,7 @@ void sign_request(AwsRequest& request,
         canonical.append(name).append(":").append(value).append("\n");
         names += (names.empty() ? "" : ";") + name;
     }
-    canonical += "\n" + names + "\n" + signature_hex(body_digest);
+    canonical += "\n" + names + "\n" + security::hex_text(body_digest);
 
     // HMAC pads its key with zeros anyway, and a FIPS provider refuses a short one.
     Bytes key = "AWS4" + credentials.secret;
@@ -87,11 +77,11 @@ void sign_request(AwsRequest& request,
         key = crypto::hmac_sha256(key, part);
         path += (path.empty() ? "" : "/") + std::string(part);
     }
-    const std::string text =
-        "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" + signature_hex(crypto::sha256(canonical));
+    const std::string text = "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" +
+                             security::hex_text(crypto::sha256(canonical));
     request.headers["authorization"] =
         "AWS4-HMAC-SHA256 Credential=" + credentials.id + "/" + path + ", SignedHeaders=" + names +
-        ", Signature=" + signature_hex(crypto::hmac_sha256(key, text));
+        ", Signature=" + security::hex_text(crypto::hmac_sha256(key, text));
 }
 
 std::optional<WallTime> parse_http_date(std::string_view text) {
