@@ -546,6 +546,9 @@ bool the_slower_of_two_clocks_shortens_no_lifetime(RingCluster& cluster) {
     cluster.start({2});
     EXPECT_TRUE(cluster.put(2, "k", "v").ok());
     EXPECT_TRUE(cluster.write(2, ending_after(300'000)).ok());
+    EXPECT_EQ(cluster.get(1, "k"), "v");
+    cluster.start({3});
+    cluster.world.run_for(seconds(25));  // until the third clock has decided
     return cluster.get(1, "k") == "v";
 }
 
