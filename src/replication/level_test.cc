@@ -65,6 +65,17 @@ TEST_F(HostLevels, ALeaderTakesAllReplicasWithItAndTheyStay) {
     EXPECT_TRUE(rises(2)) << "by its log or its engine";
 }
 
+TEST_F(HostLevels, AFlushDoesNotWaitForTheTimerThatRaisesItsShard) {
+    const std::uint64_t leader = cluster_.wait_for_leader();
+    ASSERT_TRUE(cluster_.wait(cluster_.propose(leader, put_of("k", "v"))));
+    set_level(leader);
+
+    ASSERT_TRUE(cluster_.wait(
+        cluster_.propose(leader, mvcc::Operation{.kind = mvcc::OperationKind::kDeleteRange})));
+
+    EXPECT_EQ(level_of(leader), kNewestLevel);
+}
+
 // While others receive it they hear no heartbeat.
 TEST_F(HostLevels, AClusterRefusesALongCommand) {
     const std::uint64_t leader = cluster_.wait_for_leader();

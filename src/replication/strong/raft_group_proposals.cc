@@ -16,6 +16,11 @@ namespace {
 // What is kept of the memory in which commands are encoded.
 constexpr std::size_t kKeptScratchMax = 1U << 20U;
 
+// A new shard rises before it, since the first level deletes record by record.
+bool deletes_range(const mvcc::Operation& operation) {
+    return operation.kind == mvcc::OperationKind::kDeleteRange;
+}
+
 }  // namespace
 
 Status RaftGroup::admit(ByteView command) {
@@ -73,12 +78,12 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
         return propose(mvcc::Command{.operations = {operation}}, proposal);
     }
     KVSTORE_TRY_OK(rise_to(mvcc::level_of(operation)));
+    KVSTORE_TRY_OK(deletes_range(operation) ? rise_to(shared_.level) : Status());
     KVSTORE_TRY_OK(check_table_room(engine_->fill(), shard_->state().history_ms != 0, operation));
     const Version stamp = clock_.stamp();
     const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
     const mvcc::Operation& proposed = settled ? *settled : operation;
-    if (!node_ && apply_.can_apply_at_once() &&
-        operation.kind != mvcc::OperationKind::kDeleteRange) {
+    if (!node_ && apply_.can_apply_at_once() && !deletes_range(operation)) {
         KVSTORE_TRY_OK(admit({}));
         const trace::Span span = meter_.span_of(proposal);
         apply_.apply_at_once(stamp, proposed, proposal);
@@ -125,6 +130,9 @@ void RaftGroup::expect_earlier_locks() {
 
 Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) {
     KVSTORE_TRY_OK(rise_to(mvcc::level_of(command)));
+    if (!shard_->allows(shared_.level) && std::ranges::any_of(command.operations, deletes_range)) {
+        KVSTORE_TRY_OK(rise_to(shared_.level));
+    }
     KVSTORE_TRY_OK(check_table_room(engine_->fill(), shard_->state().history_ms != 0, command));
     Bytes encoded = std::move(scratch_);
     encoded.clear();
