@@ -204,7 +204,8 @@ class Files(EncryptionCase):
         shutil.rmtree(last.data_dir)
         (self.folder / "older").rename(last.data_dir)
         last.spawn()
-        self.eventually((last.data_dir / "hold").exists)
+        # The file comes first. A node that is killed before it has told the cluster finds the copy again.
+        self.eventually(lambda: b"older copy" in last.http("GET", "/readyz").data)
         self.assertIn("older copy", last.log())
         self.assertEqual(nodes[0].http("GET", "/v1/keys/a").status, 200)
         last.kill()
