@@ -29,7 +29,7 @@ struct Unit {
     std::uint64_t factor;
 };
 
-constexpr std::array<Unit, 7> kDurationUnits{{
+constexpr std::array<Unit, 9> kDurationUnits{{
     {.name = "ns", .factor = 1},
     {.name = "us", .factor = 1'000},
     {.name = "ms", .factor = 1'000'000},
@@ -37,7 +37,11 @@ constexpr std::array<Unit, 7> kDurationUnits{{
     {.name = "m", .factor = 60'000'000'000},
     {.name = "h", .factor = 3'600'000'000'000},
     {.name = "d", .factor = 86'400'000'000'000},
+    {.name = "w", .factor = 7 * 86'400'000'000'000},
+    {.name = "y", .factor = 365 * 86'400'000'000'000},
 }};
+// Weeks and years are never written, since released programs cannot read them.
+constexpr int kUnwrittenUnits = 2;
 
 constexpr std::array<Unit, 14> kSizeUnits{{
     {.name = "", .factor = 1},
@@ -156,7 +160,8 @@ std::string format_duration(Duration duration) {
     // Negated as an unsigned number, which the smallest duration survives.
     auto rest = static_cast<std::uint64_t>(duration.count());
     rest = duration.count() < 0 ? 0 - rest : rest;
-    for (auto unit = kDurationUnits.rbegin(); unit != kDurationUnits.rend(); ++unit) {
+    for (auto unit = kDurationUnits.rbegin() + kUnwrittenUnits; unit != kDurationUnits.rend();
+         ++unit) {
         if (rest >= unit->factor) {
             text += std::to_string(rest / unit->factor);
             text += unit->name;

@@ -17,8 +17,8 @@ namespace kvstore {
 [[nodiscard]] std::optional<std::int64_t> parse_int64(std::string_view text) noexcept;
 [[nodiscard]] std::optional<std::uint64_t> parse_uint64(std::string_view text) noexcept;
 
-// "250ms", "10s", "1h30m", "7d"; units ns us ms s m h d. A bare number has no unit and is refused,
-// except 0.
+// "250ms", "10s", "1h30m", "7d"; units ns us ms s m h d w y (365 days). A bare number has no unit and
+// is refused, except 0.
 [[nodiscard]] std::optional<Duration> parse_duration(std::string_view text) noexcept;
 [[nodiscard]] std::string format_duration(Duration duration);
 

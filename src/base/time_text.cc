@@ -22,8 +22,8 @@ constexpr chrono::milliseconds kClocksDiffer = 500ms;
 
 Status no_time() {
     return {Code::kInvalidArgument,
-            "is no time; write '10m ago', '2026-12-18 14:05:00', 2026-12-18T14:05:00Z or a Unix "
-            "time"};
+            "is no time; write '10m ago', '2026-12-18 14:05:00', 2026-12-18T14:05:00Z (as `date "
+            "-Iseconds` does) or a Unix time"};
 }
 
 // Takes text from the front, and remembers whether something that had to come did not.
@@ -148,11 +148,33 @@ Result<WallTime> parse_calendar_time(Scanner text, WallTime now, TimeZone zone) 
     return offset ? Result<WallTime>(shown - *offset) : find_in_zone(shown, zone);
 }
 
+std::string padded(std::int64_t number, std::size_t width = 2) {
+    const std::string digits = std::to_string(number);
+    return std::string(width - std::min(width, digits.size()), '0') + digits;
+}
+
+// Rewrites "Fri Dec 18 14:05:00 UTC 2026", as `date` prints it. Returns any other text as it is.
+std::string with_year_first(std::string_view text) {
+    constexpr std::string_view kMonths = " Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec ";
+    constexpr std::string_view kShortest = "Fri Dec 18 14:05:00 2026";
+    const bool has_shape = text.size() >= kShortest.size() && text[3] == ' ';
+    const std::size_t month = has_shape ? kMonths.find(text.substr(3, 5)) : std::string_view::npos;
+    if (month == std::string_view::npos) {
+        return std::string(text);
+    }
+    std::string rest(text.substr(8, text.rfind(' ') - 8));
+    if (rest.starts_with(' ')) {
+        rest[0] = '0';
+    }
+    return std::string(text.substr(text.rfind(' ') + 1)) + "-" +
+           padded(static_cast<std::int64_t>(month / 4) + 1) + "-" + rest;
+}
+
 // Also "15 seconds" and "9 s".
 std::optional<Duration> parse_spoken_span(std::string_view text) {
     const std::size_t blank = text.find(' ');
     const std::string_view unit = blank != std::string_view::npos ? text.substr(blank + 1) : "";
-    for (const std::string_view word : {"seconds", "minutes", "hours", "days"}) {
+    for (const std::string_view word : {"seconds", "minutes", "hours", "days", "weeks", "years"}) {
         if (!unit.empty() && word.starts_with(unit)) {
             return parse_duration(std::string(text.substr(0, blank)) + word.front());
         }
@@ -182,11 +204,6 @@ Result<WallTime> parse_any_time(std::string_view text, WallTime now, TimeZone zo
     return scanner.is_done() ? Result<WallTime>(time) : no_time();
 }
 
-std::string padded(std::int64_t number, std::size_t width = 2) {
-    const std::string digits = std::to_string(number);
-    return std::string(width - std::min(width, digits.size()), '0') + digits;
-}
-
 }  // namespace
 
 Result<std::uint64_t> parse_past_time(std::string_view text, std::uint64_t now_ms, TimeZone zone) {
@@ -194,7 +211,7 @@ Result<std::uint64_t> parse_past_time(std::string_view text, std::uint64_t now_m
         return Status(Code::kInvalidArgument,
                       "'" + clean_text(text.substr(0, kTextBytesMax)) + "' " + std::string(why));
     };
-    const Result<WallTime> time = parse_any_time(text, from_unix_ms(now_ms), zone);
+    const Result<WallTime> time = parse_any_time(with_year_first(text), from_unix_ms(now_ms), zone);
     if (!time.ok()) {
         return refuse(time.status().message());
     }

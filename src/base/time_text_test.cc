@@ -36,6 +36,8 @@ TEST(TimeText, AllSpellingsOfAMomentAgree) {
                              "2026-12-18T23:20:00Z",
                              "2026-12-18T19:50:00.0004-03:30",
                              "2026-12-19 00:20:00 +0100",
+                             "Fri Dec 18 23:20:00 UTC 2026",
+                             "Sat Dec 19 02:20:00 +03 2026",
                              "1797636000",
                              "1797636000000"}) {
         EXPECT_EQ(meaning(text), "2026-12-18 23:20:00 UTC") << text;
@@ -45,6 +47,13 @@ TEST(TimeText, AllSpellingsOfAMomentAgree) {
 
 TEST(TimeText, ALocalTimeHasTheOffsetOfItsOwnDay) {
     EXPECT_EQ(meaning("2026-07-01 12:00"), "2026-07-01 10:00:00 UTC");
+}
+
+TEST(TimeText, WeeksYearsAndDaysWithoutAZeroAreRead) {
+    EXPECT_EQ(meaning("2 weeks ago"), meaning("14d"));
+    EXPECT_EQ(meaning("1y1w"), meaning("372d"));
+    EXPECT_EQ(meaning("Thu Jan  1 10:00:00 UTC 2026"), "2026-01-01 10:00:00 UTC");
+    EXPECT_THAT(meaning("Thu Jan  1 10:00:00 IST 2026"), HasSubstr("date -Iseconds"));
 }
 
 TEST(TimeText, ARefusalSaysWhy) {
