@@ -14,6 +14,7 @@
 #include "cli/progress_bar.h"
 #include "cli/shown_text.h"
 #include "cli/watch_output.h"
+#include "posix/host_names.h"
 #include "posix/runtime.h"
 
 namespace kvstore::cli {
@@ -179,9 +180,7 @@ private:
 // ---- lock ----
 
 std::string name_of_this_process() {
-    std::array<char, 256> host{};
-    (void)::gethostname(host.data(), host.size() - 1);
-    return "process " + std::to_string(::getpid()) + " on " + host.data();
+    return "process " + std::to_string(::getpid()) + " on " + posix::host_name();
 }
 
 async::Task<ExitCode> run_lock(ClientSession* session) {

@@ -1,16 +1,14 @@
 #include "cli/node_home.h"
 
 #include <algorithm>
-#include <array>
 #include <string>
 #include <utility>
-
-#include <unistd.h>
 
 #include "cli/folder_facts.h"
 #include "cli/neighbour.h"
 #include "cli/rejoin.h"
 #include "cli/slots.h"
+#include "posix/host_names.h"
 #include "server/peer_list.h"
 
 namespace kvstore::cli {
@@ -27,14 +25,13 @@ Status choose_name(server::Config& config) {
         return {};
     }
     const auto founders = server::parse_initial_cluster(config.initial_cluster);
-    std::array<char, 256> buffer{};
-    if (!founders.ok() || ::gethostname(buffer.data(), buffer.size() - 1) != 0) {
+    std::string host = posix::host_name();
+    if (!founders.ok() || host.empty()) {
         return {};
     }
     const auto is_listed = [&founders](const std::string& name) {
         return std::ranges::count(*founders, name, &server::NamedPeer::name) > 0;
     };
-    std::string host = buffer.data();
     if (!is_listed(host)) {
         host.resize(std::min(host.size(), host.find('.')));
     }

@@ -37,13 +37,17 @@ std::vector<std::string> loopback_names(std::string_view hosts) {
     return names;
 }
 
+std::string host_name() {
+    std::array<char, 256> name{};
+    return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
+}
+
 std::vector<std::string> own_host_names() {
     std::ifstream file("/etc/hosts");
     std::vector<std::string> names =
         loopback_names(std::string(std::istreambuf_iterator<char>(file), {}));
-    std::array<char, 256> name{};
-    if (::gethostname(name.data(), name.size() - 1) == 0) {
-        names.push_back(in_small_letters(name.data()));
+    if (const std::string name = host_name(); !name.empty()) {
+        names.push_back(in_small_letters(name));
     }
     return names;
 }

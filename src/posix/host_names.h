@@ -7,6 +7,9 @@
 
 namespace kvstore::posix {
 
+// Empty if the system does not tell.
+[[nodiscard]] std::string host_name();
+
 // The machine's own name, and those that /etc/hosts leads to the machine itself. In small letters.
 [[nodiscard]] std::vector<std::string> own_host_names();
 
