@@ -20,8 +20,6 @@ struct Ceiling {
     std::string_view advice;
 };
 
-constexpr std::string_view kAdviceOnLatency =
-    "compare its disk and processor with those of the other nodes";
 constexpr auto kCeilings = std::to_array<Ceiling>({
     {"kvstore_shards_under_replicated",
      0,
@@ -39,18 +37,6 @@ constexpr auto kCeilings = std::to_array<Ceiling>({
      0,
      "it has dropped spans",
      "check the collector, or lower trace.sample_ratio"},
-    {R"(kvstore_request_duration_seconds{protocol="http",quantile="0.95"})",
-     0.1,
-     "the P95 of HTTP requests is above 100 ms",
-     kAdviceOnLatency},
-    {R"(kvstore_request_duration_seconds{protocol="grpc",quantile="0.95"})",
-     0.1,
-     "the P95 of gRPC requests is above 100 ms",
-     kAdviceOnLatency},
-    {R"(kvstore_request_duration_seconds{protocol="resp",quantile="0.95"})",
-     0.1,
-     "the P95 of Redis requests is above 100 ms",
-     kAdviceOnLatency},
 });
 
 class Diagnosis {
@@ -91,6 +77,18 @@ public:
         for (const Ceiling& ceiling : kCeilings) {
             if (value(ceiling.series) > ceiling.value_max) {
                 add(Weight::kWarning, node.name, std::string(ceiling.what), ceiling.advice);
+            }
+        }
+        for (const std::string protocol : {"http", "grpc", "resp"}) {
+            // Among fewer requests, one slow login would decide.
+            constexpr double kRequestsMin = 100;
+            const std::string labels = R"({protocol=")" + protocol + '"';
+            if (value("kvstore_requests_total" + labels + "}") >= kRequestsMin &&
+                value("kvstore_request_duration_seconds" + labels + R"(,quantile="0.95"})") > 0.1) {
+                add(Weight::kWarning,
+                    node.name,
+                    "the P95 of its " + protocol + " requests is above 100 ms",
+                    "compare its disk and processor with those of the other nodes");
             }
         }
         if (value("kvstore_disk_free_bytes") < 0.2 * value("kvstore_disk_size_bytes")) {

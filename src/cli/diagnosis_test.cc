@@ -36,7 +36,13 @@ TEST(Diagnosis, WarnsOnlyBeyondEachThreshold) {
          "0",
          "1e6",
          "expires"},
-        {R"(kvstore_request_duration_seconds{protocol="resp",quantile="0.95"} )",
+        {R"(kvstore_request_duration_seconds{protocol="http",quantile="0.95"} 0.2
+kvstore_requests_total{protocol="http"} )",
+         "99",
+         "100",
+         "P95"},
+        {R"(kvstore_requests_total{protocol="resp"} 100
+kvstore_request_duration_seconds{protocol="resp",quantile="0.95"} )",
          "NaN",
          "0.2",
          "P95"},

@@ -59,7 +59,7 @@ ExitCode save_bundle(const ClientSession& session, ByteView archive) {
             static_cast<void>(std::remove(path.c_str()));
         }
         write_error("kvstore debug: cannot write " + shown_text(path) + ": " + why +
-                    "; choose another file\n");
+                    "; choose another file, or - for the standard output\n");
         return ExitCode::kError;
     }
     return print_answer(session,

@@ -215,7 +215,8 @@ std::string banner(const server::Config& config, const server::Node& node) {
             std::string(server::durability_name(config.durability)) + ", default engine " +
             std::string(server::engine_name(config.default_engine)) +
             (config.encryption != nullptr ? ", encrypted)\n" : ")\n");
-    text += "  http      http://" + addresses.http.to_string() + "\n";
+    text += (node.refuses_plain() ? "  http      https://" : "  http      http://") +
+            addresses.http.to_string() + "\n";
     text += "  redis     " + addresses.resp.to_string() + "\n";
     text += "  grpc      " + addresses.grpc.to_string() + " (HTTP answers here too)\n";
     if (config.insecure) {

@@ -74,6 +74,11 @@ public:
     [[nodiscard]] kv::Kv& kv(env::CoreId core) { return kv_->of(core); }
     [[nodiscard]] kv::Backups& backups() { return *backups_; }
     [[nodiscard]] NodeTls& tls() { return tls_; }
+    [[nodiscard]] kv::Administration& administration();
+    // Whether clients need TLS.
+    [[nodiscard]] bool refuses_plain() const {
+        return warden_->is_secured() && !config_.security.allows_plain;
+    }
     [[nodiscard]] metrics::Registry& registry() { return registry_; }
     // Empty unless this start has drawn the first user's password.
     std::string take_drawn_password() { return std::exchange(drawn_password_, {}); }
@@ -93,7 +98,6 @@ private:
     // Errors: kInvalidArgument: the data directory is that of a member of a cluster.
     async::Task<Status> check_may_forget();
     async::Task<void> note_directory();
-    kv::Administration& administration();
     // Marks the data directory of a node that is alone with a level.
     async::Task<Status> rise_alone(Level level);
     void start_certificates();

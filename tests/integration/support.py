@@ -113,7 +113,7 @@ class Server:
         def port(name):
             return int(re.search(rf"^  {name} +\S*?:(\d+)\b", text, re.MULTILINE)[1])
 
-        self.http_port = int(re.search(r"^  http +http://[^:]+:(\d+)", text, re.MULTILINE)[1])
+        self.http_port = int(re.search(r"^  http +https?://[^:]+:(\d+)", text, re.MULTILINE)[1])
         self.resp_port = port("redis")
         self.grpc_port = port("grpc")
 

@@ -118,7 +118,7 @@ class OurNode(Measured):
         text = self.log_path.read_text()
         if not re.search(r"^  grpc .*\n", text, re.MULTILINE):
             return False
-        self.http_port = int(re.search(r"^  http +http://[^:]+:(\d+)", text, re.MULTILINE)[1])
+        self.http_port = int(re.search(r"^  http +https?://[^:]+:(\d+)", text, re.MULTILINE)[1])
         self.port = int(re.search(r"^  redis +\S*?:(\d+)\b", text, re.MULTILINE)[1])
         return True
 
@@ -137,7 +137,7 @@ class Ours(Cluster):
         super().__init__(folder)
         self.binary = binary
         self.engine = engine
-        self.ports = free_ports(NODES + 1)
+        self.ports = free_ports(max(NODES, count) + 1)
         self.count = count
         self.history = history
 

@@ -87,7 +87,7 @@ class Installed(Measured):
         self.spawn()
         self.wait(lambda: re.search(r"^  grpc .*\n", self.log_path.read_text(), re.MULTILINE))
         text = self.log_path.read_text()
-        self.http_port = int(re.search(r"^  http +http://[^:]+:(\d+)", text, re.MULTILINE)[1])
+        self.http_port = int(re.search(r"^  http +https?://[^:]+:(\d+)", text, re.MULTILINE)[1])
         self.port = int(re.search(r"^  redis +\S*?:(\d+)\b", text, re.MULTILINE)[1])
         return self
 
