@@ -106,7 +106,8 @@ ExitCode report_job(const ClientSession& session, const json::object& job) {
     http::Response problem;
     problem.status = static_cast<unsigned>(number_of(trouble->as_object(), "status"));
     problem.body = json::serialize(*trouble);
-    return client_exit_code(status_of_answer(problem));
+    const Status why = status_of_answer(problem);
+    return why.code() == Code::kInvalidArgument ? ExitCode::kUsage : client_exit_code(why);
 }
 
 }  // namespace kvstore::cli

@@ -107,9 +107,12 @@ std::string backup_status_text(const json::object& status) {
         table.add({"archiving", "off; `kvstore backup start` begins it"});
     }
     if (const std::int64_t archived = number_of(status, "archived_ms")) {
-        table.add({"archived",
-                   "up to " + recent_text(archived, number_of(status, "now_ms")) + ", " +
-                       gaps_text(number_of(status, "gaps"))});
+        table.add({"archived", "up to " + recent_text(archived, number_of(status, "now_ms"))});
+    }
+    if (const std::int64_t gaps = number_of(status, "gaps")) {
+        table.add(
+            {"lost history",
+             gaps_text(gaps) + " since `init`; `kvstore backup list` shows what can be restored"});
     }
     if (const std::string trouble = shown_member(status, "trouble"); !trouble.empty()) {
         table.add({"trouble", trouble});

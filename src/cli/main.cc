@@ -254,7 +254,8 @@ ExitCode unknown_command(const std::string& name) {
     for (const Command& command : kCommands) {
         names.push_back(command.name);
     }
-    const std::string_view near = nearest_spelling(name, names);
+    const std::string_view near =
+        name == "snapshot" || name == "restore" ? "backup" : nearest_spelling(name, names);
     write_error("kvstore: unknown command '" + name + "'; " +
                 (near.empty() ? "`kvstore --help` lists them"
                               : "did you mean '" + std::string(near) + "'?") +

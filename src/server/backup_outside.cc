@@ -21,6 +21,21 @@ std::string with_last_slash(const std::string& path) {
     return path.ends_with('/') ? path : path + "/";
 }
 
+// Moving or deleting the outer repository would take the inner one with it.
+async::Task<Status> check_is_in_no_repository(env::Disk* disk, std::string root) {
+    for (std::size_t end = root.find('/'); end != std::string::npos;
+         end = root.find('/', end + 1)) {
+        const std::string above = root.substr(0, end);
+        const Result<bool> has_marker = co_await disk->exists(above + "/repo");
+        const Result<bool> has_index = co_await disk->exists(above + "/index");
+        if (has_marker.ok() && *has_marker && has_index.ok() && *has_index) {
+            co_return Status(Code::kInvalidArgument,
+                             "/" + above + " is a repository; choose a folder outside it");
+        }
+    }
+    co_return Status();
+}
+
 }  // namespace
 
 Result<KeyLocator> resolve_backup_key(std::string text, const BackupKeySettings& settings) {
@@ -71,6 +86,9 @@ async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_st
             &env_, url, config_.backup_s3, config_.machine.aws);
     }
     KVSTORE_CO_TRY(const std::string root, co_await resolve_folder(std::move(url)));
+    if (opening == backup::Opening::kNew) {
+        KVSTORE_CO_TRY_OK(co_await check_is_in_no_repository(config_.machine.disk, root));
+    }
     co_return co_await backup::open_folder_store(&env_, config_.machine.disk, root, opening);
 }
 

@@ -356,6 +356,39 @@ TEST_F(SimulatedBackups, NoCutShowsHalfATransaction) {
     EXPECT_EQ(contents().size(), 2U);
 }
 
+async::Task<void> write_shards_in_turn(kv::Kv* kv, kv::KeyspaceHandle keyspace) {
+    for (bool is_first = true;; is_first = !is_first) {
+        const mvcc::Command command{
+            .operations = {{.kind = mvcc::OperationKind::kPut, .key = is_first ? "a" : "z"}}};
+        static_cast<void>(co_await kv->execute(kv::CallContext(), keyspace, &command));
+    }
+}
+
+TEST_F(SimulatedBackups, NoCutShowsAWriteWithoutTheOneBeforeIt) {
+    begin(3);
+    const ShardId first = shop()->info().shard;
+    // The writer is quick, and the two looks of a cut arrive far apart.
+    internal::Member& writer = *fleet_->members()[1];
+    for (const std::size_t i : {0U, 1U}) {
+        const std::string leader = fleet_->members()[i + 1]->name;
+        ASSERT_TRUE(
+            run(asked().node->administration().move_leader(first.plus(i), leader, seconds(10)))
+                .ok());
+    }
+    for (const auto& member : fleet_->members()) {
+        world_.link(*asked().host, *member->host).latency = {milliseconds(1), milliseconds(40)};
+    }
+    writer.host->spawn(
+        write_shards_in_turn(&writer.node->kv(), writer.node->kv().find_keyspace("shop")));
+
+    for (int i = 0; i < 100; ++i) {
+        world_.run_for(std::chrono::microseconds(random_.below(10'000)));
+        const auto points = run(kv::take_cluster_cut(&kv(), {{first, first.next()}}))->front();
+
+        ASSERT_LE(points[0].revision.value() - points[1].revision.value(), 1U);
+    }
+}
+
 TEST_F(SimulatedBackups, RetentionBoundsTheRepositoryAndSparesANamedBackup) {
     begin();
     fill(10);

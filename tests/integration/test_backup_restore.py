@@ -5,6 +5,7 @@ import concurrent.futures
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import unittest
 
@@ -96,6 +97,39 @@ class Restores(BackupTestCase):
             self.assertIn("is ahead of this cluster", self.cli(copy, "backup", "delete", "saved", expect=6))
         self.cli(copy, "backup", "init", self.place)
         self.cli(copy, "backup", "create", "of-the-copy")
+
+    def test_a_fresh_copy_of_a_node_leaves_the_repository_to_the_original(self) -> None:
+        flags = ("--backup-interval", "5s")
+        node = self.node("n1", *flags).start()
+        self.follow(node)
+        self.wait_archived(node)
+        node.process.send_signal(signal.SIGSTOP)
+        try:
+            copy = self.folder / "copy"
+            shutil.copytree(node.data_dir, copy, ignore=shutil.ignore_patterns("*.sock"))
+        finally:
+            node.process.send_signal(signal.SIGCONT)
+        twin = self.started("--id", "n1", *flags, data_dir=copy)
+
+        self.eventually(lambda: "is ahead of this cluster" in str(self.status(twin)))
+        self.cli(node, "backup", "create")
+
+    def test_refusals_name_the_cause_and_agree_on_their_exit_code(self) -> None:
+        node = self.node("n1").start()
+        self.save(node)
+        self.assertIn("is a repository", self.cli(node, "backup", "init", self.place + "/base/in", expect=2))
+        self.assertIn("it holds 'default'", self.cli(node, "backup", "restore", "saved", "--keyspace", "x", expect=1))
+        self.assertIn("is a file", self.cli(node, "backup", "list", "--from", self.place + "/repo", expect=2))
+        key = self.folder / "wrong"
+        key.write_text("-".join(["76543210"] * 8))
+        for action in ("list", "verify", "restore"):
+            said = self.cli(node, "backup", action, "--from", FORMAT_1, "--recovery-key-file", key, expect=2)
+            self.assertIn("does not open", said)
+        with node.redis() as client:
+            client("SAVETOFILE", "own")
+            (node.data_dir / "files/dump.rdb").write_bytes(b"REDIS0010" * 100)
+            self.assertRaisesRegex(RedisError, "^ERR", client, "LOADFROMFILE", "dump.rdb")
+            self.assertRaisesRegex(RedisError, "kvstore backup", client, "SYNC")
 
     def test_a_disk_that_fills_fails_the_restore_and_gets_its_room_back(self) -> None:
         disk = self.folder / "disk"

@@ -74,6 +74,7 @@ Status Archiver::trouble() const {
 }
 
 async::Task<Status> Archiver::open() {
+    KVSTORE_CO_TRY_OK(co_await wait_for_original());
     const auto reach_own = [this] {
         return desk_.reach(&work_, desk_.seen().url, Opening::kExisting);
     };

@@ -136,6 +136,7 @@ private:
     // ---- archiver_census.cc ----
     [[nodiscard]] static Status other_writer_status();
     async::Task<Status> check_is_only_writer(Repository* repository, ObjectRef known);
+    async::Task<Status> wait_for_original();
     // Requires the turn of rounds.
     async::Task<Status> look_at_repository();
     // Requires the turn of chores.

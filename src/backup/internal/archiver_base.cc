@@ -11,7 +11,7 @@ namespace {
 
 constexpr Duration kAfterSilentShard = std::chrono::seconds(1);
 // Beside many writes, a base rests so many times as long as it has worked.
-constexpr int kRestsBesideWrites = 12;
+constexpr int kRestsBesideWrites = 19;
 constexpr Duration kRestMax = std::chrono::seconds(1);
 
 }  // namespace

@@ -36,6 +36,21 @@ async::Task<Status> Archiver::check_is_only_writer(Repository* repository, Objec
     co_return newest.term > row.term ? other_writer_status() : Status();
 }
 
+// A fresh copy of the data directories cannot tell itself from a restart. But a living original
+// removes the index that the copy knows within two rounds, and open() then finds a later one.
+async::Task<Status> Archiver::wait_for_original() {
+    constexpr Duration kSlack = std::chrono::seconds(3);
+    constexpr Duration kWaitMax = std::chrono::minutes(1);
+    KVSTORE_CO_TRY(const DeskRow row, co_await desk_.load(&work_));
+    const Duration two_rounds = 2 * std::min(desk_.settings().interval, kWaitMax / 2) + kSlack;
+    const Duration since_round = from_unix_ms(kv_.now_ms()) - from_unix_ms(row.archived_ms);
+    const bool has_seen_round = since_round < clock_.now() - desk_.began();
+    if (!row.schedule || has_seen_round || since_round >= two_rounds) {
+        co_return Status();
+    }
+    co_return co_await work_.pause(two_rounds - since_round);
+}
+
 async::Task<Status> Archiver::look_at_repository() {
     if (!plan_.file.empty()) {
         co_return Status();

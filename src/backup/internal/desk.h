@@ -173,11 +173,13 @@ public:
     using Edit = Callback<Status(DeskRow& row)>;
 
     Desk(kv::Kv& kv, Outside& outside, Settings settings)
-        : kv_(kv), outside_(outside), settings_(settings) {}
+        : kv_(kv), outside_(outside), settings_(settings), began_(kv.env().clock.now()) {}
 
     [[nodiscard]] kv::Kv& kv() const { return kv_; }
     [[nodiscard]] Outside& outside() const { return outside_; }
     [[nodiscard]] const Settings& settings() const { return settings_; }
+    // When this node started.
+    [[nodiscard]] MonotonicTime began() const { return began_; }
 
     // As this node last heard of it. Lasts until the caller suspends.
     [[nodiscard]] const DeskRow& seen();
@@ -210,6 +212,7 @@ private:
     kv::Kv& kv_;
     Outside& outside_;
     Settings settings_;
+    MonotonicTime began_;
     DeskRow seen_;
     cluster::MapVersion seen_version_;
 };

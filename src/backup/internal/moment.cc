@@ -49,8 +49,16 @@ Status no_such_moment(const ArchiveIndex& index,
                       const std::string& lacking) {
     const std::string what = lacking.empty() ? "any keyspace" : "keyspace '" + lacking + "'";
     if (wish.cut != CutNumber()) {
-        return {Code::kNotFound,
-                "this backup does not hold " + what + "; see `kvstore backup list`"};
+        constexpr std::size_t kNamesBytesMax = 500;
+        std::string others;
+        for (const Trail& trail : index.trails) {
+            if (index.find_base(trail.id, wish.cut) != nullptr && !others.ends_with("…")) {
+                others += others.size() < kNamesBytesMax ? " '" + trail.name + "'" : " …";
+            }
+        }
+        return {
+            Code::kNotFound,
+            "this backup does not hold " + what + (others.empty() ? "" : "; it holds" + others)};
     }
     std::uint64_t earlier = 0;
     std::uint64_t later = UINT64_MAX;

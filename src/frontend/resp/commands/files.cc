@@ -44,6 +44,11 @@ async::Task<Status> run_job(AwaitedCall* call, kv::BackupOrder order) {
         co_return Status(Code::kAlreadyExists,
                          "the database is in use; add REPLACE, or SELECT an empty one");
     }
+    if (job.order.kind == kv::BackupOrder::Kind::kLoadFile &&
+        job.trouble.code() == Code::kCorruption) {
+        // MISCONF would tell clients that the server's own data are damaged.
+        co_return Status(Code::kInvalidArgument, std::string(job.trouble.message()));
+    }
     if (job.trouble.message().find(" --") != std::string_view::npos) {
         co_return job.trouble.with_context("use `kvstore load-from-file`");
     }

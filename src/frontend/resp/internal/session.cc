@@ -36,6 +36,9 @@ std::string unknown_command_text(Arguments arguments) {
         shown += arguments[i].substr(0, kShownBytesMax - shown.size());
         shown += "' ";
     }
+    if (equals_ignoring_case(arguments[0], "sync")) {  // from `redis-cli --rdb`
+        shown += "(there is no RDB file; use SAVETOFILE or `kvstore backup`)";
+    }
     return text + shown;
 }
 
