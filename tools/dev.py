@@ -19,6 +19,7 @@ import dev_new
 import dev_package
 import dev_raft
 import dev_setup
+import dev_scan
 import dev_sim
 import dev_stats
 import dev_test
@@ -71,9 +72,10 @@ def parser():
     add.add_argument("arguments", nargs="*", help="handed on to it")
     add = command("run", "build, start three nodes, show them at work and through a failover")
     add.add_argument("arguments", nargs="*", help="further flags of kvstore demo")
-    add = command("coverage", "how much of a module its own tests reach")
-    add.add_argument("module")
+    add = command("coverage", "how much of the source the unit tests reach")
+    add.add_argument("module", nargs="?", help="only this one, by its own tests")
     add.add_argument("--min", type=float, default=0, help="fail below so many percent of lines")
+    command("scan", "scan the HTTP API of a node for OWASP's kinds of weakness")
     command("stats", "lines, tests and assertions a module")
     add = command("new", "begin a module, an adr or a change note")
     add.add_argument("kind", choices=["module", "adr", "change"])
@@ -169,6 +171,7 @@ def dispatch(options):
         "chaos": lambda: dev_chaos.chaos(options.minutes, options.seed),
         "fuzz": lambda: dev_sim.fuzz(options.target, options.seconds),
         "coverage": lambda: dev_coverage.coverage(options.module, options.min),
+        "scan": dev_scan.scan,
         "stats": dev_stats.stats,
         "new": lambda: dev_new.new(options.kind, options.words),
         **dev_raft.actions(options),

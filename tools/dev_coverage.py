@@ -1,15 +1,14 @@
-"""./dev coverage: how much of a module its own tests reach."""
+"""./dev coverage: how much of the source the unit tests reach."""
 
 import json
 import os
 import shutil
 import subprocess
+from typing import Any
 
 from dev_build import build, manifest
 from dev_common import BUILD, ROOT, Failure, say
-from dev_test import target_of, test_modules
-
-TEST_SECONDS = 1800
+from dev_test import run_binaries, target_of, test_modules, test_settings
 
 
 def tool(name):
@@ -20,30 +19,39 @@ def tool(name):
     raise Failure(f"{name}-19 is missing: ./dev setup installs it with clang-19")
 
 
-def coverage(module, minimum):
+def coverage(module: str | None, minimum: float) -> int:
     """Prints lines and branches a file. Fails when fewer lines than `minimum` percent are reached."""
-    if module not in test_modules():
+    if module is not None and module not in test_modules():
         raise Failure(f"no module '{module}' has tests; there are {', '.join(test_modules())}")
-    build("coverage", [target_of(module)])
-    binary = dict(manifest("coverage", "test"))[module]
-    folder = BUILD / "coverage"
-    raw, merged = folder / f"{module}.profraw", folder / f"{module}.profdata"
-    settings = {**os.environ, "LLVM_PROFILE_FILE": str(raw)}
-    ran = subprocess.run([binary, "--gtest_brief=1"], env=settings, timeout=TEST_SECONDS, check=False)
-    if ran.returncode != 0:
-        raise Failure(f"the tests of {module} failed")
-    subprocess.run([tool("llvm-profdata"), "merge", "-o", merged, raw], check=True)
-    sources = [path for path in (ROOT / "src" / module.replace(".", "/")).rglob("*") if is_measured(path)]
-    exported = subprocess.run(
-        [tool("llvm-cov"), "export", "--summary-only", f"--instr-profile={merged}", binary, *sources],
-        check=True, capture_output=True, text=True,
-    )  # fmt: skip
-    report = json.loads(exported.stdout)["data"][0]
-    for file in sorted(report["files"], key=lambda entry: entry["filename"]):
+    report = measure(module)
+    for file in sorted(report["files"], key=lambda entry: str(entry["filename"])):
         say(line_of(os.path.relpath(file["filename"], ROOT), file["summary"]))
-    say(line_of(module, report["totals"]))
+    say(line_of(module or "all", report["totals"]))
     reached = report["totals"]["lines"]["percent"]
     return 0 if reached >= minimum else 1
+
+
+def measure(module: str | None) -> Any:
+    """Runs the tests of one module or of all. Returns: llvm-cov's report."""
+    modules = [module] if module else list(test_modules())
+    # The program has the files that no test links.
+    build("coverage", [*map(target_of, modules), *([] if module else ["kvstore"])])
+    paths = dict(manifest("coverage", "test"))
+    first, *others = [paths[name] for name in modules] + ([] if module else [BUILD / "coverage/kvstore"])
+    folder = BUILD / "coverage/profiles"
+    shutil.rmtree(folder, ignore_errors=True)
+    settings = test_settings("coverage") | {"LLVM_PROFILE_FILE": str(folder / "%m.profraw")}
+    if run_binaries("coverage", modules, None, settings).failures:
+        raise Failure("tests failed")
+    merged = folder / "merged.profdata"
+    subprocess.run([tool("llvm-profdata"), "merge", "-o", merged, *folder.glob("*.profraw")], check=True)
+    sources = [path for path in (ROOT / "src" / (module or "").replace(".", "/")).rglob("*") if is_measured(path)]
+    exported = subprocess.run(
+        [tool("llvm-cov"), "export", "--summary-only", f"--instr-profile={merged}", first,
+         *(f"--object={path}" for path in others), *sources],
+        check=True, capture_output=True, text=True,
+    )  # fmt: skip
+    return json.loads(exported.stdout)["data"][0]
 
 
 def is_measured(path):

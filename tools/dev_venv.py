@@ -1,0 +1,21 @@
+"""Python programs that Debian 12 has no package of, each in a folder of its own."""
+
+import fcntl
+import pathlib
+import sys
+
+from dev_common import BUILD, run
+
+
+def python_packages(name: str, wanted: tuple[str, ...]) -> pathlib.Path:
+    """Installs them at the first call. Returns: their environment."""
+    folder = pathlib.Path(BUILD) / name
+    folder.mkdir(parents=True, exist_ok=True)
+    stamp, text = folder / "installed", f"{folder} {wanted}"
+    with stamp.open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if stamp.read_text() != text:
+            run([sys.executable, "-m", "venv", folder])
+            run([folder / "bin/pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile", *wanted])
+            stamp.write_text(text)
+    return folder
