@@ -11,6 +11,7 @@ from unittest import mock
 
 import dev_moto
 from cluster_support import ClusterTestCase
+from role_mock import ROLE_ARN, RoleMock
 from s3_mock import BUCKET, KEY_ID, REGION, SECRET, ConnectProxy, Fault, S3Mock
 from support import BINARY, ERROR, Http, Server, clean_environment
 
@@ -57,6 +58,12 @@ class AwsCase(ClusterTestCase):
         for key, value in values.items():
             self.assertTrue(self.cli(node, "get", key, "--keyspace", "copy").strip() == value, key)
 
+    def drop_keys(self) -> None:
+        """Leaves servers with a token file and without keys."""
+        del os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"]
+        self.token_file = self.folder / "token"
+        self.token_file.write_text("hidden-wrong")
+
 
 class BackupsInS3(AwsCase):
     def start_moto(self) -> str:
@@ -80,8 +87,10 @@ class BackupsInS3(AwsCase):
     def setUpClass(cls) -> None:
         cls.moto = dev_moto.server_program()
 
-    def test_moto_holds_a_backup_and_its_key(self) -> None:
+    def test_moto_holds_a_backup_and_its_key_for_a_web_identity(self) -> None:
         key = self.start_moto()
+        self.drop_keys()
+        os.environ.update(AWS_WEB_IDENTITY_TOKEN_FILE=str(self.token_file), AWS_ROLE_ARN=ROLE_ARN)
         self.drill(self.started(), "--key", f"awskms:{key}")
 
     def test_a_backup_survives_every_passing_fault_and_a_wrong_clock(self) -> None:
@@ -161,6 +170,48 @@ class BackupsInS3(AwsCase):
         log_in("hidden-next", "")
 
         self.cli(node, "backup", "create", "second")
+
+
+class Roles(AwsCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.drop_keys()
+        self.source = RoleMock(self.s3)
+        self.addCleanup(self.source.close)
+
+    def back_up_across_an_expiry(self, node: Server) -> None:
+        self.cli(node, "backup", "init", URL, "--key", "awskms:alias/one")
+
+        def expire_at_one_upload(method: str, _: str) -> None:
+            if method == "PUT":
+                self.s3.choose_fault = lambda *_: None
+                self.s3.logins = dict.fromkeys(self.s3.logins, ("", "expired"))
+
+        self.s3.choose_fault = expire_at_one_upload
+        self.cli(node, "backup", "create", "first")
+        self.assertNotRegex(node.log(), "hidden|ExpiredToken")
+
+    def back_up_with_a_new_token(self, advice: str) -> None:
+        node = self.started()
+        said = self.refusal(node, "backup", "init", URL)
+        self.assertIn(advice, said)
+        self.assertNotIn("hidden", said)
+        self.token_file.write_text(f"{self.source.token}\n")
+        self.back_up_across_an_expiry(node)
+
+    def test_a_web_identity_reaches_s3_and_kms(self) -> None:
+        os.environ.update(AWS_WEB_IDENTITY_TOKEN_FILE=str(self.token_file), AWS_ROLE_ARN=ROLE_ARN)
+        os.environ["AWS_ENDPOINT_URL_STS"] = self.source.url
+        self.back_up_with_a_new_token("403 AccessDenied; check AWS_ROLE_ARN")
+
+    def test_a_container_role_reaches_s3_and_kms(self) -> None:
+        os.environ["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = f"{self.source.url}/task?id=1"
+        os.environ["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"] = str(self.token_file)
+        self.back_up_with_a_new_token("the role of the task or pod")
+
+    def test_an_instance_role_reaches_s3_and_kms(self) -> None:
+        os.environ.update(AWS_EC2_METADATA_SERVICE_ENDPOINT=self.source.url, AWS_EC2_METADATA_DISABLED="false")
+        self.back_up_across_an_expiry(self.started())
 
 
 class EncryptedNodes(AwsCase):

@@ -19,13 +19,29 @@ constexpr std::size_t kLineAnswersMax = 100;
 constexpr Duration kLineDistrust = std::chrono::minutes(10);
 constexpr auto kAwsClockSlack = std::chrono::minutes(1);
 
-env::Env with_network(env::Env& env, env::Network& network) {
-    return {.scheduler = env.scheduler,
-            .clock = env.clock,
-            .disk = env.disk,
-            .network = network,
-            .entropy = env.entropy,
-            .cores = env.cores};
+// S3 says so in XML, and KMS in JSON.
+bool says_token_expired(const http::Response& answer) {
+    return (answer.status == 400 || answer.status == 403) &&
+           answer.body.find("ExpiredToken") != Bytes::npos;
+}
+
+struct AwsSetup {
+    AwsRoute route;
+    AwsTls tls;
+    std::optional<AwsRole> role;
+    AwsTls role_tls;
+};
+
+Result<AwsSetup> load_aws_setup(const AwsClient::Options& options) {
+    AwsSetup setup;
+    KVSTORE_TRY(setup.route,
+                load_aws_route(options.settings, options.sources, options.service, options.bucket));
+    KVSTORE_TRY(setup.tls, load_aws_tls(setup.route));
+    KVSTORE_TRY(setup.role, load_aws_role(options.settings, options.sources));
+    if (setup.role) {
+        KVSTORE_TRY(setup.role_tls, load_aws_tls(setup.role->route));
+    }
+    return setup;
 }
 
 Status explain_lost_call(const Status& why) {
@@ -44,34 +60,32 @@ Status explain_lost_call(const Status& why) {
 }  // namespace
 
 async::Task<Result<std::unique_ptr<AwsClient>>> AwsClient::open(env::Env* env, Options options) {
-    Result<AwsRoute> route = AwsRoute();
-    Result<std::shared_ptr<const crypto::TlsContext>> tls(nullptr);
+    Result<AwsSetup> setup = AwsSetup();
     const auto load = [&] {
-        route = load_aws_route(options.settings, options.sources, options.service, options.bucket);
-        if (route.ok() && route->endpoint.has_tls) {
-            tls = crypto::TlsContext::make(
-                {.counterpart = crypto::Counterpart::kServer, .authorities = route->authorities});
-        }
+        setup = load_aws_setup(options);
     };
     co_await env->disk.run_blocking(load);
-    KVSTORE_CO_TRY_OK(route.status());
-    KVSTORE_CO_TRY_OK(tls.status());
-    co_return std::make_unique<AwsClient>(*env, std::move(options), *std::move(route), *tls);
+    KVSTORE_CO_TRY_OK(setup.status());
+    std::unique_ptr<RoleSession> session;
+    if (const auto& role = setup->role) {
+        session = std::make_unique<RoleSession>(
+            *env, *role, setup->role_tls, options.sources, options.settings.timeout);
+    }
+    co_return std::make_unique<AwsClient>(
+        *env, std::move(options), std::move(setup->route), setup->tls, std::move(session));
 }
 
 AwsClient::AwsClient(env::Env& env,
                      Options options,
                      AwsRoute route,
-                     std::shared_ptr<const crypto::TlsContext> tls)
+                     AwsTls tls,
+                     std::unique_ptr<RoleSession> session)
     : options_(std::move(options)),
       route_(std::move(route)),
-      proxy_(env, route_.proxy),
-      proxy_env_(with_network(env, proxy_)),
-      tls_(proxy_env_),
-      env_(with_network(env, tls_)),
-      free_lines_(env.scheduler, kLineCount) {
-    tls_.set_context(std::move(tls));
-}
+      network_(env, route_, std::move(tls)),
+      env_(network_.env()),
+      session_(std::move(session)),
+      free_lines_(env.scheduler, kLineCount) {}
 
 async::Task<Result<Bytes>> AwsClient::call(AwsRequest request, ByteView body, Judge judge) {
     int timeouts = 0;
@@ -87,8 +101,9 @@ async::Task<Result<Bytes>> AwsClient::call(AwsRequest request, ByteView body, Ju
             follow_clock(*answer);
         }
         timeouts += answer.status().code() == Code::kDeadlineExceeded ? 1 : 0;
+        const bool renews = session_ != nullptr && answer.ok() && says_token_expired(*answer);
         const bool may_pass =
-            outcome.code() == Code::kUnavailable || clock_offset_ != offset_before;
+            renews || outcome.code() == Code::kUnavailable || clock_offset_ != offset_before;
         if (!may_pass || is_cancelled_ || tries == kAwsTriesMax || timeouts == kAwsTimeoutsMax) {
             co_return outcome;
         }
@@ -101,23 +116,33 @@ async::Task<Result<http::Response>> AwsClient::try_once(AwsRequest request, Byte
     Line* const line = std::ranges::find(lines_, false, &Line::is_busy);
     line->is_busy = true;
     auto answer = co_await exchange(line, std::move(request), body);
+    if (session_ != nullptr && answer.ok() && says_token_expired(*answer)) {
+        session_->forget(line->signer);
+    }
     line->is_busy = false;
     free_lines_.release();
     co_return answer;
 }
 
-// Reads the credentials for every request, so that they can rotate.
-async::Task<Result<http::ClientRequest>> AwsClient::prepare(AwsRequest request, ByteView body) {
+// Reads fixed keys for every request, so that they can rotate.
+async::Task<Result<http::ClientRequest>> AwsClient::prepare(Line* line,
+                                                            AwsRequest request,
+                                                            ByteView body) {
     http::ClientRequest prepared{.method = request.method, .target = request.target()};
     Result<AwsCredentials> credentials = AwsCredentials();
     Bytes digest;
     const auto work = [&] {
-        credentials = load_aws_credentials(options_.settings, options_.sources);
+        if (session_ == nullptr) {
+            credentials = load_aws_credentials(options_.settings, options_.sources);
+        }
         digest = crypto::sha256(body);
         prepared.body = body;
     };
     co_await env_.disk.run_blocking(work);
-    KVSTORE_CO_TRY_OK(credentials.status());
+    if (session_ != nullptr) {
+        credentials = co_await session_->load();
+    }
+    KVSTORE_CO_TRY(line->signer, std::move(credentials));
     request.headers["host"] = route_.endpoint.authority();
     if (sends_checksums_ && request.method == http::Method::kPut) {
         request.headers["x-amz-sdk-checksum-algorithm"] = "SHA256";
@@ -125,7 +150,7 @@ async::Task<Result<http::ClientRequest>> AwsClient::prepare(AwsRequest request, 
     }
     sign_request(request,
                  digest,
-                 *credentials,
+                 line->signer,
                  {.service = signing_name(options_.service),
                   .region = route_.region,
                   .time = env_.clock.wall_now() + clock_offset_});
@@ -138,7 +163,7 @@ async::Task<Result<http::ClientRequest>> AwsClient::prepare(AwsRequest request, 
 async::Task<Result<http::Response>> AwsClient::exchange(Line* line,
                                                         AwsRequest request,
                                                         ByteView body) {
-    KVSTORE_CO_TRY(http::ClientRequest prepared, co_await prepare(std::move(request), body));
+    KVSTORE_CO_TRY(http::ClientRequest prepared, co_await prepare(line, std::move(request), body));
     if (is_cancelled_) {
         co_return Status(Code::kUnavailable, "cancelled");
     }
@@ -187,6 +212,9 @@ async::Task<void> AwsClient::back_off(Duration span) {
 
 void AwsClient::cancel() {
     is_cancelled_ = true;
+    if (session_ != nullptr) {
+        session_->cancel();
+    }
     for (const Line& line : lines_) {
         if (line.client != nullptr) {
             line.client->cancel();

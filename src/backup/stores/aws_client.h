@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "async/sync.h"
-#include "backup/stores/aws_profile.h"
+#include "backup/stores/aws_network.h"
+#include "backup/stores/role_session.h"
 #include "base/callback.h"
 #include "env/env.h"
 #include "http/client.h"
-#include "security/tls_network.h"
 
 namespace kvstore::backup {
 
@@ -36,16 +36,18 @@ public:
 
     // Sends nothing yet. Errors: kInvalidArgument.
     static async::Task<Result<std::unique_ptr<AwsClient>>> open(env::Env* env, Options options);
-    // For open(). `tls` is null for plain http.
+    // For open(). `session` is null for fixed keys.
     AwsClient(env::Env& env,
               Options options,
               AwsRoute route,
-              std::shared_ptr<const crypto::TlsContext> tls);
+              AwsTls tls,
+              std::unique_ptr<RoleSession> session);
 
     // Requires: the request does no harm when it arrives twice. `body` outlives the call.
     // Returns:  the body of the answer that `judge` has accepted.
     // Errors:   those of `judge`. kUnavailable. kTooLarge: the answer is. kInvalidArgument: there
-    //           are no credentials. kPermissionDenied: a proxy or a certificate is in the way.
+    //           are no credentials. kPermissionDenied: a proxy or a certificate is in the way,
+    //           or the role is refused.
     async::Task<Result<Bytes>> call(AwsRequest request, ByteView body, Judge judge);
     // Calls end soon, and later ones at once, with kUnavailable.
     void cancel();
@@ -61,22 +63,22 @@ private:
     struct Line {
         std::unique_ptr<http::Client> client;
         std::vector<std::string> answer_ids;  // of all answers on it
+        AwsCredentials signer;                // of the last request
         MonotonicTime used_at;
         bool is_busy = false;
     };
 
     async::Task<Result<http::Response>> try_once(AwsRequest request, ByteView body);
-    async::Task<Result<http::ClientRequest>> prepare(AwsRequest request, ByteView body);
+    async::Task<Result<http::ClientRequest>> prepare(Line* line, AwsRequest request, ByteView body);
     async::Task<Result<http::Response>> exchange(Line* line, AwsRequest request, ByteView body);
     void follow_clock(const http::Response& answer);
     async::Task<void> back_off(Duration span);
 
     const Options options_;
     const AwsRoute route_;
-    http::ProxyNetwork proxy_;
-    env::Env proxy_env_;
-    security::TlsNetwork tls_;
-    env::Env env_;
+    AwsNetwork network_;
+    env::Env& env_;
+    const std::unique_ptr<RoleSession> session_;
     std::array<Line, kLineCount> lines_;
     async::Semaphore free_lines_;
     std::chrono::milliseconds clock_offset_{0};  // from this node's clock to the service's

@@ -10,6 +10,7 @@ namespace kvstore::backup {
 namespace {
 
 constexpr std::string_view kHostLabelLetters = "abcdefghijklmnopqrstuvwxyz0123456789-";
+constexpr std::string_view kEcsAgentHost = "169.254.170.2";
 
 std::string_view without_white_space(std::string_view text) {
     text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
@@ -80,15 +81,84 @@ Status load_tls_route(AwsRoute& route, const AwsSettings& settings, const AwsSou
 }
 
 Result<AwsCredentials> checked_credentials(AwsCredentials found, const std::string& source) {
-    const auto is_visible = [](char c) {
-        return c > ' ' && c <= '~';
-    };
-    if (found.id.empty() || found.secret.empty() ||
-        !std::ranges::all_of(found.id + found.token, is_visible)) {
+    if (found.id.empty() || found.secret.empty() || !is_aws_token(found.id + found.token)) {
         return Status(Code::kInvalidArgument,
                       "the credentials in " + source + " are incomplete or malformed");
     }
     return found;
+}
+
+std::string usual_aws_endpoint(std::string_view service, const std::string& region) {
+    return "https://" + std::string(service) + "." + region + ".amazonaws.com" +
+           (region.starts_with("cn-") ? ".cn" : "");
+}
+
+bool has_keys_in_usual_file(const AwsSources& sources) {
+    const auto text = load_aws_file(
+        sources, usual_aws_file(sources, "AWS_SHARED_CREDENTIALS_FILE", "credentials"));
+    const std::string profile = profile_name({}, sources);
+    return text.ok() &&
+           !find_profile_value(*text, {.section = profile, .name = "aws_access_key_id"}).empty();
+}
+
+Result<std::optional<AwsRole>> load_web_identity(const AwsSettings& settings,
+                                                 const AwsSources& sources) {
+    const std::string name = first_given("", sources, {"AWS_ROLE_SESSION_NAME"});
+    AwsRole role{.token_file = first_given("", sources, {"AWS_WEB_IDENTITY_TOKEN_FILE"}),
+                 .arn = first_given("", sources, {"AWS_ROLE_ARN"}),
+                 .session_name = name.empty() ? "kvstore" : name};
+    if (role.token_file.empty()) {
+        return std::optional<AwsRole>();
+    }
+    if (role.arn.empty()) {
+        return Status(Code::kInvalidArgument,
+                      "AWS_WEB_IDENTITY_TOKEN_FILE is set; name its role in AWS_ROLE_ARN");
+    }
+    KVSTORE_TRY(const std::string region, load_aws_region(settings, sources));
+    const std::string given =
+        first_given("", sources, {"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"});
+    const auto endpoint =
+        parse_aws_endpoint(given.empty() ? usual_aws_endpoint("sts", region) : given);
+    if (!endpoint.ok() || (!endpoint->has_tls && !endpoint->address.is_loopback())) {
+        return Status(Code::kInvalidArgument,
+                      "set AWS_ENDPOINT_URL_STS to https://HOST[:PORT]; plain http is allowed only "
+                      "on this machine");
+    }
+    role.route.endpoint = *endpoint;
+    return std::optional(std::move(role));
+}
+
+Result<std::optional<AwsRole>> find_container_role(const AwsSources& sources) {
+    const std::string path = first_given("", sources, {"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"});
+    if (!path.empty() && !(path.starts_with('/') && is_aws_token(path))) {
+        return Status(Code::kInvalidArgument,
+                      "write AWS_CONTAINER_CREDENTIALS_RELATIVE_URI as /PATH");
+    }
+    const std::string url = path.empty()
+                                ? first_given("", sources, {"AWS_CONTAINER_CREDENTIALS_FULL_URI"})
+                                : "http://" + std::string(kEcsAgentHost) + path;
+    if (url.empty()) {
+        return std::optional<AwsRole>();
+    }
+    KVSTORE_TRY(AwsRole role, parse_container_url(url));
+    role.token_file = first_given("", sources, {"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"});
+    role.token = first_given("", sources, {"AWS_CONTAINER_AUTHORIZATION_TOKEN"});
+    return std::optional(std::move(role));
+}
+
+// There is no default address: outside EC2, any neighbour on the link could answer at the usual one.
+Result<std::optional<AwsRole>> find_instance_role(const AwsSources& sources) {
+    const std::string url = first_given("", sources, {"AWS_EC2_METADATA_SERVICE_ENDPOINT"});
+    const std::string off = first_given("", sources, {"AWS_EC2_METADATA_DISABLED"});
+    if (url.empty() || off == "true" || off == "True" || off == "TRUE") {
+        return std::optional<AwsRole>();
+    }
+    const auto endpoint = parse_aws_endpoint(url);
+    if (!endpoint.ok()) {
+        return endpoint.status().with_context("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+    }
+    return std::optional(
+        AwsRole{.kind = AwsRole::Kind::kInstance, .route = {.endpoint = *endpoint}});
 }
 
 }  // namespace
@@ -117,6 +187,29 @@ bool is_aws_region(std::string_view text) {
                c == '_';
     };
     return !text.empty() && text.size() < 64 && std::ranges::all_of(text, is_allowed);
+}
+
+bool is_aws_token(std::string_view text) {
+    return !text.empty() && std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+Result<AwsRole> parse_container_url(std::string_view url) {
+    const auto is_agent = [](const env::Address& address) {
+        return address.is_loopback() || address.host == kEcsAgentHost ||
+               address.host == "169.254.170.23" || address.host == "fd00:ec2::23";
+    };
+    const std::size_t slash = url.find('/', std::string_view("https://").size());
+    const auto endpoint = parse_aws_endpoint(url.substr(0, slash));
+    if (!endpoint.ok() || !is_aws_token(url) ||
+        !(endpoint->has_tls || is_agent(endpoint->address))) {
+        return Status(Code::kInvalidArgument,
+                      "write AWS_CONTAINER_CREDENTIALS_FULL_URI as https://HOST[:PORT]/PATH; plain "
+                      "http is allowed only on this machine and to the agents of ECS and EKS");
+    }
+    return AwsRole{
+        .kind = AwsRole::Kind::kContainer,
+        .route = {.endpoint = *endpoint},
+        .target = std::string(slash == std::string_view::npos ? "/" : url.substr(slash))};
 }
 
 std::string find_profile_value(std::string_view text, ProfileKey key) {
@@ -153,8 +246,7 @@ Result<AwsRoute> load_aws_route(const AwsSettings& settings,
         first_given(settings.endpoint,
                     sources,
                     {is_s3 ? "AWS_ENDPOINT_URL_S3" : "AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL"});
-    const std::string usual = "https://" + std::string(signing_name(service)) + "." + route.region +
-                              ".amazonaws.com" + (route.region.starts_with("cn-") ? ".cn" : "");
+    const std::string usual = usual_aws_endpoint(signing_name(service), route.region);
     KVSTORE_TRY(route.endpoint, parse_aws_endpoint(given.empty() ? usual : given));
     if (!is_s3 && !route.endpoint.has_tls && !route.endpoint.address.is_loopback()) {
         return Status(Code::kInvalidArgument,
@@ -192,7 +284,8 @@ Result<AwsCredentials> load_aws_credentials(const AwsSettings& settings,
     if (!text.ok()) {
         return Status(Code::kInvalidArgument,
                       "the node has no credentials; give the server AWS_ACCESS_KEY_ID and "
-                      "AWS_SECRET_ACCESS_KEY, or a credentials file (" +
+                      "AWS_SECRET_ACCESS_KEY, a role (on EC2, set "
+                      "AWS_EC2_METADATA_SERVICE_ENDPOINT) or a credentials file (" +
                           std::string(text.status().message()) + ")");
     }
     const std::string profile = profile_name(settings, sources);
@@ -203,6 +296,43 @@ Result<AwsCredentials> load_aws_credentials(const AwsSettings& settings,
                                 .secret = value("aws_secret_access_key"),
                                 .token = value("aws_session_token")},
                                "[" + profile + "] of " + path);
+}
+
+Result<std::optional<AwsRole>> load_aws_role(const AwsSettings& settings,
+                                             const AwsSources& sources) {
+    if (!settings.credentials_file.empty() || !settings.profile.empty() ||
+        !first_given("", sources, {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"}).empty()) {
+        return std::optional<AwsRole>();
+    }
+    KVSTORE_TRY(auto role, load_web_identity(settings, sources));
+    if (!role && !has_keys_in_usual_file(sources)) {
+        KVSTORE_TRY(role, find_container_role(sources));
+        if (!role) {
+            KVSTORE_TRY(role, find_instance_role(sources));
+        }
+    }
+    if (role && role->route.endpoint.has_tls) {
+        KVSTORE_TRY_OK(load_tls_route(role->route, settings, sources));
+    }
+    return role;
+}
+
+Result<std::string> load_role_token(const AwsRole& role, const AwsSources& sources) {
+    const bool is_in_file = !role.token_file.empty();
+    const auto text = is_in_file ? load_aws_file(sources, role.token_file) : role.token;
+    if (!text.ok()) {
+        return Status(Code::kInvalidArgument,
+                      "the server needs to read the token file (" +
+                          std::string(text.status().message()) + ")");
+    }
+    const std::string_view token = without_white_space(*text);
+    if ((is_in_file && token.empty()) ||
+        std::ranges::any_of(token, [](char c) { return c < ' ' || c > '~'; })) {
+        return Status(Code::kInvalidArgument,
+                      (is_in_file ? role.token_file : "AWS_CONTAINER_AUTHORIZATION_TOKEN") +
+                          " must hold a token as one line of ASCII");
+    }
+    return std::string(token);
 }
 
 }  // namespace kvstore::backup

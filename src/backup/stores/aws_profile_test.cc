@@ -1,6 +1,8 @@
 #include "backup/stores/aws_profile.h"
 
+#include <array>
 #include <map>
+#include <vector>
 
 #include <gmock/gmock.h>
 
@@ -34,6 +36,14 @@ protected:
         return route(bucket)->endpoint.authority() + route(bucket)->bucket_path;
     }
     Result<AwsCredentials> credentials() { return load_aws_credentials(settings_, sources_); }
+    // The URL of the chosen source, or the error. Nothing here has a network.
+    std::string source() {
+        const auto role = load_aws_role(settings_, sources_);
+        if (!role.ok()) {
+            return role.status().to_string();
+        }
+        return *role ? (*role)->route.endpoint.authority() + (*role)->target : "keys";
+    }
 
     AwsSettings settings_;
     AwsSources sources_{.find_variable = find, .read_file = read};
@@ -86,6 +96,60 @@ TEST_F(AwsProfile, CredentialsComeWholeFromOneSource) {
     EXPECT_EQ(credentials()->secret, "g");
     settings_.profile = "other";
     EXPECT_EQ(credentials()->token, "e");
+}
+
+TEST_F(AwsProfile, EachSourceWinsOverThoseBeforeIt) {
+    machine()["AWS_ROLE_ARN"] = "arn";
+    EXPECT_EQ(source(), "keys");
+    for (const auto& [name, value, chosen] : std::vector<std::array<const char*, 3>>{
+             {"AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://[fd00:ec2::254]/", "[fd00:ec2::254]/"},
+             {"AWS_EC2_METADATA_DISABLED", "true", "keys"},
+             {"AWS_EC2_METADATA_DISABLED", "false", "[fd00:ec2::254]/"},
+             {"AWS_CONTAINER_CREDENTIALS_FULL_URI", "https://agent", "agent/"},
+             {"AWS_CONTAINER_CREDENTIALS_FULL_URI",
+              "http://169.254.170.23/a?b",
+              "169.254.170.23/a?b"},
+             {"AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://[fd00:ec2::23]/a", "[fd00:ec2::23]/a"},
+             {"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/v2/a", "169.254.170.2/v2/a"},
+             {"/h/.aws/credentials", "[other]\naws_access_key_id=a", "169.254.170.2/v2/a"},
+             {"AWS_PROFILE", "other", "keys"},
+             {"AWS_WEB_IDENTITY_TOKEN_FILE", "/token", "sts.us-east-1.amazonaws.com/"},
+             {"AWS_ENDPOINT_URL", "https://all", "all/"},
+             {"AWS_ENDPOINT_URL_STS", "https://own", "own/"},
+             {"AWS_ACCESS_KEY_ID", "a", "keys"}}) {
+        machine()[name] = value;
+        EXPECT_EQ(source(), chosen) << name;
+    }
+    machine().erase("AWS_ACCESS_KEY_ID");
+    settings_.credentials_file = "/missing";
+    EXPECT_EQ(source(), "keys");
+}
+
+TEST_F(AwsProfile, ABadVariableOfARoleIsNamedWithoutItsValue) {
+    for (const auto& [name, value] : std::vector<std::array<const char*, 2>>{
+             {"AWS_EC2_METADATA_SERVICE_ENDPOINT", "hidden"},
+             {"AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://far/hidden"},
+             {"AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://localhost/hidden\r\na"},
+             {"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "3/hidden"},
+             {"AWS_WEB_IDENTITY_TOKEN_FILE", "/hidden"}}) {
+        machine()[name] = value;
+        EXPECT_THAT(source(), ::testing::HasSubstr(name));
+        EXPECT_EQ(source().find("hidden"), std::string::npos);
+    }
+    machine()["AWS_ROLE_ARN"] = "arn";
+    machine()["AWS_ENDPOINT_URL"] = "http://far";
+    EXPECT_THAT(source(), ::testing::HasSubstr("AWS_ENDPOINT_URL_STS"));
+}
+
+TEST_F(AwsProfile, ATokenIsOneLineAndItsFileWins) {
+    const AwsRole role{.token_file = "/token", .token = "other"};
+    EXPECT_FALSE(load_role_token(role, sources_).ok());
+    for (const char* const text : {"\n", "a\r\nb"}) {
+        machine()["/token"] = text;
+        EXPECT_FALSE(load_role_token(role, sources_).ok());
+    }
+    machine()["/token"] = "Bearer a\n";
+    EXPECT_EQ(*load_role_token(role, sources_), "Bearer a");
 }
 
 TEST_F(AwsProfile, ErrorsRepeatNoSecret) {

@@ -1,10 +1,12 @@
-// Any bytes as a single file, an answer of S3, a URL and a credentials file.
+// Any bytes as a single file, an answer of S3 or of a role's source, a URL and a profile.
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
 #include "backup/stores/aws_profile.h"
 #include "backup/stores/file_table.h"
+#include "backup/stores/role_answer.h"
 #include "backup/stores/s3_answer.h"
 #include "backup/stores/s3_store.h"
 #include "base/assert.h"
@@ -41,10 +43,33 @@ void read_as_answer(const Bytes& input) {
     KVSTORE_ASSERT(!judge_s3_answer(answer, S3Call::kPut, "region").ok());
 }
 
+void read_as_grant(const Bytes& input) {
+    const Bytes keys = R"({"AccessKeyId":"a","SecretAccessKey":"b",)";
+    const std::array<Bytes, 4> bodies{
+        input,
+        keys + R"("Token":"c","Expiration":")" + input + "\"}",
+        keys + R"("Expiration":"2030-01-01T00:00:00Z","Token":")" + input + "\"}",
+        "<a><AssumeRoleWithWebIdentityResult><Credentials>" + input +
+            "</Credentials></AssumeRoleWithWebIdentityResult></a>"};
+    http::Response answer;
+    answer.status = 400;
+    answer.headers.emplace_back("Date", input);
+    for (const Bytes& body : bodies) {
+        answer.body = body;
+        for (const auto kind : {AwsRole::Kind::kWebIdentity, AwsRole::Kind::kContainer}) {
+            KVSTORE_ASSERT(!judge_role_answer(answer, kind).ok());
+            const auto grant = parse_role_grant(answer, kind, WallTime());
+            KVSTORE_ASSERT(!grant.ok() || grant->credentials.token.find('\n') == Bytes::npos);
+        }
+    }
+}
+
 void read_as_setting(const Bytes& input) {
     const auto place = parse_s3_url("s3://" + input);
     KVSTORE_ASSERT(!place.ok() || input.find_first_of(":@?#% \r\n") == Bytes::npos);
     (void)parse_aws_endpoint("https://" + input);
+    const auto role = parse_container_url("https://" + input);
+    KVSTORE_ASSERT(!role.ok() || role->target.find_first_of(" \r\n") == Bytes::npos);
     (void)http::parse_proxy(input);
     (void)http::is_reached_directly({.host = "10.0.0.1", .port = 1}, input);
     (void)find_profile_value(input, {.section = "a", .name = "b"});
@@ -59,5 +84,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     kvstore::backup::read_as_file(input);
     kvstore::backup::read_as_answer(input);
     kvstore::backup::read_as_setting(input);
+    kvstore::backup::read_as_grant(input);
     return 0;
 }

@@ -24,7 +24,7 @@ resource "aws_kms_key" "backups" {
   }
 }
 
-# kvstore takes access keys, not roles. Make the key by hand, so that it stays out of the state.
+# Make this user's access key by hand, so that it stays out of the state.
 resource "aws_iam_user" "backups" {
   name          = "${var.name}-backups"
   force_destroy = true
