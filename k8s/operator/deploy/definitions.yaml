@@ -130,6 +130,15 @@ spec:
                   description: A change restarts the pods in turn.
                   type: object
                   additionalProperties: {type: string}
+                userId:
+                  description: >-
+                    The user and group of the pods; keep it once there are data. With null, the platform assigns them,
+                    as OpenShift does. `kubectl apply` sends a null only with --server-side.
+                  type: integer
+                  nullable: true
+                  minimum: 1
+                  maximum: 2147483647
+                  default: 65532
                 backup:
                   description: The repository for KVStoreBackup and KVStoreSchedule.
                   type: object

@@ -62,9 +62,7 @@ spec:
     spec:
       serviceAccountName: kvstore-operator
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
+        runAsNonRoot: true # The image names its user, and the platform may assign another.
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: operator

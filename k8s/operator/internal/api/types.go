@@ -49,6 +49,7 @@ type ClusterSpec struct {
 	Tolerations       []corev1.Toleration `json:"tolerations,omitempty"`
 	PriorityClassName string              `json:"priorityClassName,omitempty"`
 	PodAnnotations    map[string]string   `json:"podAnnotations,omitempty"`
+	UserID            *int64              `json:"userId"` // nil: the platform assigns it
 	Backup            *Repository         `json:"backup,omitempty"`
 	FinishUpgrades    bool                `json:"finishUpgrades"`
 	ReadyTimeout      metav1.Duration     `json:"readyTimeout"`

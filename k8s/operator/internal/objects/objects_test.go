@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/diff"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"kvstore.example/kvstore/k8s/operator/internal/api"
@@ -34,6 +35,7 @@ func TestTheOperatorAndTheChartMakeTheSameObjects(t *testing.T) {
 	c := &api.Cluster{ObjectMeta: metav1.ObjectMeta{Name: "kvstore"}}
 	c.Spec.Image, c.Spec.Resources = charts.Containers[0].Image, charts.Containers[0].Resources
 	c.Spec.Auth.Enabled, c.Spec.Zone.Enabled, c.Spec.Zone.TopologyKey = true, true, corev1.LabelTopologyZone
+	c.Spec.UserID = ptr.To[int64](65532)
 	ours := podSpec(c)
 	// They differ in where the founders stand, and in how long a certificate lasts.
 	for _, pod := range []corev1.PodSpec{charts, ours} {
@@ -52,6 +54,19 @@ func TestTheOperatorAndTheChartMakeTheSameObjects(t *testing.T) {
 	} {
 		if !equality.Semantic.DeepEqual(pair[0], pair[1]) {
 			t.Error(diff.Diff(pair[0], pair[1]))
+		}
+	}
+}
+
+func TestPodsRunAsTheGivenUserOrLeaveItToThePlatform(t *testing.T) {
+	for text, want := range map[string]*int64{"userId: 1000680000": ptr.To[int64](1000680000), "userId: null": nil} {
+		var c api.Cluster
+		if err := yaml.UnmarshalStrict([]byte(text), &c.Spec); err != nil {
+			t.Fatal(err)
+		}
+		got := podSpec(&c).SecurityContext
+		if !ptr.Equal(got.RunAsUser, want) || !ptr.Equal(got.RunAsGroup, want) || !ptr.Equal(got.FSGroup, want) || !*got.RunAsNonRoot {
+			t.Errorf("%s gives %v", text, got)
 		}
 	}
 }

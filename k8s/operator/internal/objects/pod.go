@@ -24,7 +24,6 @@ const (
 	ServerContainer = "kvstore"
 
 	configAnnotation       = "kvstore.io/config"
-	account          int64 = 65532
 	secretMode       int32 = 0o440
 )
 
@@ -49,7 +48,7 @@ func podSpec(c *api.Cluster) corev1.PodSpec {
 		AutomountServiceAccountToken:  ptr.To(false),
 		TerminationGracePeriodSeconds: ptr.To[int64](120),
 		SecurityContext: &corev1.PodSecurityContext{
-			RunAsNonRoot: ptr.To(true), RunAsUser: ptr.To(account), RunAsGroup: ptr.To(account), FSGroup: ptr.To(account),
+			RunAsNonRoot: ptr.To(true), RunAsUser: c.Spec.UserID, RunAsGroup: c.Spec.UserID, FSGroup: c.Spec.UserID,
 			FSGroupChangePolicy: ptr.To(corev1.FSGroupChangeOnRootMismatch),
 			SeccompProfile:      &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
