@@ -5,6 +5,7 @@ import argparse
 import os
 import sys
 
+import dev_audit
 import dev_bench
 import dev_build
 import dev_chaos
@@ -86,6 +87,7 @@ def parser():
     add = command("package", "make the packages of server and clients")
     add.add_argument("--check", action="store_true", help="also install them in fresh roots, and use them there")
     command("image", "build the container image with buildah, and run it and the Compose files")
+    command("audit", "check what we ship against published advisories")
     command("ci", "every gate, cheapest first")
     return top
 
@@ -160,6 +162,7 @@ def dispatch(options):
         return dev_bench.bench(options.name, options.arguments)
     actions = {
         "setup": lambda: None if options.server else set_up_clients(),
+        "audit": dev_audit.audit,
         "image": dev_image.check,
         "clients": lambda: dev_clients.check(options),
         "kubernetes": lambda: dev_kubernetes.dispatch(options),
