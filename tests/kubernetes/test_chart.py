@@ -65,6 +65,10 @@ class Chart(unittest.TestCase):
                 context = pod["spec"]["securityContext"]
                 self.assertEqual({context.get(name) for name in ("runAsUser", "runAsGroup", "fsGroup")}, {user})
 
+    def test_the_nodes_use_the_given_service_account(self):
+        pod = self.render("--set", "serviceAccountName=backups")["StatefulSet"]["spec"]["template"]
+        self.assertEqual(pod["spec"]["serviceAccountName"], "backups")
+
     def test_one_node_has_no_budget(self):
         self.assertNotIn("PodDisruptionBudget", self.render("--set", "replicaCount=1,founders=1"))
 

@@ -71,6 +71,8 @@ affinity: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+# An existing account of the nodes, to which a cloud role for backups can be bound.
+serviceAccountName: ""
 podAnnotations: {}
 # The user and group of all pods; keep it once there are data. null: the platform assigns them, as OpenShift does.
 userId: 65532

@@ -126,6 +126,7 @@ spec:
                       effect: {type: string, enum: [NoSchedule, PreferNoSchedule, NoExecute]}
                       tolerationSeconds: {type: integer, format: int64}
                 priorityClassName: *name
+                serviceAccountName: *name
                 podAnnotations:
                   description: A change restarts the pods in turn.
                   type: object

@@ -52,6 +52,9 @@ spec:
       {{- include "kvstore.pod" . | nindent 6 }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 120
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ quote . }}
       {{- end }}

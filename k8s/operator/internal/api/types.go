@@ -44,18 +44,19 @@ type ClusterSpec struct {
 		Enabled     bool   `json:"enabled"`
 		TopologyKey string `json:"topologyKey"`
 	} `json:"zone"`
-	OneNodePerMachine bool                `json:"oneNodePerMachine,omitempty"`
-	NodeSelector      map[string]string   `json:"nodeSelector,omitempty"`
-	Tolerations       []corev1.Toleration `json:"tolerations,omitempty"`
-	PriorityClassName string              `json:"priorityClassName,omitempty"`
-	PodAnnotations    map[string]string   `json:"podAnnotations,omitempty"`
-	UserID            *int64              `json:"userId"` // nil: the platform assigns it
-	Backup            *Repository         `json:"backup,omitempty"`
-	FinishUpgrades    bool                `json:"finishUpgrades"`
-	ReadyTimeout      metav1.Duration     `json:"readyTimeout"`
-	ReplaceAfter      metav1.Duration     `json:"replaceAfter"`
-	Paused            bool                `json:"paused,omitempty"`
-	DeletionPolicy    string              `json:"deletionPolicy"`
+	OneNodePerMachine  bool                `json:"oneNodePerMachine,omitempty"`
+	NodeSelector       map[string]string   `json:"nodeSelector,omitempty"`
+	Tolerations        []corev1.Toleration `json:"tolerations,omitempty"`
+	PriorityClassName  string              `json:"priorityClassName,omitempty"`
+	ServiceAccountName string              `json:"serviceAccountName,omitempty"`
+	PodAnnotations     map[string]string   `json:"podAnnotations,omitempty"`
+	UserID             *int64              `json:"userId"` // nil: the platform assigns it
+	Backup             *Repository         `json:"backup,omitempty"`
+	FinishUpgrades     bool                `json:"finishUpgrades"`
+	ReadyTimeout       metav1.Duration     `json:"readyTimeout"`
+	ReplaceAfter       metav1.Duration     `json:"replaceAfter"`
+	Paused             bool                `json:"paused,omitempty"`
+	DeletionPolicy     string              `json:"deletionPolicy"`
 }
 
 // Repository says where backups are, and where the nodes find their key.

@@ -58,6 +58,14 @@ func TestTheOperatorAndTheChartMakeTheSameObjects(t *testing.T) {
 	}
 }
 
+func TestPodsUseTheGivenServiceAccount(t *testing.T) {
+	var c api.Cluster
+	c.Spec.ServiceAccountName = "backups"
+	if got := podSpec(&c).ServiceAccountName; got != "backups" {
+		t.Errorf("the account is %q", got)
+	}
+}
+
 func TestPodsRunAsTheGivenUserOrLeaveItToThePlatform(t *testing.T) {
 	for text, want := range map[string]*int64{"userId: 1000680000": ptr.To[int64](1000680000), "userId: null": nil} {
 		var c api.Cluster

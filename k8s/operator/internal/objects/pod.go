@@ -117,6 +117,7 @@ func serverContainer(c *api.Cluster) corev1.Container {
 // place chooses machines, and tells the server its zone.
 func place(c *api.Cluster, pod *corev1.PodSpec) {
 	pod.NodeSelector, pod.Tolerations, pod.PriorityClassName = c.Spec.NodeSelector, c.Spec.Tolerations, c.Spec.PriorityClassName
+	pod.ServiceAccountName = c.Spec.ServiceAccountName
 	spreadOver := func(key string) {
 		pod.TopologySpreadConstraints = append(pod.TopologySpreadConstraints, corev1.TopologySpreadConstraint{
 			TopologyKey: key, MaxSkew: 1, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: ownPods(c),
