@@ -5,8 +5,8 @@ import concurrent.futures
 import os
 import pathlib
 import shutil
-import signal
 import subprocess
+import time
 import unittest
 
 from backup_support import BackupTestCase
@@ -102,15 +102,17 @@ class Restores(BackupTestCase):
         flags = ("--backup-interval", "5s")
         node = self.node("n1", *flags).start()
         self.follow(node)
-        self.wait_archived(node)
-        node.process.send_signal(signal.SIGSTOP)
+        self.wait_archived(node)  # a round has just ended
+        node.pause()
         try:
             copy = self.folder / "copy"
             shutil.copytree(node.data_dir, copy, ignore=shutil.ignore_patterns("*.sock"))
         finally:
-            node.process.send_signal(signal.SIGCONT)
+            node.resume()
         twin = self.started("--id", "n1", *flags, data_dir=copy)
+        time.sleep(1.5)  # enough for it to write, if it did not wait
 
+        self.cli(node, "backup", "create")
         self.eventually(lambda: "is ahead of this cluster" in str(self.status(twin)))
         self.cli(node, "backup", "create")
 

@@ -203,7 +203,7 @@ class Files(EncryptionCase):
         last.kill()
         shutil.rmtree(last.data_dir)
         (self.folder / "older").rename(last.data_dir)
-        last.spawn()
+        last.start()
         # The file comes first. A node that is killed before it has told the cluster finds the copy again.
         self.eventually(lambda: b"older copy" in last.http("GET", "/readyz").data)
         self.assertIn("older copy", last.log())
