@@ -606,11 +606,11 @@ async::Task<void> Node::watch_for_set_back() {
                 "noted, so it may have forgotten votes and writes. Start the node with an empty "
                 "data directory and --join. If all nodes were restored from copies, remove the "
                 "file `hold` and start it again";
-            log_error("this node takes no part", {{"why", why}});
             const Status held = co_await cluster_->hold(why);
             if (held.ok()) {
                 static_cast<void>(co_await set_back_->accept());
             }
+            log_error("this node takes no part", {{"why", why}});
             cluster_->exclude(why);
             host_->retire({Code::kUnavailable, why});
             co_return;

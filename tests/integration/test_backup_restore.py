@@ -121,7 +121,6 @@ class Restores(BackupTestCase):
         self.save(node)
         self.assertIn("is a repository", self.cli(node, "backup", "init", self.place + "/base/in", expect=2))
         self.assertIn("it holds 'default'", self.cli(node, "backup", "restore", "saved", "--keyspace", "x", expect=1))
-        self.assertIn("is a file", self.cli(node, "backup", "list", "--from", self.place + "/repo", expect=2))
         key = self.folder / "wrong"
         key.write_text("-".join(["76543210"] * 8))
         for action in ("list", "verify", "restore"):

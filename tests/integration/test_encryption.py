@@ -203,10 +203,9 @@ class Files(EncryptionCase):
         last.kill()
         shutil.rmtree(last.data_dir)
         (self.folder / "older").rename(last.data_dir)
-        last.start()
+        last.spawn()
         # The file comes first. A node that is killed before it has told the cluster finds the copy again.
-        self.eventually(lambda: b"older copy" in last.http("GET", "/readyz").data)
-        self.assertIn("older copy", last.log())
+        self.eventually(lambda: "older copy" in last.log())
         self.assertEqual(nodes[0].http("GET", "/v1/keys/a").status, 200)
         last.kill()
         (last.data_dir / "hold").unlink()

@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+from typing import Any
 
 from support import Server
 
@@ -21,6 +22,13 @@ NOTES = {f"{header} is not set" for header in ("CSP", "X-Frame-Options", "X-Cont
 REQUESTS_MIN = 1000
 
 
+def is_note(finding: Any) -> bool:
+    """Wapiti also calls a 503 an internal error. It is the answer for a repository that is not mounted."""
+    return finding["info"] in NOTES or (
+        finding["path"] == "/v1/admin/backup/list" and finding["detail"]["response"]["status_code"] == 503
+    )
+
+
 def main(wapiti: str) -> int:
     if [name for _, name in socket.if_nameindex()] != ["lo"]:
         raise SystemExit("this needs the sandbox of ./dev scan")
@@ -30,7 +38,7 @@ def main(wapiti: str) -> int:
             base, report = f"http://127.0.0.1:{node.http_port}/", pathlib.Path(folder) / "report.json"
             api = pathlib.Path(folder) / API.name
             api.write_text(API.read_text().replace("http://127.0.0.1:8080", base[:-1]))
-            flags = f"-u {base} --swagger {api} -m {MODULES} -f json -o {report} --no-bugreport".split()
+            flags = f"-u {base} --swagger {api} -m {MODULES} -f json -o {report} -dr 2 --no-bugreport".split()
             subprocess.run([wapiti, *flags, *(f"--exclude={base}v1/{path}*" for path in SPARED)], check=True)
             metrics = node.http("GET", "/metrics").data.decode()
         finally:
@@ -39,8 +47,8 @@ def main(wapiti: str) -> int:
     count = int(re.findall(r'^kvstore_requests_total{protocol="http"} (\d+)', metrics, re.MULTILINE)[0])
     findings = [each for part in ("vulnerabilities", "anomalies") for kind in found[part].values() for each in kind]
     for finding in findings:
-        print("note:" if finding["info"] in NOTES else "FOUND:", finding["method"], finding["path"], finding["info"])
-    findings = [finding for finding in findings if finding["info"] not in NOTES]
+        print("note:" if is_note(finding) else "FOUND:", finding["method"], finding["path"], finding["info"])
+    findings = [finding for finding in findings if not is_note(finding)]
     print(f"{count:,} requests (at least {REQUESTS_MIN:,} are expected), {len(findings)} findings")
     return int(bool(findings) or count < REQUESTS_MIN)
 

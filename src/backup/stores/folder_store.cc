@@ -73,17 +73,7 @@ async::Task<Status> FolderStore::create() {
 }
 
 async::Task<Status> FolderStore::check_is_there() {
-    const Result<bool> has_aside = co_await disk_.exists(aside_);
-    if (!has_aside.ok()) {
-        const auto beside = co_await disk_.list(std::string(parent_folder(root_)));
-        const auto is_that_file = [this](const env::DirectoryEntry& entry) {
-            return !entry.is_directory && ("/" + root_).ends_with("/" + entry.name);
-        };
-        co_return beside.ok() && std::ranges::any_of(*beside, is_that_file)
-            ? Status(Code::kInvalidArgument, shown() + " is a file; name the repository's folder")
-            : has_aside.status();
-    }
-    bool is_there = *has_aside;
+    KVSTORE_CO_TRY(bool is_there, co_await disk_.exists(aside_));
     if (!is_there) {
         KVSTORE_CO_TRY(is_there, co_await disk_.exists(root_ + "/repo"));
     }
