@@ -150,8 +150,10 @@ def beyond_memory(options: argparse.Namespace, folder: pathlib.Path) -> Iterator
         yield f"| GET of any of them, CPU | {read.cpu:.2f} µs | |"
         hot = {"pipeline": 16, "keys": LARGE_KEYS // 10}
         in_turn(2, servers, ["-t", "get"], LARGE_KEYS // 2, **hot)
-        evicting, whole = in_turn(2 * options.rounds, servers, ["-t", "get"], 2 * operations, **hot)
-        yield at_most("GET of the hot tenth, beside a shard that fits", evicting.cpu / whole.cpu, 1.1, "times")
+        # The median, since background work of either server would swamp a mean of such cheap reads.
+        pairs = [in_turn(1, servers, ["-t", "get"], 2 * operations, **hot) for _ in range(3 * options.rounds)]
+        ratio = statistics.median(evicting.cpu / whole.cpu for evicting, whole in pairs)
+        yield at_most("GET of the hot tenth, beside a shard that fits", ratio, 1.1, "times")
         yield f"| resident memory at a budget of {budget >> 20} MiB | {small.rss_bytes() >> 20} MiB | |"
 
 
