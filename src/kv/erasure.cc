@@ -14,7 +14,8 @@ namespace {
 constexpr Duration kDeletesShown = std::chrono::seconds(1);
 constexpr Duration kOldLogPause = std::chrono::milliseconds(100);
 // History that goes before the archive has it leaves a gap there.
-constexpr Duration kArchivePatience = std::chrono::seconds(20);
+// After a start, the archiver writes nothing for up to 23 seconds.
+constexpr Duration kArchivePatience = std::chrono::seconds(35);
 constexpr Duration kOldLogPatience = std::chrono::seconds(30);
 
 async::Task<Status> forget_past(Kv* kv, KeyspaceHandle keyspace, Position::Place place) {

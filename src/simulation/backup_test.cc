@@ -522,6 +522,40 @@ TEST_F(SimulatedBackups, AnErasureLeavesNoGapEvenIfTheArchiverChanges) {
     EXPECT_EQ(restored(), contents());
 }
 
+TEST_F(SimulatedBackups, AnErasureAndARestoreOutwaitAnArchiverThatHasJustStarted) {
+    settings_.interval = seconds(10);
+    begin();
+    follow();
+    for (const bool erases : {true, false}) {
+        ASSERT_EQ(job({}), Code::kOk);
+        fleet_->crash(asked(), sim::CrashKind::kPowerLoss);
+        start_all();
+        fill(10);
+
+        ASSERT_TRUE(!erases || run(kv::erase_range(&kv(), {}, shop(), "a", "b")).ok());
+
+        EXPECT_EQ(restored({.time_ms = mark()}), contents());
+        EXPECT_EQ(status().gap_count, 0U);
+    }
+}
+
+TEST_F(SimulatedBackups, ALostChapterOfANamedBackupDoesNotStopRetention) {
+    begin();
+    fill(100);
+    ASSERT_EQ(job({.name = "old"}), Code::kOk);
+    const Values saved = contents();
+    follow({.every = seconds(10), .keep = seconds(10)});
+    auto lost = store_.objects.extract(store_.objects.lower_bound("cuts/"));
+    world_.run_for(seconds(60));
+    const std::size_t count = store_.objects.size();
+
+    world_.run_for(seconds(300));
+
+    EXPECT_LT(store_.objects.size(), 2 * count);
+    store_.objects.insert(std::move(lost));
+    EXPECT_EQ(restored({.name = "old"}), saved);
+}
+
 TEST_F(SimulatedBackups, EachJobGoesOnWhenAllNodesLosePowerInAnyPhase) {
     begin(3, "key");
     for (Duration delay = milliseconds(50); delay < seconds(2); delay = delay * 3 / 2) {

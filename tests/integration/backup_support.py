@@ -21,6 +21,10 @@ class BackupTestCase(ClusterTestCase):
     def status(self, node: Server) -> Any:
         return node.http("GET", "/v1/admin/backup").json()
 
+    def save(self, node: Server) -> None:
+        self.cli(node, "backup", "init", self.place)
+        self.cli(node, "backup", "create", "saved")
+
     def follow(self, node: Server, *flags: str) -> None:
         self.cli(node, "backup", "init", self.place)
         self.cli(node, "backup", "start", *flags)

@@ -4,23 +4,17 @@
 import concurrent.futures
 import os
 import pathlib
-import shutil
 import subprocess
-import time
 import unittest
 
 from backup_support import BackupTestCase
 from security_support import SecurityTestCase, grant
-from support import RedisError, Server
+from support import RedisError
 
 FORMAT_1 = pathlib.Path(__file__).resolve().parents[1] / "compat/backups/format-1"
 
 
 class Restores(BackupTestCase):
-    def save(self, node: Server) -> None:
-        self.cli(node, "backup", "init", self.place)
-        self.cli(node, "backup", "create", "saved")
-
     def test_a_repository_of_format_1_opens_whole(self) -> None:
         node = self.node("n1").start()
         key = self.folder / "recovery"
@@ -83,38 +77,6 @@ class Restores(BackupTestCase):
             client("LOADFROMFILE", "one", "REPLACE")
             self.assertTrue(client("GET", "a") == value)
         self.assertLess((node.data_dir / "files/one").stat().st_size, 1.1 * len(value))
-
-    def test_older_copies_of_a_node_and_of_a_repository_are_refused(self) -> None:
-        node = self.node("n1").start()
-        self.save(node)
-        node.terminate()
-        copy = self.started("--id", "n1", data_dir=shutil.copytree(node.data_dir, self.folder / "copy"))
-        shutil.copytree(self.place, self.place + "-old")
-        self.cli(node.start(), "backup", "create")
-
-        self.assertIn("older copy", self.cli(node, "backup", "init", self.place + "-old", expect=6))
-        for _ in range(3):
-            self.assertIn("is ahead of this cluster", self.cli(copy, "backup", "delete", "saved", expect=6))
-        self.cli(copy, "backup", "init", self.place)
-        self.cli(copy, "backup", "create", "of-the-copy")
-
-    def test_a_fresh_copy_of_a_node_leaves_the_repository_to_the_original(self) -> None:
-        flags = ("--backup-interval", "5s")
-        node = self.node("n1", *flags).start()
-        self.follow(node)
-        self.wait_archived(node)  # a round has just ended
-        node.pause()
-        try:
-            copy = self.folder / "copy"
-            shutil.copytree(node.data_dir, copy, ignore=shutil.ignore_patterns("*.sock"))
-        finally:
-            node.resume()
-        twin = self.started("--id", "n1", *flags, data_dir=copy)
-        time.sleep(1.5)  # enough for it to write, if it did not wait
-
-        self.cli(node, "backup", "create")
-        self.eventually(lambda: "is ahead of this cluster" in str(self.status(twin)))
-        self.cli(node, "backup", "create")
 
     def test_refusals_name_the_cause_and_agree_on_their_exit_code(self) -> None:
         node = self.node("n1").start()

@@ -83,10 +83,11 @@ def data(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
 def main() -> None:
     parts = {part.__name__: part for part in (nodes, shards, data)}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", type=os.path.abspath, default=os.environ.get("KVSTORE_BIN", "bin/kvstore"))
+    parser.add_argument("--binary", default=os.environ.get("KVSTORE_BIN", "bin/kvstore"))
     parser.add_argument("--gigabytes", type=int, default=8)
     parser.add_argument("--only", choices=parts)
     options = parser.parse_args()
+    options.binary = os.path.abspath(options.binary)
     print("| what | measured | target |\n|---|---|---|")
     with tempfile.TemporaryDirectory(prefix="kvstore-perf-") as folder:
         for name in [options.only] if options.only else parts:

@@ -257,6 +257,8 @@ struct ArchiveIndex {
     std::vector<ChapterRef> chapters{};
     Chapter open{};
     std::vector<Erasure> erasures{};  // while an object may hold their keys
+    std::uint64_t erasure_count = 0;  // also those that have expired
+    bool lacks_erasures = false;      // it goes on from an index that was put back
     std::uint64_t healed_count = 0;   // of the damages that the cluster has counted
     BaseId sound_base{};              // earlier ones may be damaged
 
@@ -304,6 +306,8 @@ struct ArchiveIndex {
                         it.chapters,
                         it.open,
                         it.erasures,
+                        it.erasure_count,
+                        it.lacks_erasures,
                         it.healed_count,
                         it.sound_base,
                         it.job,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/internal/copies.h"
 #include "base/log.h"
 #include "kv/staging.h"
 
@@ -10,6 +11,8 @@ namespace kvstore::backup {
 namespace {
 
 constexpr Duration kBetweenCuts = std::chrono::seconds(1);
+// A copy of this cluster is not to draw the same term.
+constexpr std::uint64_t kTermStepMax = 1U << 20U;
 constexpr std::size_t kShardsCopiedAtOnce = 8;
 // Between two cuts. From there on a base takes only a small share of the time.
 constexpr std::uint64_t kBusyChanges = 10'000;
@@ -74,15 +77,15 @@ Status Archiver::trouble() const {
 }
 
 async::Task<Status> Archiver::open() {
-    KVSTORE_CO_TRY_OK(co_await wait_for_original());
+    KVSTORE_CO_TRY_OK(co_await wait_for_original(&desk_, &work_));
     const auto reach_own = [this] {
         return desk_.reach(&work_, desk_.seen().url, Opening::kExisting);
     };
     KVSTORE_CO_TRY(const auto locked, co_await work_.insist(reach_own));
-    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(locked.get(), desk_.seen().index));
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(&desk_, locked.get(), desk_.seen().index));
     std::uint64_t term = 0;
     Desk::Edit claim = [&](DeskRow& row) {
-        term = ++row.term;
+        term = row.term += 1 + (kv_.env().entropy.next() % kTermStepMax);
         newest_ = row.index;
         return Status();
     };
@@ -97,6 +100,7 @@ async::Task<Status> Archiver::open() {
     }
     repository_ = std::move(opened.repository);
     index_ = std::move(opened.loaded.index);
+    index_.lacks_erasures = opened.lacks_erasures;
     newest_ = opened.loaded.ref;
     if (index_.cluster != kv_.options().cluster_id) {
         co_return Status(Code::kConflict,
@@ -238,6 +242,7 @@ async::Task<Status> Archiver::commit() {
     for (const Erasure& erasure : erasures) {
         if (std::ranges::count(index_.erasures, erasure) == 0) {
             index_.erasures.push_back(erasure);
+            ++index_.erasure_count;
         }
     }
     // Chapters grow with their number, so an index grows with the square root of the archive.
@@ -278,6 +283,7 @@ async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasur
             row.index = ref;
             row.floors = floors;
             row.gap_count = index_.gap_count;
+            row.erasure_count = index_.erasure_count;
             row.archived_ms = whole_cut_.time_ms != 0 ? whole_cut_.time_ms : row.archived_ms;
             row.trouble = trouble().ok() ? "" : row.trouble;
             std::erase_if(row.erasures, [&](const Erasure& each) {
@@ -286,12 +292,14 @@ async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasur
         }
         return Status();
     };
-    KVSTORE_CO_TRY_OK(co_await desk_.edit(&work_, std::move(name_it)));
-    if (is_deposed) {
-        failure_ = deposed_status();
+    const Status edited = co_await desk_.edit(&work_, std::move(name_it));
+    const Status named = edited.ok() && is_deposed ? deposed_status() : edited;
+    // A second index that the row does not name would look like another writer's.
+    if (!named.ok() && !work_.is_stopped()) {
+        failure_ = named;
         work_.stop();
     }
-    co_return failure_;
+    co_return named.ok() ? failure_ : named;
 }
 
 }  // namespace kvstore::backup

@@ -74,6 +74,10 @@ private:
         MonotonicTime began{};
         std::vector<Keyspace> keyspaces{};
     };
+    struct Serials {
+        Serial from{};
+        Serial until{};  // the first behind them
+    };
     using Cuts = std::vector<TakenCut>;
     using Rewritten = std::map<Serial, ObjectRef>;
 
@@ -134,9 +138,6 @@ private:
     async::Task<Status> sweep_for(kv::BackupJob* job);
 
     // ---- archiver_census.cc ----
-    [[nodiscard]] static Status other_writer_status();
-    async::Task<Status> check_is_only_writer(Repository* repository, ObjectRef known);
-    async::Task<Status> wait_for_original();
     // Requires the turn of rounds.
     async::Task<Status> look_at_repository();
     // Requires the turn of chores.
@@ -148,7 +149,7 @@ private:
 
     // ---- archiver_sweep.cc; both require the turn of chores ----
     async::Task<Status> sweep();
-    async::Task<Status> remove_others(ObjectKind kind, const std::set<Serial>* kept, Serial until);
+    async::Task<Status> remove_others(ObjectKind kind, const std::set<Serial>* kept, Serials swept);
 
     Desk& desk_;
     kv::Kv& kv_;

@@ -10,52 +10,16 @@
 #include <vector>
 
 #include "backup/internal/archiver.h"
+#include "backup/internal/copies.h"
 #include "base/log.h"
 
 namespace kvstore::backup {
-
-Status Archiver::other_writer_status() {
-    return {
-        Code::kConflict,
-        "the repository is ahead of this cluster: a copy of its data directories has written "
-        "there, or this is that copy. Run `kvstore backup stop` on the copy, and `kvstore backup "
-        "init` with the same URL and key on the cluster that is to go on"};
-}
-
-async::Task<Status> Archiver::check_is_only_writer(Repository* repository, ObjectRef known) {
-    KVSTORE_CO_TRY(const auto later,
-                   co_await repository->list_page(folder_of(ObjectKind::kIndex), known.name()));
-    Serial newest;
-    for (const std::string& name : later) {
-        newest = ObjectRef::parse(name).value_or(ObjectRef{.serial = newest}).serial;
-    }
-    if (newest.term <= desk_.seen().term) {
-        co_return Status();
-    }
-    KVSTORE_CO_TRY(const DeskRow row, co_await desk_.load(&work_));
-    co_return newest.term > row.term ? other_writer_status() : Status();
-}
-
-// A fresh copy of the data directories cannot tell itself from a restart. But a living original
-// removes the index that the copy knows within two rounds, and open() then finds a later one.
-async::Task<Status> Archiver::wait_for_original() {
-    constexpr Duration kSlack = std::chrono::seconds(3);
-    constexpr Duration kWaitMax = std::chrono::minutes(1);
-    KVSTORE_CO_TRY(const DeskRow row, co_await desk_.load(&work_));
-    const Duration two_rounds = 2 * std::min(desk_.settings().interval, kWaitMax / 2) + kSlack;
-    const Duration since_round = from_unix_ms(kv_.now_ms()) - from_unix_ms(row.archived_ms);
-    const bool has_seen_round = since_round < clock_.now() - desk_.began();
-    if (!row.schedule || has_seen_round || since_round >= two_rounds) {
-        co_return Status();
-    }
-    co_return co_await work_.pause(two_rounds - since_round);
-}
 
 async::Task<Status> Archiver::look_at_repository() {
     if (!plan_.file.empty()) {
         co_return Status();
     }
-    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(repository_.get(), newest_));
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(&desk_, repository_.get(), newest_));
     const Result<Bytes> marker = co_await repository_->load_raw(std::string(kMarkerName));
     if (marker.status().code() == Code::kNotFound) {
         census_at_ = clock_.now();

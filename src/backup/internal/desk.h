@@ -109,6 +109,7 @@ struct DeskRow {
     std::vector<std::pair<ShardId, Revision>> floors{};
     std::uint64_t archived_ms = 0;
     std::uint64_t gap_count = 0;
+    std::uint64_t erasure_count = 0;  // of `index`
     std::string trouble{};
 
     std::vector<Erasure> erasures{};  // that the repository does not know yet
@@ -151,6 +152,7 @@ struct DeskRow {
                         it.floors,
                         it.archived_ms,
                         it.gap_count,
+                        it.erasure_count,
                         it.trouble,
                         it.erasures,
                         it.lent,
@@ -162,8 +164,9 @@ struct OpenedRepository {
     std::unique_ptr<Repository> repository;
     LoadedIndex loaded{};
     std::vector<Erasure> new_erasures{};
-    std::string damage{};      // that this cluster knows of
-    bool is_followed = false;  // this cluster is archiving to it
+    bool lacks_erasures = false;  // it is from before some that were archived
+    std::string damage{};         // that this cluster knows of
+    bool is_followed = false;     // this cluster is archiving to it
 };
 
 // Lifetime  Owned by the service.

@@ -4,6 +4,7 @@
 #include <cctype>
 #include <utility>
 
+#include "backup/internal/copies.h"
 #include "base/time_text.h"
 #include "kv/keyspace_record.h"
 #include "kv/position.h"
@@ -96,8 +97,14 @@ Status adopt_repository(DeskRow& row,
                .restored_revision = row.restored_revision,
                .term = row.term,
                .gap_count = loaded.index.gap_count,
+               .erasure_count = loaded.index.erasure_count,
                .lent = row.lent,
                .jobs = row.jobs};
+    }
+    if (loaded.index.erasure_count > row.erasure_count + row.erasures.size()) {
+        return {Code::kConflict,
+                "a copy of this cluster has erased keys in " + place.url +
+                    ", and every backup there would lack them; give an empty folder"};
     }
     if (loaded.ref.serial >= row.index.serial) {
         row.index = loaded.ref;
@@ -210,6 +217,7 @@ async::Task<Result<std::string>> rotate_keys(Desk* desk, Work* work, kv::Reposit
     const kv::RepositoryPlace own{.recovery_key = place.recovery_key};
     KVSTORE_CO_TRY(const OpenedRepository opened, co_await desk->open(work, own));
     Repository& repository = *opened.repository;
+    KVSTORE_CO_TRY_OK(co_await check_is_only_writer(desk, &repository, before.index));
     place.key = place.key.empty() ? before.key : place.key;
     KVSTORE_CO_TRY(const std::string recovery_key, co_await add_key(desk, &repository, place));
     KVSTORE_CO_TRY_OK(co_await repository.put_fixtures(opened.loaded.index.cluster));

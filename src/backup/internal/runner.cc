@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/internal/copies.h"
 #include "backup/internal/verify.h"
 #include "base/log.h"
 #include "base/parse.h"
@@ -168,8 +169,9 @@ async::Task<Result<OpenedRepository>> Runner::open_source() {
     }
     kv::RepositoryPlace place = order.from;
     place.recovery_key = recovery_key_;
-    const MonotonicTime until =
-        work_.env().clock.now() + desk_.settings().interval + std::chrono::seconds(5);
+    const MonotonicTime until = work_.env().clock.now() +
+                                longest_wait_for_original(desk_.settings()) +
+                                desk_.settings().interval + std::chrono::seconds(5);
     for (;;) {
         KVSTORE_CO_TRY(OpenedRepository source, co_await desk_.open(&work_, place));
         if (!source.is_followed || source.loaded.index.last_cut.time_ms >= order.time_ms ||
@@ -201,6 +203,10 @@ async::Task<Result<Moment>> Runner::choose_moment(OpenedRepository* source) {
     if (!source->loaded.passed_over.ok()) {
         job.notes.push_back("an older index is used, since " +
                             std::string(source->loaded.passed_over.message()));
+    }
+    if (source->lacks_erasures) {
+        job.notes.emplace_back(
+            "this repository is an older copy that lacks erasures; erase those keys again");
     }
     if (wish.time_ms > moment.cut.time_ms + kNearEnoughMs) {
         const auto earlier = std::chrono::round<std::chrono::seconds>(
