@@ -109,7 +109,13 @@ async::Task<Result<mvcc::ScanPage>> LocalGroup::scan_past(mvcc::ScanRequest requ
     GroupViews views(*this, env_.clock, deadline);
     KVSTORE_CO_TRY_OK(views.check());
     mvcc::Past past(shard(), views);
-    co_return co_await past.scan(std::move(request));
+    if (request.count_only || request.to == request.from + '\0') {
+        co_return co_await past.scan(std::move(request));
+    }
+    co_await past_pages_->acquire();
+    Result<mvcc::ScanPage> page = co_await past.scan(std::move(request));
+    past_pages_->release();
+    co_return page;
 }
 
 async::Task<Result<std::vector<mvcc::Change>>> LocalGroup::changes(Revision from,

@@ -49,10 +49,13 @@ public:
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
 
 protected:
-    explicit LocalGroup(env::Env& env) : env_(env) {}
+    // `past_pages` may be null where there never is a shard of its own.
+    explicit LocalGroup(env::Env& env, async::Semaphore* past_pages = nullptr)
+        : env_(env), past_pages_(past_pages) {}
 
 private:
     env::Env& env_;
+    async::Semaphore* past_pages_;  // of the core
 };
 
 }  // namespace kvstore::replication

@@ -6,6 +6,7 @@ import pathlib
 import re
 import socket
 import threading
+import time
 import unittest
 
 from cluster_support import ClusterTestCase, metric
@@ -53,6 +54,23 @@ class ClientMemory(ClusterTestCase):
         if "jemalloc" in (process / "maps").read_text():
             peak = int(re.search(r"VmHWM:\s+(\d+)", (process / "status").read_text())[1]) * 1024
             self.assertLess(peak - before, size)
+
+    def test_pages_of_the_past_are_not_all_built_at_once(self):
+        server = self.started("--limits-client-bytes-max", "16MiB")
+        redis = self.redis(server)
+        redis("FLUSHDB")  # raises the shard to the level that has files of history
+        for letter in (b"a", b"b"):
+            redis.pipeline([("SET", f"k{i}", letter * 100_000) for i in range(100)])
+        redis("SAVE")
+        time.sleep(1.5)  # the history leaves memory
+        clients = [self.web(server) for _ in range(100)]
+        with self.growing_less_than(server, 500 * MIB):
+            for connection, _ in clients:
+                connection.sendall(b"GET /v1/keys?prefix=k&revision=101 HTTP/1.1\r\n\r\n")
+            for connection, _ in clients:
+                with contextlib.suppress(ConnectionError):
+                    connection.recv(1)
+        self.assertEqual(redis("STRLEN", "k0"), 100_000)
 
     def test_a_redis_pipeline_may_be_written_whole_before_it_is_read(self):
         # The writes that gather behind the reads are more than may be under way at once.

@@ -3,8 +3,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 
+#include "async/sync.h"
 #include "base/id.h"
 #include "base/level.h"
 #include "base/status.h"
@@ -79,6 +81,9 @@ struct GroupShared {
     [[nodiscard]] Status log_health() const;
     [[nodiscard]] bool is_log_full() const { return log_health().code() == Code::kDiskFull; }
     std::optional<GroupInstruments> instruments{};  // nullopt: not measured
+    // A page of the past joins the clients' budget only when it is whole, so few are built at once.
+    std::shared_ptr<async::Semaphore> past_pages =
+        std::make_shared<async::Semaphore>(env.scheduler, 4);
 };
 
 }  // namespace kvstore::replication

@@ -33,7 +33,7 @@ RaftGroup::RaftGroup(GroupShared& shared,
                      std::unique_ptr<storage::Engine> engine,
                      std::unique_ptr<mvcc::Shard> shard,
                      GroupMeta meta)
-    : LocalGroup(shared.env),
+    : LocalGroup(shared.env, shared.past_pages.get()),
       shared_(shared),
       id_(id),
       engine_(std::move(engine)),
