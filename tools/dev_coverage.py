@@ -47,8 +47,8 @@ def measure(module: str | None) -> Any:
     subprocess.run([tool("llvm-profdata"), "merge", "-o", merged, *folder.glob("*.profraw")], check=True)
     sources = [path for path in (ROOT / "src" / (module or "").replace(".", "/")).rglob("*") if is_measured(path)]
     exported = subprocess.run(
-        [tool("llvm-cov"), "export", "--summary-only", f"--instr-profile={merged}", first,
-         *(f"--object={path}" for path in others), *sources],
+        [tool("llvm-cov"), "export", "--summary-only", f"--instr-profile={merged}", f"--compilation-dir={ROOT}",
+         first, *(f"--object={path}" for path in others), *sources],
         check=True, capture_output=True, text=True,
     )  # fmt: skip
     return json.loads(exported.stdout)["data"][0]
