@@ -1,6 +1,8 @@
 """Every disk is full: nodes refuse writes, say so, stop and start, and go on when there is room."""
 
 import os
+import pathlib
+import re
 import time
 import unittest
 
@@ -100,6 +102,32 @@ class FullDisks(ClusterTestCase):
         self.disks["n1"].empty()
 
         self.eventually(lambda: node.http("POST", "/v1/admin/save").status == 200)
+
+    def test_a_merge_that_does_not_fit_is_not_repeated_until_it_does(self):
+        self.add_disks("n1")
+        disk = self.disks["n1"]
+        node = self.started(*FLAGS, "--default-history", "0", data_dir=self.place("n1"))
+
+        def written():
+            return int(re.search(r"wchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
+
+        def rests():
+            before = written()
+            time.sleep(4)
+            return written() - before < 4 << 20
+
+        with node.redis() as client:
+            client.pipeline([("SET", f"k{i}", VALUE) for i in range(600)])
+            client("SAVE")
+            self.eventually(lambda: len(list(node.data_dir.glob("wal/*"))) < 20)
+            disk.fill()
+            os.truncate(disk.balloon, disk.balloon.stat().st_size - (40 << 20))
+            for number in range(17):  # RocksDB merges at 16 files
+                self.eventually(lambda n=number: client("MSET", "a", n, "z", n) and client("SAVE"))
+        self.eventually(rests)
+
+        disk.empty()
+        self.eventually(lambda: len(list(node.data_dir.glob("shards/16/engine/*.sst"))) < 6)
 
     def test_a_command_longer_than_the_free_space_holds_up_no_other(self):
         self.add_disks("n1", size=100 << 20)

@@ -37,6 +37,7 @@ constexpr Duration kReadersPatience = std::chrono::seconds(30);
 constexpr std::uint64_t kFilesOfOneLevel = 4;
 constexpr std::uint64_t kEarlyUnmergedMin = 4;
 constexpr std::uint64_t kEarlyErasedMin = 256;
+constexpr std::uint64_t kEarlySpareBytes = 16U << 20U;
 constexpr std::uint64_t kMergedRowsPerTend = 100'000;
 constexpr std::uint64_t kMergedBytesPerTend = 32U << 20U;
 
@@ -151,7 +152,7 @@ private:
     async::Task<Status> write(const Cut* cut, const StoredState* state);
     async::Task<void> wait_for_merges();
     void merge_if_due(std::uint64_t tends);
-    async::Task<void> merge();
+    async::Task<void> merge(std::uint64_t room_min);
     void look_for_merged_files();
     async::Task<void> remove_merged_files();
     [[nodiscard]] std::optional<StoredState> state_after(const Cut& cut) const;
@@ -335,12 +336,17 @@ void RocksFiles::merge_if_due(std::uint64_t tends) {
     merge_wait_ = is_wanted ? merge_wait_ + tends : 0;
     if (is_wanted && merge_wait_ >= (rows / kMergedRowsPerTend) + (bytes / kMergedBytesPerTend)) {
         merge_wait_ = erased_count_ = 0;
-        gate_.spawn(merge());
+        // After deletes it is worth a try on any disk, since it frees room.
+        gate_.spawn(merge(has_erased_much ? 0 : (2 * bytes) + kEarlySpareBytes));
     }
 }
 
 // A failure that matters is remembered by the database.
-async::Task<void> RocksFiles::merge() {
+async::Task<void> RocksFiles::merge(std::uint64_t room_min) {
+    const auto space = co_await env_.disk.space();
+    if (space.ok() && space->available < room_min) {
+        co_return;
+    }
     Callback<Status()> work = [this] {
         return database_->merge_soon();
     };

@@ -254,6 +254,7 @@ TEST_F(EngineFailure, AFullDiskStopsWritesOnlyOnceMemoryIsFullToo) {
         GTEST_SKIP() << "may not mount a small file system here";
     }
     open();
+    engine().tend();
     fill_disk();
     std::uint64_t applied = 0;
     Status status;
@@ -286,6 +287,23 @@ TEST_F(EngineFailure, ATableIsClearedMoreOftenThanThereArePrefixes) {
     reopen();
 
     EXPECT_EQ(rows_by_view().size(), 4U);
+}
+
+TEST_F(EngineFailure, TheCutsOfAReplayLeaveTheLastRoomToTheLog) {
+    EngineOptions options = small_options();
+    options.history.spare_bytes = UINT64_MAX / 2;
+    open(options);
+    Status status;
+    for (std::uint64_t index = 1; index <= 4; ++index) {
+        engine().put(Table::kCurrent, std::to_string(index), incompressible());
+        status = run(engine().commit_when_ready(Index(index)));
+    }
+    EXPECT_EQ(status.code(), Code::kDiskFull);
+    EXPECT_EQ(engine().durable_index(), Index(0));
+
+    engine().tend();
+
+    EXPECT_TRUE(run(engine().commit_when_ready(Index(4))).ok());
 }
 
 TEST_F(EngineFailure, AFullDiskIsToldAndLosesNothing) {

@@ -59,6 +59,9 @@ bool FirstFailure::set(Status status) {
 // ---- DatabaseEvents ----
 
 void DatabaseEvents::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) {
+    if (is_shortage(job.status)) {
+        brake->note_shortage(job.stats.total_input_bytes);
+    }
     compaction_count.fetch_add(1, std::memory_order_relaxed);
     compaction_nanoseconds.fetch_add(job.stats.elapsed_micros * 1000, std::memory_order_relaxed);
     note_sizes(*db);
@@ -124,6 +127,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
     database->env_ = options.keyring != nullptr
                          ? std::make_unique<RocksEnv>(*options.keyring, options.directory)
                          : std::make_unique<RocksEnv>();
+    events->brake = &database->env_->brake();
     KVSTORE_TRY_OK(check_manifest(database->env_.get(), path));
     rocksdb::DB* opened = nullptr;
     database->options_ = make_database_options(path, options, events);
@@ -296,12 +300,14 @@ Status Database::drop_files(std::uint8_t prefix) {
 }
 
 Status Database::merge_soon(std::uint8_t prefix) {
+    env_->brake().release();
     const PrefixBounds bounds(prefix);
     return report(
         rocksdb::experimental::SuggestCompactRange(db_.get(), bounds.lower(), bounds.upper()));
 }
 
 Status Database::merge_soon() {
+    env_->brake().release();
     return report(rocksdb::experimental::SuggestCompactRange(db_.get(), nullptr, nullptr));
 }
 
@@ -330,6 +336,7 @@ Status Database::verify() {
 
 Status Database::compact(Rewrite rewrite, std::atomic<bool>* is_cancelled) {
     KVSTORE_TRY_OK(check());
+    env_->brake().release();
     rocksdb::CompactRangeOptions options;
     options.exclusive_manual_compaction = false;
     options.bottommost_level_compaction = rewrite == Rewrite::kEverything

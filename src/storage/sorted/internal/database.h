@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "storage/engine.h"
+#include "storage/sorted/internal/merge_brake.h"
 #include "storage/sorted/internal/rocks_env.h"
 #include "storage/sorted/internal/stored_state.h"
 #include "storage/sorted/rocks_files.h"
@@ -56,6 +57,7 @@ public:
     void note_sizes(rocksdb::DB& db);
 
     FirstFailure failure;
+    MergeBrake* brake = nullptr;  // set before RocksDB opens
     // How often RocksDB was kept from removing files by a failed write of its manifest.
     std::atomic<int> kept_files_count{0};
     std::atomic<bool> has_logged_full_disk{false};  // since the last ingestion that succeeded

@@ -21,7 +21,8 @@ bool& keeps_tables() {
 
 class KeepingFileSystem final : public rocksdb::FileSystemWrapper {
 public:
-    using FileSystemWrapper::FileSystemWrapper;
+    KeepingFileSystem(const std::shared_ptr<FileSystem>& inner, MergeBrake& brake)
+        : FileSystemWrapper(inner), brake_(brake) {}
 
     [[nodiscard]] const char* Name() const override { return target()->Name(); }
 
@@ -33,19 +34,38 @@ public:
         }
         return target()->DeleteFile(path, options, context);
     }
+
+    rocksdb::IOStatus NewWritableFile(const std::string& path,
+                                      const rocksdb::FileOptions& options,
+                                      std::unique_ptr<rocksdb::FSWritableFile>* made,
+                                      rocksdb::IODebugContext* context) override {
+        const std::uint64_t wanted = brake_.wanted_bytes();
+        if (wanted != 0 && path.ends_with(".sst") && !keeps_tables()) {
+            const std::string folder = path.substr(0, path.rfind('/'));
+            std::uint64_t room = 0;
+            if (target()->GetFreeSpace(folder, {}, &room, context).ok() && room < wanted) {
+                return rocksdb::IOStatus::NoSpace("a merge waits for room", path);
+            }
+            brake_.release();
+        }
+        return target()->NewWritableFile(path, options, made, context);
+    }
+
+private:
+    MergeBrake& brake_;
 };
 
 }  // namespace
 
 RocksEnv::RocksEnv() : rocksdb::EnvWrapper(rocksdb::Env::Default()) {
-    file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem());
+    file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem(), brake_);
 }
 
 // Some calls of RocksDB go to the wrapped env instead of file_system_, so that one has to seal too.
 RocksEnv::RocksEnv(Keyring& keyring, std::string directory)
     : rocksdb::EnvWrapper(rocksdb::NewCompositeEnv(
           make_sealed_file_system(rocksdb::FileSystem::Default(), keyring, std::move(directory)))) {
-    file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem());
+    file_system_ = std::make_shared<KeepingFileSystem>(target()->GetFileSystem(), brake_);
 }
 
 RocksEnv::KeptTables::KeptTables() {

@@ -1,9 +1,11 @@
-// The operating system as one RocksDB sees it: as usual, with two exceptions.
+// The operating system as one RocksDB sees it: as usual, with three exceptions.
 //
 // RocksDB sleeps for a second on the thread of a compaction that failed, and a close would wait.
 //
 // An ingestion that fails removes its tables, also when only the sync of the manifest failed. The
 // manifest may name them all the same, and the database would then never open again.
+//
+// A merge gets no file while its brake holds.
 #pragma once
 
 #include <atomic>
@@ -12,6 +14,7 @@
 #include <rocksdb/env.h>
 
 #include "storage/sealed/keyring.h"
+#include "storage/sorted/internal/merge_brake.h"
 
 namespace kvstore::storage::sorted {
 
@@ -34,11 +37,13 @@ public:
 
     // Ends the pause that is under way, and all later ones.
     void end_pauses() { has_ended_.store(true); }
+    [[nodiscard]] MergeBrake& brake() { return brake_; }
 
     void SleepForMicroseconds(int microseconds) override;
 
 private:
     std::atomic<bool> has_ended_{false};
+    MergeBrake brake_;
 };
 
 }  // namespace kvstore::storage::sorted

@@ -27,6 +27,7 @@ Cutter::Cutter(env::Env& env, Parts parts, const EngineOptions& options, Hooks h
       parts_(parts),
       options_(options.cuts),
       evicts_(options.evicts),
+      spare_bytes_(options.history.spare_bytes),
       hooks_(std::move(hooks)),
       has_tried_(env.scheduler),
       files_turn_(env.scheduler, 1),
@@ -75,6 +76,7 @@ void Cutter::request() {
 }
 
 void Cutter::tend() {
+    spare_bytes_ = 0;
     freeze_if_due();
     if (parts_.changes.has_frozen() && ++tended_count_ % kTendsPerRetry == 0) {
         start();
@@ -128,6 +130,12 @@ async::Task<Status> Cutter::cut_frozen() {
             co_return engine_closing_status();
         }
     }
+    if (spare_bytes_ != 0) {
+        const auto space = co_await env_.disk.space();
+        if (space.ok() && space->available < parts_.changes.frozen_sizes().changed + spare_bytes_) {
+            co_return Status(Code::kDiskFull, "the last free space is left to the log");
+        }
+    }
     co_await files_turn_.acquire();
     Status added = co_await parts_.files.add(parts_.changes.frozen_cut());
     files_turn_.release();
@@ -163,6 +171,7 @@ async::Task<Status> Cutter::wait_for_room() {
 async::Task<Status> Cutter::persist() {
     const async::GateGuard inside(gate_);
     KVSTORE_CO_TRY_OK(parts_.files.check());
+    spare_bytes_ = 0;
     const std::uint64_t wanted = commit_count_;
     // A try that began before the call may fail for a reason that has passed.
     bool may_fail = is_running_;

@@ -61,6 +61,8 @@ private:
     Parts parts_;
     CutOptions options_;
     bool evicts_;
+    // A replay leaves so many free, since the log needs room after it. 0 from then on.
+    std::uint64_t spare_bytes_;
     Hooks hooks_;
 
     // Commits that changed anything: all, those in the frozen period, and those in the files.
