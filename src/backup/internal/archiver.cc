@@ -53,12 +53,16 @@ async::Task<void> Archiver::run() {
     co_await loops.close();
 }
 
-async::Task<void> Archiver::guard(async::Task<Status> loop) {
-    const Status ended = co_await std::move(loop);
-    if (!ended.ok() && !work_.is_stopped()) {
-        failure_ = ended;
+void Archiver::stop_if_failed(const Status& outcome) {
+    if (!outcome.ok() && !work_.is_stopped()) {
+        failure_ = outcome;
         work_.stop();
     }
+}
+
+async::Task<void> Archiver::guard(async::Task<Status> loop) {
+    const Status ended = co_await std::move(loop);
+    stop_if_failed(ended);
 }
 
 async::Task<Status> Archiver::with(async::Semaphore* turn, async::Task<Status> task) {
@@ -100,7 +104,6 @@ async::Task<Status> Archiver::open() {
     }
     repository_ = std::move(opened.repository);
     index_ = std::move(opened.loaded.index);
-    index_.lacks_erasures = opened.lacks_erasures;
     newest_ = opened.loaded.ref;
     if (index_.cluster != kv_.options().cluster_id) {
         co_return Status(Code::kConflict,
@@ -217,10 +220,7 @@ async::Task<Status> Archiver::round_loop() {
 // A refusal that waiting does not mend ends the archiver, whichever loop meets it.
 async::Task<Result<ObjectRef>> Archiver::put(ObjectKind kind, Bytes content) {
     Result<ObjectRef> stored = co_await repository_->put(kind, std::move(content));
-    if (!stored.ok() && !work_.is_stopped()) {
-        failure_ = stored.status();
-        work_.stop();
-    }
+    stop_if_failed(stored.status());
     if (stored.ok() && kind != ObjectKind::kIndex) {
         index_.bytes += stored->size;
         written_bytes_ += stored->size;
@@ -295,10 +295,7 @@ async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasur
     const Status edited = co_await desk_.edit(&work_, std::move(name_it));
     const Status named = edited.ok() && is_deposed ? deposed_status() : edited;
     // A second index that the row does not name would look like another writer's.
-    if (!named.ok() && !work_.is_stopped()) {
-        failure_ = named;
-        work_.stop();
-    }
+    stop_if_failed(named);
     co_return named.ok() ? failure_ : named;
 }
 

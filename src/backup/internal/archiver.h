@@ -87,6 +87,7 @@ private:
     // ---- archiver.cc ----
     async::Task<Status> open();
     async::Task<Status> open_file();
+    void stop_if_failed(const Status& outcome);
     async::Task<void> guard(async::Task<Status> loop);
     // Runs `task` while it has `turn`.
     static async::Task<Status> with(async::Semaphore* turn, async::Task<Status> task);

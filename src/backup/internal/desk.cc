@@ -116,10 +116,9 @@ async::Task<Result<OpenedRepository>> Desk::open(Work* work, kv::RepositoryPlace
     KVSTORE_CO_TRY_OK(co_await std::move(unlocking));
     const ObjectRef newest = is_own ? row.index : ObjectRef();
     KVSTORE_CO_TRY(opened.loaded, co_await repository.load_index(newest));
-    opened.lacks_erasures = opened.loaded.index.lacks_erasures;
     if (opened.loaded.index.seeds == row.seeds) {
         opened.new_erasures = row.erasures;
-        opened.lacks_erasures |= opened.loaded.index.erasure_count < row.erasure_count;
+        opened.loaded.index.lacks_erasures |= opened.loaded.index.erasure_count < row.erasure_count;
         opened.damage = is_own ? row.damage_text() : "";
     } else if (is_own) {
         co_return Status(

@@ -164,9 +164,8 @@ struct OpenedRepository {
     std::unique_ptr<Repository> repository;
     LoadedIndex loaded{};
     std::vector<Erasure> new_erasures{};
-    bool lacks_erasures = false;  // it is from before some that were archived
-    std::string damage{};         // that this cluster knows of
-    bool is_followed = false;     // this cluster is archiving to it
+    std::string damage{};      // that this cluster knows of
+    bool is_followed = false;  // this cluster is archiving to it
 };
 
 // Lifetime  Owned by the service.

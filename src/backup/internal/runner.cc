@@ -204,7 +204,7 @@ async::Task<Result<Moment>> Runner::choose_moment(OpenedRepository* source) {
         job.notes.push_back("an older index is used, since " +
                             std::string(source->loaded.passed_over.message()));
     }
-    if (source->lacks_erasures) {
+    if (index.lacks_erasures) {
         job.notes.emplace_back(
             "this repository is an older copy that lacks erasures; erase those keys again");
     }
