@@ -7,7 +7,6 @@ import os
 import pathlib
 import re
 import subprocess
-import sys
 import tomllib
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -17,6 +16,7 @@ import clients_js
 import clients_python
 import dev_clients
 from dev_common import BUILD, ROOT, Failure, environment, say, show
+from dev_venv import python_packages
 
 FOLDER = BUILD / "audit"
 GOVULNCHECK = "golang.org/x/vuln/cmd/govulncheck@v1.7.0"
@@ -115,9 +115,7 @@ def judge_python(output: str, control_output: str) -> Verdict:
 
 
 def audit_python() -> Verdict:
-    python = FOLDER / "venv/bin/python"
-    output_of(sys.executable, "-m", "venv", FOLDER / "venv")
-    output_of(python, *clients_python.INSTALL, PIP_AUDIT)
+    python = python_packages("audit/venv", (PIP_AUDIT,)) / "bin/python"
 
     def scan(requirements: list[str], *flags: str) -> str:
         path = FOLDER / "requirements.txt"
