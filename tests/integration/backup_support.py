@@ -16,7 +16,8 @@ class BackupTestCase(ClusterTestCase):
 
     def create(self, nodes: Sequence[Server], name: str, **options: Any) -> None:
         self.wait_healthy(*nodes)
-        self.eventually(lambda: nodes[0].http("POST", "/v1/keyspaces", {"name": name, **options}).status in (201, 409))
+        body = {"name": name, **options}
+        self.reach(lambda: nodes[0].http("POST", "/v1/keyspaces", body).status in (201, 409), f"keyspace {name}")
 
     def status(self, node: Server) -> Any:
         return node.http("GET", "/v1/admin/backup").json()

@@ -6,11 +6,14 @@ import random
 import signal
 import socket
 import subprocess
-import time
 
 from support import BINARY, BROKEN_CONNECTION, RedisError, Server, ServerTestCase, clean_environment
+from waiting import TIMEOUT_SECONDS, WaitTimeout, assert_eventually, wait_until
 
-HEAL_SECONDS = 30
+HEAL_SECONDS = TIMEOUT_SECONDS
+
+# What a request may raise while a cluster changes.
+TRANSIENT = (RedisError, *BROKEN_CONNECTION)
 
 
 # Below those that Linux gives to outgoing connections: a node that restarts finds its port free.
@@ -73,8 +76,11 @@ class ClusterTestCase(ServerTestCase):
         self.addCleanup(node.kill)
         return node
 
-    def cluster(self, count, *flags, place=None):
-        """`count` new nodes as one cluster, all serving. `place(name)`: where each has its data."""
+    def cluster(self, count, *flags, place=None, settled=True):
+        """`count` new nodes as one cluster. `place(name)`: where each has its data.
+
+        With `settled=False` it returns as soon as all nodes serve.
+        """
         ports = free_ports(count)
         names = [f"n{i + 1}" for i in range(count)]
         listed = ",".join(
@@ -89,20 +95,22 @@ class ClusterTestCase(ServerTestCase):
             node.spawn()
         for node in nodes:
             node.wait_ready()
+        if settled:
+            wait_settled(*nodes)
         return nodes
 
     def wait_healthy(self, *nodes):
         """A node serves before each of its shards has a leader, and /readyz waits for those."""
         for node in nodes:
             try:
-                self.eventually(lambda node=node: node.http("GET", "/readyz").status == 200)
-            except AssertionError:
-                self.fail(f"not ready: {node.http('GET', '/readyz').data!r}\n{node.log()[-4000:]}")
+                self.reach(lambda node=node: node.http("GET", "/readyz").status == 200, "/readyz")
+            except WaitTimeout:
+                raise WaitTimeout(f"not ready: {node.http('GET', '/readyz').data!r}\n{node.log()[-4000:]}") from None
 
     def wait_replicas(self, *nodes, keyspace="default"):
         """A node serves before it has made its replica. Until then it forwards even eventual reads."""
         for node in nodes:
-            self.eventually(lambda node=node: voters(node, keyspace))
+            self.reach(lambda node=node: voters(node, keyspace), f"a replica of {keyspace}")
 
     def wait_connected(self, *nodes):
         """Waits until every member answers each of `nodes`. A write proves that only of a majority."""
@@ -112,7 +120,7 @@ class ClusterTestCase(ServerTestCase):
             return {member["liveness"] for member in members} == {"alive"}
 
         for node in nodes:
-            self.eventually(lambda node=node: reaches_all(node))
+            self.reach(lambda node=node: reaches_all(node), "all members to be alive")
 
     def cli(self, node, *words, expect=0, seconds=150):
         """Runs a command through `node`, or through several. Returns: what it printed."""
@@ -135,20 +143,12 @@ class ClusterTestCase(ServerTestCase):
         return ended.stdout + ended.stderr
 
     def eventually(self, check, seconds=HEAL_SECONDS):
-        """Calls `check` until it returns something true, and returns that."""
-        end = time.monotonic() + seconds
-        while True:
-            try:
-                result = check()
-            except (RedisError, *BROKEN_CONNECTION) as error:
-                result, last = None, error
-            else:
-                last = result
-            if result:
-                return result
-            if time.monotonic() > end:
-                self.fail(f"still {last!r} after {seconds} s")
-            time.sleep(0.05)
+        """Calls `check` until it returns something true, and returns that. For results: a timeout is a failure."""
+        return assert_eventually(check, "the expected result", seconds, TRANSIENT)
+
+    def reach(self, check, what, seconds=TIMEOUT_SECONDS):
+        """Like eventually(), for a set-up step: raises WaitTimeout."""
+        return wait_until(check, what, seconds, TRANSIENT)
 
 
 class OneCluster:
@@ -164,13 +164,67 @@ class OneCluster:
     @staticmethod
     def leader(test, nodes):
         """The node that leads the shard of `default`."""
-        end = time.monotonic() + HEAL_SECONDS
-        while time.monotonic() < end:
-            leader = leader_of(nodes)
-            if leader is not None:
-                return leader
-            time.sleep(0.05)
-        return test.fail("nobody leads")
+        return wait_until(lambda: leader_of(nodes), "a leader")
+
+
+def wait_settled(*nodes, headers=None):
+    """Waits until a new or restarted cluster has finished starting, as each of `nodes` sees it.
+
+    Members that are not among `nodes` may be down. Nodes that require a login need `headers`:
+    without them only /readyz is checked. Raises WaitTimeout.
+    """
+    missing = None
+
+    def is_settled(node):
+        nonlocal missing
+        missing = why_unsettled(node, {one.name for one in nodes if hasattr(one, "name")}, headers)
+        return missing is None
+
+    for node in nodes:
+        try:
+            wait_until(lambda node=node: is_settled(node), "the cluster to settle", ignore=BROKEN_CONNECTION)
+        except WaitTimeout as timeout:
+            raise WaitTimeout(f"{timeout}: {missing}\n{node.log()[-4000:]}") from None
+
+
+def why_unsettled(node, names, headers):
+    """What `node` still waits for, or None. `names`: the members that must be alive."""
+    ready = node.http("GET", "/readyz")
+    if ready.status != 200:
+        return f"not ready: {ready.data!r}"
+    seen = {}
+    for target in ("status", "cluster/members", "cluster/shards", "cluster/upgrade", "security"):
+        answer = node.http("GET", f"/v1/{target}", None, headers)
+        if answer.status == 401 and headers is None:
+            return None
+        # An older release lacks some routes.
+        if answer.status not in (200, 404):
+            return f"/v1/{target}: {answer.data!r}"
+        seen[target] = answer.json() if answer.status == 200 else {}
+
+    members = seen["cluster/members"].get("members", [])
+    alive = {member["name"] for member in members if member["liveness"] == "alive"}
+    if members and not names <= alive:
+        return f"not alive: {names - alive}"
+
+    leaders = {member["id"] for member in members if member["name"] in alive}
+    replicas = {replica["shard"]: replica for replica in seen["status"]["shards"]}
+    for shard in seen["cluster/shards"].get("shards", []):
+        if shard["leader"] not in leaders:
+            return f"no leader: {shard}"
+        # /v1/status does not list the system shard.
+        if shard["keyspace"] != "system" and seen["status"]["node_number"] in shard["voters"]:
+            if replicas.get(shard["id"], {}).get("leader") != shard["leader"]:
+                return f"the replica {replicas.get(shard['id'])} does not follow the leader of {shard}"
+
+    # An upgrade that waits for a member or for the operator does not finish by itself.
+    upgrade = seen["cluster/upgrade"]
+    if upgrade and not upgrade["done"] and not upgrade["can_end"]:
+        if all(m["name"] in alive and (m["error"] or m["level"] == upgrade["level"]) for m in upgrade["members"]):
+            return f"shards are below the cluster level: {upgrade}"
+
+    stale = [n["name"] for n in seen["security"].get("nodes", []) if n["name"] in names and not n["has_newest_rules"]]
+    return f"old security policy on {stale}" if stale else None
 
 
 def leader_of(nodes, keyspace="default"):

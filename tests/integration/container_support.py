@@ -10,7 +10,7 @@ import subprocess
 from typing import Any
 
 from chaos_network import Network
-from support import BINARY, CORES, ROOT, STOP_SECONDS
+from support import BINARY, CORES, ROOT, STOP_SECONDS, assert_no_crash
 
 DATA = "/var/lib/kvstore"
 # $0 is the image's root, and $1 the volume. The mounts end with the namespace.
@@ -86,4 +86,6 @@ class Container:
     def stop(self, number: int = signal.SIGTERM) -> int:
         if self.process.poll() is None:
             self.send(number)
-        return self.process.wait(STOP_SECONDS)
+        code = self.process.wait(STOP_SECONDS)
+        assert_no_crash(code, self.log())
+        return code

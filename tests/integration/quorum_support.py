@@ -2,14 +2,15 @@
 
 # mypy: allow-untyped-calls, no-warn-return-any
 import contextlib
+import functools
 import subprocess
-import time
 from collections.abc import Iterator
 from typing import Any
 
 from chaos_clients import History, RespClient
 from cluster_support import HEAL_SECONDS, ClusterTestCase
 from support import BINARY, Redis, Server, clean_environment
+from waiting import assert_eventually, wait_until
 
 SPACE = "redis/1"
 CALL = {"keyspace": SPACE}
@@ -22,6 +23,10 @@ def numbered(count: int, value: str = "v", prefix: str = "k") -> dict[str, str]:
     return {f"{prefix}{i}": f"{value}{i}" for i in range(count)}
 
 
+class RingDiffers(Exception):
+    """Carries the state of the ring into the message of a timeout."""
+
+
 class QuorumTestCase(ClusterTestCase):
     def quorum_cluster(self, count: int, *flags: str, **settings: Any) -> list[Any]:
         nodes = self.cluster(count, *flags) if count > 1 else [self.node("n1", *flags).start()]
@@ -32,7 +37,7 @@ class QuorumTestCase(ClusterTestCase):
         self.wait_connected(*nodes)
         made = nodes[0].http("POST", "/v1/keyspaces", {"name": SPACE, "replication": "quorum", **settings})
         self.assertEqual(made.status, 201, made.data)
-        self.wait_equal(*nodes)
+        self.wait_equal(*nodes, wait=wait_until)
 
     def session(self, node: Server, level: str = "quorum") -> Redis:
         client = node.redis()
@@ -66,18 +71,19 @@ class QuorumTestCase(ClusterTestCase):
         members = node.http("GET", RING).json()["nodes"]
         return [member[field] for member in sorted(members, key=lambda member: member["name"])]
 
-    def wait_equal(self, *nodes: Any, seconds: float = HEAL_SECONDS) -> None:
+    def wait_equal(self, *nodes: Any, seconds: float = HEAL_SECONDS, wait: Any = assert_eventually) -> None:
         """Until each says that the ring is just these nodes, at rest, with equal replicas."""
         wanted = {node.name: ("up", True, 0) for node in nodes}
-        end = time.monotonic() + seconds
+
+        def check_equal(node: Any) -> bool:
+            ring = node.http("GET", RING).json()
+            found = {m["name"]: (m["state"], m["parts"] > 0, m["stand_in_rows"]) for m in ring.get("nodes", [])}
+            if found != wanted or ring["moving_parts"] or ring["differing_parts"]:
+                raise RingDiffers(ring)
+            return True
+
         for node in nodes:
-            while True:
-                ring = node.http("GET", RING).json()
-                found = {m["name"]: (m["state"], m["parts"] > 0, m["stand_in_rows"]) for m in ring.get("nodes", [])}
-                if found == wanted and ring["moving_parts"] == ring["differing_parts"] == 0:
-                    break
-                self.assertLess(time.monotonic(), end, f"{node.name} after {seconds} s: {ring}")
-                time.sleep(0.05)
+            wait(functools.partial(check_equal, node), f"equal replicas on {node.name}", seconds, (RingDiffers,))
 
     @contextlib.contextmanager
     def away(self, *nodes: Server) -> Iterator[None]:

@@ -15,9 +15,10 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 import unittest
 import urllib.parse
+
+from waiting import TIMEOUT_SECONDS, WaitTimeout, wait_until
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BINARY = os.environ.get("KVSTORE_BIN", str(ROOT / "build/dev/kvstore"))
@@ -26,14 +27,25 @@ BINARY = os.environ.get("KVSTORE_BIN", str(ROOT / "build/dev/kvstore"))
 CORES = {k: v for k, v in os.environ.items() if k in ("KVSTORE_CORES", "KVSTORE_CONNECTION_PLACEMENT")}
 
 # Generous: a sanitizer build on a busy machine starts slowly.
-START_SECONDS = 30
-STOP_SECONDS = 30
+START_SECONDS = TIMEOUT_SECONDS
+STOP_SECONDS = TIMEOUT_SECONDS
 
 OK = 0
 ERROR = 1
 CONFIG_INVALID = 3
 CORRUPTION = 12
 DATA_RACE = 66  # the thread sanitizer ends a server with it
+
+CRASH_CODES = (DATA_RACE, -signal.SIGSEGV, -signal.SIGABRT, -signal.SIGBUS, -signal.SIGILL, -signal.SIGFPE)
+SANITIZER_REPORT = re.compile(r"(?:ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+:\d+: runtime error: ")
+
+
+def assert_no_crash(code, output):
+    """Fails if a process ended with the exit code of a crash, or printed a sanitizer report."""
+    if report := SANITIZER_REPORT.search(output):
+        raise AssertionError(f"sanitizer report, exit code {code}:\n{output[max(0, report.start() - 500):][:20000]}")
+    if code in CRASH_CODES:
+        raise AssertionError(f"crash with exit code {code}:\n{output[-8000:]}")
 
 
 def clean_environment():
@@ -60,6 +72,8 @@ class Server:
     """One server process at a time over one data directory."""
 
     host = "127.0.0.1"
+    # A test that crashes the server on purpose sets this.
+    may_crash = False
 
     def __init__(self, folder, *flags, data_dir=None):
         self.folder = pathlib.Path(folder)
@@ -68,6 +82,7 @@ class Server:
         self.process = None
         self.starts = 0
         self.log_path = None
+        self.runs = []
         self.http_port = self.resp_port = self.grpc_port = None
 
     def command(self, *more):
@@ -83,18 +98,24 @@ class Server:
         return self.wait_ready()
 
     def wait_ready(self):
-        """Waits until it serves. Raises DidNotStart."""
-        end = time.monotonic() + START_SECONDS
-        while time.monotonic() < end:
-            text = self.log()
-            if re.search(r"^  grpc .*\n", text, re.MULTILINE):
-                self.read_banner(text)
-                return self
-            if self.process.poll() is not None:
+        """Waits until it serves. Raises DidNotStart if it exits, and WaitTimeout if it is too slow."""
+
+        def has_banner():
+            ended = self.process.poll() is not None
+            if re.search(r"^  grpc .*\n", self.log(), re.MULTILINE):
+                return True
+            if ended:
+                self.check_no_crash()
                 raise DidNotStart(self.process.returncode, self.log())
-            time.sleep(0.01)
-        self.kill()
-        raise DidNotStart(None, f"not ready after {START_SECONDS} s: {self.log()}")
+            return False
+
+        try:
+            wait_until(has_banner, "the banner", START_SECONDS)
+        except WaitTimeout:
+            self.kill()
+            raise WaitTimeout(f"not ready after {START_SECONDS} s: {self.log()[-4000:]}") from None
+        self.read_banner(self.log())
+        return self
 
     def spawn(self, *more, **popen):
         """Starts and does not wait."""
@@ -105,6 +126,7 @@ class Server:
                 self.command(*more), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 cwd=self.folder, env=self.environment(), **popen,
             )  # fmt: skip
+        self.runs.append((self.process, self.log_path))
 
     def environment(self):
         return clean_environment()
@@ -124,13 +146,21 @@ class Server:
         """SIGKILL; the operating system keeps what was written."""
         if self.process and self.process.poll() is None:
             self.process.kill()
-        if self.process and self.process.wait(STOP_SECONDS) == DATA_RACE:
-            raise AssertionError(self.log())
+        if self.process:
+            self.process.wait(STOP_SECONDS)
+        self.check_no_crash()
+
+    def check_no_crash(self):
+        """Covers every start so far, so that the last kill() finds a crash that a restart has hidden."""
+        for process, log_path in [] if self.may_crash else self.runs:
+            assert_no_crash(process.poll(), log_path.read_text(errors="replace") if log_path.is_file() else "")
 
     def terminate(self):
         """SIGTERM. Returns: the exit code."""
         self.process.send_signal(signal.SIGTERM)
-        return self.process.wait(STOP_SECONDS)
+        code = self.process.wait(STOP_SECONDS)
+        self.check_no_crash()
+        return code
 
     def restart_after_kill(self):
         self.kill()
@@ -160,8 +190,9 @@ class ServerTestCase(unittest.TestCase):
     def check_no_assertion_failed(self):
         """A cluster outlives the crash of one node, so a test may not notice it otherwise."""
         for path in (*self.folder.glob("log-*"), *self.folder.glob("*/log-*")):
-            lines = path.read_text(errors="replace").splitlines() if path.is_file() else []
-            self.assertEqual([line for line in lines if "assertion failed" in line], [], path)
+            text = path.read_text(errors="replace") if path.is_file() else ""
+            self.assertEqual([line for line in text.splitlines() if "assertion failed" in line], [], path)
+            assert_no_crash(None, text)
 
     def server(self, *flags, **options):
         """A server that is not yet started."""
@@ -184,10 +215,12 @@ class ServerTestCase(unittest.TestCase):
 
 def run_server_command(*arguments, cwd=None, seconds=START_SECONDS):
     """`kvstore server ARGUMENTS`, which is expected to end by itself."""
-    return subprocess.run(
+    ended = subprocess.run(
         [BINARY, "server", *arguments], cwd=cwd, env=clean_environment(), capture_output=True,
         text=True, timeout=seconds, check=False,
     )  # fmt: skip
+    assert_no_crash(ended.returncode, ended.stderr)
+    return ended
 
 
 class RedisError(Exception):
