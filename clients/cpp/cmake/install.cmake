@@ -11,7 +11,8 @@ install(FILES ${repository}/lib/kvstore.h TYPE INCLUDE)
 
 install(EXPORT kvstore-targets NAMESPACE kvstore:: DESTINATION ${package_folder})
 configure_file(cmake/kvstore-config.cmake.in kvstore-config.cmake @ONLY)
-write_basic_package_version_file(kvstore-config-version.cmake COMPATIBILITY SameMinorVersion)
+# Releases keep the interface of earlier ones, so find_package(kvstore 0.1) accepts every later 0.x.
+write_basic_package_version_file(kvstore-config-version.cmake COMPATIBILITY SameMajorVersion)
 install(FILES ${PROJECT_BINARY_DIR}/kvstore-config.cmake ${PROJECT_BINARY_DIR}/kvstore-config-version.cmake
   DESTINATION ${package_folder})
 

@@ -66,7 +66,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: operator
-          image: kvstore/operator:0.1.0
+          image: kvstore/operator:0.3.0
           args: [run, --log-level=info]
           livenessProbe:
             httpGet: {path: /livez, port: 8081}
