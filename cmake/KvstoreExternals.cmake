@@ -42,6 +42,13 @@ function(kvstore_external_target name out)
   endif()
 endfunction()
 
+# The sanitizers bring an allocator of their own.
+function(kvstore_link_jemalloc target)
+  if(TARGET kvstore_external_jemalloc AND NOT KVSTORE_SANITIZE)
+    target_link_libraries(${target} PRIVATE kvstore_external_jemalloc)
+  endif()
+endfunction()
+
 kvstore_external(boost PACKAGE libboost1.81-dev HEADER boost/asio.hpp)
 kvstore_external(boost_json PACKAGE libboost-json1.81-dev HEADER boost/json.hpp
                  LIBRARY boost_json)

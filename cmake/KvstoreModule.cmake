@@ -1,4 +1,5 @@
-# kvstore_module(<name> [DEPS <module>...] [EXTERNAL <library>...] [TEST_DEPS <module>...])
+# kvstore_module(<name> [CATCHES] [DEPS <module>...] [EXTERNAL <library>...]
+#                [TEST_DEPS <module>...])
 #
 # Declares the module in the current folder: every *.cc here becomes one static
 # library kvstore_<name>, every *_test.cc one GoogleTest binary, and two proofs:
@@ -17,8 +18,11 @@
 # DEPS must agree with tools/layers.toml; tools/check_layers.py checks includes and
 # the lists, this function checks symbols. EXTERNAL takes the names of
 # KvstoreExternals.cmake. A dependency that has no folder yet is left out.
+#
+# CATCHES is for a module that catches exceptions, or includes library headers that do. In all
+# other code a `catch` has no effect, and tools/check_source.py rejects it.
 function(kvstore_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "DEPS;EXTERNAL;TEST_DEPS")
+  cmake_parse_arguments(PARSE_ARGV 1 ARG "CATCHES" "" "DEPS;EXTERNAL;TEST_DEPS")
   string(REPLACE "." "_" short "${name}")
   set(target "kvstore_${short}")
 
@@ -54,12 +58,20 @@ function(kvstore_module name)
     FILE_SET HEADERS BASE_DIRS ${PROJECT_SOURCE_DIR}/src FILES ${headers})
   set_target_properties(${target} PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
   kvstore_compile_in_batches(${target})
+  set(precompiled library)
   # Coverage feedback slows code down, so only modules that parse a fuzzer's input give it.
-  if(KVSTORE_FUZZ AND (fuzz_files OR name MATCHES "^(base|env|http)$"))
+  if(KVSTORE_FUZZ AND (fuzz_files OR ARG_CATCHES OR name MATCHES "^(base|env)$"))
     target_compile_options(${target} PRIVATE -fsanitize=fuzzer-no-link)
-    kvstore_use_precompiled(${target} fuzzed)
-  else()
-    kvstore_use_precompiled(${target} library)
+    set(precompiled fuzzed)
+  endif()
+  if(ARG_CATCHES)
+    set_target_properties(${target} PROPERTIES KVSTORE_CATCHES ON)
+    set(precompiled catching)
+  endif()
+  kvstore_use_precompiled(${target} ${precompiled})
+  # Simulator seeds spend little time in these.
+  if(name MATCHES "^(cli|crypto|frontend.*|http|posix|security|server|trace)$")
+    target_compile_options(${target} PRIVATE ${kvstore_quick_code_generation})
   endif()
   target_link_libraries(${target} PUBLIC kvstore_options ${deps} PRIVATE ${externals})
   set_property(GLOBAL APPEND PROPERTY kvstore_modules ${target})
@@ -83,6 +95,7 @@ function(kvstore_module name)
     add_library(${target}_testing STATIC ${support})
     kvstore_compile_in_batches(${target}_testing)
     kvstore_use_precompiled(${target}_testing library)
+    target_compile_options(${target}_testing PRIVATE ${kvstore_quick_code_generation})
     target_link_libraries(${target}_testing PUBLIC ${target} ${test_deps})
     if(TARGET GTest::gmock)
       target_link_libraries(${target}_testing PUBLIC GTest::gmock)

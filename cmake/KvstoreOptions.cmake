@@ -17,12 +17,14 @@ set(CMAKE_CXX_FLAGS_DEV "-O1 -g1 -fno-omit-frame-pointer")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -fno-omit-frame-pointer")
 
 if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${PROJECT_SOURCE_DIR}/tools/with_jemalloc)
   find_program(KVSTORE_CCACHE ccache)
   if(KVSTORE_CCACHE)
     # A second clone is served from what the first one compiled: no path of the clone counts.
-    set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-        CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
-        CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 ${KVSTORE_CCACHE})
+    # In depend mode, a cache miss does not run the preprocessor first.
+    list(APPEND CMAKE_CXX_COMPILER_LAUNCHER env
+         CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+         CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 ${KVSTORE_CCACHE})
   endif()
 endif()
 
@@ -45,6 +47,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # and a user's first build must not fail on them.
   target_compile_options(kvstore_options INTERFACE -Werror -Wthread-safety)
   target_link_options(kvstore_options INTERFACE -fuse-ld=lld)
+  # An exception that is not caught where a library throws it ends the process. Only the modules
+  # that catch one need cleanup code, which takes a fifth of the compile time.
+  target_compile_options(kvstore_options INTERFACE
+    $<$<NOT:$<BOOL:$<TARGET_PROPERTY:KVSTORE_CATCHES>>>:-fignore-exceptions>)
 endif()
 
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
@@ -84,6 +90,17 @@ if(KVSTORE_COVERAGE)
   target_compile_options(kvstore_options INTERFACE
     -fprofile-instr-generate -fcoverage-mapping)
   target_link_options(kvstore_options INTERFACE -fprofile-instr-generate)
+endif()
+
+# Test builds trade some speed for compile time (docs/adr/0033-ci-is-one-job-graph.md has the
+# figures). These options leave precompiled headers valid, which -O0 would not.
+set(kvstore_quick_code_generation "")
+if(CMAKE_BUILD_TYPE STREQUAL "Dev" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  target_compile_options(kvstore_options INTERFACE "SHELL:-mllvm -inline-threshold=25")
+  set(kvstore_quick_code_generation "SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=false")
+  if(KVSTORE_SANITIZE)
+    target_compile_options(kvstore_options INTERFACE ${kvstore_quick_code_generation})
+  endif()
 endif()
 
 # Files of one library or test binary are compiled in the batches that tools/batches.py

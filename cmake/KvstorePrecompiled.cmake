@@ -22,7 +22,8 @@ function(_kvstore_precompile kind half)
   set_target_properties(${target} PROPERTIES KVSTORE_USER_OPTIONS "${own}")
   # The result holds paths of this clone, so it must never come from ccache. Its users can:
   # ccache hashes the .sum file in its place, and sees the headers themselves as includes.
-  set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "")
+  set_target_properties(${target} PROPERTIES
+    CXX_COMPILER_LAUNCHER ${PROJECT_SOURCE_DIR}/tools/with_jemalloc)
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/CMakeFiles/${target}.dir/cmake_pch.hxx.pch.sum
        CONTENT "${kind} ${half} ${CMAKE_CXX_COMPILER_VERSION} ${GTest_VERSION}\n")
 endfunction()
@@ -34,9 +35,12 @@ if(KVSTORE_BATCHES AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   set(CMAKE_PCH_PROLOGUE "")
   foreach(half lower upper)
     _kvstore_precompile(library ${half})
+    _kvstore_precompile(catching ${half})
+    set_target_properties(kvstore_precompiled_catching_${half} PROPERTIES KVSTORE_CATCHES ON)
     if(KVSTORE_FUZZ)
       _kvstore_precompile(fuzzed ${half})
       target_compile_options(kvstore_precompiled_fuzzed_${half} PRIVATE -fsanitize=fuzzer-no-link)
+      target_compile_options(kvstore_precompiled_catching_${half} PRIVATE -fsanitize=fuzzer-no-link)
     endif()
     if(KVSTORE_TESTS)
       _kvstore_precompile(test ${half} <gmock/gmock.h>)
@@ -46,11 +50,11 @@ if(KVSTORE_BATCHES AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   endforeach()
 endif()
 
-# kvstore_use_precompiled(<target> library|fuzzed|test): the kind must match its flags.
+# kvstore_use_precompiled(<target> library|catching|fuzzed|test): the kind must match its flags.
 # The upper half is `kv` and the modules that use it.
 function(kvstore_use_precompiled target kind)
   set(half lower)
-  if(target MATCHES "^(kvstore_)?(kv|frontend|server|simulation|cli)(_|$)")
+  if(target MATCHES "^(kvstore_)?(kv|backup|frontend|server|simulation|cli|tests_sim|sim_storm)(_|$)")
     set(half upper)
   endif()
   if(TARGET kvstore_precompiled_${kind}_${half})

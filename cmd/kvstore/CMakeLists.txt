@@ -7,10 +7,7 @@ endif()
 add_executable(kvstore main.cc)
 target_link_libraries(kvstore PRIVATE kvstore_cli)
 set_target_properties(kvstore PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-if(TARGET kvstore_external_jemalloc AND NOT KVSTORE_SANITIZE)
-  # The sanitizers bring an allocator of their own.
-  target_link_libraries(kvstore PRIVATE kvstore_external_jemalloc)
-endif()
+kvstore_link_jemalloc(kvstore)
 foreach(link kvstore-cli kv_store)
   add_custom_command(TARGET kvstore POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E create_symlink kvstore ${CMAKE_BINARY_DIR}/${link})

@@ -1,1 +1,1 @@
-kvstore_module(posix DEPS base async env metrics EXTERNAL boost uring)
+kvstore_module(posix CATCHES DEPS base async env metrics EXTERNAL boost uring)

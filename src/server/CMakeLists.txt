@@ -1,4 +1,4 @@
-kvstore_module(server
+kvstore_module(server CATCHES
   DEPS base async metrics trace env crypto storage mvcc wire rpc security cluster replication kv backup http
        frontend.resp frontend.rest frontend.grpc frontend.etcd frontend.console
   EXTERNAL yaml

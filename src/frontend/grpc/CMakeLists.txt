@@ -28,7 +28,7 @@ kvstore_external_target(protobuf protobuf_target)
 add_library(kvstore_messages STATIC ${made})
 target_include_directories(kvstore_messages SYSTEM PUBLIC ${generated})
 target_link_libraries(kvstore_messages PUBLIC ${protobuf_target} PRIVATE kvstore_options)
-target_compile_options(kvstore_messages PRIVATE -w)
+target_compile_options(kvstore_messages PRIVATE -w ${kvstore_quick_code_generation})
 if(KVSTORE_SANITIZE)
   # Optimizing this code with its checks takes longer than all tests spend in it.
   target_compile_options(kvstore_messages PRIVATE -O0)
