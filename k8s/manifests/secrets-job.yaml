@@ -40,7 +40,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: kvstore-secrets-6e9a2b
+  name: kvstore-secrets-90227d
   labels:
     app.kubernetes.io/name: kvstore
     app.kubernetes.io/instance: "kvstore"
