@@ -5,6 +5,7 @@ does not. Afterwards everything is healed, and the recorded history is judged by
 `kvstore verify`, which decides alone what a store may have answered.
 """
 
+import contextlib
 import pathlib
 import random
 import shutil
@@ -17,7 +18,7 @@ from chaos_faults import NODES, Faults
 from chaos_grpc import GrpcClient
 from chaos_network import Network, NoNetwork
 from chaos_nodes import ChaosNode, Equipment
-from cluster_support import ClusterTestCase, free_ports, status
+from cluster_support import ClusterTestCase, free_ports, status, wait_settled
 from support import BINARY, clean_environment
 
 WANDERERS_PER_PROTOCOL = 2
@@ -68,7 +69,7 @@ class ChaosTestCase(ClusterTestCase):
             for first, protocol in enumerate((RespClient, HttpClient, GrpcClient))
             for number in range(WANDERERS_PER_PROTOCOL)
         ]
-        end = self.begin + seconds
+        end = time.monotonic() + seconds
         with running(clients):
             while time.monotonic() < end:
                 faults.some(0.2, 1.5)
@@ -128,6 +129,7 @@ class ChaosTestCase(ClusterTestCase):
         self.missing.update(equipment.missing)
         for node in nodes:
             node.wait_ready()
+        wait_settled(*nodes)
         return nodes
 
     # ---- the end ----
@@ -200,6 +202,8 @@ class ChaosTestCase(ClusterTestCase):
         """The history, the events, and each node's folder with its data and logs."""
         place = pathlib.Path(tempfile.mkdtemp(prefix=f"kvstore-chaos-{seed}-"))
         for node in self.nodes:
-            node.kill()
+            # The clean-up reports a crash. Its evidence must be kept first.
+            with contextlib.suppress(AssertionError):
+                node.kill()
         shutil.copytree(self.folder, place, dirs_exist_ok=True)
         print(f"chaos: seed {seed} failed; history, events, logs and data are kept in {place}")

@@ -8,7 +8,8 @@ import os
 import pathlib
 import shutil
 import subprocess
-import time
+
+from waiting import wait_until
 
 DISK_BYTES = 1 << 30
 BLOCK_BYTES = 4096
@@ -119,14 +120,13 @@ class Throttle:
 
     def close(self):
         """After its process has ended."""
-        end = time.monotonic() + TOOL_SECONDS
-        while self.folder.exists():
-            try:
+
+        def remove():
+            if self.folder.exists():
                 self.folder.rmdir()
-            except OSError:
-                if time.monotonic() > end:
-                    raise
-                time.sleep(0.05)
+            return True
+
+        wait_until(remove, f"{self.folder} to be unused", ignore=(OSError,))
 
 
 class SlowDisk(Throttle):

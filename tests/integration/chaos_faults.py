@@ -6,6 +6,7 @@ import time
 
 from cluster_support import status, voters
 from support import BROKEN_CONNECTION, DidNotStart
+from waiting import WaitTimeout, wait_until
 
 NODES = 3
 # A node is replaced once it is found dead, and votes when it has caught up.
@@ -88,7 +89,7 @@ class Faults:
         )
 
     def some(self, least, most):
-        time.sleep(self.random.uniform(least, most))
+        time.sleep(self.random.uniform(least, most))  # duration: how long a fault or a calm phase lasts
 
     # ---- processes ----
 
@@ -166,12 +167,16 @@ class Faults:
         """Until the shard has its voters again, the newcomer among them: then one may go again."""
         begin = time.monotonic()
         number = status(newcomer)["node_number"]
-        while not all(number in self.voters(node) for node in (newcomer, *others)):
+
+        def votes():
             self.check_alive()
-            if time.monotonic() - begin > REPLACE_SECONDS:
-                seen = {node.name: self.voters(node) for node in (newcomer, *others)}
-                raise Unhealed(f"node {number} does not vote: {seen}")
-            time.sleep(0.1)
+            return all(number in self.voters(node) for node in (newcomer, *others))
+
+        try:
+            wait_until(votes, "the new node to vote", REPLACE_SECONDS)
+        except WaitTimeout:
+            seen = {node.name: self.voters(node) for node in (newcomer, *others)}
+            raise Unhealed(f"node {number} does not vote: {seen}") from None
         self.say(f"{newcomer.name} votes as {number} after {time.monotonic() - begin:.1f} s")
 
     @staticmethod

@@ -10,7 +10,8 @@ import ctypes
 import os
 import shutil
 import subprocess
-import time
+
+from waiting import wait_until
 
 NEW_NET = 0x40000000  # CLONE_NEWNET of <sched.h>
 TOOL_SECONDS = 20
@@ -73,11 +74,13 @@ class Network:
     def wait_for_namespace(self, holder):
         """Until it has left ours."""
         ours = os.readlink("/proc/thread-self/ns/net")
-        end = time.monotonic() + TOOL_SECONDS
-        while os.readlink(f"/proc/{holder.pid}/ns/net") == ours:
-            if holder.poll() is not None or time.monotonic() > end:
+
+        def has_left():
+            if holder.poll() is not None:
                 raise NoNetwork("unshare --net gives no namespace")
-            time.sleep(0.01)
+            return os.readlink(f"/proc/{holder.pid}/ns/net") != ours
+
+        wait_until(has_left, "a network namespace", ignore=(FileNotFoundError,))
 
     @staticmethod
     def host(number):

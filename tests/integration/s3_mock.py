@@ -112,7 +112,7 @@ class Exchange(http.server.BaseHTTPRequestHandler):
             fault = self.server.choose_fault(self.command, self.path)
             self.server.faults.update([fault] if fault else [])
         if fault is Fault.SLOW:
-            time.sleep(self.server.slow_seconds)
+            time.sleep(self.server.slow_seconds)  # duration: the fault is a slow response
         if fault and fault in REFUSALS:
             self.last_answer = self.encode(self.error(*REFUSALS[fault]))
         elif fault is not Fault.REPEATED or not self.last_answer:
