@@ -30,7 +30,7 @@ def put_everywhere(nodes, prefix):
 
 class Beginning(ClusterTestCase):
     def test_several_new_nodes_start_as_one_cluster(self):
-        nodes = self.cluster(3)
+        nodes = self.cluster(3, settled=False)
         written = put_everywhere(nodes, "k")
         for node in nodes:
             with node.redis() as client:
@@ -38,7 +38,7 @@ class Beginning(ClusterTestCase):
                     self.assertEqual(client("GET", key), value, node.name)
 
     def test_both_protocols_of_every_node_show_the_same(self):
-        nodes = self.cluster(3)
+        nodes = self.cluster(3, settled=False)
         self.assertEqual(nodes[0].http("PUT", "/v1/keys/a", encode({"value": "1"}), JSON).status, 201)
         for node in nodes:
             answer = node.http("GET", "/v1/keys/a")
@@ -69,9 +69,8 @@ class Beginning(ClusterTestCase):
         made = nodes[0].http("POST", "/v1/keyspaces", encode({"name": "t"}), JSON)
         self.assertIn(made.status, (200, 201), made.data)
         for node in nodes:
-            self.eventually(
-                lambda node=node: node.http("PUT", "/v1/keys/x?keyspace=t", encode({"value": node.name}), JSON).status < 300
-            )
+            body = encode({"value": node.name})
+            self.eventually(lambda n=node, b=body: n.http("PUT", "/v1/keys/x?keyspace=t", b, JSON).status < 300)
         self.assertEqual(
             nodes[0].http("GET", "/v1/keys/x?keyspace=t").json()["value"], "n3"
         )
@@ -165,7 +164,7 @@ class Joining(ClusterTestCase):
             with node.redis() as client:
                 client("SET", "k", node.name)
                 self.assertEqual(client("WAIT", 2, 20_000), 2)
-        leader = self.eventually(lambda: leader_of(nodes))
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
         dead, other = (node for node in nodes if node is not leader)
         dead.kill()
         for node in (leader, other):

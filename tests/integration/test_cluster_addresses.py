@@ -83,7 +83,7 @@ class Addresses(ClusterTestCase):
 
         # The refused copy does not take the node's place while the original is down.
         three.terminate()
-        time.sleep(4)
+        time.sleep(4)  # duration: the original is down, and nothing must happen
         self.assertNotIn(copy.peer_address, self.cli(one, "member", "list"))
         three.start()
         self.expect_service(three)

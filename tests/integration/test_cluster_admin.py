@@ -8,9 +8,9 @@ import unittest
 
 from cluster_support import ClusterTestCase, free_ports
 from support import BROKEN_CONNECTION, Http, RedisError
+from waiting import wait_until
 
 UNAVAILABLE, CONFLICT, ERROR, USAGE = 4, 6, 1, 2
-FOUND_DEAD_SECONDS = 60
 
 
 class Load:
@@ -22,9 +22,9 @@ class Load:
         self.counts = {}
         self.is_over = threading.Event()
         self.threads = [
-            threading.Thread(target=client, args=(node, f"{client.__name__}:{node.name}"))
+            threading.Thread(target=client, args=(node, key), name=key)
             for node in nodes
-            for client in (self.redis, self.http)
+            for client, key in ((self.redis, f"redis:{node.name}"), (self.http, f"http:{node.name}"))
         ]
 
     def __enter__(self):
@@ -32,10 +32,23 @@ class Load:
             thread.start()
         return self
 
-    def __exit__(self, *_):
-        self.is_over.set()
-        for thread in self.threads:
-            thread.join()
+    def __exit__(self, error_type, *_):
+        try:
+            if error_type is None:
+                self.wait_for_requests()
+        finally:
+            self.is_over.set()
+            for thread in self.threads:
+                thread.join()
+
+    def wait_for_requests(self, count=20):
+        """Waits until every client has finished `count` more rounds, or has stopped."""
+        before = dict(self.counts)
+
+        def is_done(thread):
+            return not thread.is_alive() or self.counts.get(thread.name, 0) >= before.get(thread.name, 0) + count
+
+        wait_until(lambda: all(map(is_done, self.threads)), f"{count} more rounds of each client")
 
     def repeat(self, key, once):
         self.counts[key] = 0
@@ -80,7 +93,7 @@ class Nowhere:
         self.http_port = free_ports(1)[0]
 
 
-class Administrating(ClusterTestCase):
+class AdminTestCase(ClusterTestCase):
     def cli_json(self, node, *words, **options):
         return json.loads(self.cli(node, *words, "--output", "json", **options))
 
@@ -98,12 +111,15 @@ class Administrating(ClusterTestCase):
             shard = self.shard(node)
             return shard if shard["leader"] else None
 
-        return self.eventually(led)
+        return self.reach(led, "a leader")
 
     def wait_alive(self, node, name, liveness="alive"):
-        self.eventually(
-            lambda: self.members(node)[name]["liveness"] == liveness, FOUND_DEAD_SECONDS
-        )
+        def has_it():
+            members = node.http("GET", "/v1/cluster/members").json().get("members", [])
+            return any((one["name"], one["liveness"]) == (name, liveness) for one in members)
+
+        self.reach(has_it, f"{name} to be {liveness}")
+        self.eventually(lambda: self.members(node)[name]["liveness"] == liveness)
 
     def assert_no_failure(self, load):
         self.assertEqual(load.failures, [])
@@ -114,17 +130,17 @@ class Administrating(ClusterTestCase):
         """A node that joins `nodes`."""
         return self.node("n4", "--join", nodes[0].peer_address).start()
 
-    # ---- leaders ----
 
+class Leaders(AdminTestCase):
     def test_leaders_move_without_a_failed_request(self):
         nodes = self.cluster(3)
         with Load(*nodes) as load:
-            time.sleep(0.5)
+            load.wait_for_requests()
             for node in (*nodes, *nodes):
                 self.cli(nodes[0], "move-leader", node.name)
                 members = self.members(nodes[1])
                 self.assertEqual(members[node.name]["leaders"], members[node.name]["replicas"])
-                time.sleep(0.3)
+                load.wait_for_requests()
         self.assert_no_failure(load)
         shard = str(self.shard(nodes[0])["id"])
         self.cli(nodes[0], "move-leader", "--shard", shard, "--automatic")
@@ -144,8 +160,8 @@ class Administrating(ClusterTestCase):
                 self.cli(nodes[1], "move-leader", "n3")
         self.assert_no_failure(load)
 
-    # ---- replicas ----
 
+class Replicas(AdminTestCase):
     def test_a_shard_moves_to_a_new_node_and_back_without_a_failed_request(self):
         nodes = self.cluster(3)
         with Load(*nodes) as load:
@@ -181,10 +197,9 @@ class Administrating(ClusterTestCase):
         leaving = next(node for node in nodes if node.name == names[leader])
         staying = [node for node in nodes if node is not leaving]
         with Load(*staying) as load:
-            time.sleep(0.5)
+            load.wait_for_requests()
             self.cli([leaving, staying[0]], "node", "decommission", leaving.name)
             self.assertNotIn(leaving.name, self.members(staying[0]))
-            time.sleep(0.5)
         self.assert_no_failure(load)
         # The data are where they should be, and the node says that it is out.
         self.assertEqual(len(self.shard(staying[0])["voters"]), 3)
@@ -215,6 +230,8 @@ class Administrating(ClusterTestCase):
         self.cli(nodes[0], "node", "decommission", "n2", expect=UNAVAILABLE)
         self.assertNotIn(b"kvstore recover", nodes[0].http("GET", "/readyz").data)
 
+
+class Refusals(AdminTestCase):
     def test_what_would_leave_too_few_nodes_is_refused(self):
         nodes = self.cluster(3)
         said = self.cli(nodes[0], "node", "decommission", "n2", expect=CONFLICT)
@@ -234,7 +251,6 @@ class Administrating(ClusterTestCase):
     def test_a_removal_that_would_lose_a_majority_is_refused(self):
         nodes = self.cluster(3)
         held = nodes[2].data_dir / "shards" / str(self.shard(nodes[0])["id"])
-        self.wait_replicas(*nodes)
         nodes[2].kill()
         self.wait_alive(nodes[0], "n3", "dead")
         said = self.cli(nodes[0], "member", "remove", "n2", expect=CONFLICT)
@@ -258,8 +274,8 @@ class Administrating(ClusterTestCase):
         self.assertTrue(held.is_dir(), "what it holds is kept for people")
         self.assertEqual(nodes[2].terminate(), 0)
 
-    # ---- members ----
 
+class MembersAndEndpoints(AdminTestCase):
     def test_a_learner_serves_and_holds_nothing_until_it_is_promoted(self):
         nodes = self.cluster(3)
         said = self.cli(nodes[0], "member", "add", "n4", "--learner")
@@ -284,11 +300,8 @@ class Administrating(ClusterTestCase):
         self.cli(nodes[0], "shard", "move", str(shard["id"]), "--from", "n1", "--to", "n4")
         self.assertEqual(self.members(nodes[0])["n4"]["role"], "full")
 
-    # ---- endpoints ----
-
     def test_endpoints_are_asked_each_by_itself(self):
         nodes = self.cluster(3)
-        self.wait_healthy(*nodes)
         health = self.cli_json(nodes, "endpoint", "health")["endpoints"]
         self.assertEqual([one["healthy"] for one in health], [True] * 3)
         names = [

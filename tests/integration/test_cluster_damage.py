@@ -73,23 +73,21 @@ class Client(threading.Thread):
         return self.wrong
 
 
-class ClusterDamage(ClusterTestCase):
+class DamageTestCase(ClusterTestCase):
     def filled(self, *flags):
         nodes = self.cluster(3, *(flags or FLAGS))
         with nodes[0].redis() as redis:
             for i in range(COUNT):
                 redis("SET", f"key{i}", value_of(i))
         # While a shard is being founded, a missing replica is not yet taken for a lost one.
-        self.eventually(lambda: all(shard["epoch"] > FOUNDING_EPOCH for shard in shard_records(nodes[0])))
+        self.reach(lambda: all(shard["epoch"] > FOUNDING_EPOCH for shard in shard_records(nodes[0])), "new epochs")
         # A write needs only two nodes. A read makes the third catch up, so it has values to damage.
         for node in nodes:
             self.assertEqual(node.http("GET", f"/v1/keys/key{COUNT - 1}").status, 200)
         return nodes
 
     def stop_gently(self, node):
-        node.process.terminate()
-        node.process.wait(30)
-        node.kill()
+        node.terminate()
 
     def shard_folder(self, node, keyspace="default"):
         return node.data_dir / "shards" / str(shard_of(node, keyspace)["shard"])
@@ -120,6 +118,7 @@ class ClusterDamage(ClusterTestCase):
         clients = [Client(node) for node in nodes[:2]]
         for client in clients:
             client.start()
+            self.addCleanup(client.stop)
         self.stop_gently(hurt)
         damage(hurt, folder)
         hurt.start()
@@ -128,6 +127,7 @@ class ClusterDamage(ClusterTestCase):
         with hurt.redis() as redis:
             for i in range(0, COUNT, 11):
                 self.assertEqual(redis("GET", f"key{i}"), value_of(i), "through the damaged node")
+        self.reach(lambda: all(client.count or not client.is_alive() for client in clients), "a round of each client")
         for client in clients:
             self.assertEqual(client.stop(), [])
             self.assertGreater(client.count, 0)
@@ -140,6 +140,8 @@ class ClusterDamage(ClusterTestCase):
         segments = sorted((node.data_dir / "wal").glob("wal-0*"))
         return next(path for path in segments if value_of(i) in path.read_bytes())
 
+
+class DamagedLogs(DamageTestCase):
     def test_a_damaged_log(self):
         def damage(node, _):
             flip_value(self.segment_with(node, 20), 20)
@@ -183,6 +185,8 @@ class ClusterDamage(ClusterTestCase):
                 redis("SET", f"more{i % 5}", b"x" * 8000)
         self.hurt_and_heal(nodes, damage)
 
+
+class DamagedShards(DamageTestCase):
     def test_a_damaged_table_of_the_memory_engine(self):
         def damage(_, folder):
             tables = [p for p in folder.rglob("*.sst") if value_of(7) in p.read_bytes()]
@@ -222,6 +226,8 @@ class ClusterDamage(ClusterTestCase):
     def test_a_damaged_shard_file(self):
         self.hurt_and_heal(self.filled(), lambda _, folder: flip_both(folder))
 
+
+class DamagedNodes(DamageTestCase):
     def test_the_system_shards_folder_is_gone(self):
         def damage(node, _):
             shutil.rmtree(node.data_dir / "shards" / "1")

@@ -18,8 +18,8 @@ from test_debian_index import CLI, as_json_lines, read_index
 PACKAGES = None if os.environ.get("KVSTORE_LONG") == "1" else 40_000
 # What is sent before its answers are read. Small, so that a killed leader meets many of them.
 PIPELINE = 50
-# Between the return of one leader and the death of the next.
-CALM_SECONDS = 2 if PACKAGES is None else 0.8
+# Spread evenly over the load.
+KILLS = 8 if PACKAGES is None else 5
 LOAD_SECONDS = 600
 REST_SECONDS = 0.05
 
@@ -42,8 +42,8 @@ class Loader:
             self.attempts += 1
             with contextlib.suppress(RedisError, *BROKEN_CONNECTION), self.node.redis() as client:
                 while self.acknowledged < len(items):
-                    self.send(client, items[self.acknowledged : self.acknowledged + PIPELINE])
-            time.sleep(REST_SECONDS)
+                    self.send(client, items[self.acknowledged:self.acknowledged + PIPELINE])
+            time.sleep(REST_SECONDS)  # duration: the pause before a retry
 
     def send(self, client, items):
         """What follows the first that was refused is sent again with it."""
@@ -58,10 +58,11 @@ class Loader:
 
 
 class Killer(threading.Thread):
-    """Kills whoever leads, and starts it again, until it is told to stop."""
+    """Kills whoever leads, and starts it again, each time that the load has advanced by a share."""
 
-    def __init__(self, nodes):
+    def __init__(self, nodes, loader):
         super().__init__()
+        self.loader = loader
         self.nodes = nodes
         self.stopping = threading.Event()
         self.kills = 0
@@ -69,8 +70,10 @@ class Killer(threading.Thread):
 
     def run(self):
         try:
-            while not self.stopping.wait(CALM_SECONDS):
-                leader = leader_of(self.nodes)
+            share = len(self.loader.content) / (KILLS + 1)
+            while self.kills < KILLS and not self.stopping.wait(0.01):
+                is_due = self.loader.acknowledged >= (self.kills + 1) * share
+                leader = leader_of(self.nodes) if is_due else None
                 if leader is not None:
                     leader.kill()
                     self.kills += 1
@@ -120,7 +123,7 @@ class DebianOnACluster(ClusterTestCase):
                 "--resp-addr", f"127.0.0.1:{node.resp_port}", "--http-addr", f"127.0.0.1:{node.http_port}",
             ]  # fmt: skip
         loader = Loader(nodes[0], index)
-        killer, reader = Killer(nodes), Reader(nodes[1], loader)
+        killer, reader = Killer(nodes, loader), Reader(nodes[1], loader)
         begin = time.monotonic()
         killer.start()
         reader.start()
@@ -145,7 +148,7 @@ class DebianOnACluster(ClusterTestCase):
             self.eventually(lambda: client("DBSIZE") == len(index))
             keys = list(index)
             for at in range(0, len(keys), 2000):
-                self.assertEqual(client("MGET", *keys[at : at + 2000]), [index[k] for k in keys[at : at + 2000]])
+                self.assertEqual(client("MGET", *keys[at:at + 2000]), [index[k] for k in keys[at:at + 2000]])
         if not CLI.exists():
             return
         done = subprocess.run(

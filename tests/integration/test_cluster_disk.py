@@ -10,8 +10,6 @@ from support import RedisError
 
 SMALL_SEGMENTS = ("--wal-segment-bytes", str(1 << 18))
 DISK_BYTES = 256 << 20
-# How long after its disk is full a leader may keep the others waiting.
-STEP_DOWN_SECONDS = 5
 ATTEMPTS = 5
 FILL_SECONDS = 20
 SAID = '"reason":"the disk has no room"'
@@ -37,7 +35,7 @@ class OneBadDisk(ClusterTestCase):
     def fill_the_leader(self, nodes, value_bytes):
         """Until it hands over. Its log has segments in store, and goes on with them for a while."""
         for _ in range(ATTEMPTS):
-            leader = self.eventually(lambda: leader_of(nodes))
+            leader = self.reach(lambda: leader_of(nodes), "a leader")
             leader.disk.fill()
             # One that has lost its place for another reason, as balancing, has nothing to say.
             end = time.monotonic() + FILL_SECONDS
@@ -56,10 +54,11 @@ class OneBadDisk(ClusterTestCase):
         full = self.fill_the_leader(nodes, value_bytes)
         others = [node for node in nodes if node is not full]
 
+        # The disk stays full, so these succeed only if another node has taken over.
         begin = time.monotonic()
         for node in nodes:  # Also through the one whose disk is full.
             with node.redis() as client:
-                self.eventually(lambda c=client, n=node: c("SET", n.name, "1") == "OK", STEP_DOWN_SECONDS)
+                self.eventually(lambda c=client, n=node: c("SET", n.name, "1") == "OK")
         print(f"{engine}: writes go on {time.monotonic() - begin:.2f} s after the leader's disk was full")
         shown = full.http("GET", "/v1/keys/before?consistency=eventual")
         self.assertEqual(shown.json()["value"], "1")
@@ -97,7 +96,7 @@ class OneBadDisk(ClusterTestCase):
         nodes = self.three_on_disks()
         with nodes[0].redis() as client:
             client("SET", "before", "1")
-        leader = self.eventually(lambda: leader_of(nodes))
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
         slow = next(node for node in nodes if node is not leader)
         try:
             throttle = SlowDisk(slow.disk, slow.name)

@@ -10,14 +10,12 @@ import unittest
 
 from chaos import ChaosTestCase
 from chaos_clients import ANSWER_SECONDS, History, HttpClient, RespClient, running
-from cluster_support import ClusterNode, free_ports, leader_of, status, voters
+from cluster_support import ClusterNode, free_ports, leader_of, status, voters, wait_settled
 
 # Each is a shard of its own, so that newcomers are given some.
 DATABASES = 5
 STEP_SECONDS = 60
 QUIET_SECONDS = 1
-# After it another node leads, also on a busy machine.
-ELECTION_SECONDS = 4
 MEMBERS = "/v1/cluster/members"
 
 
@@ -38,7 +36,7 @@ class DatabaseClient(RespClient):
         return super().do(operation, key if key.endswith(suffix) else key + suffix, **asked)
 
 
-class Growing(ChaosTestCase):
+class GrowthTestCase(ChaosTestCase):
     def setUp(self):
         super().setUp()
         self.history = History(self.folder / "history.ndjson")
@@ -79,7 +77,11 @@ class Growing(ChaosTestCase):
     def wait_for(self, what, check):
         self.eventually(check, STEP_SECONDS)
         self.say(what)
-        time.sleep(QUIET_SECONDS)
+        self.keep_the_load()
+
+    @staticmethod
+    def keep_the_load():
+        time.sleep(QUIET_SECONDS)  # duration: the clients use the cluster in this state, and nothing must fail
 
     def shards_have(self, count):
         """Every shard has so many voters."""
@@ -110,8 +112,8 @@ class Growing(ChaosTestCase):
                 reader.disconnect()
         self.assertEqual([key for key, seen in finals.items() if len(seen) > 1], [])
         self.history.write_no_fault()
-        for death in deaths:
-            self.history.write_fault("a leader died", death, death + int(ELECTION_SECONDS * 1e9))
+        for death, settled in deaths:
+            self.history.write_fault("a leader died", death, settled)
         self.history.file.flush()
         self.check_history(self.history)
 
@@ -123,10 +125,7 @@ class Growing(ChaosTestCase):
     @staticmethod
     def is_explained(record, deaths):
         """Whether it was under way when somebody died, or asked before another one led."""
-        return any(
-            death - ANSWER_SECONDS * 1e9 < record["call"] < death + ELECTION_SECONDS * 1e9
-            for death in deaths
-        )
+        return any(death - ANSWER_SECONDS * 1e9 < record["call"] < settled for death, settled in deaths)
 
     @staticmethod
     def database_of(key):
@@ -140,13 +139,15 @@ class Growing(ChaosTestCase):
     def grow_to_five(self, stack):
         self.start_node()
         stack.enter_context(running(self.keep(self.clients_of(self.nodes[0]))))
-        time.sleep(QUIET_SECONDS)
+        self.keep_the_load()
         self.join_nodes(2, stack)
         self.wait_for("three replicas of everything", lambda: self.shards_have(3))
         self.join_nodes(2, stack)
         self.wait_for("every node has shards", self.is_spread)
         self.wait_for("three replicas of everything", lambda: self.shards_have(3))
 
+
+class Growing(GrowthTestCase):
     def test_growing_from_one_node_to_five_fails_no_request(self):
         with contextlib.ExitStack() as stack:
             self.grow_to_five(stack)
@@ -161,14 +162,18 @@ class Growing(ChaosTestCase):
             self.join_nodes(2, stack)
             self.wait_for("three replicas of everything", lambda: self.shards_have(3))
             for _ in range(2):
-                leader = self.eventually(lambda: leader_of(self.nodes))
+                leader = self.reach(lambda: leader_of(self.nodes), "a leader")
                 # Connections that are refused while it is down are no requests.
-                deaths.append(time.monotonic_ns())
+                death = time.monotonic_ns()
                 leader.restart_after_kill()
+                wait_settled(*self.nodes)
+                deaths.append((death, time.monotonic_ns()))
                 self.say(f"{leader.name} died and is back")
-                time.sleep(ELECTION_SECONDS)
+                self.keep_the_load()
         self.check_all(deaths)
 
+
+class Shrinking(GrowthTestCase):
     def test_shrinking_from_five_nodes_to_three_fails_no_request(self):
         with contextlib.ExitStack() as stack:
             leaving = contextlib.ExitStack()
@@ -188,7 +193,7 @@ class Growing(ChaosTestCase):
             for node in self.nodes[3:]:
                 self.assertEqual(node.terminate(), 0)
             del self.nodes[3:]
-            time.sleep(QUIET_SECONDS)
+            self.keep_the_load()
         self.check_all()
 
     def grow_to_three_and_two(self, stack, leaving):

@@ -7,11 +7,11 @@ import time
 import unittest
 
 from chaos_disks import Disk, NotHere, run
-from cluster_support import ClusterTestCase, status, voters
+from cluster_support import ClusterTestCase, metric, status, voters
 from support import OK, RedisError, key_path
 
-# At this rate the state takes two minutes, four times as long as any wait of these tests.
-SLOW_STATES = ("--cluster-state-rate", "64KiB", "--default-engine", "memory")
+# At this rate the state takes four minutes, four times as long as any wait of these tests.
+SLOW_STATES = ("--cluster-state-rate", "32KiB", "--default-engine", "memory")
 VALUE_BYTES = 64 << 10
 VALUES = 128
 
@@ -55,17 +55,19 @@ class ReadOnlyDisk(ClusterTestCase):
 class KeyspaceThatIsDown(ClusterTestCase):
     def test_its_change_does_not_fail_those_that_wait_behind_it(self):
         nodes = self.cluster(3)
-        self.wait_healthy(*nodes)
-        self.wait_replicas(*nodes)
         self.cli(nodes[0], "keyspace", "create", "single", "--replication-factor", "1")
-        holder = self.eventually(lambda: next((n for n in nodes if voters(n, "single")), None))
+        holder = self.reach(lambda: next((n for n in nodes if voters(n, "single")), None), "the replica")
         holder.kill()
         node = next(one for one in nodes if one is not holder)
         self.eventually(lambda: node.http("POST", "/v1/keyspaces", {"name": "first"}).status in (201, 409))
 
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             stuck = [pool.submit(node.http, "PATCH", "/v1/keyspaces/single", {"history": "1m"}) for _ in range(4)]
-            time.sleep(1)
+            self.reach(
+                lambda: metric(node, "kvstore_http_connections_open") > len(stuck) or all(f.done() for f in stuck),
+                "the changes to arrive",
+            )
+            time.sleep(1)  # duration: the next request arrives this much later, so its deadline is later too
             behind = node.http("POST", "/v1/keyspaces", {"name": "second"})
 
         self.assertLessEqual({each.result().status for each in stuck}, {503, 504})
@@ -77,9 +79,8 @@ class StateUnderWay(ClusterTestCase):
     def only_copy(self, count):
         """Returns: a filled shard that has one copy, its node, and the other nodes."""
         nodes = self.cluster(count, "--replication-factor", "1", *SLOW_STATES)
-        self.eventually(lambda: all(node.http("GET", "/readyz").status == 200 for node in nodes))
         self.cli(nodes[0], "keyspace", "create", "single")
-        holder = self.eventually(lambda: next((n for n in nodes if voters(n, "single")), None))
+        holder = self.reach(lambda: next((n for n in nodes if voters(n, "single")), None), "the replica")
         for number in range(VALUES):
             value = {"value": random.randbytes(VALUE_BYTES // 2).hex()}
             answer = holder.http("PUT", key_path(f"k{number}") + "?keyspace=single", value)

@@ -5,9 +5,8 @@ import shutil
 import time
 import unittest
 
-from cluster_support import ClusterTestCase, free_ports, leader_of, status, voters
+from cluster_support import ClusterTestCase, free_ports, leader_of, status, voters, wait_settled
 from quorum_links import Links, Ration
-from support import BROKEN_CONNECTION, RedisError
 
 JSON = {"content-type": "application/json"}
 # Small, so that a replica that was away needs the whole state and not the log.
@@ -127,8 +126,7 @@ class Mistakes(ClusterTestCase):
                 line = next(li for li in late.log().splitlines() if "waiting to join" in li)
                 self.assertIn(address.partition(":")[0], json.loads(line)["reason"])
                 self.assertTrue(late.is_running())
-                late.process.terminate()
-                late.process.wait(10)
+                late.terminate()
         self.wait_healthy(first)
 
     def test_a_join_by_one_right_address_of_several_works(self):
@@ -183,7 +181,8 @@ class Replacing(ClusterTestCase):
         before = set(voters(nodes[0]))
         away = next(n for n in nodes[1:] if status(n)["node_number"] in before)
         away.kill()
-        time.sleep(8)
+        self.reach(lambda: b'"dead"' in nodes[0].http("GET", "/v1/cluster/members").data, "the node to be found dead")
+        time.sleep(4)  # duration: the node is known to be dead, and must not be replaced
         away.start()
         self.eventually(lambda: set(voters(away)) == before)
 
@@ -205,6 +204,7 @@ class Interrupted(ClusterTestCase):
             node.spawn()
         for node in nodes:
             node.wait_ready()
+        wait_settled(*nodes)
         # History goes into files only once the new shard has risen from level 1.
         with nodes[0].redis() as client:
             for node in nodes:

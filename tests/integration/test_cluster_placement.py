@@ -7,7 +7,7 @@ import unittest
 
 from chaos_network import Network, NoNetwork
 from chaos_nodes import ChaosNode
-from cluster_support import ClusterTestCase, free_ports, shard_records
+from cluster_support import ClusterTestCase, free_ports, shard_records, wait_settled
 
 IN_MEMORY = ("--default-engine", "memory")
 
@@ -21,6 +21,7 @@ class Zones(ClusterTestCase):
             node.spawn("--initial-cluster", listed, "--zone", zone, "--replication-factor", "5", *IN_MEMORY)
         for node in nodes:
             node.wait_ready()
+        wait_settled(*nodes)
         self.cli(nodes[0], "keyspace", "create", "parts", "--split-at", "g,n,t")
         members = nodes[0].http("GET", "/v1/cluster/members").json()["members"]
         zone_named = {node.name: zone for node, zone in zip(nodes, zones, strict=True)}
@@ -57,6 +58,7 @@ class OwnNetworks(ClusterTestCase):
             node.spawn("--initial-cluster", ",".join(f"{one.name}={one.peer_address}" for one in nodes))
         for node in nodes:
             node.wait_ready()
+        wait_settled(*nodes)
         return nodes
 
     def test_a_node_that_listens_on_every_interface_announces_its_own_address(self) -> None:
@@ -71,8 +73,7 @@ class OwnNetworks(ClusterTestCase):
         self.eventually(lambda: second.http("GET", "/v1/keys/k").status == 200)
 
     def test_a_leader_is_not_handed_over_a_broken_link_again_and_again(self) -> None:
-        one, *_ = nodes = self.founded(3)
-        self.wait_replicas(*nodes)
+        one, *_ = self.founded(3)
         shard = next(str(record["id"]) for record in shard_records(one) if record["keyspace"] == "default")
         system = next(str(record["id"]) for record in shard_records(one) if record["keyspace"] != "default")
         self.cli(one, "move-leader", "n1", "--shard", system)
@@ -83,7 +84,7 @@ class OwnNetworks(ClusterTestCase):
         before, began = one.log().count("transfer leader"), time.monotonic()
 
         self.cli(one, "move-leader", "n3", "--shard", shard, "--wait", "0")
-        time.sleep(5)
+        time.sleep(5)  # duration: the link stays broken while attempts are counted
 
         attempts = one.log().count("transfer leader") - before
         # The pauses between attempts are 1 s, 2 s, 4 s and so on.

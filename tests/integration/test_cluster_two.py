@@ -53,7 +53,7 @@ class TwoNodes(ClusterTestCase):
             return set(copies(one).values()) == {2}
 
         self.node("n2", "--join", one.peer_address).spawn()
-        end = time.monotonic() + 2 * HEAL_SECONDS
+        end = time.monotonic() + HEAL_SECONDS
         while not asks_until_two_copies():
             self.assertLess(time.monotonic(), end)
 
