@@ -41,7 +41,7 @@ class Copies(BackupTestCase):
         finally:
             node.resume()
         twin = self.started("--id", "n1", *flags, data_dir=copy)
-        time.sleep(1.5)  # enough for it to write, if it did not wait
+        time.sleep(1.5)  # duration: the copy must write nothing in this time
 
         self.cli(node, "backup", "create")
         self.eventually(lambda: "is ahead of this cluster" in str(self.status(twin)))
@@ -54,7 +54,7 @@ class Copies(BackupTestCase):
         node.terminate()
         copy = shutil.copytree(node.data_dir, self.folder / "copy")
         node.start()
-        time.sleep(7)
+        time.sleep(7)  # duration: the head start of the original
         twin = self.started("--id", "n1", *flags, data_dir=copy)
 
         self.eventually(lambda: "is ahead of this cluster" in str(self.status(twin)))

@@ -16,7 +16,7 @@ import unittest
 
 import chaos_clock
 from backup_support import BackupTestCase
-from cluster_support import BROKEN_CONNECTION, ClusterNode
+from cluster_support import BROKEN_CONNECTION, ClusterNode, wait_settled
 from support import Redis, RedisError, clean_environment
 
 SECONDS = int(os.environ.get("KVSTORE_TRIAL_SECONDS", "12"))
@@ -90,11 +90,11 @@ class Trial(BackupTestCase):
 
     def suffer(self, nodes: list[ClusterNode], chance: random.Random, end: float) -> None:
         while time.time() < end:
-            time.sleep(chance.uniform(1, min(8, SECONDS / 3)))
+            time.sleep(chance.uniform(1, min(8, SECONDS / 3)))  # duration: the load between two faults
             victims = chance.sample(nodes, chance.choice((1, 1, 1, 2, 3)))
             for node in victims:
                 node.kill()
-            time.sleep(chance.uniform(0, 2))
+            time.sleep(chance.uniform(0, 2))  # duration: the length of the outage
             for node in victims:
                 node.spawn()
             for node in victims:
@@ -105,6 +105,7 @@ class Trial(BackupTestCase):
         self.library, chance = chaos_clock.build(self.folder), random.Random(SEED)
         nodes = self.cluster(3, "--backup-interval", "2s")
         self.create(nodes, "redis/1", split_at=list(SHARDS[1:]))
+        wait_settled(*nodes)
         self.follow(nodes[0], "--every", f"{SECONDS // 3}s")
         writers, stopping = [Writer(number, nodes) for number in range(3)], threading.Event()
         begin = int(time.time()) + 2

@@ -10,6 +10,7 @@ import time
 import unittest
 
 from support import Http, RedisError, ServerTestCase, encode_command, key_path, raw_exchange
+from waiting import assert_eventually
 
 KEY_MAX = 64 * 1024
 VALUE_MAX = 16 * 1024 * 1024
@@ -222,23 +223,24 @@ class BadInput(ServerTestCase):
         data = encode_command("SET", "pieces", "v\r\nw") + encode_command("GETDEL", "pieces")
         with self.shared.redis() as redis:
             for i in range(len(data)):
-                redis.send_raw(data[i : i + 1])
+                redis.send_raw(data[i:i + 1])
             self.assertEqual([redis.read(), redis.read()], ["OK", b"v\r\nw"])
         put = b'PUT /v1/keys/pieces HTTP/1.1\r\nConnection: close\r\nContent-Length: 13\r\n\r\n{"value":"x"}'
         with socket.create_connection(("127.0.0.1", self.shared.http_port), timeout=20) as connection:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for i in range(len(put)):
-                connection.sendall(put[i : i + 1])
+                connection.sendall(put[i:i + 1])
             self.assertTrue(connection.recv(65536).startswith(b"HTTP/1.1 201"))
 
     def test_a_slow_http_request_is_given_up_and_holds_up_nobody(self):
         begin = time.monotonic()
-        with socket.create_connection(("127.0.0.1", self.shared.http_port), timeout=30) as slow:
+        with socket.create_connection(("127.0.0.1", self.shared.http_port), timeout=90) as slow:
             slow.sendall(b"GET /livez HTTP/1.1\r\nA: ")
             self.assertEqual(self.shared.http("GET", "/livez").status, 200)
             answer = slow.recv(65536)
         self.assertTrue(answer.startswith(b"HTTP/1.1 408"), answer)
-        self.assertLess(time.monotonic() - begin, 20)
+        # Headers get 10 s. The timeout of a whole request, 60 s, would be wrong.
+        self.assertLess(time.monotonic() - begin, 40)
 
     def test_many_idle_connections_hold_up_nobody(self):
         with contextlib.ExitStack() as stack:
@@ -255,7 +257,8 @@ class Slowness(ServerTestCase):
         server = self.started("--limits-request-timeout", "1s", "--limits-connections-max", "3")
         halves = ((server.resp_port, b"*2\r\n$3\r\n", b"-ERR Protocol error: the request did not arrive in time\r\n"),
                   (server.http_port, b"GET /", b"HTTP/1.1 408 "),
-                  (server.http_port, b"PUT /v1/keys/a HTTP/1.1\r\nContent-Length: 9\r\n\r\n{", b"HTTP/1.1 408 "))  # fmt: skip
+                  (server.http_port, b"PUT /v1/keys/a HTTP/1.1\r\nContent-Length: 9\r\n\r\n{",
+                   b"HTTP/1.1 408 "))  # fmt: skip
         for port, half, word in halves:
             with contextlib.ExitStack() as stack:
                 slow = [stack.enter_context(socket.create_connection(("127.0.0.1", port), timeout=10))
@@ -267,7 +270,7 @@ class Slowness(ServerTestCase):
                     self.assertEqual(connection.recv(65536), b"")
         with server.redis() as redis:
             self.assertEqual(redis("PING"), "PONG")
-            time.sleep(1.5)
+            time.sleep(1.5)  # duration: an idle connection outlasts the request timeout
             self.assertEqual(redis("PING"), "PONG")
         self.assertEqual(server.http("GET", "/livez").status, 200)
 
@@ -284,7 +287,8 @@ class Greed(ServerTestCase):
             for port, data in zip((server.resp_port, server.http_port), asked):
                 greedy = stack.enter_context(socket.create_connection(("127.0.0.1", port), timeout=20))
                 greedy.sendall(data)
-            time.sleep(0.5)
+                self.assertTrue(greedy.recv(1, socket.MSG_PEEK))
+            time.sleep(0.5)  # duration: the replies have begun, and memory must not grow
             for _ in range(20):
                 with server.redis() as redis:
                     self.assertEqual(redis("STRLEN", "large"), 4 * MIB)
@@ -314,7 +318,7 @@ class Greed(ServerTestCase):
             with self.assertRaisesRegex(RedisError, "OOM memory is full.*limits.memory_bytes_max"):
                 for number in range(5_000):
                     redis("SET", f"k{number}", value)
-                    time.sleep(0.001)
+                    time.sleep(0.001)  # duration: paces the writes
             refused = server.http("PUT", "/v1/keys/k0", {"value": "v"})
             self.assertEqual((refused.status, refused.json()["effect"]), (507, "none"))
             with self.assertRaises(RedisError):
@@ -323,12 +327,7 @@ class Greed(ServerTestCase):
             self.assertEqual(server.http("PUT", "/v1/keys/k?keyspace=disk", {"value": "v"}).status, 201)
             self.assertEqual(redis("DEL", "k1"), 1)
             self.assertEqual(redis("FLUSHDB"), "OK")
-            end = time.monotonic() + 10
-            while time.monotonic() < end:
-                with contextlib.suppress(RedisError):
-                    self.assertEqual(redis("SET", "k", value), "OK")
-                    break
-                time.sleep(0.02)
+            assert_eventually(lambda: redis("SET", "k", value) == "OK", "free memory", ignore=(RedisError,))
             self.assertEqual(redis("GET", "k"), value)
 
     def test_connections_above_the_limit_are_refused_and_the_others_served(self):
@@ -360,12 +359,11 @@ class Greed(ServerTestCase):
         self.wait_for_room(server)
 
     def wait_for_room(self, server):
-        for _ in range(200):
-            with contextlib.suppress(OSError, RedisError), server.redis() as redis:
-                if redis("PING") == "PONG":
-                    return
-            time.sleep(0.02)
-        self.fail("the places of closed connections were not given back")
+        def is_served():
+            with server.redis() as redis:
+                return redis("PING") == "PONG"
+
+        assert_eventually(is_served, "the places of closed connections", ignore=(OSError, RedisError))
 
 
 if __name__ == "__main__":

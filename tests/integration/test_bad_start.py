@@ -8,7 +8,8 @@ import threading
 import time
 import unittest
 
-from support import CONFIG_INVALID, ERROR, OK, Http, ServerTestCase, key_path, run_server_command
+from support import CONFIG_INVALID, ERROR, OK, STOP_SECONDS, Http, ServerTestCase, key_path, run_server_command
+from waiting import wait_until
 
 NOBODY = 65534
 
@@ -33,7 +34,8 @@ class BadConfiguration(ServerTestCase):
                                   ("--default-engine", "btree", "lsm"), ("--replication-factor", "2", "1, 3, 5 or 7"),
                                   ("--limits-connections-max", "0", "between 1"), ("--id", "no spaces", "node id"),
                                   ("--wal-segment-bytes", "1", "between"), ("--http-addr", "127.0.0.1:99999", "99999"),
-                                  ("--log-level", "loud", "warning"), ("--snapshot-interval", "soon", "duration")):  # fmt: skip
+                                  ("--log-level", "loud", "warning"),
+                                  ("--snapshot-interval", "soon", "duration")):  # fmt: skip
             with self.subTest(flag):
                 said = self.refused(flag, value)
                 self.assertIn(flag, said)
@@ -183,13 +185,10 @@ class Goodbye(ServerTestCase):
         threads = [threading.Thread(target=write_until_closed, args=(server, i, done)) for i in range(4)]
         for thread in threads:
             thread.start()
-        time.sleep(0.7)
-        end = time.monotonic() + 20
-        while len(done) <= 20 and time.monotonic() < end:
-            time.sleep(0.01)
+        wait_until(lambda: all(f"{writer}:50" in done for writer in range(4)), "50 writes of each client")
         self.assertEqual(server.terminate(), OK, server.log())
         for thread in threads:
-            thread.join(20)
+            thread.join(STOP_SECONDS)
         self.assertGreater(len(done), 20)
         server.start()
         with server.redis() as redis:
@@ -209,7 +208,7 @@ class Goodbye(ServerTestCase):
         with server.redis() as redis:
             redis("SET", "a", "1")
             redis.send_raw(b"SHUTDOWN\r\n")
-            self.assertEqual(server.process.wait(20), OK)
+            self.assertEqual(server.process.wait(STOP_SECONDS), OK)
         server.start()
         with server.redis() as redis:
             self.assertEqual(redis("GET", "a"), b"1")

@@ -13,11 +13,14 @@ import time
 import unittest
 
 from support import Redis, RedisError, Server, ServerTestCase
+from waiting import TIMEOUT_SECONDS, assert_eventually
 
 SMALL = ("--lsm-memory-bytes", "2MiB", "--wal-segment-bytes", "1MiB")
 TRIAL_SECONDS = float(os.environ.get("KVSTORE_TRIAL_SECONDS", "8"))
 KEYS = 12_000
 STEP_KEYS = 40
+# About twice the memory budget. A busy machine takes longer than TRIAL_SECONDS for them.
+STEPS_MIN = 300
 
 Rows = dict[bytes, bytes]
 
@@ -88,15 +91,15 @@ class BeyondMemory(ServerTestCase):
         engine = "memory" if trial.seed % 4 == 3 else "lsm"
         server = self.started(*SMALL, "--default-history", "5s", "--default-engine", engine)
         end, kills = time.monotonic() + TRIAL_SECONDS, 0
-        while time.monotonic() < end:
+        while time.monotonic() < end + (TIMEOUT_SECONDS if trial.step < STEPS_MIN else 0):
             writer = threading.Thread(target=trial.write, args=(server,))
             writer.start()
-            time.sleep(dice.uniform(0.1, 1.8))
+            time.sleep(dice.uniform(0.1, 1.8))  # duration: the kill comes at a random moment of the load
             server.kill()
             writer.join()
             while dice.random() < 0.3:
                 server.spawn()
-                time.sleep(dice.uniform(0, 0.15))
+                time.sleep(dice.uniform(0, 0.15))  # duration: the kill comes at a random moment of the start
                 server.kill()
             trial.check(self, server.start())
             kills += 1
@@ -130,15 +133,13 @@ class BeyondMemory(ServerTestCase):
     def test_a_small_shard_keeps_few_files_and_frees_what_was_deleted(self) -> None:
         server = self.started("--default-history", "0")
 
+        def check_few_and_small() -> bool:
+            sizes = {file.name: file.stat().st_size for file in server.data_dir.glob("shards/16/engine/*.sst")}
+            self.assertTrue(len(sizes) <= 4 and sum(sizes.values()) <= 100_000, sizes)
+            return True
+
         def expect_few_and_small() -> None:
-            sizes: dict[str, int] = {}
-            for _ in range(200):
-                with contextlib.suppress(FileNotFoundError):
-                    sizes = {file.name: file.stat().st_size for file in server.data_dir.glob("shards/16/engine/*.sst")}
-                    if len(sizes) <= 4 and sum(sizes.values()) <= 100_000:
-                        return
-                time.sleep(0.1)
-            self.fail(f"{sizes}: {server.http('GET', '/v1/status').json()['shards']}")
+            assert_eventually(check_few_and_small, "few and small tables", ignore=(FileNotFoundError, AssertionError))
 
         with server.redis() as client:
             for number in range(12):
@@ -155,7 +156,7 @@ class BeyondMemory(ServerTestCase):
             load(client, 20_000, 1500)
             client("SAVE")
             self.assertEqual(client("MSETNX", *(word for i in range(20_000) for word in (f"key{i:07}", ""))), 0)
-        time.sleep(1.5)  # rows are trimmed once a second
+        time.sleep(1.5)  # duration: rows are trimmed once a second, and these must stay
         self.assertGreater(server.http("GET", "/v1/status").json()["shards"][-1]["memory_bytes"], 4 << 20)
 
     def test_thirty_times_the_budget_is_written_and_read_in_little_memory(self) -> None:

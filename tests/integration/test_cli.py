@@ -11,6 +11,8 @@ import unittest
 import unittest.mock
 
 from cluster_support import free_ports
+from support import assert_no_crash
+from waiting import wait_until
 
 BINARY = pathlib.Path(os.environ.get("KVSTORE_BIN", "build/dev/kvstore")).resolve()
 TIMEOUT_SECONDS = 60
@@ -37,12 +39,20 @@ class Server:
         self.http, self.resp, grpc = (f"127.0.0.1:{port}" for port in free_ports(3))
         command = [BINARY, "server", "--data-dir", directory, "--peer-addr", "127.0.0.1:0"]
         command += ["--http-addr", self.http, "--resp-addr", self.resp, "--grpc-addr", grpc]
-        self.process = subprocess.Popen(command, stderr=subprocess.DEVNULL)
-        deadline = time.monotonic() + TIMEOUT_SECONDS
-        while run("kvstore-cli", "status", endpoints=self.http)[0] != 0:
-            if time.monotonic() > deadline or self.process.poll() is not None:
-                raise AssertionError("the server did not start")
-            time.sleep(0.05)
+        self.log = directory.with_name("log")
+        with open(self.log, "wb") as log:
+            self.process = subprocess.Popen(command, stderr=log)
+
+    def wait_ready(self):
+        def answers():
+            assert self.process.poll() is None, f"the server did not start: {self.log.read_text()}"
+            return run("kvstore-cli", "status", endpoints=self.http)[0] == 0
+
+        wait_until(answers, "the server to start")
+
+    def kill(self):
+        self.process.kill()
+        assert_no_crash(self.process.wait(), self.log.read_text(errors="replace"))
 
     def stop(self):
         self.process.send_signal(signal.SIGTERM)
@@ -55,8 +65,8 @@ class WithServer(unittest.TestCase):
         self.addCleanup(self.folder.cleanup)
         self.data = pathlib.Path(self.folder.name) / "data"
         self.server = Server(self.data)
-        self.addCleanup(self.server.process.wait)
-        self.addCleanup(self.server.process.kill)
+        self.addCleanup(self.server.kill)
+        self.server.wait_ready()
 
     def cli(self, *arguments, stdin=""):
         return run("kvstore-cli", *arguments, stdin=stdin, endpoints=self.server.http)

@@ -193,7 +193,7 @@ class Leases(OneNodeTestCase):
     def test_keep_alive_holds_a_lease_until_it_is_revoked(self) -> None:
         lease = self.command("lease", "grant", "2").strip()
         keeper = self.background("lease", "keep-alive", lease)
-        time.sleep(3.5)
+        time.sleep(3.5)  # duration: longer than the TTL of the lease
         self.command("lease", "revoke", lease)
         self.assertEqual(keeper.end()[0], NOT_FOUND)
 
@@ -305,8 +305,9 @@ class Locks(OneNodeTestCase):
         self.assert_released()
 
     def test_a_killed_or_suspended_holder_has_no_command_when_the_next_begins(self) -> None:
-        for how in (signal.SIGKILL, signal.SIGSTOP):
-            holder, token, processes = self.stubborn_holder("--ttl", "2s")
+        # The command of a suspended holder is killed only a tenth of the TTL before the lease expires.
+        for how, ttl in ((signal.SIGKILL, "2s"), (signal.SIGSTOP, "6s")):
+            holder, token, processes = self.stubborn_holder("--ttl", ttl)
             holder.send_signal(how)
             successor = self.background("lock", "l")
             self.assertGreater(int(successor.line()), token)
@@ -322,9 +323,9 @@ class Locks(OneNodeTestCase):
         self.eventually(lambda: not any(map(is_alive, processes)))
 
     def test_the_command_is_stopped_before_the_lease_can_end_when_no_node_answers(self) -> None:
-        holder, _, processes = self.stubborn_holder("--ttl", "4s")
+        holder, _, processes = self.stubborn_holder("--ttl", "8s")
         self.one.process.send_signal(signal.SIGSTOP)
-        self.eventually(lambda: not any(map(is_alive, processes)), seconds=4)
+        self.eventually(lambda: not any(map(is_alive, processes)), seconds=8)
         code, said = holder.end()
         self.assertEqual(code, UNAVAILABLE)
         self.assertIn("could not be renewed in time", said)
@@ -354,17 +355,22 @@ class ThreeNodes(CoordinationTestCase):
     def setUp(self) -> None:
         super().setUp()
         self.nodes = self.cluster(3)
-        self.wait_healthy(*self.nodes)
-        self.leader = self.eventually(lambda: leader_of(self.nodes))
+        self.leader = self.reach(lambda: leader_of(self.nodes), "a leader")
         self.others = [node for node in self.nodes if node is not self.leader]
         self.use(self.leader, *self.others)
 
     def test_a_watch_has_every_change_once_when_its_node_is_killed(self) -> None:
         watch = self.watch("n", "--count", "60")
+        trigger = self.watch("n", "--count", "31")
+
+        def kill_at_the_next_change() -> None:
+            trigger.wait()
+            self.leader.process.kill()
+
         for count in range(60):
             if count == 30:
                 watch.send_signal(signal.SIGSTOP)  # so that there are changes to catch up on
-                threading.Timer(0.01, self.leader.process.kill).start()
+                threading.Thread(target=kill_at_the_next_change, daemon=True).start()
             if count == 45:
                 self.leader.process.wait(START_SECONDS)
                 watch.send_signal(signal.SIGCONT)
@@ -381,7 +387,7 @@ class ThreeNodes(CoordinationTestCase):
         silent.pause()
         self.use(other)
         self.command("put", "k", "v")
-        time.sleep(7)
+        time.sleep(7)  # duration: longer than the TTL of the lock
         self.assertEqual(list(filter(is_alive, processes)), processes)
         self.command("del", "l")
         self.assertEqual(holder.end(), (CONFLICT, "kvstore lock: lost l: the key was deleted; sh was stopped\n"))

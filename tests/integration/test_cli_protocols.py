@@ -89,7 +89,7 @@ class Protocols(ClusterTestCase):
                 stack.enter_context(subprocess.Popen([BINARY, *words, *shared], stdin=PIPE, stdout=PIPE))
                 for words in (("scan",), ("scan", "--protocol", "rest"), ("export",), ("put", "late"))
             ]
-            time.sleep(5)
+            time.sleep(5)  # duration: the pipes stall for longer than the timeout
             lines = [command.communicate(b"", timeout=60)[0].count(b"\n") for command in commands]
         self.assertEqual(lines, [3000, 3000, 3000, 1])
 

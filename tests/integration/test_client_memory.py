@@ -62,7 +62,7 @@ class ClientMemory(ClusterTestCase):
         for letter in (b"a", b"b"):
             redis.pipeline([("SET", f"k{i}", letter * 100_000) for i in range(100)])
         redis("SAVE")
-        time.sleep(1.5)  # the history leaves memory
+        time.sleep(1.5)  # duration: one round of trimming history from memory, which the API does not show
         clients = [self.web(server) for _ in range(100)]
         with self.growing_less_than(server, 500 * MIB):
             for connection, _ in clients:

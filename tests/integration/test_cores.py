@@ -13,7 +13,7 @@ import threading
 import time
 import unittest
 
-from cluster_support import ClusterTestCase
+from cluster_support import ClusterTestCase, wait_settled
 from support import (
     BINARY, BROKEN_CONNECTION, CONFIG_INVALID, CORES, OK, DidNotStart, RedisError, ServerTestCase,
     clean_environment, encode_command,
@@ -182,7 +182,8 @@ class StartAndStop(ServerTestCase):
             first = stack.enter_context(server.redis())
             for _ in range(250):
                 stack.enter_context(socket.create_connection((server.host, server.resp_port)))
-            time.sleep(0.5)
+            self.assertEqual(first("PING"), "PONG")
+            time.sleep(0.5)  # duration: the server must not accept the connections above its limit
 
             self.assertEqual(first.pipeline([("SELECT", 9), ("SET", "a", 1), ("SAVE",)]), ["OK"] * 3)
 
@@ -206,8 +207,7 @@ class Cluster(ClusterTestCase):
     def test_shards_on_all_cores_replicate_and_fill_a_node_that_lost_them(self):
         nodes = self.cluster(3, "--cores", "3", "--connection-placement", "shuffle")
         self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "b,c,d", "--engine", "memory")
-        self.wait_replicas(*nodes, keyspace="redis/1")
-        self.wait_healthy(*nodes)
+        wait_settled(*nodes)
         keys = ["a", "b", "c", "d"]
         count = self.add_up(nodes[1], keys)
 
@@ -236,7 +236,7 @@ class Cluster(ClusterTestCase):
             return sum(len(list(node.data_dir.glob("shards/*/incoming"))) for node in joined)
 
         self.eventually(lambda: count_streams() >= 2)
-        time.sleep(2)
+        time.sleep(2)  # duration: no third transfer must begin
 
         self.assertEqual(count_streams(), 2)
 

@@ -7,6 +7,7 @@ import time
 import unittest
 
 from support import BINARY, CORRUPTION, DidNotStart, RedisError, ServerTestCase
+from waiting import assert_eventually
 
 COUNT = 300
 
@@ -181,10 +182,7 @@ class Damage(ServerTestCase):
         server = self.filled()
         shutil.rmtree(server.data_dir)
         with server.redis() as redis:
-            with self.assertRaises(RedisError):
-                for _ in range(100):
-                    redis("SET", "late", "value")
-                    time.sleep(0.05)
+            assert_eventually(lambda: isinstance(redis.pipeline([("SET", "late", "value")])[0], RedisError), "an error")
             self.assertEqual(redis("GET", "key7"), value_of(7))
         self.assertEqual(server.http("GET", "/readyz").status, 503)
         self.assertIn("was removed or moved under the running server", server.log())

@@ -4,7 +4,6 @@ import json
 import pathlib
 import shutil
 import subprocess
-import threading
 import time
 import unittest
 import urllib.parse
@@ -24,7 +23,7 @@ def read_index():
     index = {}
     for stanza in dump.stdout.split(b"\n\n"):
         if stanza.startswith(b"Package: "):
-            name = stanza[len(b"Package: ") : stanza.index(b"\n")]
+            name = stanza[len(b"Package: "):stanza.index(b"\n")]
             index.setdefault(b"pkg:" + name, stanza + b"\n")
     return dict(sorted(index.items()))
 
@@ -97,7 +96,7 @@ class DebianIndex(ServerTestCase):
         keys = list(self.index)
         with self.shared.redis() as redis:
             for at in range(0, len(keys), 5000):
-                self.assertEqual(redis("MGET", *keys[at : at + 5000]), [self.index[k] for k in keys[at : at + 5000]])
+                self.assertEqual(redis("MGET", *keys[at:at + 5000]), [self.index[k] for k in keys[at:at + 5000]])
 
     def test_a_kill_during_a_reload_loses_nothing_and_the_export_is_the_input(self):
         server = self.shared
@@ -119,22 +118,21 @@ class DebianIndex(ServerTestCase):
 
     def reload_and_kill(self, server, content):
         """Returns: how many writes were acknowledged before the kill, of `content` in order."""
-        killer = threading.Timer(0.7, server.kill)
         acknowledged = 0
         items = list(content.items())
+        kill_at = max(2 * PIPELINE, len(items) // 4)
         try:
             with server.redis() as redis:
                 for at in range(0, len(items), PIPELINE):
-                    redis.send_raw(b"".join(encode_command("SET", *item) for item in items[at : at + PIPELINE]))
-                    for _ in items[at : at + PIPELINE]:
+                    redis.send_raw(b"".join(encode_command("SET", *item) for item in items[at:at + PIPELINE]))
+                    if at >= kill_at:
+                        server.process.kill()  # while it works on this pipeline
+                    for _ in items[at:at + PIPELINE]:
                         self.assertEqual(redis.read(), "OK")
                         acknowledged += 1
-                        if acknowledged == PIPELINE + 1:
-                            killer.start()
         except OSError:
             pass
         self.assertGreater(acknowledged, PIPELINE)
-        killer.join()
         server.kill()
         return acknowledged
 

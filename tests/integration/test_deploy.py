@@ -15,7 +15,7 @@ import yaml
 
 from chaos_network import Network, NoNetwork
 from cluster_support import ClusterTestCase
-from support import BINARY, OK, ROOT, START_SECONDS, STOP_SECONDS, Http, Redis, clean_environment
+from support import BINARY, OK, ROOT, START_SECONDS, STOP_SECONDS, Http, Redis, assert_no_crash, clean_environment
 
 DEPLOY = ROOT / "deploy"
 COMPOSE = DEPLOY / "compose/docker-compose.yml"
@@ -149,7 +149,12 @@ class Topology(ClusterTestCase):
                 cwd=self.folder, env=clean_environment(),
             )  # fmt: skip
         self.processes[name] = process
-        self.addCleanup(lambda: (process.kill(), process.wait(STOP_SECONDS)))
+        self.addCleanup(self.end, process, self.folder / f"{name}.log")
+
+    @staticmethod
+    def end(process, log_path):
+        process.kill()
+        assert_no_crash(process.wait(STOP_SECONDS), log_path.read_text(errors="replace"))
 
     def is_ready(self, name):
         client = Http(8080, host=self.host(name))
@@ -165,7 +170,7 @@ class Topology(ClusterTestCase):
         for name in self.services:
             self.start(name)
         for name in self.services:
-            self.eventually(lambda name=name: self.is_ready(name))
+            self.reach(lambda name=name: self.is_ready(name), f"{name} to be ready")
         with self.redis("n1") as client:
             client("SET", "city", "Utrecht")
         for name in self.services:
@@ -179,6 +184,7 @@ class Topology(ClusterTestCase):
 
         self.processes["n3"].kill()
         self.processes["n3"].wait(STOP_SECONDS)
+
         def write():
             with self.redis("n1") as one:
                 return one("SET", "city", "Delft") == "OK"
