@@ -142,6 +142,15 @@ def rule_cited(path, text):
                 yield line_of(text, start + match.start()), f"'{cited}' does not exist"
 
 
+def rule_sleep(path, text):
+    """Benchmarks measure durations. Tests wait for states."""
+    is_test = re.match(r"tests/(?!perf/)", path)
+    if is_test and path.endswith(".py") and path != "tests/integration/waiting.py":
+        for match in re.finditer(r"^(?!.*# duration: \S).*\btime\.sleep\(", text, re.MULTILINE):
+            advice = "wait for a state (tests/integration/waiting.py), or end the line with `# duration: REASON`"
+            yield line_of(text, match.start()), f"'time.sleep': {advice}"
+
+
 def rule_length(path, text):
     suffix = "_test.cc" if path.endswith("_test.cc") else pathlib.Path(path).suffix
     lines = text.count("\n")
@@ -166,7 +175,7 @@ def main():
         if not (ROOT / path).is_file():
             continue
         text = (ROOT / path).read_text()
-        rules = (code_rules if suffix in CODE else []) + [rule_text, rule_length]
+        rules = (code_rules if suffix in CODE else []) + [rule_text, rule_sleep, rule_length]
         # The tests of the tools name files that they make up.
         rules += [] if path.startswith("tools/tests/") else [rule_cited]
         for rule in rules:

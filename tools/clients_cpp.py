@@ -6,7 +6,7 @@ import re
 import shutil
 
 from dev_common import (
-    BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, Counts, jobs, run, run_captured, say, seed_of_tree,
+    BUILD, CLANG_FORMAT, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, jobs, run, run_captured, say, seed_of_tree,
 )  # fmt: skip
 
 SOURCE = ROOT / "clients/cpp"
@@ -44,7 +44,7 @@ def configure_tests(name: str) -> pathlib.Path:
 
 
 def build_tests(name: str, *targets: str) -> pathlib.Path:
-    run(["ninja", "-C", configure_tests(name), f"-j{jobs()}", *targets], quiet=True)
+    run([WITH_JEMALLOC, "ninja", "-C", configure_tests(name), f"-j{jobs()}", *targets], quiet=True)
     return FOLDER / name / "tests"
 
 
@@ -63,7 +63,7 @@ def lint() -> None:
     folder = configure_tests("asan")
     units = [entry["file"] for entry in json.loads((folder / "compile_commands.json").read_text())]
     run([
-        CLANG_TIDY, "--quiet", "-p", folder, "--header-filter=/clients/cpp/", "--extra-arg=-w",
+        WITH_JEMALLOC, CLANG_TIDY, "--quiet", "-p", folder, "--header-filter=/clients/cpp/", "--extra-arg=-w",
         "--checks=-clang-analyzer-*,-bugprone-suspicious-include", *(unit for unit in units if not unit.endswith(".c")),
     ], quiet=True)  # fmt: skip
 

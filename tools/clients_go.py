@@ -21,7 +21,8 @@ STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.7.0"
 
 
 def packages() -> list[str]:
-    return ["gcc"]  # for the race detector
+    """GCC is for the race detector. Debian's Go is too old to build the client, but can fetch a newer one."""
+    return ["gcc", *([] if dev_raft_go.installed_go() else ["golang-go"])]
 
 
 @functools.cache

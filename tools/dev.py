@@ -12,15 +12,14 @@ import dev_chaos
 import dev_ci
 import dev_clients
 import dev_coverage
-import dev_grpc
-import dev_image
+import dev_fuzz
 import dev_kubernetes
 import dev_lint
 import dev_new
 import dev_package
 import dev_raft
+import dev_release
 import dev_setup
-import dev_scan
 import dev_sim
 import dev_stats
 import dev_test
@@ -47,14 +46,14 @@ def parser():
     add.add_argument("pattern", nargs="?", help="a --gtest_filter, or a part of a script's test")
     add.add_argument("--seed", type=int, help="repeat with this KVSTORE_SEED")
     add.add_argument("--rewrite", action="store_true", help="update the golden scripts")
-    add.add_argument("--preset", default="dev", choices=["dev", "asan", "tsan", "fuzz"])
+    add.add_argument("--preset", default="dev", choices=["dev", "release", "asan", "tsan", "fuzz"])
     add.add_argument("--repeat", type=int, default=1, help="run them this many times")
     add.add_argument("--cores", type=int, help=CORES_HELP)
     add = command("lint", "layers, source rules, promises, format, changed clients; --tidy adds clang-tidy")
     add.add_argument("--tidy", action="store_true", help="clang-tidy on new files and changed lines")
     add.add_argument("--all", action="store_true", help="clang-tidy on every file, and all clients")
-    add.add_argument("--base", help="what --tidy compares with [ten commits back]")
-    add.add_argument("--minutes", type=int, default=8, help="at most so long for --tidy")
+    add.add_argument("--base", help="what --tidy compares with [the commit in tools/last_passed.toml]")
+    add.add_argument("--minutes", type=int, default=30, help="--tidy fails if it takes longer")
     add.add_argument("paths", nargs="*", help="files for --tidy")
     add = command("format", "apply clang-format")
     add.add_argument("paths", nargs="*")
@@ -84,11 +83,15 @@ def parser():
     dev_raft.add_commands(command)
     dev_clients.add_commands(command)
     dev_kubernetes.add_commands(command)
+    dev_release.add_commands(command)
     add = command("package", "make the packages of server and clients")
     add.add_argument("--check", action="store_true", help="also install them in fresh roots, and use them there")
     command("image", "build the container image with buildah, and run it and the Compose files")
     command("audit", "check what we ship against published advisories")
-    command("ci", "every gate, cheapest first")
+    add = command("ci", "run the tests and all other gates, and report their times")
+    add.add_argument("suites", nargs="*", help="only these; tools/job_costs.toml lists them")
+    add.add_argument("--full", action="store_true", help="also check what has not changed since it last passed")
+    add.add_argument("--record", action="store_true", help="if all passes, update tools/last_passed.toml")
     return top
 
 
@@ -115,16 +118,14 @@ def lint(options):
 
 
 def test(options: argparse.Namespace) -> Counts:
-    if options.name == "clients":
-        return dev_clients.test()
+    settings = dev_test.test_settings(options.preset, options.seed, options.rewrite)
     if options.name == "readme":
         return dev_clients.all_readmes()
-    counts = dev_test.test(
-        options.name, options.pattern, options.preset, options.seed, options.rewrite, repeat=options.repeat
-    )
-    if options.name is None and options.preset == "dev":
-        counts.add(dev_clients.test())
-        counts.add(dev_kubernetes.check())
+    if options.name != "clients" and (options.name or options.preset != "dev"):
+        return dev_test.test(options.name, dev_test.Run(options.preset, options.pattern, settings), options.repeat)
+    counts = Counts()
+    for _ in range(options.repeat):
+        counts.add(dev_ci.only("clients") if options.name else dev_ci.test(settings))
     return counts
 
 
@@ -143,8 +144,8 @@ def dispatch(options):
     """Runs a command. Returns Counts, an exit code, or None for success."""
     command = options.command
     if command == "ci":
-        return dev_ci.ci()
-    if command not in {"new", "stats"}:
+        return dev_ci.ci(options.suites, options.full, options.record)
+    if command not in {"new", "release", "stats"}:
         dev_setup.setup(verbose=command == "setup")
     if getattr(options, "cores", None):
         os.environ.update(dev_test.cores_settings(options.cores))
@@ -155,7 +156,9 @@ def dispatch(options):
     if command == "run":
         return dev_tour.serve(options.arguments)
     if command == "conformance" and options.suite == "grpc":
-        return dev_grpc.check()
+        return dev_ci.only("grpc")
+    if command == "kubernetes" and options.step == "check":
+        return dev_ci.only("operator", "charts")
     if command == "bench" and options.name == "clients":
         return dev_clients.bench(options.arguments)
     if command == "bench":
@@ -163,18 +166,19 @@ def dispatch(options):
     actions = {
         "setup": lambda: None if options.server else set_up_clients(),
         "audit": dev_audit.audit,
-        "image": dev_image.check,
+        "image": lambda: dev_ci.only("image"),
         "clients": lambda: dev_clients.check(options),
         "kubernetes": lambda: dev_kubernetes.dispatch(options),
-        "package": lambda: dev_package.check() if options.check else dev_package.package(),
+        "package": lambda: dev_ci.only("packages") if options.check else dev_package.package(),
         "generate": lambda: dev_clients.generate(options.check),
         "lint": lambda: lint(options),
         "format": lambda: dev_lint.format_sources(options.paths),
         "sim": lambda: simulate(options),
         "chaos": lambda: dev_chaos.chaos(options.minutes, options.seed),
-        "fuzz": lambda: dev_sim.fuzz(options.target, options.seconds),
+        "fuzz": lambda: dev_fuzz.fuzz(options.target, options.seconds),
         "coverage": lambda: dev_coverage.coverage(options.module, options.min),
-        "scan": dev_scan.scan,
+        "scan": lambda: dev_ci.only("scan"),
+        "release": lambda: dev_release.dispatch(options),
         "stats": dev_stats.stats,
         "new": lambda: dev_new.new(options.kind, options.words),
         **dev_raft.actions(options),

@@ -1,15 +1,17 @@
 """./dev build: configures and builds a preset; a release build also fills bin/."""
 
+import functools
 import json
 import os
 import shutil
-import threading
 from collections.abc import Sequence
 
-from dev_common import BIN, BUILD, IN_IDLE_TIME, ROOT, Failure, jobs, locked, run, run_captured, say
+from dev_common import BIN, BUILD, ROOT, Failure, jobs, locked, run, say
+from job_graph import Job
 
-IDLE_BUILD_SECONDS = 3600
 LINKS = ("kvstore-cli", "kv_store")
+# For jobs that test what ships. KVSTORE_BIN may name another server that is built already.
+RELEASE_SERVER = {"KVSTORE_BIN": os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / "release/kvstore"))}
 
 
 def preset_names():
@@ -17,7 +19,7 @@ def preset_names():
     return [preset["name"] for preset in presets if not preset.get("hidden")]
 
 
-def build(preset: str = "release", targets=()):
+def build(preset: str = "release", targets: Sequence[str] = ()) -> None:
     if preset not in preset_names():
         raise Failure(f"no preset '{preset}'; there are {', '.join(preset_names())}")
     with locked(preset):
@@ -28,14 +30,23 @@ def build(preset: str = "release", targets=()):
             fill_bin()
 
 
-def build_in_idle_time(preset: str, targets: Sequence[str], stopped: threading.Event) -> None:
-    """Builds ahead of need. A later build() reports failures, since it repeats what failed."""
-    if stopped.is_set():
-        return
-    with locked(preset):
-        configure(preset)
-        command = ["cmake", "--build", BUILD / preset, "-j", jobs(), "--target", *targets]
-        run_captured([*IN_IDLE_TIME, *command], IDLE_BUILD_SECONDS)
+def server_job_name(preset: str) -> str:
+    return f"build {preset} server"
+
+
+def tests_job_name(preset: str) -> str:
+    return f"build {preset} tests"
+
+
+def build_jobs(preset: str, suite: str, test_targets: Sequence[str] = (), with_server: bool = True) -> list[Job]:
+    """The server comes first, so that process tests run while unit tests compile."""
+    steps = {server_job_name(preset): ["kvstore"] if with_server else [], tests_job_name(preset): test_targets}
+    graph: list[Job] = []
+    for name, targets in steps.items():
+        if targets:
+            needs = [job.name for job in graph]
+            graph.append(Job(name, suite, functools.partial(build, preset, targets), needs, slots=jobs(), seconds=60))
+    return graph
 
 
 def configure(preset):
@@ -63,7 +74,7 @@ def fill_bin():
     say(f"built bin/kvstore, also as {' and '.join('bin/' + name for name in LINKS)}")
 
 
-def manifest(preset, kind):
+def manifest(preset: str, kind: str) -> list[tuple[str, str]]:
     """What the build of this preset made of one kind: a list of (module, path)."""
     path = BUILD / preset / "manifest.txt"
     if not path.exists():

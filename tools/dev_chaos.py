@@ -4,7 +4,7 @@ import random
 
 from dev_build import build
 from dev_common import ROOT, Counts, say
-from dev_test import run_script
+from dev_test import Run, run_script
 
 TEST = ROOT / "tests/integration/test_cluster_faults.py"
 # A cluster and a history of its own for each round: what failed is small enough to look at.
@@ -26,7 +26,7 @@ def chaos(minutes, seed=None):
 def one_round(seed, seconds):
     settings = {"KVSTORE_CHAOS_SECONDS": str(seconds), "KVSTORE_SEED": str(seed)}
     say(f"chaos: seed {seed} for {seconds} s")
-    counts = run_script(TEST, None, "release", settings)
+    counts = run_script(TEST, Run("release", None, settings))
     hint = f"./dev chaos --minutes {seconds / 60:g} --seed {seed}"
     counts.failures = [(f"{name} (seed {seed})", hint) for name, _ in counts.failures]
     return counts

@@ -1,190 +1,163 @@
-"""./dev ci: every gate, cheapest first; stops at the first that is red."""
+"""./dev ci: the suites of ./dev test and all other gates, as one graph of jobs."""
 
-import concurrent.futures
-import threading
+import dataclasses
+import functools
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 
 import dev_clients
+import dev_fuzz
 import dev_grpc
+import dev_image
 import dev_kubernetes
 import dev_lint
 import dev_package
 import dev_raft
+import dev_scan
 import dev_sim
+import dev_test
 import dev_tidy
-from dev_build import IDLE_BUILD_SECONDS, build, build_in_idle_time
-from dev_common import IN_IDLE_TIME, ROOT, Counts, Failure, run_captured, say, seed_of_tree
+import last_passed
+from dev_build import build_jobs
+from dev_common import ROOT, Counts, Failure, say, seed_of_tree
 from dev_setup import setup
-from dev_test import run_binaries, run_scripts, target_of, test, test_modules, test_settings
+from job_costs import run_graph
+from job_graph import Job, with_needs
 
-# Run last and against the release build, since they take longest.
+# CI runs these for longer than ./dev test does, and against the release build.
 FAULT_TESTS = (
     "test_kill9", "test_cluster_faults", "test_cluster_disk", "test_cluster_misuse", "test_cluster_growth",
     "test_cluster_debian",
 )  # fmt: skip
 FAULT_SETTINGS = {"KVSTORE_CHAOS_SECONDS": "300", "KVSTORE_LONG": "1"}
-# Those that stage_dev() leaves out, for want of KVSTORE_LONG.
+# Those that the suite `process` leaves out, because they need KVSTORE_LONG.
 LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader"}
 # The modules whose unit tests start threads. Those of all others run on the simulator's one thread,
 # so the thread sanitizer sees them through real servers on several cores.
 TSAN_MODULES = ("async", "metrics", "posix")
 TSAN_SCRIPT = "test_cores"
-SEEDS = 300
-CLUSTER_SEEDS = 500
-SEEDS_MINUTES = 40
-FUZZ_SECONDS = 15
-TIDY_MINUTES = 75
-# Held by each step that uses the clients' build folders.
-CLIENT_FOLDERS = threading.Lock()
+TEST_SUITES = ("proofs", "unit", "tools", "process", "clients")
+# These check the files that changed since tools/last_passed.toml, and a share of the others.
+INCREMENTAL_SUITES = ("tidy", "proofs", "fuzz")
 
 
-def ci():
-    """Runs the stages; returns the summed Counts.
+@dataclasses.dataclass
+class OutsideSuite:
+    """A suite that needs large outside programs."""
 
-    Tests of real processes leave CPU time idle. It goes to the builds of later stages, then to clang-tidy.
-    """
-    begin = time.monotonic()
-    total = run_stages(FIRST_STAGES)
-    if not total.failures:
-        stopped = threading.Event()
-        new_code = dev_tidy.new_code(dev_lint.RELEASED, None)
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            pool.submit(build_in_idle_time, "fuzz", ["all"], stopped)
-            pool.submit(build_in_idle_time, "tsan", ["kvstore", *map(target_of, TSAN_MODULES)], stopped)
-            pool.submit(build_in_idle_time, "release", ["kvstore"], stopped)
-            pool.submit(build_clients_in_idle_time, stopped)
-            tidy = pool.submit(dev_tidy.tidy, new_code, TIDY_MINUTES, idle_until=stopped)
-            try:
-                total.add(run_stages([*STAGES, ("clang-tidy", tidy.result)]))
-            finally:
-                stopped.set()
-    say(f"\nci took {(time.monotonic() - begin) / 60:.1f} min")
-    return total
+    covers: Sequence[str]
+    packages: Callable[[], Sequence[str]] = list
 
 
-def run_stages(stages: Iterable[tuple[str, Callable[[], Counts]]]) -> Counts:
-    total = Counts()
-    for name, stage in stages:
-        say(f"\n==== {name}")
-        start = time.monotonic()
-        try:
-            counts = stage()
-        except Failure as failure:
-            counts = Counts(failures=[(f"{name}: {failure}", "")])
-        total.add(counts)
-        minutes = (time.monotonic() - start) / 60
-        say(f"==== {name}: {counts.line()} in {minutes:.1f} min")
-        if counts.failures:
-            say(f"stopped at the first red stage: {name}")
-            break
-    return total
+OUTSIDE_SUITES = {
+    "raft-etcd": OutsideSuite(["src/raft", "tests/conformance/raft", "tools/dev_raft_go.py"]),
+    "grpc": OutsideSuite(
+        ["api/kvstore", "src/frontend/grpc", "src/http", "tests/conformance/grpc", "tools/dev_grpc.py"],
+        dev_grpc.packages,
+    ),
+    "packages": OutsideSuite(
+        ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
+         "cmake/KvstoreExternals.cmake", "docs/operate/install.md"],
+        dev_package.packages,
+    ),
+    "image": OutsideSuite(
+        ["deploy/docker", "docker-compose.yml", "tests/integration/*container*", "tools/dev_image.py"],
+        lambda: dev_image.PACKAGES,
+    ),
+    "operator": OutsideSuite(["k8s/operator"]),
+    "charts": OutsideSuite(["k8s", "terraform", "tests/kubernetes/test_chart.py", "tests/kubernetes/test_terraform.py"]),
+    "kubernetes": OutsideSuite(["k8s", "tests/kubernetes", "tools/dev_kubernetes.py"]),
+    "scan": OutsideSuite(["api/openapi.yaml", "tests/integration/web_scan.py"], lambda: dev_scan.PACKAGES),
+}  # fmt: skip
 
 
-def stage_setup():
-    """Also for later stages: no header may change under the builds that run beside them."""
-    setup(more=[*dev_grpc.packages(), *dev_clients.packages(), *dev_package.packages()])
-    return Counts()
+def sanitizer_jobs() -> list[Job]:
+    """One instrumented build serves the unit tests and the fuzz targets."""
+    scripts = [path for path in dev_test.test_scripts() if path.stem == TSAN_SCRIPT]
+    return [
+        *dev_test.binary_jobs("asan", dev_test.test_modules(), dev_test.Run("fuzz")),
+        *dev_test.binary_jobs("tsan", TSAN_MODULES, dev_test.Run("tsan")),
+        *dev_test.script_jobs("tsan", scripts, dev_test.Run("tsan")),
+    ]
 
 
-def stage_dev():
-    return test(preset="dev", without=FAULT_TESTS)
-
-
-def stage_asan():
-    """One instrumented build serves the unit tests, the seeds and the fuzz targets."""
-    counts = units("fuzz", None)
-    if not counts.failures:
-        counts.add(dev_sim.fuzz("all", FUZZ_SECONDS))
-    return counts
-
-
-def stage_tsan():
-    counts = units("tsan", TSAN_MODULES)
-    if not counts.failures:
-        counts.add(test(TSAN_SCRIPT, preset="tsan"))
-    return counts
-
-
-def units(preset, modules):
-    """The unit tests of some modules, or of all, without the scripts and the tools."""
-    chosen = [m for m in test_modules() if modules is None or m in modules]
-    if not chosen:
-        return Counts(skips=[(f"{preset} unit tests", "no module has tests yet")])
-    build(preset, [target_of(module) for module in chosen])
-    return run_binaries(preset, chosen, None, test_settings(preset))
-
-
-def stage_seeds():
-    first = seed_of_tree()
-    counts = dev_sim.storm("dev", SEEDS, first)
-    if not counts.failures:
-        counts.add(dev_sim.directed_workloads("dev", first))
-    return counts
-
-
-def cluster_seeds() -> Counts:
-    """Runs the program that stage_seeds() has built."""
-    workload = dev_sim.CLUSTER_WORKLOAD
-    return dev_sim.run_workload("dev", workload, seed_of_tree(), CLUSTER_SEEDS, SEEDS_MINUTES, in_idle_time=True)
-
-
-def stage_faults():
-    """Real processes mostly wait, and the simulated clusters take the CPU time that they leave."""
-    build("release")
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        seeds = pool.submit(cluster_seeds)
-        counts = real_faults()
-        counts.add(seeds.result())
-    return counts
-
-
-def real_faults() -> Counts:
-    scripts = [p for name in FAULT_TESTS for p in (ROOT / "tests").glob(f"*/{name}.py")]
-    if not scripts:
-        return Counts(skips=[("real-process faults", "tests/integration has no test_kill9.py yet")])
+def fault_jobs() -> list[Job]:
     settings = FAULT_SETTINGS | {"KVSTORE_SEED": str(seed_of_tree())}
-    counts = run_scripts(scripts, None, "release", settings)
-    for name, pattern in LONG_TESTS.items():
-        path = ROOT / f"tests/integration/{name}.py"
-        counts.add(run_scripts([path], pattern, "release", settings))
+    return [
+        job
+        for name, pattern in (dict.fromkeys(FAULT_TESTS) | LONG_TESTS).items()
+        for job in dev_test.script_jobs(
+            "faults", [ROOT / f"tests/integration/{name}.py"], dev_test.Run("release", pattern, settings)
+        )
+    ]
+
+
+def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[str, str] | None = None) -> list[Job]:
+    tsan_targets = [dev_test.target_of(module) for module in TSAN_MODULES]
+    return [
+        *build_jobs("dev", "dev-build", ["all"]),
+        *build_jobs("release", "release-build"),
+        *build_jobs("fuzz", "asan", ["all"], with_server=False),
+        *build_jobs("tsan", "tsan", tsan_targets),
+        Job("lint", "lint", dev_lint.lint, seconds=1000),  # first, because it fails most often
+        Job("clang-tidy", "tidy", functools.partial(dev_tidy.check, full), slots=2),
+        *dev_test.proof_jobs(full),
+        *dev_test.plan_jobs(dev_test.Plan(without=without), dev_test.Run("dev", None, settings or {})),
+        *dev_clients.graph(),
+        *dev_raft.graph(),
+        *dev_sim.graph(),
+        *sanitizer_jobs(),
+        *dev_fuzz.graph(full),
+        *fault_jobs(),
+        *dev_grpc.graph(),
+        *dev_package.graph(),
+        *dev_image.graph(),
+        *dev_kubernetes.graph(),
+        *dev_scan.graph(),
+    ]
+
+
+def due_outside_suites() -> list[str]:
+    """Those whose code changed since they last passed, and one in rotation."""
+    in_rotation = last_passed.share(OUTSIDE_SUITES, len(OUTSIDE_SUITES))
+    return [
+        name
+        for name, suite in OUTSIDE_SUITES.items()
+        if name in in_rotation or last_passed.changed(name, suite.covers) != []
+    ]
+
+
+def run_suites(suites: Sequence[str], known: Sequence[Job]) -> Counts:
+    if unknown := set(suites) - {job.suite for job in known}:
+        names = ", ".join(sorted({job.suite for job in known}))
+        raise Failure(f"no suite is called '{min(unknown)}'; there are {names}")
+    # Packages come first: no system header may change under a build.
+    outside = [name for suite in suites if suite in OUTSIDE_SUITES for name in OUTSIDE_SUITES[suite].packages()]
+    setup(verbose=False, more=[*dev_clients.packages(), *outside])
+    return run_graph(with_needs([job for job in known if job.suite in suites], known))
+
+
+def only(*suites: str) -> Counts:
+    return run_suites(suites, all_jobs(full=False))
+
+
+def test(settings: dict[str, str]) -> Counts:
+    return run_suites(TEST_SUITES, all_jobs(full=False, without=(), settings=settings))
+
+
+def ci(suites: Sequence[str], full: bool, record: bool) -> Counts:
+    begin = time.monotonic()
+    commit = last_passed.clean_commit() if record else ""
+    known = all_jobs(full)
+    if not suites:
+        left_out = [] if full else sorted(set(OUTSIDE_SUITES) - set(due_outside_suites()))
+        say(f"unchanged since they last passed, and not run: {', '.join(left_out) or 'none'}")
+        suites = sorted({job.suite for job in known} - set(left_out))
+    counts = run_suites(suites, known)
+    if record and not counts.failures:
+        # A suite that this machine cannot run has not passed.
+        skipped = {job.suite for job in known if any(name == job.name for name, _ in counts.skips)}
+        last_passed.record(sorted({*suites} & {*OUTSIDE_SUITES, *INCREMENTAL_SUITES} - skipped), commit)
+        say("updated tools/last_passed.toml; commit it")
+    say(f"ci took {(time.monotonic() - begin) / 60:.1f} min")
     return counts
-
-
-def stage_client_sources() -> Counts:
-    with CLIENT_FOLDERS:
-        counts = dev_clients.generate(only_check=True)
-        counts.add(dev_clients.lint())
-    return counts
-
-
-def build_clients_in_idle_time(stopped: threading.Event) -> None:
-    """stage_clients() reports failures, since it repeats what failed."""
-    with CLIENT_FOLDERS:
-        if not stopped.is_set():
-            run_captured([*IN_IDLE_TIME, ROOT / "dev", "clients", "build"], IDLE_BUILD_SECONDS)
-
-
-def stage_clients() -> Counts:
-    """The clients' tests mostly wait, and the fresh roots keep one CPU busy."""
-    with CLIENT_FOLDERS, concurrent.futures.ThreadPoolExecutor(1) as pool:
-        dev_package.package()
-        roots = pool.submit(dev_package.test)
-        counts = dev_clients.test()
-        counts.add(roots.result())
-    return counts
-
-
-FIRST_STAGES = (("setup", stage_setup), ("lint", dev_lint.lint))
-STAGES = (
-    ("clients: generated code, linters and types", stage_client_sources),
-    ("Kubernetes and Terraform: linters, chart, unit tests of the operator", dev_kubernetes.check),
-    ("dev build, proofs and tests", stage_dev),
-    ("gRPC: buf and the official clients", dev_grpc.check),
-    ("consensus core: etcd/raft's corpus, lock-step, planted bugs, small worlds", dev_raft.gates),
-    ("simulation seeds of this commit", stage_seeds),
-    ("address sanitizer and fuzz smoke", stage_asan),
-    ("thread sanitizer", stage_tsan),
-    ("release build, real-process faults and simulated clusters", stage_faults),
-    ("clients: unit tests, READMEs and vectors; packages in fresh roots", stage_clients),
-)

@@ -1,7 +1,7 @@
 """./dev clients, ./dev generate and ./dev bench clients: the libraries under clients/."""
 
 import argparse
-import concurrent.futures
+import functools
 import importlib
 import json
 import os
@@ -14,9 +14,10 @@ from collections.abc import Callable, Sequence
 import dev_readme
 import dev_setup
 from client_library import Library
-from dev_build import build
+from dev_build import build, server_job_name
 from dev_common import BUILD, ROOT, Counts, Failure, git_lines, run
 from dev_test import run_reporting
+from job_graph import Job
 
 LANGUAGES = ("cpp", "go", "js", "python")
 HARNESS_SETTINGS = {"PYTHONPATH": str(ROOT / "tests/integration")}
@@ -126,15 +127,35 @@ def vectors(runners: str, flags: Sequence[str] = ()) -> Counts:
     return run_reporting("vectors", command, HARNESS_SETTINGS, again)
 
 
-def test() -> Counts:
-    counts = units()
-    runners = runners_of(LANGUAGES)
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        names = pool.submit(changing_names, runners)  # It only waits, in a network of its own.
-        counts.add(all_readmes())
-        counts.add(vectors(runners))
-        counts.add(names.result())
-    return counts
+def build_job_name(language: str) -> str:
+    return f"build {language} client"
+
+
+def graph() -> list[Job]:
+    """Jobs of one language share its build folders, so they take turns."""
+    server = [] if "KVSTORE_BIN" in os.environ else [server_job_name("dev")]
+    env = {"KVSTORE_BIN": os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / "dev/kvstore"))}
+
+    def test_job(name: str, step: Callable[[], Counts], languages: Sequence[str]) -> Job:
+        needs = [*server, *map(build_job_name, languages)]
+        return Job(name, "clients", step, needs, waits=True, locks=languages, env=env)
+
+    built = [build_job_name(language) for language in LANGUAGES]
+    found = [
+        test_job("README.md", dev_readme.check_project, []),
+        test_job("client vectors", lambda: vectors(runners_of(LANGUAGES)), LANGUAGES),
+        test_job("clients and changing names", lambda: changing_names(runners_of(LANGUAGES)), LANGUAGES),
+        Job("generated client code", "client-lint", functools.partial(generate, True), built, locks=LANGUAGES),
+    ]
+    for language in LANGUAGES:
+        one, name = [language], build_job_name(language)
+        found += [
+            Job(name, "clients", functools.partial(build_ahead, one), locks=one),
+            Job(f"lint {language} client", "client-lint", functools.partial(lint, one), [name], locks=one),
+            test_job(f"{language} client", functools.partial(units, one), one),
+            test_job(f"{language} client README", functools.partial(readmes, one), one),
+        ]
+    return found
 
 
 def generate(only_check: bool) -> Counts:

@@ -17,8 +17,8 @@ BIN = ROOT / "bin"
 
 CLANG_FORMAT = "clang-format-19"
 CLANG_TIDY = "clang-tidy-22"
-# Linux may share the CPUs among sessions first, so the command's own session steps back as well.
-IN_IDLE_TIME = ("sh", "-c", '(echo 19 >/proc/self/autogroup) 2>/dev/null; exec chrt --idle 0 "$@"', "sh")
+# Clang and clang-tidy are faster behind this.
+WITH_JEMALLOC = str(ROOT / "tools/with_jemalloc")
 
 
 def jobs() -> int:
@@ -37,19 +37,27 @@ class Counts:
     passed: int = 0
     failures: list = dataclasses.field(default_factory=list)
     skips: list = dataclasses.field(default_factory=list)
+    # Of the failures, those that only timed out: the failure's name, and the id of its test.
+    timeouts: dict[str, str] = dataclasses.field(default_factory=dict)
+    # Tests that timed out, and passed when they ran again.
+    flaky: list[str] = dataclasses.field(default_factory=list)
 
     def add(self, other: "Counts") -> None:
         self.passed += other.passed
         self.failures += other.failures
         self.skips += other.skips
+        self.timeouts |= other.timeouts
+        self.flaky += other.flaky
 
     def line(self) -> str:
         return f"{self.passed} passed, {len(self.failures)} failed, {len(self.skips)} skipped"
 
-    def report(self):
+    def report(self) -> None:
         """Prints what was skipped and what failed by name, and the summing line last."""
         for name, reason in self.skips:
             print(f"skipped: {name}: {reason}")
+        for name in self.flaky:
+            print(f"flaky: {name}: it timed out, and passed when it ran alone; fix it next")
         for name, hint in self.failures:
             print(f"failed: {name}" + (f"  (again: {hint})" if hint else ""))
         print(self.line(), flush=True)
@@ -105,7 +113,7 @@ def run_captured(command, seconds, env=None, cwd=ROOT) -> tuple[int | None, str]
     process = subprocess.Popen(
         [str(word) for word in command], cwd=cwd, env=environment(env), stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-        start_new_session=True,
+        process_group=0,
     )  # fmt: skip
     try:
         output, _ = process.communicate(timeout=seconds)
@@ -137,7 +145,7 @@ def locked(name):
         yield
 
 
-def source_files(*suffixes):
+def source_files(*suffixes: str) -> list[str]:
     """Paths, relative to the root, of the project's own files with these suffixes."""
     listing = subprocess.run(
         ["git", "ls-files"], cwd=ROOT, env=environment(), capture_output=True, text=True, check=False
@@ -151,28 +159,16 @@ def source_files(*suffixes):
     return sorted(p for p in paths if p.endswith(suffixes) and (ROOT / p).is_file())
 
 
-def changed_since(base: str, suffix: str = ".cc") -> list[str]:
-    """Files under src/ and cmd/ that differ from the commit `base`, committed or not."""
-    names = git_lines("diff", "--name-only", "--diff-filter=d", base)
-    return [n for n in names if n.endswith(suffix) and n.startswith(("src/", "cmd/"))]
-
-
 def added_since(base: str, suffix: str) -> list[str]:
     """Files of ours that the commit `base` did not have; none where history does not reach it."""
     names = git_lines("diff", "--name-only", "--diff-filter=A", base)
     return [name for name in names if name.endswith(suffix)]
 
 
-def last_commit_before(when: str) -> str:
-    """For example "2 days ago". Where history is shorter, the tree without any file."""
-    empty_tree = "4b825dc642cb6eb9a060e54bf8d69288fbee4904"
-    return next(iter(git_lines("rev-list", "-1", f"--before={when}", "HEAD")), empty_tree)
-
-
 def seed_of_tree() -> int:
-    """Another one for each commit's files, and the same for the same, so that a verdict can be repeated."""
-    for tree in git_lines("rev-parse", "HEAD^{tree}"):
-        return int(tree[:10], 16) + 1
+    """The same for the same committed code and tests, so that a verdict can be repeated."""
+    if trees := git_lines("rev-parse", "HEAD:src", "HEAD:tests"):
+        return (int(trees[0][:10], 16) ^ int(trees[1][:10], 16)) + 1
     return random.SystemRandom().randrange(1, 2**40)
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from dev_build import build, manifest
 from dev_common import BUILD, ROOT, Failure, say
-from dev_test import run_binaries, target_of, test_modules, test_settings
+from dev_test import Run, run_binary, target_of, test_modules
 
 
 def tool(name):
@@ -40,8 +40,8 @@ def measure(module: str | None) -> Any:
     first, *others = [paths[name] for name in modules] + ([] if module else [BUILD / "coverage/kvstore"])
     folder = BUILD / "coverage/profiles"
     shutil.rmtree(folder, ignore_errors=True)
-    settings = test_settings("coverage") | {"LLVM_PROFILE_FILE": str(folder / "%m.profraw")}
-    if run_binaries("coverage", modules, None, settings).failures:
+    settings = {"LLVM_PROFILE_FILE": str(folder / "%m.profraw")}
+    if any(run_binary(name, Run("coverage", None, settings)).failures for name in modules):
         raise Failure("tests failed")
     merged = folder / "merged.profdata"
     subprocess.run([tool("llvm-profdata"), "merge", "-o", merged, *folder.glob("*.profraw")], check=True)

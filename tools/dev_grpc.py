@@ -1,13 +1,15 @@
 """./dev conformance grpc: buf judges the API, and the official clients of Go, JavaScript and C++ use it."""
 
+import dataclasses
 import pathlib
 import shutil
 
-from dev_build import build
-from dev_common import BUILD, CLANG_TIDY, ROOT, Counts, git_lines, run
+from dev_build import server_job_name
+from dev_common import BUILD, CLANG_TIDY, ROOT, WITH_JEMALLOC, git_lines, run
 from dev_raft_go import new_enough_go
 from dev_setup import setup
-from dev_test import run_script
+from dev_test import Run, script_jobs
+from job_graph import Job
 
 SOURCES = ROOT / "tests/conformance/grpc"
 FOLDER = BUILD / "grpc"
@@ -23,13 +25,16 @@ def packages() -> list[str]:
     return [*CPP_PACKAGES, *([] if shutil.which("npm") else ["nodejs", "npm"])]
 
 
-def check() -> Counts:
-    """A step that fails before the clients run raises Failure."""
+def graph() -> list[Job]:
+    built = Job("build gRPC clients", "grpc", build_clients, slots=2)
+    [script] = script_jobs("grpc", [SOURCES / "test_official_clients.py"], Run("dev"))
+    return [built, dataclasses.replace(script, needs=[built.name, server_job_name("dev")])]
+
+
+def build_clients() -> None:
     judge_api(build_js())
     build_go()
     build_cpp(SOURCES / "cpp/check.cc", ("keyspace", "kv", "transaction", "watch"))
-    build("dev", ["kvstore"])
-    return run_script(SOURCES / "test_official_clients.py", None, "dev", {})
 
 
 def copy_of(language: str) -> pathlib.Path:
@@ -80,7 +85,8 @@ def build_cpp(source: pathlib.Path, services: tuple[str, ...], level: str = "-O0
     parts = ["types.pb.cc", *(f"{name}{kind}.pb.cc" for name in services for kind in ("", ".grpc"))]
     objects = [folder / f"{part}.o" for part in parts]
     for part, made in zip(parts, objects, strict=True):
-        run(["ccache", "clang++-19", *CPP_FLAGS, level, "-w", "-c", folder / "kvstore/v1" / part, "-o", made])
+        compiler = [WITH_JEMALLOC, "ccache", "clang++-19"]
+        run([*compiler, *CPP_FLAGS, level, "-w", "-c", folder / "kvstore/v1" / part, "-o", made])
     run([CLANG_TIDY, "--quiet", "--checks=-clang-analyzer-*", source, "--", *CPP_FLAGS])
     program = folder / source.stem
     libraries = ("-lgrpc++", "-lgrpc", "-lgpr", "-lprotobuf", "-labsl_synchronization")

@@ -13,11 +13,12 @@ import re
 import tempfile
 from collections.abc import Sequence
 
-from dev_common import BUILD, ROOT, Counts, changed_since, jobs, last_commit_before, run_captured, say
+import last_passed
+from dev_common import BUILD, ROOT, WITH_JEMALLOC, Counts, jobs, run_captured, say, source_files
 
-HEADERS_SINCE = "2 days ago"
+SHARES = 20
 COMPILER = (
-    "clang++-19", "-std=c++20", "-DKVSTORE_DEBUG_ASSERTS=1", "-DKVSTORE_PLANTED_BUGS=1",
+    WITH_JEMALLOC, "clang++-19", "-std=c++20", "-DKVSTORE_DEBUG_ASSERTS=1", "-DKVSTORE_PLANTED_BUGS=1",
     "-isystem", str(BUILD / "dev/generated/proto"), "-x", "c++-header",
 )  # fmt: skip
 # Precompiling a header costs about two proofs.
@@ -87,10 +88,12 @@ def prove(headers: Sequence[str], sources: pathlib.Path) -> Counts:
     return total
 
 
-def prove_recent() -> Counts:
-    """Requires: the preset `dev` is configured."""
-    names = changed_since(last_commit_before(HEADERS_SINCE), ".h")
-    headers = [name.removeprefix("src/") for name in names if name.startswith("src/") and "/testing/" not in name]
-    counts = prove(headers, ROOT / "src")
-    say(f"header proofs: {counts.line()}")
-    return counts
+def check(full: bool) -> Counts:
+    """Proves the headers that changed since the last pass, and a rotating share of the others.
+
+    Requires: the preset `dev` is configured.
+    """
+    known = [name for name in source_files(".h") if name.startswith("src/") and "/testing/" not in name]
+    changed = None if full else last_passed.changed("proofs", ["src"])
+    due = known if changed is None else {*known} & {*changed, *last_passed.share(known, SHARES)}
+    return prove([name.removeprefix("src/") for name in due], ROOT / "src")

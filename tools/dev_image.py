@@ -7,9 +7,11 @@ import sys
 import tempfile
 
 import dev_clients
-from dev_common import ROOT, Counts, Failure, run
+from dev_build import RELEASE_SERVER, server_job_name
+from dev_common import ROOT, Counts, run
 from dev_setup import setup
 from dev_test import run_reporting
+from job_graph import Job
 
 DOCKER = ROOT / "deploy/docker"
 NAME = "kvstore/kvstore:latest"
@@ -26,9 +28,13 @@ def write_context(folder: pathlib.Path) -> None:
     (folder / "Dockerfile").write_text("FROM scratch AS build\nADD rootfs.tar /" + text[text.rindex("\nFROM "):])
 
 
+def graph() -> list[Job]:
+    return [Job("image", "image", check, [server_job_name("release")], waits=True, env=RELEASE_SERVER)]
+
+
 def check() -> Counts:
     if os.geteuid() != 0:
-        raise Failure("it needs root, for mounts and chroot")
+        return Counts(skips=[("image", "it needs root, for mounts and chroot")])
     setup(verbose=False, more=PACKAGES)
     dev_clients.provide_server()
     with tempfile.TemporaryDirectory(prefix="kvstore-image-") as work:

@@ -1,6 +1,8 @@
 """./dev kubernetes: the chart, the manifests, the operator and Terraform."""
 
 import argparse
+import dataclasses
+import functools
 import os
 import pathlib
 import re
@@ -14,8 +16,10 @@ import clients_go
 import dev_clients
 import dev_readme
 import dev_results
+from dev_build import RELEASE_SERVER, server_job_name
 from dev_common import BUILD, ROOT, Counts, Failure, environment, run, run_captured, say
-from dev_test import run_scripts
+from dev_test import Run, run_script
+from job_graph import Job
 
 FOLDER = BUILD / "kubernetes"
 CHART = ROOT / "k8s/helm/kvstore"
@@ -48,7 +52,7 @@ def dispatch(options: argparse.Namespace) -> Counts | int:
         return test_in_rig(options.pattern)
     if options.step == "manifests":
         return write_manifests()
-    return check() if options.step == "check" else serve_rig()
+    return serve_rig()
 
 
 def provide(group: str) -> dict[str, str]:
@@ -103,16 +107,46 @@ def test_operator() -> Counts:
     return counts
 
 
-def check() -> Counts:
-    """All that needs neither an API server nor kvstore."""
+def check_operator() -> Counts:
     lint_operator()
-    counts = test_operator()
-    for group in ("chart", "terraform"):
-        try:
-            counts.add(run_scripts([TESTS / f"test_{group}.py"], None, "dev", provide(group)))
-        except Unavailable as reason:
-            counts.skips.append((f"test_{group}", str(reason)))
-    return counts
+    return test_operator()
+
+
+def check_group(group: str) -> Counts:
+    return run_script(TESTS / f"test_{group}.py", Run("dev", None, provide(group)))
+
+
+def unless_unavailable(name: str, check: Callable[[], Counts]) -> Counts:
+    try:
+        return check()
+    except Unavailable as reason:
+        return Counts(skips=[(name, str(reason))])
+
+
+def graph() -> list[Job]:
+    def job(name: str, suite: str, check: Callable[[], Counts]) -> Job:
+        return Job(name, suite, functools.partial(unless_unavailable, name, check), locks=["conda"])
+
+    go = dev_clients.build_job_name("go")  # It fetches the toolchain.
+    built = job("build rig", "kubernetes", build_rig)
+    return [
+        Job("operator", "operator", check_operator, [go], slots=2),
+        job("chart", "charts", functools.partial(check_group, "chart")),
+        job("terraform", "charts", functools.partial(check_group, "terraform")),
+        dataclasses.replace(built, needs=[go], slots=2),
+        dataclasses.replace(
+            job("rig", "kubernetes", functools.partial(test_in_rig, "")),
+            needs=[built.name, server_job_name("release")], waits=True, env=RELEASE_SERVER,
+        ),
+    ]  # fmt: skip
+
+
+def build_rig() -> Counts:
+    """The slow part of prepare_rig(), ahead of need."""
+    provide("terraform")
+    provide("rig")
+    clients_go.go("build", "-o", os.devnull, ".", cwd=OPERATOR)
+    return Counts()
 
 
 def prepare_rig() -> dict[str, str]:

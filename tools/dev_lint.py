@@ -5,30 +5,30 @@ import pathlib
 import subprocess
 import sys
 
+import dev_release
 import dev_tidy
 from dev_common import (
     CLANG_FORMAT, ROOT, Counts, Failure, added_since, environment, run, run_captured, say, source_files,
 )  # fmt: skip
 
-# The first commit that counts as released.
-RELEASED = "92238a2"
 FORMATTED = (".h", ".cc", ".proto")
 
 
-def lint():
+def lint() -> Counts:
     """Every check that needs no build, each counted as one."""
     checks = {
         "layers": [sys.executable, ROOT / "tools/check_layers.py"],
         "source": [sys.executable, ROOT / "tools/check_source.py"],
         "promises": [sys.executable, ROOT / "tools/check_promises.py"],
-        "shell": ["sh", "-n", ROOT / "dev", ROOT / ".ci/run"],
+        "shell": ["sh", "-n", ROOT / "dev", ROOT / ".ci/run", ROOT / "tools/with_jemalloc"],
     }
     counts = Counts()
     for name, command in checks.items():
         add(counts, f"lint {name}", run(command, check=False) == 0)
+    add(counts, "lint changelog", dev_release.check())
     add(counts, "lint format", well_formatted(source_files(*FORMATTED)))
     add(counts, "lint python", bool(compileall.compile_dir(ROOT / "tools", quiet=1)))
-    for name, command in python_checks(added_since(RELEASED, ".py")).items():
+    for name, command in python_checks(added_since(dev_tidy.RELEASED, ".py")).items():
         add(counts, f"lint {name}", run(command, check=False, env={"MYPYPATH": "tools"}) == 0)
     return counts
 
@@ -77,5 +77,5 @@ def format_sources(paths):
 def tidy(everything=False, base=None, paths=(), minutes=8):
     """clang-tidy on new code, on every file, or on the named files with the path analyzer too."""
     files = list(paths) or (source_files(".cc", ".h") if everything else [])
-    lines = {name: [] for name in files} or dev_tidy.new_code(RELEASED, base)
+    lines = {name: [] for name in files} or dev_tidy.due_lines(full=False, base=base)
     return dev_tidy.tidy(lines, minutes, alone=bool(paths))

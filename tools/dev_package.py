@@ -1,4 +1,4 @@
-"""./dev package: makes all packages in build/packages. check() installs them in fresh roots."""
+"""./dev package: makes all packages in build/packages. test() installs them in fresh roots."""
 
 import hashlib
 import os
@@ -10,9 +10,11 @@ import tempfile
 import clients_cpp
 import clients_js
 import dev_clients
+from dev_build import RELEASE_SERVER, server_job_name
 from dev_common import BUILD, ROOT, Counts, run_captured, say
 from dev_setup import setup
 from dev_test import run_reporting
+from job_graph import Job
 from package_debian import make_debs
 from package_release import BUILT_IN, Release
 from package_tarball import make_tarball
@@ -24,7 +26,7 @@ IN_MEMORY = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs "$TMPDIR" &
 
 
 def packages() -> list[str]:
-    """The Debian packages that check() needs."""
+    """The Debian packages that test() needs."""
     return [*TOOLS, "mmdebstrap"]
 
 
@@ -48,10 +50,10 @@ def package() -> None:
         say(f"{path.stat().st_size / 1e6:6.2f} MB  {path.relative_to(ROOT)}")
 
 
-def check() -> Counts:
-    setup(verbose=False, more=packages())
-    package()
-    return test()
+def graph() -> list[Job]:
+    needs = [server_job_name("release"), *map(dev_clients.build_job_name, dev_clients.LANGUAGES)]
+    made = Job("make packages", "packages", package, needs, locks=dev_clients.LANGUAGES, env=RELEASE_SERVER)
+    return [made, Job("packages in fresh roots", "packages", test, [made.name], waits=True)]
 
 
 def test() -> Counts:

@@ -1,21 +1,24 @@
 """./dev conformance, lockstep, mutants and explore: what judges the consensus core."""
 
 import argparse
-import concurrent.futures
+import functools
 import subprocess
+from collections.abc import Callable
 
-from dev_build import build, manifest
-from dev_common import BUILD, ROOT, Counts, environment, jobs, say, seed_of_tree, show
+from dev_build import build, manifest, tests_job_name
+from dev_common import BUILD, ROOT, Counts, environment, jobs, seed_of_tree, show
 from dev_raft_go import Unavailable, corpus, oracle
+from job_graph import Job
 
 PROGRAMS = BUILD / "dev" / "tests" / "conformance" / "raft"
 CI_LOCKSTEP_STEPS = 100_000
 CI_STORM_SEEDS = 1000
 
 
-def program(name, *arguments):
+def program(name, *arguments, must_build=True):
     """Builds and runs one of the judging programs, its output passing through. Its exit code."""
-    build("dev", [name])
+    if must_build:
+        build("dev", [name])
     return judge([PROGRAMS / name, *arguments])
 
 
@@ -25,13 +28,13 @@ def judge(command, settings=None):
     return subprocess.run(words, cwd=ROOT, env=environment(settings), check=False).returncode
 
 
-def conformance():
+def conformance(must_build=True):
     deviations = ROOT / "tests" / "conformance" / "raft" / "deviations.txt"
-    return program("raft_conformance", corpus(), deviations)
+    return program("raft_conformance", corpus(), deviations, must_build=must_build)
 
 
-def lockstep(steps, seed):
-    return program("raft_lockstep", oracle(), "--steps", steps, "--seed", seed)
+def lockstep(steps, seed, must_build=True):
+    return program("raft_lockstep", oracle(), "--steps", steps, "--seed", seed, must_build=must_build)
 
 
 def mutants(seeds):
@@ -44,43 +47,33 @@ def explore(arguments):
 
 def storm(seeds):
     """The core's own storms, with other seeds for each commit."""
-    build("dev", ["kvstore_raft_test"])
     path = dict(manifest("dev", "test"))["raft"]
     first = seed_of_tree()
     settings = {"KVSTORE_SEED": str(first), "KVSTORE_RAFT_SEEDS": str(seeds)}
     return judge([path, "--gtest_filter=RaftStorm.*", "--gtest_brief=1"], settings)
 
 
-def gates():
-    """All that judges the core, within CI's budget: a few minutes. Returns Counts."""
-    return run_gates((
-        ("etcd/raft corpus", "./dev conformance raft", conformance),
-        (
-            "lock-step with etcd/raft",
-            "./dev lockstep raft",
-            lambda: lockstep(CI_LOCKSTEP_STEPS, 1),
-        ),
-        ("planted bugs", "./dev mutants raft", lambda: mutants(400)),
-        ("small worlds", "./dev explore raft", lambda: explore([])),
-        ("storms with seeds of this commit", "see KVSTORE_SEED above", lambda: storm(CI_STORM_SEEDS)),
-    ))  # fmt: skip
+def graph() -> list[Job]:
+    """All that judges the core. The suite `raft-etcd` needs etcd/raft and Go."""
+    programs = ["raft_conformance", "raft_lockstep", "raft_mutants", "raft_explore"]
+    built = Job("build raft judges", "raft", functools.partial(build, "dev", programs), [tests_job_name("dev")], slots=jobs())
+    gates: list[tuple[str, str, str, Callable[[], int]]] = [
+        ("raft-etcd", "corpus", "./dev conformance raft", lambda: conformance(must_build=False)),
+        ("raft-etcd", "lock-step", "./dev lockstep raft", lambda: lockstep(CI_LOCKSTEP_STEPS, 1, must_build=False)),
+        ("raft", "planted bugs", "./dev mutants raft", lambda: judge([PROGRAMS / "raft_mutants", "--seeds", 400])),
+        ("raft", "small worlds", "./dev explore raft", lambda: judge([PROGRAMS / "raft_explore"])),
+        ("raft", "storms", "see KVSTORE_SEED above", lambda: storm(CI_STORM_SEEDS)),
+    ]
+    return [built, *(
+        Job(f"raft {name}", suite, functools.partial(outcome, name, again, gate), [built.name])
+        for suite, name, again, gate in gates
+    )]  # fmt: skip
 
 
-def run_gates(named):
-    """Side by side: each of them keeps one core busy."""
-    counts = Counts()
-    with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
-        tasks = [(name, again, pool.submit(gate)) for name, again, gate in named]
-        for name, again, task in tasks:
-            counts.add(outcome(name, again, task))
-    return counts
-
-
-def outcome(name, again, task):
+def outcome(name: str, again: str, gate: Callable[[], int]) -> Counts:
     try:
-        code = task.result()
+        code = gate()
     except Unavailable as unavailable:
-        say(f"skipped: {name}: {unavailable}")
         return Counts(skips=[(f"raft {name}", str(unavailable))])
     return Counts(passed=1) if code == 0 else Counts(failures=[(f"raft {name}: exit code {code}", again)])
 

@@ -29,9 +29,13 @@ class Unavailable(Failure):
     """What judges the core is not here and cannot be fetched. CI names it as a skip."""
 
 
+def installed_go() -> str | None:
+    return shutil.which("go") or shutil.which("go", path=PLACES)
+
+
 def any_go() -> str:
     """Some Go: the one on the path, or Debian's, installed if need be."""
-    found = shutil.which("go") or shutil.which("go", path=PLACES)
+    found = installed_go()
     if found is None:
         try:
             setup(verbose=False, more=["golang-go"])

@@ -66,6 +66,7 @@ def from_unittest(name, code, output, report_path) -> Counts:
     counts = Counts(passed=report["passed"])
     counts.skips = [(f"{name} {test}", reason) for test, reason in report["skipped"]]
     counts.failures = [(f"{name} {test}", again) for test in report["failed"]]
+    counts.timeouts = {f"{name} {test}": test for test in report.get("timed_out", [])}
     if code != 0 and not counts.failures:
         counts.failures.append((f"{name}: {how_it_ended(code)} after its tests", again))
     return counts

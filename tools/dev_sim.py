@@ -1,36 +1,39 @@
-"""./dev sim and ./dev fuzz: seeds and inputs that nobody chose."""
+"""./dev sim: the simulator on seeds that nobody chose."""
 
-import concurrent.futures
+import functools
 import math
 import pathlib
 import random
 import re
 
 import dev_results
-from dev_build import build, configure, manifest
-from dev_common import BUILD, IN_IDLE_TIME, ROOT, Counts, Failure, jobs, locked, run, run_captured, say, show
+from dev_build import build, manifest, server_job_name, tests_job_name
+from dev_common import BUILD, ROOT, Counts, jobs, run_captured, say, seed_of_tree, show
 from dev_test import test_settings
+from job_graph import Job
 
 CLUSTER_WORKLOAD = ROOT / "tests" / "sim" / "ci.workload"
-SIM_MAIN = ROOT / "tests" / "sim" / "main.cc"
 # Runs are short, so memory is kept for the next: that saves a quarter of their time.
-KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1"}
+KEEP_MEMORY = {"MALLOC_CONF": "dirty_decay_ms:-1,muzzy_decay_ms:-1,thp:always"}
 # A run of so many seeds must reach every rare state. A shorter one may miss some by chance.
 ALL_STATES_SEEDS_MIN = 10_000
 # Too rare for any affordable run; src/replication/catch_up_test.cc reaches it on purpose.
 DIRECTED_STATES = ("log-not-continued",)
 # Half of CI's 500 clusters have transactions, watches and leases; with those here they are over 300.
 DIRECTED_SEEDS = 2
-SEEDS_OF_WORKLOAD = {"full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20}
+STORM_SEEDS = 300
+CI_MINUTES = 40
+SEEDS_OF_WORKLOAD = {"ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20}
 
 
 def storm(preset="dev", seeds=100, start=None, minutes=10):
     """Runs the simulator over fresh seeds, or over one that is given. Returns Counts."""
-    if not SIM_MAIN.exists():
-        return Counts(skips=[("sim_storm", "tests/sim has no main.cc yet")])
     build(preset, ["sim_storm"])
+    return run_storm(preset, random.SystemRandom().randrange(1, 2**48) if start is None else start, seeds, minutes)
+
+
+def run_storm(preset: str, first: int, seeds: int, minutes: int) -> Counts:
     path = manifest(preset, "storm")[0][1]
-    first = random.SystemRandom().randrange(1, 2**48) if start is None else start
     command = [path, "--seeds", seeds, "--start", first]
     show(command)
     code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset))
@@ -47,25 +50,22 @@ def clusters(preset="dev", seeds=500, start=None, minutes=10):
     return run_workload(preset, CLUSTER_WORKLOAD, first, seeds, minutes)
 
 
-def directed_workloads(preset: str, first: int, minutes: int = 10) -> Counts:
-    """Runs a few seeds of every other workload in tests/sim."""
-    build(preset, ["kvstore"])
-    counts = Counts()
+def graph() -> list[Job]:
+    """The storm of one node, and seeds of every workload in tests/sim."""
+    first = seed_of_tree()
+    run = functools.partial(run_storm, "dev", first, STORM_SEEDS, CI_MINUTES)
+    found = [Job("seeds of one node", "seeds", run, [tests_job_name("dev")])]
     for path in sorted(CLUSTER_WORKLOAD.parent.glob("*.workload")):
-        if path != CLUSTER_WORKLOAD:
-            seeds = SEEDS_OF_WORKLOAD.get(path.stem, DIRECTED_SEEDS)
-            counts.add(run_workload(preset, path, first, seeds, minutes))
-    return counts
+        seeds = SEEDS_OF_WORKLOAD.get(path.stem, DIRECTED_SEEDS)
+        run = functools.partial(run_workload, "dev", path, first, seeds, CI_MINUTES)
+        found.append(Job(f"seeds of {path.stem}", "seeds", run, [server_job_name("dev")], slots=min(seeds, jobs())))
+    return found
 
 
-def run_workload(
-    preset: str, path: pathlib.Path, first: int, seeds: int, minutes: int, in_idle_time: bool = False
-) -> Counts:
+def run_workload(preset: str, path: pathlib.Path, first: int, seeds: int, minutes: int) -> Counts:
     arguments = ["simulate", "--seed", str(first), "--seeds", str(seeds), "--workload", str(path.relative_to(ROOT))]
     command = [BUILD / preset / "kvstore", *arguments]
     show(command)
-    if in_idle_time:
-        command = [*IN_IDLE_TIME, *command]
     code, output = run_captured(command, seconds_for(seeds, minutes), test_settings(preset) | KEEP_MEMORY)
     say("\n".join(output.rstrip().split("\n")[-60:]))
     counts: Counts = dev_results.from_counted_line(" ".join(["kvstore", *arguments]), code, output)
@@ -83,43 +83,3 @@ def missed_states(output: str) -> list[str]:
 def seconds_for(seeds: int, minutes: int) -> int:
     """The time limit of a run: `minutes` for every 500 seeds."""
     return 60 * minutes * math.ceil(seeds / 500)
-
-
-def fuzz(target, seconds=60):
-    """Runs one fuzz target, or all of them in turn. Returns Counts."""
-    with locked("fuzz"):
-        configure("fuzz")
-    known = {path.rsplit("/", 1)[1]: (module, path) for module, path in manifest("fuzz", "fuzz")}
-    if target == "list" or (target != "all" and not any(target in name for name in known)):
-        say("fuzz targets: " + (", ".join(sorted(known)) or "none yet"))
-        if target == "list":
-            return Counts()
-        raise Failure(f"no fuzz target is called '{target}'")
-    chosen = sorted(name for name in known if target == "all" or target in name)
-    counts = Counts()
-    if not chosen:
-        return Counts(skips=[("fuzz", "no *_fuzz.cc yet")])
-    build("fuzz", chosen)
-    with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
-        tasks = [pool.submit(fuzz_one, name, *known[name], seconds) for name in chosen]
-        for task in tasks:
-            counts.add(task.result())
-    return counts
-
-
-def fuzz_one(name, module, path, seconds):
-    """New inputs go to build/fuzz/corpus; testdata/<file>_fuzz/ of the module seeds them."""
-    corpus = BUILD / "fuzz" / "corpus" / name
-    crashes = BUILD / "fuzz" / "crashes"
-    corpus.mkdir(parents=True, exist_ok=True)
-    crashes.mkdir(parents=True, exist_ok=True)
-    file_name = name[len(module.replace(".", "_")) + 1 :]
-    seeds = sorted((ROOT / "src" / module.replace(".", "/")).rglob(f"testdata/{file_name}"))
-    command = [
-        path, corpus, *seeds, f"-max_total_time={seconds}", f"-artifact_prefix={crashes}/{name}-",
-        "-timeout=10", "-rss_limit_mb=2048", "-print_final_stats=1", "-print_funcs=0", "-verbosity=0",
-    ]  # fmt: skip
-    code = run(command, env=test_settings("fuzz"), check=False)
-    if code == 0:
-        return Counts(passed=1)
-    return Counts(failures=[(f"{name}: see build/fuzz/crashes", f"./dev fuzz {name}")])

@@ -1,21 +1,34 @@
 """./dev test: builds, runs every test there is, and counts test cases."""
 
-import concurrent.futures
+import dataclasses
+import functools
+import os
+import pathlib
 import re
+import shutil
 import sys
+import tempfile
 import time
+from collections.abc import Sequence
 
 import dev_headers
 import dev_results
-from dev_build import build, manifest
-from dev_common import BUILD, ROOT, Counts, Failure, jobs, run_captured, say, show
+from dev_build import build, manifest, server_job_name, tests_job_name
+from dev_common import BUILD, ROOT, Counts, Failure, run_captured, say, show
+from job_costs import parts_of, run_graph
+from job_graph import Job
 
 BINARY_SECONDS = 1800
 SCRIPT_SECONDS = 1200
-# What these judge is how long something took.
-ALONE = {"test_cluster_faults", "test_demo"}
-# Takes about as long as all others together, so it begins first and they run beside it.
-LONGEST = "sim_cluster"
+# Their unit tests use real time and threads, so they must not run at a low priority.
+REAL_TIME_MODULES = {"async", "cli", "posix", "server"}
+# These scripts test what reaches a real disk. The others keep their data in memory.
+ON_DISK = {
+    "test_beyond_memory", "test_cluster_disk", "test_cluster_faults", "test_cluster_interruptions", "test_damage",
+    "test_full_disks", "test_kill9", "test_machine",
+}  # fmt: skip
+MEMORY_FOLDER = "/dev/shm"
+MEMORY_BYTES_MIN = 6 << 30
 SCRIPT_FOLDERS = ("tests/integration", "tests/conformance", "tests/compat")
 
 SANITIZER_OPTIONS = {
@@ -33,7 +46,7 @@ class Plan:
     other name means everything whose name contains it.
     """
 
-    def __init__(self, name=None, without=()):
+    def __init__(self, name: str | None = None, without: Sequence[str] = ()) -> None:
         modules = test_modules()
         scripts = [p for p in test_scripts() if p.stem not in without]
         everything = [*modules, *(p.stem for p in scripts), "tools"]
@@ -51,7 +64,7 @@ class Plan:
         self.tools = "tools" in chosen
 
 
-def test_modules():
+def test_modules() -> list[str]:
     """Modules that have a *_test.cc, by the folders of src/, and the cluster simulations."""
     found = []
     for cmake in sorted((ROOT / "src").rglob("CMakeLists.txt")):
@@ -64,25 +77,17 @@ def test_modules():
     return found
 
 
-def test_scripts():
+def test_scripts() -> list[pathlib.Path]:
     folders = [ROOT / folder for folder in SCRIPT_FOLDERS]
     return [path for folder in folders for path in sorted(folder.glob("test_*.py"))]
 
 
-def targets_of(plan):
-    """What to build: everything for a whole run, else no more than the plan needs."""
-    if plan.whole:
-        return ["all"]
-    targets = [target_of(module) for module in plan.modules]
-    return [*targets, *(["kvstore"] if plan.scripts else [])]
-
-
-def target_of(module):
+def target_of(module: str) -> str:
     """The CMake target of a module's test binary."""
     return "kvstore_tests_sim_test" if module == "sim_cluster" else f"kvstore_{module.replace('.', '_')}_test"
 
 
-def test_settings(preset, seed=None, rewrite=False):
+def test_settings(preset: str, seed: int | None = None, rewrite: bool = False) -> dict[str, str]:
     settings = dict(SANITIZER_OPTIONS) if preset in {"asan", "tsan", "fuzz"} else {}
     if seed is not None:
         settings["KVSTORE_SEED"] = str(seed)
@@ -96,30 +101,69 @@ def cores_settings(cores: int) -> dict[str, str]:
     return {"KVSTORE_CORES": str(cores), "KVSTORE_CONNECTION_PLACEMENT": "shuffle"}
 
 
-def test(name=None, pattern=None, preset="dev", seed=None, rewrite=False, without=(), repeat=1):
-    """Builds and runs; returns Counts. Nothing here raises because a test failed."""
-    plan = Plan(name, without)
-    proofs = preset == "dev"
-    targets = targets_of(plan)
+@dataclasses.dataclass
+class Run:
+    """How tests are run."""
+
+    preset: str
+    pattern: str | None = None
+    settings: dict[str, str] = dataclasses.field(default_factory=dict)
+
+    def job_name(self, name: str) -> str:
+        return name if self.preset == "dev" else f"{name} [{self.preset}]"
+
+
+def test(name: str | None, run: Run, repeat: int = 1) -> Counts:
+    """Builds and runs the tests with this name. Nothing here raises because a test failed."""
+    plan = Plan(name)
+    targets = [target_of(module) for module in plan.modules]
+    if targets and run.preset == "release":
+        raise Failure("the preset release has no unit tests; name a test script, or choose another preset")
+    targets += ["kvstore"] if plan.scripts else []
     if targets:
-        build(preset, targets)
-    settings = test_settings(preset, seed, rewrite)
+        build(run.preset, targets)
     counts = Counts()
     for _ in range(repeat):
-        if plan.whole and proofs:
-            counts.add(run_proofs(preset))
-            counts.add(dev_headers.prove_recent())
-        beside = [module for module in plan.modules if module == LONGEST]
-        alone = [path for path in plan.scripts if path.stem in ALONE]
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            longest = pool.submit(run_binaries, preset, beside, pattern, settings)
-            counts.add(run_binaries(preset, [m for m in plan.modules if m not in beside], pattern, settings))
-            if plan.tools:
-                counts.add(run_scripts(sorted((ROOT / "tools/tests").glob("test_*.py")), None, preset, {}))
-            counts.add(run_scripts([p for p in plan.scripts if p not in alone], pattern, preset, settings))
-            counts.add(longest.result())
-        counts.add(run_scripts(alone, pattern, preset, settings))
+        counts.add(run_graph([dataclasses.replace(job, needs=()) for job in plan_jobs(plan, run)], with_budgets=False))
+    if counts == Counts():
+        raise Failure(f"no test of '{name}' matches '{run.pattern}'")
     return counts
+
+
+def plan_jobs(plan: Plan, run: Run) -> list[Job]:
+    tools = sorted((ROOT / "tools/tests").glob("test_*.py")) if plan.tools else []
+    return [
+        *binary_jobs("unit", plan.modules, run),
+        *script_jobs("process", plan.scripts, run),
+        *(dataclasses.replace(job, needs=()) for job in script_jobs("tools", tools, Run("dev", run.pattern))),
+    ]
+
+
+def proof_jobs(full: bool) -> list[Job]:
+    return [
+        Job("link proofs", "proofs", functools.partial(run_proofs, "dev"), [tests_job_name("dev")]),
+        Job("header proofs", "proofs", functools.partial(dev_headers.check, full), [server_job_name("dev")], slots=2),
+    ]
+
+
+def binary_jobs(suite: str, modules: Sequence[str], run: Run) -> list[Job]:
+    return [
+        Job(
+            name, suite, functools.partial(run_binary, module, run, (index, count)), [tests_job_name(run.preset)],
+            waits=module in REAL_TIME_MODULES,
+        )
+        for module in modules
+        for name, index, count in parts_of(run.job_name(module))
+    ]  # fmt: skip
+
+
+def script_jobs(suite: str, scripts: Sequence[pathlib.Path], run: Run) -> list[Job]:
+    graph = []
+    for path in scripts:
+        for name, index, count in parts_of(run.job_name(path.stem)):
+            script = functools.partial(run_script, path, run, (index, count))
+            graph.append(Job(name, suite, script, [server_job_name(run.preset)], waits=True, retry=script))
+    return graph
 
 
 def run_proofs(preset):
@@ -141,73 +185,59 @@ def report_folder(preset):
     return folder
 
 
-def run_binaries(preset, modules, pattern, settings):
-    paths = dict(manifest(preset, "test"))
-    counts = Counts()
-    for module in modules:
-        if module not in paths:
-            counts.failures.append((f"{module}: has *_test.cc files and built no test binary", ""))
-    with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
-        tasks = [
-            pool.submit(run_binary, module, paths[module], preset, pattern, settings)
-            for module in sorted(modules, key=lambda name: name != LONGEST)
-            if module in paths
-        ]
-        for task in tasks:
-            counts.add(task.result())
-    return counts
-
-
-def run_binary(module, path, preset, pattern, settings):
-    report = report_folder(preset) / f"{module}.json"
+def report_of(name: str, run: Run, part: tuple[int, int]) -> pathlib.Path:
+    report: pathlib.Path = report_folder(run.preset) / (f"{name}.json" if part[1] == 1 else f"{name}-{part[0] + 1}.json")
     report.unlink(missing_ok=True)
+    return report
+
+
+def run_binary(module: str, run: Run, part: tuple[int, int] = (0, 1)) -> Counts:
+    path = dict(manifest(run.preset, "test")).get(module)
+    if path is None:
+        return Counts(failures=[(f"{module}: has *_test.cc files and built no test binary", "")])
+    report = report_of(module, run, part)
     command = [path, f"--gtest_output=json:{report}"]
-    if pattern:
-        command.append(f"--gtest_filter={pattern}")
-    show(command[:1] + command[2:], settings)
+    if run.pattern:
+        command.append(f"--gtest_filter={run.pattern}")
+    show(command[:1] + command[2:], run.settings)
+    shard = {"GTEST_SHARD_INDEX": str(part[0]), "GTEST_TOTAL_SHARDS": str(part[1])} if part[1] > 1 else {}
     begin = time.monotonic()
-    code, output = run_captured(command, BINARY_SECONDS, settings)
-    (report.parent / f"{module}.log").write_text(output)
-    counts = dev_results.from_gtest(module, code, output, report, preset)
+    code, output = run_captured(command, BINARY_SECONDS, test_settings(run.preset) | run.settings | shard)
+    report.with_suffix(".log").write_text(output)
+    counts = dev_results.from_gtest(module, code, output, report, run.preset)
     tell(module, counts, output, time.monotonic() - begin)
     return counts
 
 
-def run_scripts(scripts, pattern, preset, settings) -> Counts:
-    """Side by side, since most of them wait for processes; the last ones by themselves."""
-    counts = Counts()
-    with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
-        tasks = [
-            pool.submit(run_script, path, pattern, preset, settings)
-            for path in scripts
-            if path.stem not in ALONE
-        ]
-        for task in tasks:
-            counts.add(task.result())
-    for path in scripts:
-        if path.stem in ALONE:
-            counts.add(run_script(path, pattern, preset, settings))
-    return counts
+def data_folder_for(script: str) -> str | None:
+    """None means the system's temporary folder."""
+    if script in ON_DISK or not os.access(MEMORY_FOLDER, os.W_OK):
+        return None
+    can_execute = not os.statvfs(MEMORY_FOLDER).f_flag & os.ST_NOEXEC
+    return MEMORY_FOLDER if can_execute and shutil.disk_usage(MEMORY_FOLDER).free >= MEMORY_BYTES_MIN else None
 
 
-def run_script(path, pattern, preset, settings) -> Counts:
-    report = report_folder(preset) / f"{path.stem}.json"
-    report.unlink(missing_ok=True)
-    build_dir = BUILD / preset
-    env = {
-        **settings,
-        "KVSTORE_ROOT": str(ROOT),
-        "KVSTORE_BUILD_DIR": str(build_dir),
-        "KVSTORE_BIN": str(build_dir / "kvstore"),
-        "PYTHONPATH": f"{path.parent}:{ROOT / 'tools'}",
-    }
-    command = [sys.executable, ROOT / "tools/py_test_runner.py", path, report]
-    command += [pattern] if pattern else []
-    show(command)
+def run_script(path: pathlib.Path, run: Run, part: tuple[int, int] = (0, 1), only: Sequence[str] = ()) -> Counts:
+    report = report_of(path.stem + ("-retry" if only else ""), run, part)
+    build_dir = BUILD / run.preset
+    command = [sys.executable, ROOT / "tools/py_test_runner.py", path, report, run.pattern or ""]
+    command += ["--part", *part, *(f"--only={name}" for name in only)]
+    show([str(word) for word in command], run.settings)
     begin = time.monotonic()
-    code, output = run_captured(command, SCRIPT_SECONDS, env)
-    (report.parent / f"{path.stem}.log").write_text(output)
-    counts = dev_results.from_unittest(path.stem, code, output, report)
+    with tempfile.TemporaryDirectory(prefix="kv", dir=data_folder_for(path.stem), ignore_cleanup_errors=True) as folder:
+        os.chmod(folder, 0o1777)  # Some tests start a server as another user.
+        env = test_settings(run.preset) | run.settings | {
+            "KVSTORE_ROOT": str(ROOT),
+            "KVSTORE_BUILD_DIR": str(build_dir),
+            "KVSTORE_BIN": str(build_dir / "kvstore"),
+            "PYTHONPATH": f"{path.parent}:{ROOT / 'tools'}",
+            "TMPDIR": folder,
+        }  # fmt: skip
+        code, output = run_captured([*command, "--logs", folder], SCRIPT_SECONDS, env)
+    report.with_suffix(".log").write_text(output)
+    counts = dev_results.from_unittest(run.job_name(path.stem), code, output, report)
+    preset = "" if run.preset == "dev" else f"--preset {run.preset} "
+    counts.failures = [(name, f"./dev test {preset}{path.stem}") for name, _ in counts.failures]
     tell(path.stem, counts, output, time.monotonic() - begin)
     return counts
 
@@ -230,7 +260,7 @@ def tell(name, counts, output, seconds):
     """One line for what went well; the end of the output for what did not."""
     if counts.failures:
         say(f"---- {name}: the end of its output")
-        say("\n".join(interesting(output).split("\n")[-120:]))
+        say("\n".join(interesting(output).split("\n")[-280:]))
         say("----")
     say(f"{name}: {counts.line()} in {seconds:.0f} s")
 

@@ -1,4 +1,4 @@
-"""clang-tidy for new code: files added since the first release, and lines that changed lately.
+"""clang-tidy for new code: files added since release 0.1.0, and changed lines of older files.
 
 Most of clang-tidy's time goes into the standard headers, so files with the same compiler flags
 are checked together. The path analyzer sees only files that are checked alone.
@@ -8,17 +8,22 @@ import concurrent.futures
 import json
 import re
 import shlex
-import threading
 import time
 from collections.abc import Iterable, Sequence
 
 import batches
+import last_passed
 from dev_common import (
-    BUILD, CLANG_TIDY, IN_IDLE_TIME, ROOT, Counts, added_since, git_lines, jobs, run, run_captured, say,
+    BUILD, CLANG_TIDY, ROOT, WITH_JEMALLOC, Counts, added_since, jobs, run, run_captured, say, source_files,
 )  # fmt: skip
 
 FOLDER = BUILD / "tidy"
-RECENT_COMMITS = 10
+# Files that this release had are checked only where they change.
+RELEASED = "92238a2"
+SHARES = 10
+CI_MINUTES = 55
+# Compiler flags that matter only for warnings and generated code.
+CODE_FLAGS = ("-O", "-W", "-mllvm", "-inline-", "-fast-isel", "-optimize-")
 # The first and last line of each part to check, by file. No part means the whole file.
 Lines = dict[str, list[tuple[int, int]]]
 
@@ -35,11 +40,37 @@ def changed_lines(diff: str) -> Lines:
     return lines
 
 
-def new_code(released: str, base: str | None) -> Lines:
-    recent = git_lines("rev-list", "--no-merges", "-1", f"--skip={RECENT_COMMITS}", "HEAD")
-    command = ["git", "diff", "-U0", base or next(iter(recent), "HEAD"), "--", "*.cc", "*.h"]
-    lines = changed_lines(run_captured(command, 60)[1])
-    return lines | {name: [] for suffix in (".cc", ".h") for name in added_since(released, suffix)}
+def due_lines(full: bool, base: str | None = None) -> Lines:
+    """What changed since `base`, by default the last pass, and a rotating share of the other new files."""
+    base = base or last_passed.commit_of("tidy")
+    new = [name for suffix in (".cc", ".h") for name in added_since(RELEASED, suffix)]
+    diff = ["git", "diff", "-U0", "--no-renames", base or "HEAD", "--"]
+    lines = changed_lines(run_captured([*diff, "*.cc", "*.h"], 60)[1])
+    if full or base is None or run_captured([*diff, ".clang-tidy"], 60)[1]:
+        return lines | {name: [] for name in new}
+    return lines | {name: [] for name in {*new} & {*lines, *last_passed.share(new, SHARES)}}
+
+
+def sources_for(names: Iterable[str]) -> list[str]:
+    """The sources among `names`, and for each header a source that includes it."""
+    wanted = set(names)
+    files = [name for name in source_files(".cc", ".h") if name.startswith(("src/", "tests/"))]
+    texts = {name: (ROOT / name).read_text() for name in files}
+    chosen = {name for name in wanted if name.endswith(".cc")}
+    for header in sorted(wanted & texts.keys() - chosen):
+        users = [header]
+        for user in users:
+            folder, _, file = user.rpartition("/")
+            users += [
+                name for name, text in texts.items()
+                if user.endswith(".h") and name not in users
+                and (f'"{user.removeprefix("src/")}"' in text or (name.startswith(folder) and f'"{file}"' in text))
+            ]  # fmt: skip
+            if chosen.intersection(users):
+                break
+        else:
+            chosen.update([name for name in users if name.endswith(".cc") and not name.endswith("_bench.cc")][:1])
+    return sorted(chosen)
 
 
 def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batches.Source]]]:
@@ -50,7 +81,7 @@ def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batc
     made: list[tuple[list[str], list[batches.Source]]] = []
     for path in (ROOT / name for name in names if str(ROOT / name) in commands):
         words = shlex.split(commands[str(path)])
-        flags = [word for word in words[1:words.index("-o")] if not word.startswith(("-O", "-W"))]
+        flags = [word for word in words[1:words.index("-o")] if not word.startswith(CODE_FLAGS)]
         source = batches.Source(path)
         module = path.relative_to(ROOT).parts[:2]
         for other_flags, group in made:
@@ -64,28 +95,25 @@ def groups(names: Iterable[str], alone: bool) -> list[tuple[list[str], list[batc
     return made
 
 
-def tidy(lines: Lines, minutes: int, alone: bool = False, idle_until: threading.Event | None = None) -> Counts:
-    """Checks `lines` for at most `minutes`, and names the files that were left out.
+def check(full: bool) -> Counts:
+    return tidy(due_lines(full), CI_MINUTES)
 
-    With `idle_until` it takes only idle CPU time, and begins no more files once the event is set.
-    """
+
+def tidy(lines: Lines, minutes: int, alone: bool = False) -> Counts:
+    """Checks `lines`. Files that are not done after `minutes` fail."""
     wanted = json.dumps([{"name": name, **({"lines": parts} if parts else {})} for name, parts in lines.items()])
-    work = groups(lines, alone)
+    work = groups(sources_for(lines), alone)
     end = time.monotonic() + 60 * minutes
 
-    def check(number: int, flags: list[str], group: Sequence[batches.Source]) -> Counts:
+    def check_group(number: int, flags: list[str], group: Sequence[batches.Source]) -> Counts:
         name = "tidy " + " ".join(str(source.path.relative_to(ROOT)) for source in group)
         together = FOLDER / f"group{number}.cc"
         together.write_text("".join(f'#include "{source.path}"\n' for source in group))
         target = [str(group[0].path)] if alone else ["--checks=-clang-analyzer-*", str(together)]
-        command = [CLANG_TIDY, "--quiet", f"--line-filter={wanted}", *target, "--", *flags]
-        if idle_until is not None:
-            if idle_until.is_set():
-                return Counts(skips=[(name, "the run was stopped")])
-            command = [*IN_IDLE_TIME, *command]
+        command = [WITH_JEMALLOC, CLANG_TIDY, "--quiet", f"--line-filter={wanted}", *target, "--", *flags]
         code, output = run_captured(command, max(end - time.monotonic(), 0))
         if code is None:
-            return Counts(skips=[(name, f"the {minutes} minutes were over")])
+            return Counts(failures=[(f"{name}: not done after {minutes} minutes", "./dev lint --tidy --minutes N")])
         if code != 0:
             say(output)
             return Counts(failures=[(name, "./dev lint --tidy")])
@@ -94,6 +122,6 @@ def tidy(lines: Lines, minutes: int, alone: bool = False, idle_until: threading.
     say(f"$ {CLANG_TIDY}  # {len(lines)} files in {len(work)} groups")
     counts = Counts()
     with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
-        for task in [pool.submit(check, number, *group) for number, group in enumerate(work)]:
+        for task in [pool.submit(check_group, number, *group) for number, group in enumerate(work)]:
             counts.add(task.result())
     return counts

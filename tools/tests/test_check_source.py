@@ -21,6 +21,15 @@ class CheckSource(unittest.TestCase):
         self.assertTrue(self.messages(check_source.rule_await, "co_await open(p, Options{.a = 1});"))
         self.assertFalse(self.messages(check_source.rule_await, "co_await open(p, options);"))
 
+    def test_refuses_a_sleep_without_a_reason_in_a_test(self):
+        path = "tests/integration/test_x.py"
+        self.assertTrue(self.messages(check_source.rule_sleep, "pass  # duration: x\ntime.sleep(1)  # why", path))
+        self.assertFalse(self.messages(check_source.rule_sleep, "time.sleep(1)  # duration: the partition", path))
+
+    def test_refuses_a_catch_that_the_compiler_would_drop(self):
+        self.assertTrue(self.messages(check_source.rule_banned, "} catch (const E&) {"))
+        self.assertFalse(self.messages(check_source.rule_banned, "} catch (const E&) {", "src/server/x.cc"))
+
     def test_names_what_to_use_instead(self):
         found = self.messages(check_source.rule_banned, "std::mutex m;")
         self.assertIn("one core per object", found[0])

@@ -160,7 +160,8 @@ class Beginning(unittest.TestCase):
         self.assertRegex(path, r"^docs/adr/\d{4}-why-we-do-this\.md$")
 
     def test_a_change_note_has_a_known_kind(self):
-        self.assertEqual(list(dev_new.new_change(["fixes", "A b"])), ["changes/fixes/a-b.md"])
+        (path,) = dev_new.new_change(["fixes", "A b"])
+        self.assertRegex(path, r"^changes/\d+\.\d+\.\d+/fixes/a-b\.md$")
         with self.assertRaises(dev_common.Failure):
             dev_new.new_change(["improvements", "x"])
 

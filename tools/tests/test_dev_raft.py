@@ -46,11 +46,9 @@ class Gates(unittest.TestCase):
         def unavailable():
             raise dev_raft_go.Unavailable("no network")
 
-        counts = dev_raft.run_gates((
-            ("corpus", "again", unavailable),
-            ("worlds", "again", lambda: 0),
-            ("bugs", "./dev mutants raft", lambda: 1),
-        ))  # fmt: skip
+        counts = dev_raft.outcome("corpus", "again", unavailable)
+        counts.add(dev_raft.outcome("worlds", "again", lambda: 0))
+        counts.add(dev_raft.outcome("bugs", "./dev mutants raft", lambda: 1))
 
         self.assertEqual(counts.passed, 1)
         self.assertEqual(counts.skips, [("raft corpus", "no network")])

@@ -16,7 +16,8 @@ class SimulatorRuns(unittest.TestCase):
     def setUp(self):
         self.commands = []
         quiet = {name: mock.Mock() for name in ("build", "say", "show")}
-        self.enterContext(mock.patch.multiple(dev_sim, run_captured=self.simulate, storm=lambda *_: Counts(), **quiet))
+        quiet["run_storm"] = lambda *_: Counts()
+        self.enterContext(mock.patch.multiple(dev_sim, run_captured=self.simulate, **quiet))
 
     def simulate(self, command, *_):
         """Stands in for a program whose seeds all hold and miss a rare state."""
@@ -24,8 +25,9 @@ class SimulatorRuns(unittest.TestCase):
         return 0, "never       log-not-continued, log-lost\n1 passed, 0 failed\n"
 
     def test_ci_runs_every_workload_and_may_miss_a_rare_state(self):
-        self.assertFalse(dev_ci.stage_seeds().failures)
-        self.assertFalse(dev_ci.cluster_seeds().failures)
+        for job in dev_ci.all_jobs(full=False):
+            if job.suite == "seeds":
+                self.assertFalse(job.run().failures)
 
         ran = [ROOT / command[command.index("--workload") + 1] for command in self.commands]
         self.assertCountEqual(ran, (ROOT / "tests" / "sim").glob("*.workload"))

@@ -1,8 +1,13 @@
 """The lines that clang-tidy is asked about."""
 
+import pathlib
+import tempfile
 import unittest
+from unittest import mock
 
 import support  # noqa: F401
+import dev_tidy
+import last_passed
 from dev_tidy import changed_lines
 
 
@@ -10,6 +15,42 @@ class ChangedLines(unittest.TestCase):
     def test_takes_added_lines_and_leaves_out_files_that_only_lost_some(self) -> None:
         diff = "+++ b/a.cc\n@@ -1 +1 @@\n+@@ -9 +9 @@\n@@ -5,0 +6,3 @@ f()\n+++ b/b.h\n@@ -2,4 +1,0 @@\n"
         self.assertEqual(changed_lines(diff), {"a.cc": [(1, 1), (6, 8)]})
+
+
+class DueLines(unittest.TestCase):
+    NEW = [f"src/new{number:02}.cc" for number in range(20)]
+
+    def due(self, rotation, base="abc", settings_diff=""):
+        def diff(command, _):
+            changes = "+++ b/src/old.cc\n@@ -1 +4 @@\n+++ b/src/new19.cc\n@@ -1 +1 @@\n"
+            return 0, settings_diff if ".clang-tidy" in command else changes
+
+        added = mock.Mock(side_effect=[self.NEW, []])
+        with mock.patch.multiple(dev_tidy, run_captured=diff, added_since=added):
+            with mock.patch.multiple(last_passed, rotation=lambda: rotation, commit_of=lambda _: base):
+                return dev_tidy.due_lines(full=False)
+
+    def test_changed_files_and_a_tenth_of_the_others(self):
+        self.assertEqual(self.due(0), {"src/old.cc": [(4, 4)], **dict.fromkeys([*self.NEW[:2], self.NEW[19]], [])})
+
+    def test_ten_commits_cover_every_new_file(self):
+        self.assertLessEqual(set(self.NEW), {name for rotation in range(7, 17) for name in self.due(rotation)})
+
+    def test_all_new_files_without_a_last_pass_or_after_a_change_of_the_checks(self):
+        self.assertLessEqual(set(self.NEW), set(self.due(0, base=None)))
+        self.assertLessEqual(set(self.NEW), set(self.due(0, settings_diff="+ bugprone-*")))
+
+
+class Checking(unittest.TestCase):
+    def test_a_header_is_checked_through_a_source_that_includes_it(self):
+        [source] = dev_tidy.sources_for(["src/raft/node.h"])
+        self.assertIn('"raft/node.h"', (dev_tidy.ROOT / source).read_text())
+
+    def test_a_timeout_is_a_failure(self):
+        group = [([], [mock.Mock(path=dev_tidy.ROOT / "src/a.cc")])]
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        with mock.patch.multiple(dev_tidy, groups=lambda *_: group, run_captured=lambda *_: (None, ""), FOLDER=folder):
+            self.assertEqual(dev_tidy.tidy({"src/a.cc": []}, 1).line(), "0 passed, 1 failed, 0 skipped")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,80 @@
+"""./dev fuzz: libFuzzer on the targets *_fuzz.cc, from the seed inputs in testdata/ beside each."""
+
+import concurrent.futures
+import dataclasses
+import functools
+import pathlib
+
+import last_passed
+from dev_build import build, manifest, tests_job_name
+from dev_common import BUILD, ROOT, Counts, Failure, jobs, run, say
+from dev_test import test_settings
+from job_graph import Job
+
+CI_SECONDS = 15
+CI_SHARES = 4
+
+
+@dataclasses.dataclass
+class Target:
+    # The name of its program: the module, then the file.
+    name: str
+    module_folder: pathlib.Path
+    seeds: pathlib.Path
+
+
+def targets() -> list[Target]:
+    found = []
+    for path in sorted((ROOT / "src").rglob("*_fuzz.cc")):
+        folder = next(parent for parent in path.parents if (parent / "CMakeLists.txt").exists())
+        name = "_".join([*folder.relative_to(ROOT / "src").parts, path.stem])
+        found.append(Target(name, folder, path.parent / "testdata" / path.stem))
+    return found
+
+
+def fuzz(wanted: str, seconds: int) -> Counts:
+    """Runs the targets whose name contains `wanted`, or all."""
+    chosen = [target for target in targets() if wanted == "all" or wanted in target.name]
+    if wanted == "list" or not chosen:
+        say("fuzz targets: " + ", ".join(target.name for target in targets()))
+        if wanted == "list":
+            return Counts()
+        raise Failure(f"no fuzz target is called '{wanted}'")
+    build("fuzz", [target.name for target in chosen])
+    counts = Counts()
+    with concurrent.futures.ThreadPoolExecutor(jobs()) as pool:
+        for outcome in pool.map(functools.partial(fuzz_one, seconds=seconds), chosen):
+            counts.add(outcome)
+    return counts
+
+
+def fuzz_one(target: Target, seconds: int) -> Counts:
+    """Replays the seed inputs, then fuzzes for `seconds`. New inputs go to build/fuzz/corpus."""
+    if not any(target.seeds.glob("*")):
+        return Counts(failures=[(f"{target.name} has no seed input in {target.seeds.relative_to(ROOT)}/", "")])
+    program = next(path for _, path in manifest("fuzz", "fuzz") if path.endswith(f"/{target.name}"))
+    corpus, crashes = BUILD / "fuzz/corpus" / target.name, BUILD / "fuzz/crashes"
+    corpus.mkdir(parents=True, exist_ok=True)
+    crashes.mkdir(parents=True, exist_ok=True)
+    command = [
+        program, corpus, target.seeds, f"-max_total_time={seconds}" if seconds else "-runs=0",
+        f"-artifact_prefix={crashes}/{target.name}-", "-timeout=60", "-rss_limit_mb=2048", "-print_final_stats=1",
+        "-print_funcs=0", "-verbosity=0",
+    ]  # fmt: skip
+    if run(command, env=test_settings("fuzz"), check=False) == 0:
+        return Counts(passed=1)
+    return Counts(failures=[(f"{target.name}: see build/fuzz/crashes", f"./dev fuzz {target.name}")])
+
+
+def graph(full: bool) -> list[Job]:
+    """Replays all seed inputs. Fuzzes the targets of changed modules, and a rotating share of the others."""
+    known = targets()
+    changed = None if full else last_passed.changed("fuzz", ["src/*.cc", "src/*.h", ":!*_test.cc"])
+    in_rotation = last_passed.share((target.name for target in known), CI_SHARES)
+
+    def seconds_of(target: Target) -> int:
+        is_changed = changed is None or any((ROOT / name).is_relative_to(target.module_folder) for name in changed)
+        return CI_SECONDS if is_changed or target.name in in_rotation else 0
+
+    needs = [tests_job_name("fuzz")]
+    return [Job(each.name, "fuzz", functools.partial(fuzz_one, each, seconds_of(each)), needs) for each in known]

@@ -1,0 +1,228 @@
+"""The scheduler, the retry of timeouts, and the choice of what CI runs."""
+
+import contextlib
+import functools
+import io
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import tempfile
+import textwrap
+import unittest
+from unittest import mock
+
+import support  # noqa: F401
+import dev_ci
+import dev_fuzz
+import dev_test
+import job_costs
+import last_passed
+from dev_common import ROOT, Counts, Failure, git_lines
+from job_graph import Job, Result, longest_first, next_job, run_jobs, with_needs
+
+
+def job(name, run=lambda: Counts(passed=1), **fields):
+    return Job(name, "suite", run, **fields)
+
+
+class InFolder(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.printed = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+
+    def run_jobs(self, *jobs):
+        return {result.job.name: result for result in run_jobs(jobs, self.folder, 2)}
+
+
+class Order(unittest.TestCase):
+    def test_the_longest_chain_starts_first(self):
+        jobs = [job("alone", seconds=50), job("build", seconds=10), job("test", seconds=45, needs=["build"])]
+        self.assertEqual([each.name for each in longest_first(jobs)], ["build", "alone", "test"])
+
+    def test_needs_are_added_through_other_needs(self):
+        jobs = [job("a"), job("b", needs=["a"]), job("c", needs=["b"]), job("d")]
+        self.assertCountEqual([each.name for each in with_needs(jobs[2:3], jobs)], "abc")
+
+    def test_tests_that_wait_run_beside_a_build(self):
+        running = [job("build", slots=2), *(job(str(number), waits=True) for number in range(7))]
+        ready = [job("unit"), job("script", waits=True)]
+        self.assertEqual(next_job(ready, running, 2).name, "script")
+        self.assertIsNone(next_job(ready, [*running, job("eighth", waits=True)], 2))
+
+    def test_a_wide_job_is_not_overtaken(self):
+        ready = [job("wide", waits=True, slots=8), job("small", waits=True)]
+        self.assertIsNone(next_job(ready, [job("running", waits=True)], 2))
+        self.assertEqual(next_job(ready, [], 1).name, "wide")
+
+    def test_random_graphs_finish_within_their_slots_and_locks(self):
+        for seed in range(200):
+            draw, running = random.Random(seed), []
+            ready = [
+                job(str(n), waits=draw.random() < 0.5, slots=draw.choice([1, 2, 8]), locks=draw.sample("abcde", n % 2))
+                for n in range(20)
+            ]
+            while ready:
+                if chosen := next_job(ready, running, 2):
+                    ready.remove(chosen)
+                    running.append(chosen)
+                else:
+                    running.pop(draw.randrange(len(running)))
+                locks = [lock for each in running for lock in each.locks]
+                self.assertEqual(len(locks), len(set(locks)), seed)
+                self.assertLessEqual(sum(each.slots for each in running if each.waits), 8, seed)
+                self.assertLessEqual(len([each for each in running if not each.waits]), 2, seed)
+
+
+class Running(InFolder):
+    def test_all_failures_are_reported_with_their_logs(self):
+        def refuse():
+            subprocess.run(["echo", "what the compiler said"], check=True)
+            raise Failure("exit code 1")
+
+        results = self.run_jobs(
+            job("build", refuse), job("test", needs=["build"]), job("other"),
+            job("bug", lambda: 1 / 0), job("killed", lambda: os.kill(os.getpid(), 9)),
+        )  # fmt: skip
+
+        self.assertEqual({name for name, each in results.items() if each.counts.failures}, {"build", "bug", "killed"})
+        self.assertEqual(results["test"].counts, Counts(skips=[("test", "a job that it needs failed")]))
+        self.assertEqual(results["other"].counts.passed, 1)
+        for text in ("what the compiler said", "ZeroDivisionError"):
+            self.assertIn(text, self.printed.getvalue())
+
+    def test_cpu_time_includes_child_processes(self):
+        def compute():
+            subprocess.run([sys.executable, "-c", "import time\nwhile time.process_time() < 0.2: pass"], check=True)
+
+        self.assertGreaterEqual(self.run_jobs(job("a", compute))["a"].cpu_seconds, 0.2)
+
+    def test_processes_that_a_job_leaves_behind_are_ended(self):
+        reader, writer = os.pipe()
+
+        def leave():
+            subprocess.Popen(["sleep", "3000"], pass_fds=[writer], process_group=0)
+
+        self.run_jobs(job("a", leave))
+        os.close(writer)
+
+        with open(reader, "rb") as pipe:
+            self.assertEqual(pipe.read(), b"")
+
+
+class Retries(InFolder):
+    def outcome(self, first_time, second_time="pass", method="test_a(self)"):
+        script = self.folder / "test_made_up.py"
+        script.write_text(textwrap.dedent(f"""
+            import pathlib, subprocess, sys, unittest
+            sys.path.append("{ROOT}/tests/integration")
+            from waiting import assert_eventually, wait_until
+            class A(unittest.TestCase):
+                def test_ab(self): pass
+                {"@classmethod" if "cls" in method else ""}
+                def {method}:
+                    mark = pathlib.Path("{self.folder}/ran")
+                    if mark.exists():
+                        {second_time}
+                        return
+                    mark.touch()
+                    exec({first_time!r})
+        """))
+        (self.folder / "ran").unlink(missing_ok=True)
+        with mock.patch.object(dev_test, "BUILD", self.folder):
+            run = functools.partial(dev_test.run_script, script, dev_test.Run("dev"), (0, 1))
+            counts = self.run_jobs(job("a", run, retry=run))["a"].counts
+        return counts.passed, len(counts.failures), len(counts.flaky)
+
+    def test_a_timeout_is_retried_and_reported_as_flaky(self):
+        for timeout in ("wait_until(list, 'x', 0)", "raise TimeoutError", "raise subprocess.TimeoutExpired('x', 1)"):
+            self.assertEqual(self.outcome(timeout), (2, 0, 1), timeout)
+        self.assertEqual(self.outcome("raise TimeoutError", method="setUpClass(cls)"), (1, 0, 1))
+
+    def test_a_second_timeout_fails(self):
+        self.assertEqual(self.outcome("raise TimeoutError", "raise TimeoutError"), (1, 1, 0))
+
+    def test_a_wrong_result_is_never_retried(self):
+        for wrong in (
+            "self.fail('lost')",
+            "assert_eventually(list, 'the key', 0)",
+            "self.addCleanup(self.fail, 'a node crashed'); raise TimeoutError",
+            "with self.subTest(): self.fail('lost')\nraise TimeoutError",
+            "try: self.fail('lost')\nfinally: raise TimeoutError",
+        ):
+            self.assertEqual(self.outcome(wrong), (1, 1, 0), wrong)
+
+    def test_a_failure_shows_the_logs_of_its_servers(self):
+        self.outcome(
+            "import tempfile; pathlib.Path(tempfile.mkdtemp(), 'log-1').write_text('no ' + 'leader'); self.fail()"
+        )
+        self.assertIn("no leader", self.printed.getvalue())
+
+    def test_the_parts_of_a_script_run_each_test_once(self):
+        script = self.folder / "test_made_up.py"
+        classes = (f"class {name}(unittest.TestCase):\n def test_a(self): self.fail()\n" for name in "ABCDE")
+        script.write_text("import unittest\n" + "".join(classes))
+        with mock.patch.object(dev_test, "BUILD", self.folder):
+            parts = [dev_test.run_script(script, dev_test.Run("dev"), (index, 2)) for index in range(2)]
+        self.assertCountEqual([name.split(".")[1] for part in parts for name, _ in part.failures], "ABCDE")
+
+
+class Budgets(InFolder):
+    def test_a_suite_fails_only_far_above_its_budget(self):
+        def check(seconds):
+            results = [Result(job(name), Counts(), cpu_seconds=seconds / 2) for name in "ab"]
+            return len(job_costs.check_budgets(results, {"suite": 10}).failures)
+
+        self.assertEqual([check(11), check(31)], [0, 1])
+        self.assertIn("over its budget", self.printed.getvalue())
+
+    def test_the_table_names_every_suite_and_no_unknown_job(self):
+        jobs = [*dev_ci.all_jobs(full=True), *dev_ci.all_jobs(full=False, without=())]
+        self.assertEqual({each.suite for each in jobs}, set(job_costs.table()["budgets"]))
+        self.assertLessEqual(set(job_costs.table()["jobs"]), {each.name.partition(" #")[0] for each in jobs})
+
+
+class Choice(unittest.TestCase):
+    def due(self, rotation, changed=lambda suite, paths: []):
+        with mock.patch.multiple(last_passed, rotation=lambda: rotation, changed=changed):
+            return dev_ci.due_outside_suites()
+
+    def test_every_outside_suite_has_its_turn(self):
+        turns = [name for rotation in range(len(dev_ci.OUTSIDE_SUITES)) for name in self.due(rotation)]
+        self.assertCountEqual(turns, dev_ci.OUTSIDE_SUITES)
+
+    def test_an_outside_suite_runs_when_its_code_changed_or_it_never_passed(self):
+        self.assertIn("scan", self.due(0, lambda suite, paths: ["a"] if suite == "scan" else []))
+        self.assertEqual(self.due(0, lambda suite, paths: None), list(dev_ci.OUTSIDE_SUITES))
+
+    def test_covered_paths_exist(self):
+        if not git_lines("rev-parse", "HEAD"):
+            self.skipTest("this tree has no git history")
+        paths = [path for suite in dev_ci.OUTSIDE_SUITES.values() for path in suite.covers]
+        self.assertEqual([path for path in paths if not git_lines("ls-files", path)], [])
+
+    def test_ci_runs_every_script(self):
+        names = {each.name.split()[0] for each in dev_ci.all_jobs(full=False) if each.suite in {"process", "faults"}}
+        self.assertEqual(names, {path.stem for path in dev_test.test_scripts()})
+
+    def test_changed_modules_are_fuzzed_and_the_others_in_turn(self):
+        def fuzzed(rotation, changed):
+            with mock.patch.multiple(last_passed, rotation=lambda: rotation, changed=lambda *_: changed):
+                return {each.name for each in dev_fuzz.graph(full=False) if each.run.args[1]}
+
+        self.assertIn("wire_gossip_fuzz", fuzzed(0, ["src/wire/frame.cc"]) - fuzzed(0, []))
+        turns = [name for rotation in range(4) for name in fuzzed(rotation, [])]
+        self.assertCountEqual(turns, [target.name for target in dev_fuzz.targets()])
+
+    def test_a_record_replaces_or_adds_lines(self):
+        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "record.toml")
+        path.write_text('# why\nraft-etcd = "1"\nraft = "1"\n')
+        with mock.patch.object(last_passed, "RECORD", path):
+            last_passed.record(["raft", "scan"], "0123456789ab")
+            self.assertIsNone(last_passed.changed("raft", ["src"]))
+        self.assertEqual(path.read_text(), '# why\nraft-etcd = "1"\nraft = "0123456789ab"\nscan = "0123456789ab"\n')
+
+
+if __name__ == "__main__":
+    unittest.main()
