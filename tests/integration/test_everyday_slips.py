@@ -131,7 +131,7 @@ class Servers(ClusterTestCase):
 
     def test_a_path_that_no_shell_expanded_is_told(self) -> None:
         node = self.started(data_dir=self.folder / "${HOME}")
-        self.eventually(lambda: "is not expanded" in node.log(), seconds=10)
+        self.eventually(lambda: "is not expanded" in node.log())
 
     def test_a_closed_terminal_stops_the_node_in_order(self) -> None:
         node = self.server()
@@ -145,11 +145,11 @@ class Servers(ClusterTestCase):
         node.start()
         node.terminate()
         node.start("--join", other.peer_address)
-        self.eventually(lambda: "empty data directory" in node.log(), seconds=10)
+        self.eventually(lambda: "empty data directory" in node.log())
 
     def test_idle_clients_keep_no_peer_out(self) -> None:
         *crowded, returning = nodes = self.cluster(3)
-        self.eventually(lambda: leader_of(nodes))
+        self.reach(lambda: leader_of(nodes), "a leader")
         for node in crowded:
             resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (400, 400))
             for _ in range(330):
@@ -162,7 +162,7 @@ class Servers(ClusterTestCase):
         nodes = self.cluster(3)
         self.cli(nodes[0], "node", "drain", "n3")
         self.cli(nodes[0], "keyspace", "create", "new")
-        self.eventually(lambda: len(voters(nodes[0], "new")) == 3, seconds=10)
+        self.eventually(lambda: len(voters(nodes[0], "new")) == 3)
 
 
 if __name__ == "__main__":

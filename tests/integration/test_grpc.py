@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import itertools
 import queue
+import re
 import subprocess
 import time
 import unittest
@@ -64,14 +65,16 @@ class OneNode(GrpcTestCase):
 
     def test_all_protocols_see_the_same_keys(self) -> None:
         key = bytes(range(256))
+        began = time.time()
         written = self.client.Put(key=key, value=b"\0\xff", ttl_ms=60_000)
         with self.one.redis() as redis:
             self.assertEqual(redis("GET", key), b"\0\xff")
-            self.assertIn(redis("TTL", key), (59, 60))
+            left, age = redis("TTL", key), time.time() - began
+            self.assertIn(left, range(59 - int(age), 61))
             redis("SET", "a", "from redis")
         self.assertEqual(self.one.http("GET", key_path(key)).json()["mod_revision"], written.revision)
         self.assertEqual(self.client.Get(key=b"a").record.value, b"from redis")
-        self.assertAlmostEqual(self.client.Get(key=key).record.expires_at_ms / 1000, time.time() + 60, delta=10)
+        self.assertAlmostEqual(self.client.Get(key=key).record.expires_at_ms / 1000, began + 60, delta=age + 1)
         self.assertFalse(self.client.Get(key=b"none").HasField("record"))
         self.assertEqual(metric(self.one, 'kvstore_requests_total{protocol="grpc"}'), 4)
         url = f"http://127.0.0.1:{self.one.grpc_port}/v1/keys/a"
@@ -234,9 +237,11 @@ class UnderPressure(GrpcTestCase):
             began, longest = cpu_seconds(node), 0.0
             streams = [pool.submit(lambda: len(list(method(iter([request] * 20))))) for _ in range(8)]
             while not all(stream.done() for stream in streams):
+                # From after the request is sent until the node answers, so a stall of this process adds nothing.
+                other.send_raw(b"INFO cpu\r\n")
                 before = cpu_seconds(node)
-                other("PING")
-                longest = max(longest, cpu_seconds(node) - before)
+                system, user = map(float, re.findall(rb"used_cpu_(?:sys|user):(\S+)", other.read()))
+                longest = max(longest, system + user - before)
         self.assertEqual([stream.result() for stream in streams], [20] * 8)
         self.assertLess(longest, (cpu_seconds(node) - began) / 5)
 
@@ -249,7 +254,7 @@ class SeveralCoresAndNodes(GrpcTestCase):
             client.Put(key=b"a", value=b"%d" % number)
             self.assertEqual(client.Get(key=b"a").record.value, b"%d" % number)
             self.assertEqual(name_of(client.Check(), "status"), "SERVING")
-            time.sleep(0.002)
+            time.sleep(0.002)  # duration: paces the load
 
     def test_any_node_serves_and_a_lost_majority_is_no_invitation_to_repeat(self) -> None:
         nodes = self.cluster(3)
@@ -258,7 +263,7 @@ class SeveralCoresAndNodes(GrpcTestCase):
             session = writer.Put(key=b"a", value=b"%d" % number).session
             for call in ({}, {"consistency": "CONSISTENCY_EVENTUAL", "sessions": ["", session]}):
                 self.assertEqual(reader.Get(key=b"a", call=call).record.value, b"%d" % number)
-        leader = self.eventually(lambda: leader_of(nodes))
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
         for node in nodes:
             if node is not leader:
                 node.pause()

@@ -11,6 +11,7 @@ import grpc
 from grpc_support import error_of, name_of
 from native_support import PARTS, SPLITS, Stream, Watcher, request_id
 from test_grpc import Code, GrpcTestCase, outcomes_of, put, read, scanned
+from waiting import assert_eventually, wait_until
 
 
 def add(key: bytes, by: int = 1) -> dict[str, Any]:
@@ -293,13 +294,19 @@ class Watches(Native):
         self.assertEqual(heard, {number: b"k%d/x" % number for number in range(2, 1002, 2)})
 
     def test_a_stopping_server_ends_its_watches_at_once(self) -> None:
-        watcher = self.watcher()
-        began = time.monotonic()
-        self.one.terminate()
-        self.assertLess(time.monotonic() - began, 4)
-        with self.assertRaises(grpc.RpcError) as caught:
-            watcher.next()
-        self.assertEqual(caught.exception.code(), Code.UNAVAILABLE)
+        """A server that waits for its watches needs 5 s every time, so the fastest of three stops counts."""
+        seconds: list[float] = []
+        while len(seconds) < 3 and min(seconds, default=4) >= 4:
+            if seconds:
+                self.restart()
+            watcher = self.watcher()
+            began = time.monotonic()
+            self.one.terminate()
+            seconds.append(time.monotonic() - began)
+            with self.assertRaises(grpc.RpcError) as caught:
+                watcher.next()
+            self.assertEqual(caught.exception.code(), Code.UNAVAILABLE)
+        self.assertLess(min(seconds), 4, seconds)
 
 
 class Leases(Native):
@@ -310,19 +317,31 @@ class Leases(Native):
         self.execute(*({"key": key, "put": {"value": b"v", "lease": lease}} for key in self.KEYS))
         return lease
 
+    def renew_beyond_ttl(self, keeper: Stream) -> tuple[int, float] | None:
+        """Returns: a lease and the time of its last renewal, or None if a stall rightly let it expire."""
+        sent = time.monotonic()
+        try:
+            lease = self.tied(2500)
+        except grpc.RpcError as error:
+            if name_of(error_of(error), "reason") == "REASON_NO_LEASE" and time.monotonic() - sent > 2.49:
+                return None
+            raise
+        for _ in range(12):
+            previous, sent = sent, time.monotonic()
+            reply = keeper.ask(call=PARTS, leases=[lease, 2])
+            if lease in reply.gone and time.monotonic() - previous > 2.49:
+                return None
+            self.assertEqual((list(reply.kept), list(reply.gone)), ([lease], [2]))
+            time.sleep(0.25)  # duration: the renewals must span more than the TTL
+        return lease, sent
+
     def test_keys_of_all_shards_stay_while_it_is_kept_and_go_when_it_is_not(self) -> None:
-        lease = self.tied(2500)
         keeper = Stream(self.client, "KeepLease")
         self.addCleanup(keeper.close)
-        for _ in range(12):
-            sent = time.monotonic()
-            reply = keeper.ask(call=PARTS, leases=[lease, 2])
-            self.assertEqual((list(reply.kept), list(reply.gone)), ([lease], [2]))
-            time.sleep(0.25)
-        while self.values(*self.KEYS) == [b"v"] * 3:
-            time.sleep(0.02)
+        lease, sent = wait_until(lambda: self.renew_beyond_ttl(keeper), "renewals without a stall")
+        assert_eventually(lambda: self.values(*self.KEYS) != [b"v"] * 3, "the lease to expire")
         self.assertGreater(time.monotonic() - sent, 2.49)
-        self.eventually(lambda: self.values(*self.KEYS) == [None] * 3, seconds=5)
+        self.eventually(lambda: self.values(*self.KEYS) == [None] * 3)
         self.assertEqual(list(keeper.ask(call=PARTS, leases=[lease]).gone), [lease])
 
     def test_a_revoke_after_a_kill_deletes_the_keys_that_are_still_tied(self) -> None:

@@ -5,7 +5,6 @@ import time
 import unittest
 
 from cluster_support import ClusterTestCase, free_ports, metric
-from support import BROKEN_CONNECTION
 
 
 class Health(ClusterTestCase):
@@ -39,22 +38,16 @@ class Health(ClusterTestCase):
         node = self.started()
         heard = []
         # The node serves on for twice the longer of the last two pauses, unless that has passed already.
-        for pause in (0, 0, 0, 0.6):
-            time.sleep(pause)
+        for pause in (0, 0, 0, 2.5):
+            time.sleep(pause)  # duration: the probe interval, from which the node derives its delay
             heard.append(node.http("GET", "/readyz").status)
 
         node.process.send_signal(signal.SIGTERM)
         # Probes that overtook the signal would shorten that time.
         self.eventually(lambda: "serving on for a moment" in node.log())
-        while node.process.poll() is None:
-            try:
-                heard.append(node.http("GET", "/readyz").status)
-            except BROKEN_CONNECTION:
-                break
-            time.sleep(0.05)
+        heard.append(node.http("GET", "/readyz").status)
 
-        self.assertEqual(heard[:4], [200] * 4)
-        self.assertIn(503, heard)
+        self.assertEqual(heard, [200] * 4 + [503])
         self.assertEqual(node.process.wait(30), 0)
 
 

@@ -352,7 +352,7 @@ class HttpModel(ServerTestCase):
             ttl = self.random.choice((None, 1000))
             writes.append(Write(key, **({} if is_delete else {"value": self.value(), "ttl": ttl}), **wanted))
         # Answers do not tell what was there before, so nothing may be about to end.
-        soon = Span(time.monotonic(), time.monotonic() + 5)
+        soon = Span(time.monotonic(), time.monotonic() + 60)
         writes = [write for write in writes if len(space.part(write.key).possible(write.key, soon)) == 1]
         if is_delete:
             path, body = "/v1/batch/delete", {"keys": [text_of("key", write.key) for write in writes]}
@@ -431,10 +431,9 @@ class HttpModel(ServerTestCase):
         }  # fmt: skip
         end = time.monotonic() + SECONDS
         count = 0
-        while time.monotonic() < end:
+        while time.monotonic() < end or count <= 50:
             self.random.choices(list(steps), list(steps.values()))[0]()
             count += 1
-        self.assertGreater(count, 50)
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ import time
 from typing import Any
 
 from http_support import ShardsTestCase
+from waiting import assert_eventually, wait_until
 
 ACCOUNTS = ["ann", "max", "zoe"]
 
@@ -109,13 +110,20 @@ class HttpTransactions(ShardsTestCase):
         self.assertEqual(self.values(), {"free": "1"})
 
     def test_a_lease_that_is_not_kept_ends_with_its_keys(self) -> None:
-        begin = time.monotonic()
-        lease = self.call("POST", "/v1/leases", {"ttl_ms": 3000}, 201)["lease"]
-        self.put_all(dict.fromkeys(ACCOUNTS, "1"), lease=lease)
+        def grant_and_attach() -> tuple[str, float] | None:
+            begin = time.monotonic()
+            lease = self.call("POST", "/v1/leases", {"ttl_ms": 3000}, 201)["lease"]
+            try:
+                self.put_all(dict.fromkeys(ACCOUNTS, "1"), lease=lease)
+            except AssertionError as error:
+                if "no lease" in str(error) and time.monotonic() - begin >= 3:
+                    return None
+                raise
+            return lease, begin
 
-        while self.values():
-            self.assertLess(time.monotonic() - begin, 30)
-            time.sleep(0.05)
+        lease, begin = wait_until(grant_and_attach, "a write before the lease expires")
+
+        assert_eventually(lambda: not self.values(), "the keys to expire", seconds=30)
 
         self.assertGreaterEqual(time.monotonic() - begin, 3)
         self.call("POST", f"/v1/leases/{lease}/keep", status=404)

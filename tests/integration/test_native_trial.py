@@ -8,6 +8,7 @@ import concurrent.futures
 import contextlib
 import graphlib
 import itertools
+import math
 import os
 import random
 import sys
@@ -22,6 +23,7 @@ import grpc
 from cluster_support import ClusterTestCase
 from grpc_support import Grpc
 from native_support import PARTS, SPLITS, Watcher, request_id
+from waiting import WaitTimeout, wait_until
 
 SECONDS = float(os.environ.get("KVSTORE_TRIAL_SECONDS", "12"))
 SHARDS = (b"a", b"k", b"z")
@@ -60,7 +62,8 @@ class NativeTrial(ClusterTestCase):
         super().setUp()
         self.nodes = self.cluster(3)
         self.cli(self.nodes[0], "keyspace", "create", "parts", *SPLITS)
-        self.until = time.monotonic() + SECONDS
+        self.until = math.inf
+        self.served: set[str] = set()  # the kinds of client that have had a response
 
     @contextlib.contextmanager
     def clients(self) -> Iterator[Iterator[Grpc]]:
@@ -71,7 +74,7 @@ class NativeTrial(ClusterTestCase):
             while time.monotonic() < self.until + 120:
                 while made:
                     made.pop().channel.close()
-                    time.sleep(0.05)
+                    time.sleep(0.05)  # duration: backoff before reconnecting
                 made.append(Grpc(random.choice(self.nodes).grpc_port))
                 yield made[0]
 
@@ -81,7 +84,7 @@ class NativeTrial(ClusterTestCase):
             for client in made:
                 client.channel.close()
 
-    def transact(self, requests: Iterator[list[dict[str, Any]]]) -> Iterator[tuple[float, Any]]:
+    def transact(self, kind: str, requests: Iterator[list[dict[str, Any]]]) -> Iterator[tuple[float, Any]]:
         """Repeats each under its id until it is answered."""
         with self.clients() as clients:
             client = next(clients)
@@ -90,6 +93,7 @@ class NativeTrial(ClusterTestCase):
                 while True:
                     try:
                         yield called, client.Execute(call=call, then=operations, timeout=15)
+                        self.served.add(kind)
                         break
                     except grpc.RpcError:
                         client = next(clients)
@@ -103,7 +107,7 @@ class NativeTrial(ClusterTestCase):
                 keys = random.sample(ACCOUNTS, TRANSFER_KEYS)
                 yield [{"key": key, "increment": amount * (-1) ** i} for i, key in enumerate(keys)]
 
-        return sum(len(reply.outcomes) for _, reply in self.transact(requests()))
+        return sum(len(reply.outcomes) for _, reply in self.transact("transfer", requests()))
 
     def append(self, who: int) -> list[Appending]:
         asked: list[Any] = []
@@ -118,7 +122,7 @@ class NativeTrial(ClusterTestCase):
         return [
             Appending(asked[0], called, time.monotonic(),
                       {key: o.record.value.split() for key, o in zip(asked[1], reply.outcomes, strict=True)})
-            for called, reply in self.transact(requests())
+            for called, reply in self.transact("append", requests())
         ]  # fmt: skip
 
     def audit(self) -> int:
@@ -134,7 +138,8 @@ class NativeTrial(ClusterTestCase):
                         if not any(outcome.HasField("error") for outcome in outcomes):
                             self.assertEqual(sum(int(each.record.value or b"0") for each in outcomes), 0)
                             sums += 1
-                        time.sleep(0.02)
+                            self.served.add("audit")
+                        time.sleep(0.02)  # duration: paces the load
         return sums
 
     def watch(self, position: str) -> tuple[int, dict[bytes, bytes]]:
@@ -176,8 +181,12 @@ class NativeTrial(ClusterTestCase):
             transfers = [pool.submit(self.transfer) for _ in range(3)]
             appends = [pool.submit(self.append, who) for who in range(3)]
             audits = pool.submit(self.audit)
+            # The kills begin when every kind of client has been served. If one never is, the checks below fail.
+            with contextlib.suppress(WaitTimeout):
+                wait_until(lambda: len(self.served) == 3, "the first responses")
+            self.until = time.monotonic() + SECONDS
             while time.monotonic() < self.until:
-                time.sleep(random.uniform(1, 4))
+                time.sleep(random.uniform(1, 4))  # duration: the time between kills
                 random.choice(self.nodes).restart_after_kill()
                 kills += 1
             concurrent.futures.wait([*transfers, *appends, audits])
@@ -185,7 +194,7 @@ class NativeTrial(ClusterTestCase):
             last = Grpc(self.nodes[0].grpc_port)
             self.addCleanup(last.channel.close)
             self.until = time.monotonic() + 60
-            next(self.transact(iter([[{"key": b"end", "put": {}}]])))
+            next(self.transact("end", iter([[{"key": b"end", "put": {}}]])))
         writes = sum(each.result() for each in transfers)
         stored = {r.key: r.value for page in last.Scan(call=PARTS) for r in page.records}
         for watcher in watchers:

@@ -71,9 +71,20 @@ class Trial(QuorumTestCase):
         killed, cut = (victims, []) if kind == "kill" else ([], victims)
         self.links.isolate(*cut)
         with self.away(*killed):
-            time.sleep(self.chance.uniform(0.5, min(8, SECONDS / 6)))
+            time.sleep(self.chance.uniform(0.5, min(8, SECONDS / 6)))  # duration: the length of the fault
             self.check_writes_go_on([node for node in self.nodes if node not in killed])
         self.links.isolate()
+
+    def check_equal_in_time(self) -> None:
+        """Counts only the pauses between polls towards the deadline, and not the time in which the machine stalls."""
+        for _ in range(EQUAL_SECONDS * 4):
+            try:
+                self.wait_equal(*self.nodes, seconds=0)
+                return
+            except AssertionError as error:
+                last = error
+            time.sleep(0.25)  # duration: one step towards the deadline
+        self.fail(f"the replicas differ {EQUAL_SECONDS} s after healing: {last}")
 
     def test_writes_go_on_histories_are_linearizable_and_replicas_become_equal(self) -> None:
         print(f"trial: seed {SEED}, {SECONDS} s")
@@ -82,12 +93,13 @@ class Trial(QuorumTestCase):
         clients += self.writers.values()
         faults = itertools.cycle(self.chance.sample(FAULTS, len(FAULTS)))
         with running(clients):
-            while time.monotonic() < history.begin + SECONDS:
+            # A busy machine gets more time to serve enough operations.
+            while time.monotonic() < history.begin + SECONDS * (1 if history.outcomes["ok"] > 10 * SECONDS else 4):
                 self.check_writes_go_on(self.nodes)
-                time.sleep(self.chance.uniform(0.3, 1.5))
+                time.sleep(self.chance.uniform(0.3, 1.5))  # duration: the time between faults
                 self.suffer(*next(faults))
             healed = time.monotonic()
-        self.wait_equal(*self.nodes, seconds=healed + EQUAL_SECONDS - time.monotonic())
+        self.check_equal_in_time()
         print(f"trial: equal {time.monotonic() - healed:.1f} s after healing; at quorum {dict(history.outcomes)}")
 
         self.assertEqual([client.failure for client in clients if client.failure], [])

@@ -11,7 +11,9 @@ import unittest
 import redis
 
 from security_support import PLAIN, SecurityTestCase, basic, bearer, grant
-from support import CONFIG_INVALID, CORRUPTION, RedisError, encode_command
+from support import CONFIG_INVALID, CORRUPTION, Redis, RedisError, encode_command
+from test_large_deletes import cpu_seconds
+from waiting import assert_eventually, wait_until
 
 DENIED = 5
 CONFLICT = 6
@@ -31,8 +33,15 @@ class Stages(SecurityTestCase):
         ada = {"KVSTORE_USER": "ada", "KVSTORE_PASSWORD": re.findall(r"password  (\S+)", added)[0]}
         key = re.findall(r"kvs_\S+", self.command("key", "create", "ci", "--role", "reader", "--expires", "90d", at))[0]
 
-        self.command("security", "require", "--try", "2s", at)
-        self.assertRaisesRegex(RedisError, "NOAUTH", old, "GET", "k")
+        def is_refused_during_a_try() -> bool:
+            began = time.monotonic()
+            self.command("security", "require", "--try", "2s", at)
+            if "NOAUTH" in str(old.pipeline([("GET", "k")])):
+                return True
+            self.assertGreater(time.monotonic() - began, 1.99, "a client without a login was served during the try")
+            return False
+
+        assert_eventually(is_refused_during_a_try, "a refusal before the try expires")
         self.assertEqual(self.eventually(lambda: old("GET", "k")), b"v")
         self.command("security", "confirm", at, expect=CONFLICT)
         self.command("security", "require", "--try", "10m", at)
@@ -193,12 +202,23 @@ class Logins(SecurityTestCase):
 
     def test_a_key_ends_on_an_open_connection(self) -> None:
         node = self.secured()
-        made = self.admin(
-            node, "POST", "/v1/security/keys", {"name": "ci", "roles": [{"role": "reader"}], "expires": "3s"}
-        )
-        client = self.redis_as(node, bearer(made["key"]))
-        self.assertEqual(client("ACL", "WHOAMI"), b"key:ci")
-        time.sleep(max(0, made["expires_at_ms"] / 1000 - time.time()) + 0.02)
+
+        def log_in() -> tuple[Redis, float] | None:
+            body = {"name": "ci", "roles": [{"role": "reader"}], "expires": "1s"}
+            made = self.admin(node, "POST", "/v1/security/keys", body)
+            expires_at = made["expires_at_ms"] / 1000
+            try:
+                client = self.redis_as(node, bearer(made["key"]))
+                self.assertEqual(client("ACL", "WHOAMI"), b"key:ci")
+            except RedisError:
+                if time.time() < expires_at:
+                    raise
+                self.admin(node, "DELETE", "/v1/security/keys/ci")
+                return None
+            return client, expires_at
+
+        client, expires_at = wait_until(log_in, "a login before the key expires")
+        time.sleep(max(0, expires_at - time.time()) + 0.02)  # duration: the key must expire
         self.assertRaisesRegex(RedisError, "expired", client, "GET", "k")
 
     def test_ten_thousand_clients_with_one_password_cost_one_hash(self) -> None:
@@ -206,19 +226,22 @@ class Logins(SecurityTestCase):
         resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
         count = min(10_000, files // 2)
         node = self.secured()
+        before = cpu_seconds(node)
         self.add_user(node, "ada", grant("read"))
+        one_hash = cpu_seconds(node) - before
         clients = [self.enterContext(node.redis()) for _ in range(count)]
         are_right = [number % 10 != 0 for number in range(count)]
-        begin = time.monotonic()
+        before = cpu_seconds(node)
         for client, is_right in zip(clients, are_right, strict=True):
             client.send_raw(encode_command("AUTH", "ada", "ada" if is_right else "wrong"))
         self.assertEqual([client.read() == "OK" for client in clients], are_right)
-        self.assertLess(time.monotonic() - begin, 25)  # a hash for each takes 5 minutes
+        # A hash for each wrong password alone would cost about ten times this bound.
+        self.assertLess(cpu_seconds(node) - before, one_hash * (5 + count / 100))
 
 
 class Revoking(SecurityTestCase):
     def test_a_disabled_user_is_out_on_every_node_also_on_one_that_is_cut_off(self) -> None:
-        nodes = self.cluster(3, *PLAIN, "--security-policy-max-age", "3s")
+        nodes = self.cluster(3, *PLAIN, "--security-policy-max-age", "6s")
         self.wait_healthy(*nodes)
         self.secure(*nodes)
         ada = self.add_user(nodes[0], "ada", grant("read"))
