@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from http_support import SPACE, ShardsTestCase
+from waiting import wait_until
 
 try:
     import websockets.client
@@ -27,6 +28,14 @@ MEBIBYTE = 1 << 20
 
 def keys_of(event: Event) -> list[str]:
     return sorted(change["key"] for change in event["events"])
+
+
+def lines_of(response: http.client.HTTPResponse) -> Iterator[bytes]:
+    """An event that never arrives is a wrong result, not a timeout to retry."""
+    try:
+        yield from response
+    except TimeoutError:
+        raise AssertionError("an expected event did not arrive") from None
 
 
 class HttpWatch(ShardsTestCase):
@@ -54,7 +63,7 @@ class HttpWatch(ShardsTestCase):
         response = connection.getresponse()
         self.addCleanup(response.close)
         self.assertEqual((response.status, response.getheader("Content-Type")), (200, "text/event-stream"))
-        events = self.parse(response)
+        events = self.parse(lines_of(response))
         ready = next(events)
         self.assertEqual(ready["event"], "ready")
         self.begin = ready["position"]
@@ -126,11 +135,12 @@ class HttpWatch(ShardsTestCase):
         self.put_all({"a": "last"})
 
         self.assertEqual(self.node.http("PATCH", "/v1/keyspaces/parts", {"history": "1s"}).status, 200)
-        patience = time.monotonic() + 60
-        while self.node.http("HEAD", f"/v1/watch/?{SPACE}&position={late}").status == 200:
-            self.assertLess(time.monotonic(), patience)
+
+        def is_compacted() -> bool:
             self.node.http("POST", "/v1/admin/compact")
-            time.sleep(0.2)
+            return bool(self.node.http("HEAD", f"/v1/watch/?{SPACE}&position={late}").status != 200)
+
+        wait_until(is_compacted, "the history to be compacted")
 
         *changes, end = events
         self.assertEqual([int(each["events"][0]["value"]) for each in changes], list(range(len(changes))))
@@ -179,4 +189,7 @@ class HttpWatch(ShardsTestCase):
                 self.assertEqual((end["event"], end["status"]), ("end", 503))
             self.assertEqual(client.close_code, 1001)
 
-        asyncio.run(asyncio.wait_for(talk(), 60))
+        try:
+            asyncio.run(asyncio.wait_for(talk(), 60))
+        except TimeoutError:
+            self.fail("an expected message did not arrive")

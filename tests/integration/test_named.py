@@ -1,16 +1,14 @@
 """The tests that one of the product's descriptions lists by name, against a real server."""
 
 import threading
-import time
 import unittest
 
 from support import CORRUPTION, ServerTestCase
-
-WAIT_SECONDS = 20
+from waiting import assert_eventually
 
 
 def in_threads(count, work):
-    """Runs work(number) in as many threads; raises what the first of them raised."""
+    """Runs work(number) in as many threads; raises the first error, but a timeout only if there is no other."""
     failures = []
 
     def run(number):
@@ -25,7 +23,7 @@ def in_threads(count, work):
     for thread in threads:
         thread.join()
     if failures:
-        raise failures[0]
+        raise min(failures, key=lambda failure: isinstance(failure, TimeoutError))
 
 
 class NamedTests(ServerTestCase):
@@ -85,7 +83,7 @@ class NamedTests(ServerTestCase):
         wal = next(path for path in segments if b"damaged 50" in path.read_bytes())
         content = wal.read_bytes()
         at = content.index(b"damaged 50")
-        wal.write_bytes(content[:at] + b"D" + content[at + 1 :])
+        wal.write_bytes(content[:at] + b"D" + content[at + 1:])
         said = self.assert_refuses_to_start(server, CORRUPTION, wal.name)
         self.assertIn("verify-data", said)
         wal.write_bytes(content)
@@ -101,12 +99,8 @@ class NamedTests(ServerTestCase):
             return {path.name for path in shard.rglob("*.sst") if path.is_file()}
 
         def wait_for_another(before):
-            end = time.monotonic() + WAIT_SECONDS
-            while time.monotonic() < end:
-                if snapshots() - before:
-                    return snapshots()
-                time.sleep(0.05)
-            self.fail(f"no new snapshot in {WAIT_SECONDS} s beside {before}")
+            assert_eventually(lambda: snapshots() - before, f"a snapshot other than {before}")
+            return snapshots()
 
         none = snapshots()
         with server.redis() as redis:

@@ -6,6 +6,7 @@
 What differs on purpose stands in UNLIKE, with the reason.
 """
 
+import contextlib
 import os
 import random
 import shutil
@@ -18,6 +19,7 @@ import unittest
 from cluster_support import ClusterTestCase, free_ports
 from redis_sessions import DATABASES, SHARDS, Sessions
 from support import encode_command
+from waiting import WaitTimeout, wait_until
 
 SEED = int(os.environ.get("KVSTORE_SEED", "1"))
 COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "1500"))
@@ -48,7 +50,10 @@ class Client:
         return [self.reply() for _ in commands]
 
     def reply(self):
-        line = self.reader.readline()
+        try:
+            line = self.reader.readline()
+        except TimeoutError:
+            raise AssertionError("a reply or message is missing") from None
         if not line.endswith(b"\r\n"):
             raise ConnectionError("the server closed the connection")
         kind, rest = chr(line[0]), line[1:-2]
@@ -278,12 +283,15 @@ class RedisDifferential(ClusterTestCase):
 
     def compare_data(self, pair, where):
         """Waits for keys that are about to end, and compares the rest."""
-        end = time.monotonic() + PATIENCE_SECONDS
-        while True:
-            theirs, ours = (self.data_of(client) for client in pair)
-            if time.monotonic() > end or not (self.has_ending(theirs) or self.has_ending(ours)):
-                break
-            time.sleep(0.01)
+        data = []
+
+        def is_stable():
+            data[:] = map(self.data_of, pair)
+            return not any(map(self.has_ending, data))
+
+        with contextlib.suppress(WaitTimeout):  # The comparison shows a key that did not expire.
+            wait_until(is_stable, "keys to expire")
+        theirs, ours = data
         if not self.are_alike(theirs, ours):
             self.fail(f"{where}\nthe data differ: redis-server {theirs!r}\nhere {ours!r}")
 

@@ -8,13 +8,14 @@ from collections.abc import Callable
 
 from cluster_support import ClusterNode, ClusterTestCase
 from support import Redis, RedisError
+from test_named import in_threads
 
 KEYS = ("a", "h", "p", "u")  # one in each shard
 SECONDS = 1.5
 ROUNDS_MIN = 20
 
 
-class RedisDivided(ClusterTestCase):
+class DividedCase(ClusterTestCase):
     def divided(self, count: int, *flags: str) -> list[ClusterNode]:
         nodes: list[ClusterNode] = self.cluster(count, "--default-engine", "memory", *flags)
         self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "g,n,t")
@@ -41,9 +42,8 @@ class RedisDivided(ClusterTestCase):
                     if not str(error).startswith("TRYAGAIN") or time.monotonic() > end + 60:
                         raise
 
-        with concurrent.futures.ThreadPoolExecutor(len(actions)) as pool:
-            clients = [self.client(nodes[i % len(nodes)]) for i in range(len(actions))]
-            list(pool.map(repeat, actions, clients))
+        clients = [self.client(nodes[i % len(nodes)]) for i in range(len(actions))]
+        in_threads(len(actions), lambda i: repeat(actions[i], clients[i]))
 
     def check_no_mixture(self, nodes: list[ClusterNode]) -> None:
         def write(redis: Redis) -> None:
@@ -60,9 +60,69 @@ class RedisDivided(ClusterTestCase):
 
         self.repeat_together(nodes, write, write, delete, read, read, read)
 
-    def test_mget_never_shows_half_of_an_mset_on_a_cluster(self) -> None:
-        self.check_no_mixture(self.divided(3))
 
+class SharedCluster(DividedCase):
+    nodes: list[ClusterNode]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        holder = DividedCase()
+        holder.setUp()
+        cls.addClassCleanup(holder.doCleanups)
+        cls.nodes = holder.divided(3)
+
+    def tearDown(self) -> None:
+        for node in self.nodes:
+            node.check_no_crash()
+        self.eventually(lambda: self.client(self.nodes[0])("FLUSHDB"))
+
+    def test_mget_never_shows_half_of_an_mset_on_a_cluster(self) -> None:
+        self.check_no_mixture(self.nodes)
+
+    def test_transfers_under_watch_keep_the_sum(self) -> None:
+        nodes = self.nodes
+        self.client(nodes[0])("MSET", *(word for key in KEYS for word in (key, 100)))
+        outcomes = []
+
+        def transfer(redis: Redis) -> None:
+            source, target = random.sample(KEYS, 2)
+            redis("WATCH", source, target)
+            had = [int(redis("GET", key)) for key in (source, target)]
+            amount = random.randint(1, 9)
+            redis.pipeline([("MULTI",), ("SET", source, had[0] - amount), ("SET", target, had[1] + amount)])
+            outcomes.append(redis("EXEC"))
+
+        def audit(redis: Redis) -> None:
+            redis.pipeline([("MULTI",), *(("GET", key) for key in KEYS)])
+            self.assertEqual(sum(map(int, redis("EXEC"))), 100 * len(KEYS))
+
+        self.repeat_together(nodes, transfer, transfer, transfer, audit)
+
+        audit(self.client(nodes[1]))
+        self.assertIn(["OK", "OK"], outcomes)
+
+    def test_a_key_that_is_renamed_over_shards_is_always_in_one_place(self) -> None:
+        nodes = self.nodes
+        self.client(nodes[0])("SET", KEYS[0], "token")
+
+        def move(redis: Redis) -> None:
+            redis.pipeline([("RENAME", *random.sample(KEYS, 2))])
+
+        def look(redis: Redis) -> None:
+            self.assertEqual(redis("EXISTS", *KEYS), 1)
+
+        self.repeat_together(nodes, move, move, look, look)
+
+    def test_a_request_that_is_sent_to_every_node_happens_once(self) -> None:
+        clients = [self.client(node) for node in self.nodes]
+        for number in range(1, 6):
+            commands = [("CLIENT", "REQUEST", f"r{number}"), ("MULTI",), ("INCR", "a"), ("INCR", "u"), ("EXEC",)]
+            for redis in clients:
+                self.assertEqual(redis.pipeline(commands)[-1], [number, number])
+        self.assertEqual(clients[0]("MGET", "a", "u"), [b"5", b"5"])
+
+
+class RedisDivided(DividedCase):
     def test_mget_never_shows_half_of_an_mset_on_one_core(self) -> None:
         self.check_no_mixture(self.divided(1, "--cores", "1"))
 
@@ -88,48 +148,6 @@ class RedisDivided(ClusterTestCase):
             answers = set().union(*pool.map(write, [self.client(node) for node in nodes * 4]))
         moves.result()
         self.assertEqual({answer for answer in answers if not answer.startswith("TRYAGAIN")}, {"OK"})
-
-    def test_transfers_under_watch_keep_the_sum(self) -> None:
-        nodes = self.divided(3)
-        self.client(nodes[0])("MSET", *(word for key in KEYS for word in (key, 100)))
-        outcomes = []
-
-        def transfer(redis: Redis) -> None:
-            source, target = random.sample(KEYS, 2)
-            redis("WATCH", source, target)
-            had = [int(redis("GET", key)) for key in (source, target)]
-            amount = random.randint(1, 9)
-            redis.pipeline([("MULTI",), ("SET", source, had[0] - amount), ("SET", target, had[1] + amount)])
-            outcomes.append(redis("EXEC"))
-
-        def audit(redis: Redis) -> None:
-            redis.pipeline([("MULTI",), *(("GET", key) for key in KEYS)])
-            self.assertEqual(sum(map(int, redis("EXEC"))), 100 * len(KEYS))
-
-        self.repeat_together(nodes, transfer, transfer, transfer, audit)
-
-        audit(self.client(nodes[1]))
-        self.assertIn(["OK", "OK"], outcomes)
-
-    def test_a_key_that_is_renamed_over_shards_is_always_in_one_place(self) -> None:
-        nodes = self.divided(3)
-        self.client(nodes[0])("SET", KEYS[0], "token")
-
-        def move(redis: Redis) -> None:
-            redis.pipeline([("RENAME", *random.sample(KEYS, 2))])
-
-        def look(redis: Redis) -> None:
-            self.assertEqual(redis("EXISTS", *KEYS), 1)
-
-        self.repeat_together(nodes, move, move, look, look)
-
-    def test_a_request_that_is_sent_to_every_node_happens_once(self) -> None:
-        clients = [self.client(node) for node in self.divided(3)]
-        for number in range(1, 6):
-            commands = [("CLIENT", "REQUEST", f"r{number}"), ("MULTI",), ("INCR", "a"), ("INCR", "u"), ("EXEC",)]
-            for redis in clients:
-                self.assertEqual(redis.pipeline(commands)[-1], [number, number])
-        self.assertEqual(clients[0]("MGET", "a", "u"), [b"5", b"5"])
 
     def test_a_transaction_that_returns_too_much_says_so_and_shows_no_empty_value(self) -> None:
         redis = self.client(self.divided(1)[0])

@@ -81,6 +81,14 @@ class LikeRedis(ClusterTestCase):
                 self.assertEqual(*(client.ask(*words) for client in clients), (version, words))
 
 
+def next_message(subscriber: Redis) -> Any:
+    """A message that never arrives is a wrong result, not a timeout to retry."""
+    try:
+        return subscriber.read()[2]
+    except TimeoutError:
+        raise AssertionError("a notification was lost") from None
+
+
 class RedisNotifications(ClusterTestCase):
     def subscriber(self, node: Server, channel: str) -> Redis:
         redis: Redis = node.redis()
@@ -98,12 +106,12 @@ class RedisNotifications(ClusterTestCase):
 
         self.assertLess(answer.status, 300, answer.data)
         for ear in ears:
-            self.assertEqual([ear.read()[2], ear.read()[2]], [b"by redis", b"by http"])
+            self.assertEqual([next_message(ear), next_message(ear)], [b"by redis", b"by http"])
 
     def test_no_event_is_lost_or_doubled_when_the_leader_dies(self) -> None:
         nodes = self.cluster(3, *EVENTS)
         self.wait_replicas(*nodes)
-        leader = self.eventually(lambda: leader_of(nodes))
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
         other = next(node for node in nodes if node is not leader)
         ear = self.subscriber(other, "__keyevent@0__:set")
         keys = [b"%d" % number for number in range(200)]
@@ -114,14 +122,14 @@ class RedisNotifications(ClusterTestCase):
                     leader.kill()
                 self.eventually(lambda key=key: not isinstance(redis.pipeline([("SETNX", key, 1)])[0], RedisError))
 
-        self.assertEqual([ear.read()[2] for _ in keys], keys)
+        self.assertEqual([next_message(ear) for _ in keys], keys)
 
     def test_a_write_right_after_the_answer_is_heard_on_every_core(self) -> None:
         node = self.started("--cores", "3", "--connection-placement", "spread")
         early = [self.subscriber(node, "__keyspace@0__:k") for _ in range(3)]
         with node.redis() as redis:
             redis.pipeline([("CONFIG", "SET", "notify-keyspace-events", "K$"), ("SET", "k", 1)])
-            self.assertEqual([ear.read()[2] for ear in early], [b"set"] * 3)
+            self.assertEqual([next_message(ear) for ear in early], [b"set"] * 3)
             self.assertEqual(redis("PUBSUB", "NUMSUB", "__keyspace@0__:k")[1], 3)
             self.assertIn(b"pubsub_channels:1\r\n", redis("INFO", "stats"))
             for ear in early:
@@ -129,7 +137,7 @@ class RedisNotifications(ClusterTestCase):
             for number in range(10):
                 ear = self.subscriber(node, f"__keyspace@0__:{number}")
                 redis("SET", number, 1)
-                self.assertEqual(ear.read()[2], b"set")
+                self.assertEqual(next_message(ear), b"set")
                 ear("RESET")
 
     def test_a_subscriber_that_does_not_read_is_disconnected_and_one_that_reads_is_not(self) -> None:
@@ -140,7 +148,7 @@ class RedisNotifications(ClusterTestCase):
         with node.redis() as redis:
             for _ in range(10):
                 redis.pipeline([("SET", key, 1)] * 100)
-                self.assertTrue(all(ear.read()[2] == key for _ in range(100)))
+                self.assertTrue(all(next_message(ear) == key for _ in range(100)))
             self.eventually(lambda: redis("PUBSUB", "NUMSUB", "__keyevent@0__:set")[1] == 1)
         self.assertIn("a subscriber does not read", node.log())
 

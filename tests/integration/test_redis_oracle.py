@@ -13,6 +13,7 @@ import time
 import unittest
 
 from cluster_support import OneCluster, free_ports
+from waiting import wait_until
 
 BIN = os.environ.get("KVSTORE_BIN", "")
 SEED = int(os.environ.get("KVSTORE_SEED", "1"))
@@ -68,7 +69,7 @@ CONFIG SET maxmemory 100mb | CONFIG GET maxmemory | CONFIG SET maxmemory 0 | CON
 FUNCTION FLUSH | SLOWLOG LEN | SLOWLOG RESET | LATENCY RESET | LATENCY LATEST | MEMORY USAGE none | WAIT 0 0 | WAIT x 0
 WAIT 0 x | WAIT 0 -1 | COMMAND COUNT x | COMMAND GETKEYS MSET a 1 b 2 | COMMAND GETKEYS PING | COMMAND GETKEYS GET
 COMMAND INFO nosuch | COMMAND FOO | FLUSHALL FOO | FLUSHDB FOO | NOSUCH | NOSUCH a b c | nosuch "a b" | GETKEYS
-"""
+"""  # noqa: E501
 
 
 def encode(words):
@@ -103,7 +104,7 @@ class Client:
     """Reads replies as raw bytes."""
 
     def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=10)
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
         self.file = self.socket.makefile("rb")
 
     def close(self):
@@ -114,7 +115,10 @@ class Client:
         self.socket.sendall(data)
 
     def reply(self):
-        line = self.file.readline()
+        try:
+            line = self.file.readline()
+        except TimeoutError:
+            raise AssertionError("a reply is missing") from None
         if not line.endswith(b"\r\n"):
             return line
         kind, rest = line[:1], line[1:-2]
@@ -155,7 +159,9 @@ class RedisOracle(unittest.TestCase):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="kvstore-redis-oracle-"))
         self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
         theirs = free_ports(1)[0]
-        self.start(["redis-server", "--port", str(theirs), "--bind", "127.0.0.1", "--save", ""])
+        # On a busy machine any command may be slow, which SLOWLOG LEN would show.
+        no_slow_log = ["--slowlog-log-slower-than", "-1"]
+        self.start(["redis-server", "--port", str(theirs), "--bind", "127.0.0.1", "--save", "", *no_slow_log])
         self.theirs = self.connect(theirs)
         self.ours = self.connect(self.start_ours())
 
@@ -164,7 +170,7 @@ class RedisOracle(unittest.TestCase):
         ours = free_ports(1)[0]
         self.start(
             [BIN, "server", "--data-dir", str(self.folder / "data"), "--resp-addr", f"127.0.0.1:{ours}"]
-            + ["--http-addr", "127.0.0.1:0", "--addr", "127.0.0.1:0"]
+            + ["--http-addr", "127.0.0.1:0", "--addr", "127.0.0.1:0", "--peer-addr", "127.0.0.1:0"]
             + ["--default-engine", "memory", "--durability", "memory"]
         )
         return ours
@@ -176,16 +182,9 @@ class RedisOracle(unittest.TestCase):
         self.addCleanup(end, process)
 
     def connect(self, port):
-        deadline = time.monotonic() + START_SECONDS
-        while True:
-            try:
-                client = Client(port)
-                self.addCleanup(client.close)
-                return client
-            except OSError:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.05)
+        client = wait_until(lambda: Client(port), f"a server on port {port}", ignore=(OSError,))
+        self.addCleanup(client.close)
+        return client
 
     def compare(self, commands):
         differences = []

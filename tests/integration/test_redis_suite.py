@@ -8,7 +8,6 @@ must leave the list.
 KVSTORE_REDIS_SOURCE names a folder that holds the unpacked source already.
 """
 
-import contextlib
 import os
 import pathlib
 import re
@@ -17,10 +16,10 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 import unittest
 
 from cluster_support import ClusterTestCase, OneCluster, free_ports
+from waiting import wait_until
 
 ROOT = pathlib.Path(os.environ.get("KVSTORE_ROOT", pathlib.Path(__file__).resolve().parents[2]))
 BIN = os.environ.get("KVSTORE_BIN", "")
@@ -123,8 +122,15 @@ def parse_results(text):
     return passed, failed
 
 
-class RedisSuite(unittest.TestCase):
+class SuiteCase(unittest.TestCase):
     """The server lives as long as one test; data is in a folder of its own."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.suite = None
+        if BIN and shutil.which("tclsh"):
+            folder = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kvstore-redis-source-"))
+            cls.suite = fetch_suite(pathlib.Path(folder))
 
     def setUp(self):
         if not BIN:
@@ -133,7 +139,6 @@ class RedisSuite(unittest.TestCase):
             self.skipTest("tclsh is not installed")
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="kvstore-redis-suite-"))
         self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
-        self.suite = fetch_suite(self.folder)
         if self.suite is None:
             self.skipTest("the source package of redis cannot be fetched")
 
@@ -164,18 +169,16 @@ class RedisSuite(unittest.TestCase):
             stderr=log,
         )
         self.addCleanup(self.end_server, server)
-        deadline = time.monotonic() + START_SECONDS
-        while time.monotonic() < deadline:
-            if server.poll() is not None:
-                break
+
+        def answers():
+            self.assertIsNone(server.poll(), (self.folder / "server.log").read_text())
             # The port is taken before the node serves.
-            with contextlib.suppress(OSError, socket.timeout):
-                with socket.create_connection(("127.0.0.1", port), timeout=1) as client:
-                    client.sendall(b"PING\r\n")
-                    if client.recv(16) == b"+PONG\r\n":
-                        return server, port
-            time.sleep(0.05)
-        self.fail("the server does not answer:\n" + (self.folder / "server.log").read_text())
+            with socket.create_connection(("127.0.0.1", port), timeout=1) as client:
+                client.sendall(b"PING\r\n")
+                return client.recv(16) == b"+PONG\r\n"
+
+        wait_until(answers, "the server to answer", ignore=(OSError,))
+        return server, port
 
     @staticmethod
     def end_server(server):
@@ -190,6 +193,8 @@ class RedisSuite(unittest.TestCase):
     def run_suite(self, port, in_database_0=True):
         """Otherwise the suite works in database 9. The same tests run."""
         words = ["./runtest", "--host", "127.0.0.1", "--port", str(port)]
+        # The suite listens 32 below its base port. By default that may be the port of another test.
+        words += ["--baseport", str(free_ports(1)[0] + 32)]
         words += ["--singledb"] if in_database_0 else []
         words += ["--ignore-encoding", "--ignore-digest", "--durable", "--tags", TAGS + " -singledb:skip"]
         for file in FILES:
@@ -219,6 +224,8 @@ class RedisSuite(unittest.TestCase):
         stale = sorted(passed & set(exceptions))
         self.assertEqual(stale, [], "these pass now: take them out of " + EXCEPTIONS.name)
 
+
+class OneNode(SuiteCase):
     def test_passes_what_needs_no_collections_with_durability_memory(self):
         self.check("memory")
 
@@ -233,6 +240,8 @@ class RedisSuite(unittest.TestCase):
         cluster.cli(node, "keyspace", "create", "redis/9", "--split-at", "b,foo,key2,mykey1,mykey2,y,z")
         self.judge(self.run_suite(node.resp_port, in_database_0=False))
 
+
+class ThreeNodes(SuiteCase):
     def test_passes_on_a_cluster_through_a_follower(self):
         self.check_on_cluster(lambda node, leader: node is not leader)
 
