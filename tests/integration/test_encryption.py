@@ -71,7 +71,7 @@ class EncryptionCase(ClusterTestCase):
         def history_bytes() -> int:
             return sum(path.stat().st_size for path in node.data_dir.glob("shards/*/engine/history/*"))
 
-        self.eventually(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"])
+        self.reach(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         for number in (1, 2, 3):
             write_round(node, number)
             self.eventually(lambda number=number: history_bytes() > min(number, 2) * 140_000)
@@ -181,37 +181,6 @@ class Files(EncryptionCase):
         self.recover(third, "--yes", "--encryption-key", self.key)
         self.expect_filled(third.start())
 
-    def test_a_member_that_was_put_back_from_an_older_copy_is_noticed(self) -> None:
-        self.put_back_a_member()
-
-    def test_so_is_one_whose_last_writes_were_synced_later(self) -> None:
-        self.put_back_a_member("--durability", "interval")
-
-    def put_back_a_member(self, *flags: str) -> None:
-        nodes = self.cluster(3, "--encryption-key", self.key, *flags)
-        last = nodes[2]
-        last.terminate()
-        shutil.copytree(last.data_dir, self.folder / "older")
-        last.start()
-        for _ in range(100):
-            self.eventually(lambda: last.http("PUT", "/v1/keys/a", {"value": "1"}).status < 300)
-        time.sleep(5)  # two looks
-        last.kill()
-        self.assertNotIn("older copy", last.start().log())
-        self.wait_healthy(*nodes)
-
-        last.kill()
-        shutil.rmtree(last.data_dir)
-        (self.folder / "older").rename(last.data_dir)
-        last.spawn()
-        # The file comes first. A node that is killed before it has told the cluster finds the copy again.
-        self.eventually(lambda: "older copy" in last.log())
-        self.assertEqual(nodes[0].http("GET", "/v1/keys/a").status, 200)
-        last.kill()
-        (last.data_dir / "hold").unlink()
-        last.start()
-        self.wait_healthy(*nodes)
-
     def test_rotations_under_writes_lose_nothing_and_destroy_the_old_key(self) -> None:
         node = self.started(*FLAGS, "--encryption-key", self.key)
         self.fill_with_history(node)
@@ -246,6 +215,43 @@ class Files(EncryptionCase):
         for name in ("keys", "keys-copy"):
             (node.data_dir / name).write_bytes(old_keys)
         self.assert_refuses_to_start(node, CORRUPTION, "no key of this node")
+
+
+class OlderCopies(EncryptionCase):
+    def test_a_member_that_was_put_back_from_an_older_copy_is_noticed(self) -> None:
+        self.put_back_a_member()
+
+    def test_so_is_one_whose_last_writes_were_synced_later(self) -> None:
+        self.put_back_a_member("--durability", "interval")
+
+    def put_back_a_member(self, *flags: str) -> None:
+        nodes = self.cluster(3, "--encryption-key", self.key, *flags)
+        last = nodes[2]
+        last.terminate()
+        shutil.copytree(last.data_dir, self.folder / "older")
+        last.start()
+        for _ in range(100):
+            self.eventually(lambda: last.http("PUT", "/v1/keys/a", {"value": "1"}).status < 300)
+        # The node records the end of its log every 20 ticks of 0.1 s and does not report it.
+        # A request in each tick makes this wait stall whenever the node does.
+        for _ in range(50):
+            time.sleep(0.1)  # duration: one tick of the node's timer
+            last.http("GET", "/livez")
+        last.kill()
+        self.assertNotIn("older copy", last.start().log())
+        self.wait_healthy(*nodes)
+
+        last.kill()
+        shutil.rmtree(last.data_dir)
+        (self.folder / "older").rename(last.data_dir)
+        last.spawn()
+        # The file comes first. A node that is killed before it has told the cluster finds the copy again.
+        self.eventually(lambda: "older copy" in last.log())
+        self.assertEqual(nodes[0].http("GET", "/v1/keys/a").status, 200)
+        last.kill()
+        (last.data_dir / "hold").unlink()
+        last.start()
+        self.wait_healthy(*nodes)
 
 
 class Transit(http.server.BaseHTTPRequestHandler):

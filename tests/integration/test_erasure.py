@@ -29,7 +29,7 @@ def files_with(node: Server, text: bytes) -> list[str]:
 class Erasure(SecurityTestCase):
     def fill(self, node: Server, others: list[Server]) -> None:
         """Leaves the person in tables, history, the log, its free files, and a clearing."""
-        self.eventually(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"])
+        self.reach(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         with node.redis() as client:
             for turn in range(8):
                 pairs = [(f"{PERSON}{turn % 3}-{key}", PRIVATE * 500) for key in range(50)]

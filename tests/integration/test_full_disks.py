@@ -7,8 +7,9 @@ import time
 import unittest
 
 from chaos_disks import Disk, NotHere
-from cluster_support import ClusterTestCase, leader_of
+from cluster_support import ClusterTestCase, leader_of, metric
 from support import OK, key_path
+from waiting import wait_until
 
 FLAGS = ("--wal-segment-bytes", str(1 << 18), "--default-engine", "lsm")
 DISK_BYTES = 256 << 20
@@ -16,7 +17,7 @@ DISK_FULL = 10  # the exit code
 VALUE = os.urandom(100_000)
 
 
-class FullDisks(ClusterTestCase):
+class FullDisksCase(ClusterTestCase):
     def setUp(self):
         super().setUp()
         self.disks = {}
@@ -85,6 +86,8 @@ class FullDisks(ClusterTestCase):
             self.eventually(lambda n=node: n.http("GET", "/readyz").status == 200)
             self.expect_values(node, keys)
 
+
+class OneNode(FullDisksCase):
     def test_a_single_node(self):
         self.add_disks("n1")
         node = self.started(*FLAGS, data_dir=self.place("n1"))
@@ -94,7 +97,7 @@ class FullDisks(ClusterTestCase):
     def test_a_shard_that_nobody_writes_to_persists_when_there_is_room_again(self):
         self.add_disks("n1")
         node = self.started(*FLAGS, data_dir=self.place("n1"))
-        time.sleep(2)  # a new shard writes its level within a second
+        wait_until(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         self.assertEqual(self.write(node, "only"), "OK")
         self.disks["n1"].fill()
         self.assertEqual(node.http("POST", "/v1/admin/save").status, 507)
@@ -113,7 +116,7 @@ class FullDisks(ClusterTestCase):
 
         def rests():
             before = written()
-            time.sleep(4)
+            time.sleep(4)  # duration: a window in which almost nothing may be written
             return written() - before < 4 << 20
 
         with node.redis() as client:
@@ -132,7 +135,7 @@ class FullDisks(ClusterTestCase):
     def test_a_command_longer_than_the_free_space_holds_up_no_other(self):
         self.add_disks("n1", size=100 << 20)
         node = self.started(data_dir=self.place("n1"))
-        time.sleep(2)  # the free space is measured once a second
+        wait_until(lambda: metric(node, "kvstore_disk_free_bytes"), "the first measurement of free space")
         with node.redis() as client:
             words = (word for key in range(110) for word in (key, bytes(1 << 20)))
             self.assertIn("divide it", str(client.pipeline([("MSET", *words)])))
@@ -153,12 +156,14 @@ class FullDisks(ClusterTestCase):
         with node.start().redis() as client:
             self.assertEqual(client("STRLEN", number - 1), len(value))
 
+
+class ThreeNodes(FullDisksCase):
     def test_a_cluster_that_fills_its_disks_itself_answers_and_stops(self) -> None:
         """The engines run out of room here. In the tests that fill a disk from outside, the log does."""
         self.add_disks("n1", "n2", "n3", size=340 << 20)
         nodes = self.cluster(3, place=self.place)
         value = os.urandom(1 << 20)
-        with self.eventually(lambda: leader_of(nodes)).redis() as client:
+        with self.reach(lambda: leader_of(nodes), "a leader").redis() as client:
             replies = (client.pipeline([("SET", number, value)]) for number in range(1000))
             self.assertTrue(any("disk" in str(reply) for reply in replies))
 

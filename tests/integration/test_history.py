@@ -1,14 +1,15 @@
 """History in files: it outlasts a kill, keeps to its bound, and reaches a new replica."""
 
 import pathlib
-import time
 import unittest
 
-from cluster_support import ClusterTestCase, voters
+from cluster_support import ClusterTestCase, metric, voters
 from support import Server
+from waiting import wait_until
 
 ROUNDS = 40
 KEYS = 300
+HISTORY_BYTES = (ROUNDS - 1) * KEYS * 1000  # all values that were overwritten
 
 
 def value_of(round_number: int) -> str:
@@ -25,7 +26,7 @@ def write(node: Server, rounds: range = range(1, ROUNDS + 1)) -> None:
 class History(ClusterTestCase):
     def started_at_level_2(self, *flags: str, **more: object) -> Server:
         node: Server = self.started(*flags, **more)
-        self.eventually(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"])
+        self.reach(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         return node
 
     def expect_past(self, node: Server, query: str = "") -> None:
@@ -71,18 +72,15 @@ class History(ClusterTestCase):
         node = self.started_at_level_2("--default-engine", "memory", "--limits-memory-bytes-max", "40MiB")
         with node.redis() as client:
             client("MSET", *(word for key in range(44) for word in (key, bytes(1 << 20))))
-            time.sleep(0.5)
-
+            wait_until(lambda: "memory is full" in node.log(), "the node to reach its memory limit")
             client("DEL", *range(44))
-
-            time.sleep(0.5)
             self.eventually(lambda: client.pipeline([("SET", "k", "v")]) == ["OK"])
 
     def test_a_new_replica_gets_it_with_the_state(self) -> None:
         first = self.node("n1").start()
-        self.eventually(lambda: first.http("GET", "/v1/cluster/upgrade").json()["done"])
+        self.reach(lambda: first.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         write(first)
-        time.sleep(0.5)
+        wait_until(lambda: metric(first, "kvstore_storage_history_bytes") > HISTORY_BYTES, "the history files")
 
         second = self.node("n2", "--join", first.peer_address).start()
         self.eventually(lambda: len(voters(first)) == 2)

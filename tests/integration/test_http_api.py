@@ -13,6 +13,7 @@ except ImportError:
     Contract = None
 from security_support import PLAIN, basic
 from support import Answer, Http, ServerTestCase, key_path
+from waiting import wait_until
 
 RAW = {"Content-Type": "application/octet-stream"}
 BINARY = b"\xff\x00\xfe"
@@ -128,10 +129,10 @@ class HttpApi(ServerTestCase):
             ("load-from-file", named | {"as": "loaded"}), ("backup/stop", None),
         ):  # fmt: skip
             self.call("POST", "/v1/admin/" + path, body)
-            end = time.monotonic() + 60
-            while any(job["state"] == "running" for job in self.call("GET", "/v1/admin/backup").json()["jobs"]):
-                self.assertLess(time.monotonic(), end, path)
-                time.sleep(0.05)
+            wait_until(
+                lambda: all(job["state"] != "running" for job in self.call("GET", "/v1/admin/backup").json()["jobs"]),
+                f"{path} to finish",
+            )
         self.call("POST", "/v1/admin/backup/rotate-key", {"key": ""}, status=400)
         self.call("POST", "/v1/admin/backup/cancel", None, status=400)
 
@@ -147,7 +148,8 @@ class HttpApi(ServerTestCase):
             ("PATCH", "/users/a", {"disabled": True}), ("DELETE", "/users/a", None),
             ("PUT", "/roles/a", {"grants": []}), ("PATCH", "/roles/a", {"grant": [{"verbs": ["list"]}]}),
             ("GET", "/roles", None), ("DELETE", "/roles/a", None), ("POST", "/keys", user), ("GET", "/keys", None),
-            ("DELETE", "/keys/a", None), ("PUT", "/revoked/" + "ab" * 32, None), ("DELETE", "/revoked/" + "AB" * 32, None),
+            ("DELETE", "/keys/a", None), ("PUT", "/revoked/" + "ab" * 32, None),
+            ("DELETE", "/revoked/" + "AB" * 32, None),
         ):  # fmt: skip
             self.call(method, "/v1/security" + path, body, admin)
         self.call("GET", "/v1/certificates", None, admin)
@@ -267,7 +269,7 @@ class HttpApi(ServerTestCase):
         record = self.batch("get", keys=["a"])["results"][0]
         if record["found"]:
             self.assert_lifetime(record, 1, began)
-            time.sleep(max(0, record["expires_at_ms"] / 1000 - time.time()) + 0.1)
+            time.sleep(max(0, record["expires_at_ms"] / 1000 - time.time()) + 0.1)  # duration: the TTL must pass
         else:
             self.assertGreater(time.time() - began, 0.99, "the key ended early")
         self.call("GET", self.at("a"), status=404)
@@ -385,7 +387,7 @@ class HttpApi(ServerTestCase):
         self.put("a", "1")
         put = self.batch("put", items=[
             {"key": "a", "value": "2", "expected": "1"}, {"key": "a2", "value": "2", "expected": "1"},
-            {"key_base64": BINARY_TEXT, "value_base64": BINARY_TEXT}, {"key": "t", "value": "", "ttl_seconds": 9},
+            {"key_base64": BINARY_TEXT, "value_base64": BINARY_TEXT}, {"key": "t", "value": "", "ttl_seconds": 900},
         ])  # fmt: skip
         self.assertEqual([r["ok"] for r in put["results"]], [True, False, True, True])
         self.assertEqual(put["results"][1]["effect"], "none")

@@ -7,6 +7,7 @@ import time
 import unittest
 
 from support import BROKEN_CONNECTION, Http, ServerTestCase, encode_command, key_path
+from waiting import wait_until
 
 KILLS = 8
 KEYS_PER_WRITER = 40
@@ -131,15 +132,22 @@ class KilledServer(ServerTestCase):
             self.check(server, writers)
 
     def write_and_kill(self, server, writers, dice):
+        before = sum(writer.acknowledged for writer in writers)
+
+        def has_progress():
+            self.assertEqual([writer.failure for writer in writers if writer.failure], [])
+            return sum(writer.acknowledged for writer in writers) > before + 50
+
         for writer in writers:
             writer.start(server)
-        time.sleep(dice.uniform(0.05, 0.8))
+        wait_until(has_progress, "50 acknowledged writes")
+        time.sleep(dice.uniform(0, 0.75))  # duration: the kill comes at a random moment
         saving = None
         if dice.random() < 0.4:
             # So that kills meet snapshots and flushes too.
             saving = threading.Thread(target=save, args=(server.http_port,), daemon=True)
             saving.start()
-            time.sleep(dice.uniform(0, 0.05))
+            time.sleep(dice.uniform(0, 0.05))  # duration: the kill comes at a random moment of the save
         server.kill()
         for thread in [writer.thread for writer in writers] + ([saving] if saving else []):
             thread.join(20)
@@ -179,7 +187,9 @@ class KilledServer(ServerTestCase):
                    "--snapshot-interval", "200ms")  # fmt: skip
 
     def test_loses_nothing_when_killed_while_it_starts(self):
+        began = time.monotonic()
         server = self.started("--default-engine", "lsm")
+        start_seconds = max(0.15, time.monotonic() - began)
         keys = [f"key{i}" for i in range(200)]
         values = [(key * 50).encode() for key in keys]
         with server.redis() as redis:
@@ -188,7 +198,7 @@ class KilledServer(ServerTestCase):
         dice = random.Random(7)
         for _ in range(10):
             server.spawn()
-            time.sleep(dice.uniform(0.01, 0.15))
+            time.sleep(dice.uniform(0.01, start_seconds))  # duration: the kill comes at a random moment of the start
             server.kill()
         server.start()
         with server.redis() as redis:

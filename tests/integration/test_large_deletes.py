@@ -9,6 +9,7 @@ import unittest
 
 from cluster_support import ClusterTestCase
 from support import Redis, Server
+from waiting import wait_until
 
 KEYS = 60_000
 
@@ -69,7 +70,7 @@ class LargeDeletes(ClusterTestCase):
 
     def test_old_history_goes_for_less_than_it_cost_to_write(self) -> None:
         node = self.started()
-        time.sleep(1.5)
+        wait_until(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         began = cpu_seconds(node)
         with node.redis() as client:
             for _ in range(15):  # far more than the node spends on waiting
@@ -79,7 +80,7 @@ class LargeDeletes(ClusterTestCase):
         self.assertEqual(node.http("PATCH", "/v1/keyspaces/default", {"history": "1s"}).status, 200)
         # Not by reading the past, which costs more than the removal that is measured.
         self.eventually(lambda: node.http("GET", "/v1/status").json()["shards"][-1]["compacted_revision"] > 1)
-        time.sleep(2)
+        time.sleep(2)  # duration: the window in which the cost of the removal is measured
         self.assertLess(cpu_seconds(node) - loaded, (loaded - began) / 2)
         self.assertEqual(node.http("GET", "/v1/keys/key1?revision=1").status, 410)
 

@@ -135,7 +135,7 @@ class Metrics(ClusterTestCase):
         for node in nodes[:2]:
             self.cli(node, "move-leader", node.name)
         self.assertGreater(total('raft_leader_changes_total{reason="asked"}'), 0)
-        leader = self.eventually(lambda: leader_of(nodes))
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
         leader.kill()
         nodes.remove(leader)
         self.eventually(lambda: total('raft_leader_changes_total{reason="lost"}') > 0)

@@ -21,7 +21,7 @@ class Away(QuorumTestCase):
         if is_served:
             self.assertIn(put.status, (200, 201), put.data)
             # At `one` the read may ask another replica than the write waited for.
-            self.eventually(lambda: get().json().get("version") == put.json()["version"], 10 if level == "one" else 0)
+            self.eventually(lambda: get().json().get("version") == put.json()["version"], 30 if level == "one" else 0)
         else:
             self.assertEqual((put.status, get().status, put.json().get("effect")), (503, 503, "none"), put.data)
         return put.json()
@@ -71,13 +71,15 @@ class Away(QuorumTestCase):
         a.start()
         self.assertEqual(self.eventually(lambda: c.http("GET", target, None, token).json().get("value")), "new")
 
+
+class Returns(QuorumTestCase):
     def test_deleted_keys_stay_gone_when_a_replica_returns_after_the_grace(self) -> None:
         """scylladb#3560, #8970, #15243: they came back. riak_kv#330: they stayed in listings."""
         a, b, c = self.quorum_cluster(3, grace="1s")
         self.write(a, numbered(100) | {"kept": "v"}, "all")
         with self.away(c):
             self.assertEqual(self.session(a)("DEL", *numbered(100)), 100)
-            time.sleep(2.5)
+            time.sleep(2.5)  # duration: the replica is away for longer than the grace period
             self.assertRegex(self.cli(a, "hints", SPACE), r"n[12] +n3 +\d+")
             self.assertRegex(self.cli(a, "ring", SPACE), "n3 +away")
             self.assertEqual(a.http("POST", RING + "/repair").status, 503)

@@ -20,8 +20,9 @@ class DescribedNode(ClusterNode):
 
 class Described(QuorumTestCase, GrpcTestCase):
     def described(self, name: str, *peers: ClusterNode) -> DescribedNode:
-        # The ports for peers lie 10,000 higher, where they must not meet those of other tests.
-        port = next(port for _ in range(200) for port in free_ports(1) if port + 10_000 not in PORTS)
+        # The ports for peers lie 10,000 higher, where they must not meet those of other tests
+        # or those that Linux gives to outgoing connections.
+        port = next(port for _ in range(200) for port in free_ports(1) if PORTS.stop <= port + 10_000 < 32_768)
         listed = ["-peers", ",".join(f"{peer.name}@localhost:{peer.peer_port}" for peer in peers)]
         # Tests run side by side, so the first node must not take the default ports.
         own = ["--http-addr", ":0", "--resp-addr", ":0", "--peer-addr", ":0"]
@@ -161,7 +162,7 @@ class NamedTests(QuorumTestCase):
         """Also scylladb#3914: a scan over nothing but expired rows."""
         (node,) = self.quorum_cluster(1, grace="1s")
         self.session(node).pipeline([("SET", i, "v", "PX", 50) for i in range(2000)] + [("SET", "k", "v", "EX", 999)])
-        time.sleep(0.1)
+        time.sleep(0.1)  # duration: the TTL must pass
         self.assertEqual(self.contents(node), {"k": "v"})
         self.eventually(lambda: self.told(node, "rows") == [1])
 

@@ -26,7 +26,7 @@ class RedisBulk(ClusterTestCase):
 
     def test_a_cluster_says_what_it_takes(self):
         nodes = self.cluster(3)
-        leader = self.eventually(lambda: leader_of(nodes))
+        leader = self.reach(lambda: leader_of(nodes), "a leader")
         for node in (leader, next(node for node in nodes if node is not leader)):
             with node.redis(timeout=120) as client:
                 self.assertRegex(str(self.load(client, 4_000)), "a cluster takes at most .* divide it into several")

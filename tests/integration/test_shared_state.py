@@ -10,6 +10,7 @@ import grpc
 
 from security_support import PLAIN, SecurityTestCase, basic, grant
 from support import RedisError, encode_command
+from waiting import WaitTimeout, wait_until
 
 
 class SharedState(SecurityTestCase):
@@ -69,7 +70,7 @@ class SharedState(SecurityTestCase):
             client.pipeline([["MULTI"], ["FLUSHALL"]])
             client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             client.send_raw(encode_command("EXEC"))
-            time.sleep(turn * 0.0001)
+            time.sleep(turn * 0.0001)  # duration: the reset comes at different moments of the EXEC
             client.close()
             for _ in range(2):  # the second is behind the EXEC in the log
                 root("DEL", "other")
@@ -108,15 +109,14 @@ class SharedState(SecurityTestCase):
                 break
             for node in nodes[:2]:
                 node.resume()
-        time.sleep(seconds + 0.5)
+        time.sleep(seconds + 0.5)  # duration: the try must expire while the node is cut off
         self.assertEqual(nameless(), 401)
         for node in nodes[:2]:
             node.resume()
-        end = time.monotonic() + 30
-        while nameless() != 404:
-            if time.monotonic() > end:
-                self.fail(f"{nameless()}: " + "\n".join(node.log() for node in nodes))
-            time.sleep(0.1)
+        try:
+            wait_until(lambda: nameless() == 404, "the try to end")
+        except WaitTimeout:
+            self.fail(f"{nameless()}: " + "\n".join(node.log() for node in nodes))
 
 
 if __name__ == "__main__":

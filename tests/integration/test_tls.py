@@ -134,7 +134,7 @@ class OwnCertificates(TlsTestCase):
         self.run_tool("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                       "-subj", "/CN=ada", "-keyout", self.file("own.key"), "-out", self.file("own.crt"))  # fmt: skip
         node = self.started(*self.flags())
-        time.sleep(max(0.0, expired_at - time.monotonic()))
+        time.sleep(max(0.0, expired_at - time.monotonic()))  # duration: the certificate must expire
 
         # Whether the user exists is not a matter of TLS: any reply will do.
         self.assertTrue(self.ping(self.connect(node.resp_port, "ada")).endswith(b"\r\n"))
@@ -245,7 +245,7 @@ class OwnCertificates(TlsTestCase):
         self.eventually((first.data_dir / "admin.key").exists)
         self.kvstore("security", "require", "--try", "10s", *owner)
         second.pause()
-        time.sleep(10)
+        time.sleep(10)  # duration: the try must expire while the cluster has no majority
 
         stranger = self.node("n3", "--join", first.peer_address)
         stranger.spawn()

@@ -17,9 +17,9 @@ from support import Server
 
 def moment(margin: float = 0.1) -> str:
     """A time that is clearly between the writes before and after the call."""
-    time.sleep(margin)
+    time.sleep(margin)  # duration: the gap to the earlier writes
     now = time.time()
-    time.sleep(margin)
+    time.sleep(margin)  # duration: the gap to the later writes
     return f"{now:.3f}"
 
 
@@ -28,7 +28,7 @@ class Undo(SecurityTestCase):
         return self.command(*words, "--endpoints", f"127.0.0.1:{node.http_port}", **options)
 
     def make_keyspace(self, node: Server, **options: Any) -> None:
-        self.eventually(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"])
+        self.reach(lambda: node.http("GET", "/v1/cluster/upgrade").json()["done"], "the upgrade of new shards")
         self.assertEqual(node.http("POST", "/v1/keyspaces", {"name": "redis/1", **options}).status, 201)
 
     def test_100_000_deleted_keys_come_back_while_clients_write(self) -> None:
