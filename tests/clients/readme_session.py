@@ -9,9 +9,11 @@ import pathlib
 import subprocess
 import sys
 import tempfile
-import time
 
-START_SECONDS = 60
+# Not through PYTHONPATH, which the commands would inherit.
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
+from waiting import wait_until  # noqa: E402
+
 # The demo is ready once its last sample key is there.
 READY = {"server": "/readyz", "demo": "/v1/keys/visits"}
 
@@ -22,10 +24,12 @@ def main(server: str, commands: str, report: str) -> None:
     env = {k: v for k, v in os.environ.items() if not k.startswith("KVSTORE_") and not k.lower().endswith("_proxy")}
     env |= {"TMPDIR": tempfile.mkdtemp(dir=os.getcwd()), "XDG_CONFIG_HOME": os.getcwd()}
     process = subprocess.Popen([os.environ["KVSTORE_BIN"], server], env=env, stdout=subprocess.DEVNULL)
-    end = time.monotonic() + START_SECONDS
-    while subprocess.call(["curl", "-sfo", os.devnull, f"localhost:8080{READY[server]}"], env=env) != 0:
-        assert process.poll() is None and time.monotonic() < end, f"kvstore {server} did not become ready"
-        time.sleep(0.1)
+
+    def is_ready() -> bool:
+        assert process.poll() is None, f"kvstore {server} exited"
+        return subprocess.call(["curl", "-sfo", os.devnull, f"localhost:8080{READY[server]}"], env=env) == 0
+
+    wait_until(is_ready, f"kvstore {server} to become ready")
     outputs = []
     for command in json.loads(commands):
         # Not a pipe, which processes in the background would keep open.

@@ -12,6 +12,7 @@ from typing import Any
 from cluster_support import ClusterNode, free_ports, leader_of
 from security_support import basic
 from support import BINARY, BROKEN_CONNECTION, clean_environment
+from waiting import WaitTimeout, wait_until
 
 PATIENCE_SECONDS = 90
 KILL_PAUSE_SECONDS = 3
@@ -88,7 +89,7 @@ class Cluster:
         with self._one_down:
             node.kill()
             self.kills += 1
-            time.sleep(DOWN_SECONDS)
+            time.sleep(DOWN_SECONDS)  # duration: the length of the outage
             node.start()
             self.wait_ready()
 
@@ -103,16 +104,21 @@ class Cluster:
                     return
 
     def _until(self, nodes: list[Node], statuses: tuple[int, ...], *request: Any) -> Any:
-        end, last = time.monotonic() + PATIENCE_SECONDS, "no node answered"
-        for node in itertools.cycle(nodes):
-            with contextlib.suppress(*BROKEN_CONNECTION):
-                answer = node.http(*request)
-                if answer.status in statuses:
-                    return answer
-                last = f"{answer.status} {answer.data[:500]!r}"
-            if time.monotonic() > end or last.startswith("400"):
-                raise AssertionError(f"the cluster refuses {request[:2]}: {last}\n{node.log()[-2000:]}")
-            time.sleep(0.05)
+        turns = itertools.cycle(nodes)
+        node, last = nodes[0], "no node answered"
+
+        def attempt() -> Any:
+            nonlocal node, last
+            node = next(turns)
+            answer = node.http(*request)
+            last = f"{answer.status} {answer.data[:500]!r}"
+            return answer if answer.status in (*statuses, 400) else None
+
+        with contextlib.suppress(WaitTimeout):
+            answer: Any = wait_until(attempt, "a response", PATIENCE_SECONDS, BROKEN_CONNECTION)
+            if answer.status in statuses:
+                return answer
+        raise AssertionError(f"the cluster refuses {request[:2]}: {last}\n{node.log()[-2000:]}")
 
     def _secure(self) -> None:
         """Logins are judged but not required, since the relays can read only plain connections."""
@@ -134,10 +140,13 @@ class Cluster:
         self.ask("POST", "/v1/keyspaces", {"name": "brief", "history": "1s"})
         self.ask("PUT", "/v1/keys/a?keyspace=brief", {"value": "1"})
         position = self.facts["forgotten"] = self.ask("POST", "/v1/snapshot?keyspace=brief")["position"]
-        end = time.monotonic() + PATIENCE_SECONDS
-        for node in self.nodes:
-            while node.http("HEAD", f"/v1/watch/?keyspace=brief&position={position}").status != 410:
-                assert time.monotonic() < end, "a history of one second is not compacted"
+
+        def is_compacted() -> bool:
+            target = f"/v1/watch/?keyspace=brief&position={position}"
+            behind = [node for node in self.nodes if node.http("HEAD", target).status != 410]
+            for node in behind:
                 self.ask("PUT", "/v1/keys/a?keyspace=brief", {"value": "2"})
                 node.http("POST", "/v1/admin/compact")
-                time.sleep(0.2)
+            return not behind
+
+        wait_until(is_compacted, "a history of one second to be compacted", PATIENCE_SECONDS)

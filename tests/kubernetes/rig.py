@@ -49,7 +49,7 @@ class Rig:
             self.storage.refresh()
             self.kubelet.refresh()
             self.names.refresh()
-            time.sleep(0.2)
+            time.sleep(0.2)  # duration: the period of the control loop
 
 
 def use_own_name_service() -> None:

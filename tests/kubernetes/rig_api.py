@@ -42,7 +42,7 @@ def wait_for(what: str, find: Callable[[], T], seconds: float = 300) -> T:
     while not (found := find()):
         if time.monotonic() > deadline:
             raise AssertionError(f"waited {seconds} s for {what}")
-        time.sleep(0.5)
+        time.sleep(0.5)  # duration: paces the polls, each of which may start kubectl
     return found
 
 

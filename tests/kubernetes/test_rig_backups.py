@@ -58,7 +58,7 @@ class Backups(OperatorCase):
         self.sh("kubectl apply -f k8s/operator/examples/schedule.yaml")
         self.wait_until(path="kvstoreschedules/daily")
         moment = timestamp()
-        time.sleep(1)
+        time.sleep(1)  # duration: timestamps have whole seconds, and the next write must be later
         self.kvstore("put city Leiden")
         wait_for("the archive", lambda: self.resource("kvstoreschedules/daily")["status"]["lastSuccess"] > moment)
         self.apply("KVStoreBackup", "then", cluster="shop",
