@@ -187,6 +187,16 @@ class ServerTestCase(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
         self.addCleanup(self.check_no_assertion_failed)
 
+    def doCleanups(self):
+        """unittest drops the errors of an instance that only holds servers for a class. They include crashes."""
+        if self._outcome is not None:
+            return super().doCleanups()
+        with contextlib.ExitStack() as stack:
+            for function, arguments, options in self._cleanups:
+                stack.callback(function, *arguments, **options)
+            self._cleanups.clear()
+        return True
+
     def check_no_assertion_failed(self):
         """A cluster outlives the crash of one node, so a test may not notice it otherwise."""
         for path in (*self.folder.glob("log-*"), *self.folder.glob("*/log-*")):
