@@ -9,13 +9,15 @@ from backup_support import BackupTestCase
 from support import Server
 
 
-class Copies(BackupTestCase):
+class CopiesTestCase(BackupTestCase):
     def copy_of(self, node: Server) -> Server:
         node.terminate()
         copy = self.started("--id", "n1", data_dir=shutil.copytree(node.data_dir, self.folder / "copy"))
         node.start()
         return copy
 
+
+class Copies(CopiesTestCase):
     def test_older_copies_of_a_node_and_of_a_repository_are_refused(self) -> None:
         node = self.node("n1").start()
         self.save(node)
@@ -60,6 +62,8 @@ class Copies(BackupTestCase):
         self.eventually(lambda: "is ahead of this cluster" in str(self.status(twin)))
         self.cli(node, "backup", "create")
 
+
+class KeysAndErasures(CopiesTestCase):
     def test_a_copy_rotates_no_keys(self) -> None:
         node = self.node("n1").start()
         key = self.folder / "key"

@@ -8,7 +8,7 @@ from cluster_support import ClusterTestCase, status, voters
 from support import ERROR, OK, key_path
 
 
-class Recovery(ClusterTestCase):
+class RecoveryTestCase(ClusterTestCase):
     def ask(self, node, *words, database=0):
         """Repeats a command until it has an answer."""
 
@@ -38,6 +38,8 @@ class Recovery(ClusterTestCase):
         for node in nodes:
             node.kill()
 
+
+class Recovery(RecoveryTestCase):
     def test_a_node_with_an_empty_disk_takes_its_place_again(self):
         one, _, three = nodes = self.cluster(3)
         self.write_everywhere(nodes, "k", b"v")
@@ -133,6 +135,8 @@ class Recovery(ClusterTestCase):
             self.assertEqual(self.ask(one, "GET", key, database=1), key.encode())
         self.assertEqual(sum(shard["keyspace"] == "redis/1" for shard in status(one)["shards"]), 3)
 
+
+class TwoHistories(RecoveryTestCase):
     def restore_a_majority(self):
         """Returns a stopped node with newer data, and two running nodes that were restored from copies."""
         one, *others = nodes = self.cluster(3)
