@@ -2,9 +2,11 @@
 
 Each folder of tests/compat/released/ is named after the commit that was released. A later
 version opens its data whole, and still has every command, flag, route and metric of its lists.
+README.md in this folder explains how to add a release.
 """
 
 import base64
+import dataclasses
 import json
 import pathlib
 import sys
@@ -19,17 +21,27 @@ sys.path.insert(0, str(ROOT / "tests/integration"))
 Records = dict[bytes, tuple[bytes, bool]]
 
 
-def versions() -> list[pathlib.Path]:
-    return sorted(path for path in RELEASED.iterdir() if path.is_dir())
+@dataclasses.dataclass(frozen=True)
+class Release:
+    number: str
+    commit: str
+    level: int  # the newest cluster level that its program supports
+
+    def read(self, name: str) -> str:
+        return (RELEASED / self.commit / name).read_text(encoding="utf-8")
+
+    def unpack(self, archive: str, folder: pathlib.Path) -> None:
+        with tarfile.open(RELEASED / self.commit / f"{archive}.tar.xz") as packed:
+            packed.extractall(folder)
 
 
-def listed(version: pathlib.Path, name: str) -> list[str]:
-    return (version / name).read_text(encoding="utf-8").splitlines()
+V0_1_0 = Release("0.1.0", "92238a2", level=1)
+V0_2_0 = Release("0.2.0", "57c8529", level=2)
+RELEASES = (V0_1_0, V0_2_0)
 
 
-def unpack(version: pathlib.Path, archive: str, folder: pathlib.Path) -> None:
-    with tarfile.open(version / f"{archive}.tar.xz") as packed:
-        packed.extractall(folder)
+def since(first: Release) -> tuple[Release, ...]:
+    return RELEASES[RELEASES.index(first):]
 
 
 def keyspaces(folder: pathlib.Path) -> dict[str, Records]:

@@ -1,12 +1,15 @@
-"""Ends of keys in a cluster whose leader runs the released program, and another node today's."""
+"""Ends of keys in a cluster whose leader runs 0.1.0, and another node today's."""
 
 import time
 import unittest
 
+from released import V0_1_0
 from test_rolling_upgrade import BINARY, MixedClusterTestCase
 
 
 class MixedExpiry(MixedClusterTestCase):
+    release = V0_1_0
+
     def setUp(self):
         super().setUp()
         self.mixed_cluster(self.released, self.released, BINARY)
@@ -18,12 +21,15 @@ class MixedExpiry(MixedClusterTestCase):
         with ours.redis() as redis:
             self.assertEqual(redis("SET", "first", "v", "EX", 100), "OK")
             self.assertEqual(redis("GET", "first"), b"v")
-        time.sleep(6)
+        time.sleep(6)  # duration: the stored stamp must be older than the TTL of 4 s below
         ours.terminate()
         ours.start()
         with ours.redis() as redis:
+            began = time.monotonic()
             self.assertEqual(redis("SET", "second", "v", "EX", 4), "OK")
-            self.assertEqual(redis("GET", "second"), b"v")
+            found = redis("GET", "second")
+            if time.monotonic() - began < 4:  # On a stalled machine the key may really have expired.
+                self.assertEqual(found, b"v")
 
     def test_an_end_that_a_released_leader_gives_replaces_a_date(self):
         released, _, ours = self.nodes
