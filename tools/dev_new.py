@@ -3,8 +3,7 @@
 import re
 
 from dev_common import ROOT, Failure, say
-
-KINDS = ("safety", "features", "performance", "operations", "api", "fixes")
+from dev_release import KINDS, version
 
 ADR = """# {number}. {title}
 
@@ -75,4 +74,5 @@ def new_change(words):
     if len(words) < 2 or words[0] not in KINDS:
         raise Failure("./dev new change " + "|".join(KINDS) + " SLUG")
     slug = slug_of(" ".join(words[1:]))
-    return {f"changes/{words[0]}/{slug}.md": f"# {' '.join(words[1:])}\n\nOne or two sentences for the user.\n"}
+    text = f"# {' '.join(words[1:])}\n\nWhat a user gains or must do, in one or two sentences.\n"
+    return {f"changes/{version()}/{words[0]}/{slug}.md": text}
