@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from dev_common import BIN, BUILD, ROOT, Failure, jobs, locked, run, say
 from job_graph import Job
 
+# Ninja stops after so many files have failed.
+KEEP_GOING = 5
 LINKS = ("kvstore-cli", "kv_store")
 # For jobs that test what ships. KVSTORE_BIN may name another server that is built already.
 RELEASE_SERVER = {"KVSTORE_BIN": os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / "release/kvstore"))}
@@ -25,7 +27,7 @@ def build(preset: str = "release", targets: Sequence[str] = ()) -> None:
     with locked(preset):
         configure(preset)
         command = ["cmake", "--build", BUILD / preset, "-j", jobs()]
-        run([*command, *(["--target", *targets] if targets else [])])
+        run([*command, *(["--target", *targets] if targets else []), "--", "-k", KEEP_GOING])
         if preset == "release":
             fill_bin()
 

@@ -7,7 +7,7 @@
 
 #include <coroutine>
 #include <exception>
-#include <optional>
+#include <memory>
 #include <type_traits>
 #include <utility>
 
@@ -38,14 +38,29 @@ struct TaskPromiseBase {
     [[noreturn]] static void unhandled_exception() noexcept { std::terminate(); }
 };
 
+// It holds a union, because std::optional is slow to compile for so many types.
 template <typename T>
 struct TaskPromise : TaskPromiseBase {
-    std::optional<T> value;
+    union {
+        T value;
+    };
+    bool has_value = false;
+
+    // NOLINTNEXTLINE(modernize-use-equals-default): the union would delete it
+    TaskPromise() noexcept {}
+    TaskPromise(const TaskPromise&) = delete;
+    TaskPromise& operator=(const TaskPromise&) = delete;
+    ~TaskPromise() {
+        if (has_value) {
+            value.~T();
+        }
+    }
 
     Task<T> get_return_object() noexcept;
     template <typename U>
     void return_value(U&& result) {
-        value.emplace(std::forward<U>(result));
+        std::construct_at(&value, std::forward<U>(result));
+        has_value = true;
     }
 };
 
@@ -86,8 +101,8 @@ public:
             }
             T await_resume() {
                 if constexpr (!std::is_void_v<T>) {
-                    KVSTORE_ASSERT(handle.promise().value.has_value());
-                    return *std::move(handle.promise().value);
+                    KVSTORE_ASSERT(handle.promise().has_value);
+                    return std::move(handle.promise().value);
                 }
             }
         };

@@ -34,20 +34,24 @@ std::string_view code_name(Code code) noexcept {
 
 Status::Status(Code code, Effect effect, std::string message) {
     KVSTORE_ASSERT(code != Code::kOk);
-    rep_ =
-        std::make_unique<Rep>(Rep{.code = code, .effect = effect, .message = std::move(message)});
+    Rep rep{.code = code, .effect = effect, .message = std::move(message)};
+    rep_.reset(std::make_unique<Rep>(std::move(rep)).release());
 }
 
 Status::Status(Code code, std::string message) : Status(code, Effect::kNone, std::move(message)) {}
 
 Status::Status(const Status& other)
-    : rep_(other.rep_ ? std::make_unique<Rep>(*other.rep_) : nullptr) {}
+    : rep_(other.rep_ ? std::make_unique<Rep>(*other.rep_).release() : nullptr) {}
 
 Status& Status::operator=(const Status& other) {
     if (this != &other) {
-        rep_ = other.rep_ ? std::make_unique<Rep>(*other.rep_) : nullptr;
+        *this = Status(other);
     }
     return *this;
+}
+
+void Status::DeleteRep::operator()(Rep* rep) const noexcept {
+    std::default_delete<Rep>()(rep);
 }
 
 Status Status::with_context(std::string_view context) const {

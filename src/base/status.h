@@ -3,10 +3,11 @@
 
 #include <cstdint>
 #include <memory>
+#include <new>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
-#include <variant>
 
 #include "base/assert.h"
 
@@ -85,35 +86,60 @@ private:
         Effect effect;
         std::string message;
     };
-    std::unique_ptr<Rep> rep_;
+    // Not inline: a Status is destroyed in many thousand places, and is nearly always ok.
+    struct DeleteRep {
+        void operator()(Rep* rep) const noexcept;
+    };
+    std::unique_ptr<Rep, DeleteRep> rep_;
 };
 
 // A value, or the Status that says why there is none.
+//
+// It holds a union, because std::variant is slow to compile for so many types.
 template <typename T>
 class [[nodiscard]] Result {
 public:
     // NOLINTNEXTLINE(google-explicit-constructor): allows `return value;`
-    Result(T value) : state_(std::in_place_index<1>, std::move(value)) {}
+    Result(T value) : value_(std::move(value)), is_ok_(true) {}
     // NOLINTNEXTLINE(google-explicit-constructor): allows `return status;`
-    Result(Status status) : state_(std::in_place_index<0>, std::move(status)) {
-        KVSTORE_ASSERT(!std::get<0>(state_).ok());
+    Result(Status status) : status_(std::move(status)), is_ok_(false) {
+        KVSTORE_ASSERT(!status_.ok());
     }
 
-    [[nodiscard]] bool ok() const noexcept { return state_.index() == 1; }
-    [[nodiscard]] Status status() const { return ok() ? Status() : std::get<0>(state_); }
+    Result(const Result& other)
+        requires std::is_copy_constructible_v<T>
+        : is_ok_(other.is_ok_) {
+        if (is_ok_) {
+            ::new (static_cast<void*>(&value_)) T(other.value_);
+        } else {
+            ::new (&status_) Status(other.status_);
+        }
+    }
+    Result(Result&& other) noexcept : is_ok_(other.is_ok_) { construct_from(other); }
+    // By value, so that the source may be this Result or a part of it.
+    Result& operator=(Result other) noexcept {
+        destroy();
+        is_ok_ = other.is_ok_;
+        construct_from(other);
+        return *this;
+    }
+    ~Result() { destroy(); }
+
+    [[nodiscard]] bool ok() const noexcept { return is_ok_; }
+    [[nodiscard]] Status status() const { return ok() ? Status() : status_; }
 
     // Requires: ok().
     [[nodiscard]] T& value() & {
         KVSTORE_ASSERT(ok());
-        return *std::get_if<1>(&state_);
+        return value_;
     }
     [[nodiscard]] const T& value() const& {
         KVSTORE_ASSERT(ok());
-        return *std::get_if<1>(&state_);
+        return value_;
     }
     [[nodiscard]] T&& value() && {
         KVSTORE_ASSERT(ok());
-        return std::move(*std::get_if<1>(&state_));
+        return std::move(value_);
     }
     T* operator->() { return &value(); }
     const T* operator->() const { return &value(); }
@@ -122,7 +148,28 @@ public:
     T&& operator*() && { return std::move(*this).value(); }
 
 private:
-    std::variant<Status, T> state_;
+    void construct_from(Result& other) noexcept {
+        if (is_ok_) {
+            ::new (static_cast<void*>(&value_)) T(std::move(other.value_));
+        } else {
+            ::new (&status_) Status(std::move(other.status_));
+        }
+    }
+    void destroy() noexcept {
+        if (is_ok_) {
+            value_.~T();
+        } else {
+            status_.~Status();
+        }
+    }
+
+    // NOLINTBEGIN(readability-identifier-naming): these are private members of Result
+    union {
+        T value_;
+        Status status_;
+    };
+    // NOLINTEND(readability-identifier-naming)
+    bool is_ok_;
 };
 
 }  // namespace kvstore

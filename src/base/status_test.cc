@@ -94,6 +94,30 @@ TEST(Result, HoldsAStringAndABoolWithoutConfusion) {
     EXPECT_FALSE(*Result<bool>(false));
 }
 
+TEST(Result, ReleasesItsValueOnceThroughCopiesMovesAndAssignments) {
+    const auto value = std::make_shared<int>(7);
+    {
+        Result<std::shared_ptr<int>> result = value;
+        Result<std::shared_ptr<int>> copy = result;
+        EXPECT_EQ(value.use_count(), 3);
+
+        copy = Status(Code::kNotFound, "gone");
+        EXPECT_EQ(value.use_count(), 2);
+        result = copy;
+        EXPECT_EQ(value.use_count(), 1);
+        EXPECT_EQ(result.status().message(), "gone");
+
+        result = value;
+        const auto& same = result;
+        result = same;
+        copy = std::move(result);
+        EXPECT_EQ(*copy, value);
+        EXPECT_EQ(value.use_count(), 2);
+    }
+    EXPECT_EQ(value.use_count(), 1);
+    static_assert(!std::is_copy_constructible_v<Result<std::unique_ptr<int>>>);
+}
+
 TEST(ResultDeathTest, RefusesAnOkStatusAndAValueThatIsNotThere) {
     EXPECT_DEATH((void)Result<int>(Status()), "assertion failed");
     EXPECT_DEATH((void)*Result<int>(Status(Code::kNotFound, "no")), "assertion failed");
