@@ -191,7 +191,7 @@ class MixedClusterTestCase(ChaosTestCase):
         self.reach(leads_all, f"{node.name} to lead every shard")
 
     def lead_all_databases(self, node):
-        """Lets the other nodes stop: 0.1.0 may drop a forwarded write when it stops as a leader."""
+        """Lets the other nodes stop: under load, 0.1.0 and 0.2.0 may drop forwarded writes if stopped as leader."""
         with node.redis() as redis:
             for database in range(1, DATABASES):
                 redis("SELECT", database)
@@ -290,9 +290,8 @@ class RollingUpgrade:
             self.restart_with(nodes[2], self.released)
 
     def prepare(self, nodes):
-        """The first node to stop leads every shard, and has to hand them over."""
         self.add_quorum_keyspace()
-        self.lead_all_databases(nodes[0])
+        self.lead_all_databases(nodes[1])
 
     def level_of(self, node):
         """The newest level that the node's program supports, once all members report theirs."""
