@@ -161,7 +161,7 @@ spec:
                   default: 10m
                   pattern: &span '^([0-9]{1,5}[hms]){1,3}$'
                 replaceAfter:
-                  description: How long a pod whose machine was deleted waits for another before its volume is given up.
+                  description: How long a pod whose volume is tied to a deleted machine waits before that volume is given up.
                   type: string
                   default: 30m
                   pattern: *span

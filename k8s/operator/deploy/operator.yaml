@@ -20,7 +20,8 @@ rules:
   - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list, patch, delete]}
   - {apiGroups: [""], resources: [services, configmaps], verbs: [get, create, patch]}
   - {apiGroups: [""], resources: [secrets], verbs: [get, create, update]}
-  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+  - {apiGroups: [""], resources: [nodes], verbs: [get, list]}
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [get]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get, create, patch, delete]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, create, patch]}

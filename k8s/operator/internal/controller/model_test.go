@@ -50,6 +50,8 @@ type model struct {
 	finished bool // the upgrade
 	archive  admin.Archive
 
+	isVolumeGone bool // with its machine, so deleting the claim loses nothing
+
 	refusedPath string
 	writes      int
 	lastWrite   string
@@ -175,7 +177,7 @@ func (m *model) playKubernetes() {
 		case pod != nil && (pod.DeletionTimestamp != nil || !isWanted):
 			m.api.Remove(podKey(i))
 		case claim != nil && claim.DeletionTimestamp != nil && (pod == nil || pod.Spec.NodeName == ""):
-			m.expect(m.members[i] == "" || claim.Status.Phase == corev1.ClaimLost, "member %d lost a good volume", i)
+			m.expect(m.members[i] == "" || m.isVolumeGone || claim.Status.Phase == corev1.ClaimLost, "member %d lost a good volume", i)
 			m.api.Remove(claimKey(i))
 			m.api.Remove(podKey(i))
 			m.members[i] = ""

@@ -140,7 +140,54 @@ func (p *pass) describeClaim(ctx context.Context, claim *corev1.PersistentVolume
 	if !isBound || name == "" || pod == nil || conditionOf(pod, corev1.PodScheduled).Reason != corev1.PodReasonUnschedulable {
 		return seen, nil
 	}
-	machine, err := kube.Find[metav1.PartialObjectMetadata](ctx, p.kube.In(""), kube.Machines, name)
-	seen.Stranded = machine == nil
+	var err error
+	seen.Stranded, err = p.isStranded(ctx, claim.Spec.VolumeName, name)
 	return seen, err
+}
+
+// isStranded reports whether the volume is tied to a deleted machine. The claim names only the machine
+// that was selected when it was provisioned, which a network volume outlives, so the node affinity decides.
+func (p *pass) isStranded(ctx context.Context, volumeName, machineName string) (bool, error) {
+	machine, err := kube.Find[metav1.PartialObjectMetadata](ctx, p.kube.In(""), kube.Machines, machineName)
+	if err != nil || machine != nil {
+		return false, err
+	}
+	volume, err := kube.Find[corev1.PersistentVolume](ctx, p.kube.In(""), kube.Volumes, volumeName)
+	if err != nil || volume == nil || volume.Spec.NodeAffinity == nil || volume.Spec.NodeAffinity.Required == nil {
+		return false, err
+	}
+	terms := volume.Spec.NodeAffinity.Required.NodeSelectorTerms
+	for _, term := range terms { // A machine needs to match only one.
+		if isTied, err := p.isTiedToDeleted(ctx, term, machineName); err != nil || !isTied {
+			return false, err
+		}
+	}
+	return len(terms) > 0, nil
+}
+
+// isTiedToDeleted reports whether the term selects a single machine, and that machine does not exist.
+func (p *pass) isTiedToDeleted(ctx context.Context, term corev1.NodeSelectorTerm, deleted string) (bool, error) {
+	for _, field := range term.MatchFields {
+		if field.Operator == corev1.NodeSelectorOpIn && slices.Equal(field.Values, []string{deleted}) {
+			return true, nil
+		}
+	}
+	for _, label := range term.MatchExpressions {
+		if label.Operator != corev1.NodeSelectorOpIn || len(label.Values) != 1 {
+			continue
+		}
+		// Drivers of local disks put the machine's name into a label of their own.
+		value := label.Values[0]
+		if label.Key != corev1.LabelHostname && value != deleted {
+			continue
+		}
+		machines, err := kube.List[metav1.PartialObjectMetadata](ctx, p.kube.In(""), kube.Machines, label.Key+"="+value)
+		if err != nil {
+			return false, err
+		}
+		if !slices.ContainsFunc(machines, func(m metav1.PartialObjectMetadata) bool { return m.Labels[label.Key] == value }) {
+			return true, nil
+		}
+	}
+	return false, nil
 }

@@ -30,6 +30,7 @@ var (
 	Pods            = Kind{"v1", "Pod", "pods"}
 	Secrets         = Kind{"v1", "Secret", "secrets"}
 	Services        = Kind{"v1", "Service", "services"}
+	Volumes         = Kind{"v1", "PersistentVolume", "persistentvolumes"}
 	StatefulSets    = Kind{"apps/v1", "StatefulSet", "statefulsets"}
 	Leases          = Kind{"coordination.k8s.io/v1", "Lease", "leases"}
 	NetworkPolicies = Kind{"networking.k8s.io/v1", "NetworkPolicy", "networkpolicies"}

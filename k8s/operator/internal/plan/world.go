@@ -74,7 +74,7 @@ type Claim struct {
 	Terminating bool
 	TooSmall    bool
 	Lost        bool // its volume was deleted
-	Stranded    bool // its machine was deleted, and no other can take the pod
+	Stranded    bool // its volume is tied to a machine that was deleted
 }
 
 // Member is a node as the cluster knows it.
