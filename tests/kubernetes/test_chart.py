@@ -1,8 +1,13 @@
 """What the chart renders and refuses, without an API server."""
 
+import http.server
 import json
+import pathlib
 import re
+import shutil
 import subprocess
+import tempfile
+import threading
 import unittest
 
 import yaml
@@ -13,6 +18,11 @@ from dev_kubernetes import CHART, MANIFESTS, render_manifests
 
 def helm(*words):
     return subprocess.run(["helm", *words], cwd=ROOT, capture_output=True, text=True, check=False)
+
+
+def server_variables(things):
+    server = things["StatefulSet"]["spec"]["template"]["spec"]["containers"][0]
+    return {variable["name"]: variable.get("value") for variable in server["env"]}
 
 
 class Chart(unittest.TestCase):
@@ -92,3 +102,118 @@ class Chart(unittest.TestCase):
         files = (ROOT / "monitoring/grafana/dashboards").glob("*.json")
         self.assertEqual({name: json.loads(text) for name, text in things["ConfigMap"]["data"].items()},
                          {path.name: json.loads(path.read_text()) for path in files})
+
+    def test_the_names_of_the_services_are_allowed_with_and_without_tls(self):
+        service = "kvstore.$(POD_NAMESPACE)"
+        names = {"kvstore", service, f"{service}.svc", f"{service}.svc.cluster.local", "kvstore-nodes",
+                 "$(POD_NAME).kvstore-nodes", "lb.example", "in.example", "own"}
+        for auth, config in (("true", {"http": {"allowed_hosts": "own"}}), ("false", {"http.allowed_hosts": ["own"]})):
+            things = self.render(f"--set=auth.enabled={auth},ingress.enabled=true,ingress.host=in.example",
+                                 '--set-json=tls.extraHosts=["lb.example","*.example","::1"]',
+                                 f"--set-json=config={json.dumps(config)}")
+            allowed = set(server_variables(things)["KVSTORE_HTTP_ALLOWED_HOSTS"].split(","))
+            self.assertLessEqual(names, allowed)
+            self.assertFalse(allowed & {"*.example", "::1"}, "the server would not start")
+
+    def test_listen_addresses_override_those_of_the_image(self):
+        config = {"resp": {"addr": "127.0.0.1:6379"}, "http.addr": "[::]:8080", "rejoin": True}
+        variables = server_variables(self.render(f"--set-json=config={json.dumps(config)}"))
+        self.assertEqual({name: value for name, value in variables.items() if name.endswith("_ADDR")},
+                         {"KVSTORE_RESP_ADDR": "127.0.0.1:6379", "KVSTORE_HTTP_ADDR": "[::]:8080"})
+
+    def test_values_that_cannot_take_effect_are_refused(self):
+        for value in ("config.resp.addr=0.0.0.0:7000", "config.http.addr=127.0.0.1:8080", "config.shutdown_delay=1s",
+                      "config.tls.cert=/a", r"config.security\.bootstrap=never", "config.zone=a", "enabled=false",
+                      "service.loadBalancerSourceRanges={10.0.0.0/8}", r"podLabels.app\.kubernetes\.io/name=a"):
+            with self.subTest(value):
+                name = value.split("=")[0].replace("\\", "")
+                self.assertIn(f"): {name} ", helm("template", CHART, "--set", value).stderr)
+
+    def test_the_claim_template_has_the_type_that_the_api_server_reports(self):
+        (claim,) = self.render()["StatefulSet"]["spec"]["volumeClaimTemplates"]
+        self.assertEqual((claim.get("apiVersion"), claim.get("kind")), ("v1", "PersistentVolumeClaim"))
+
+    def test_labels_pull_policies_and_source_ranges_can_be_set(self):
+        things = self.render("--set=podLabels.team=a,image.pullPolicy=Always,secretsImage.pullPolicy=Never",
+                             "--set=service.type=LoadBalancer,service.loadBalancerSourceRanges={10.0.0.0/8}")
+        spec = things["StatefulSet"]["spec"]
+        self.assertEqual(spec["template"]["metadata"]["labels"]["team"], "a")
+        self.assertNotIn("team", spec["selector"]["matchLabels"])
+        for pod, policy in ((spec["template"], "Always"), (things["Pod"], "Always"),
+                            (things["Job"]["spec"]["template"], "Never")):
+            containers = pod["spec"]["containers"] + pod["spec"].get("initContainers", [])
+            self.assertEqual({container["imagePullPolicy"] for container in containers}, {policy})
+        self.assertIn('loadBalancerSourceRanges: ["10.0.0.0/8"]', helm(
+            "template", CHART, "--set=service.type=LoadBalancer,service.loadBalancerSourceRanges={10.0.0.0/8}").stdout)
+
+    def test_sizes_may_be_decimal_or_fractional(self):
+        for size in ("1.5Ti", "100G"):
+            (claim,) = self.render(f"--set=storage.size={size}")["StatefulSet"]["spec"]["volumeClaimTemplates"]
+            self.assertEqual(claim["spec"]["resources"]["requests"]["storage"], size)
+
+
+class InstalledRelease(http.server.BaseHTTPRequestHandler):
+    """An API server that holds the StatefulSet which chart 0.1.0 made under the alias `cache`."""
+
+    OBJECTS = {
+        "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
+        "/api": {"versions": []},
+        "/apis": {"groups": [{"name": "apps", "versions": [{"groupVersion": "apps/v1", "version": "v1"}]}]},
+        "/apis/apps/v1": {
+            "groupVersion": "apps/v1",
+            "resources": [{"name": "statefulsets", "kind": "StatefulSet", "namespaced": True}]},
+        "/apis/apps/v1/namespaces/default/statefulsets/shop-kvstore": {
+            "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"replicas": 3},
+            "metadata": {"name": "shop-kvstore", "labels": {"helm.sh/chart": "cache-0.1.0"}}},
+    }
+
+    def do_GET(self):
+        found = self.OBJECTS.get(self.path.split("?")[0])
+        self.send_response(200 if found else 404)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps(found).encode() if found else b"")
+
+    def log_message(self, *_):
+        pass
+
+
+class Dependency(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(CHART, self.folder / "charts/kvstore")
+
+    def stateful_sets(self, dependencies, *flags):
+        listed = [{"name": "kvstore", "version": "*"} | dependency for dependency in dependencies]
+        parent = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": listed}
+        (self.folder / "Chart.yaml").write_text(json.dumps(parent))
+        done = helm("template", "shop", self.folder, *flags)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        things = filter(None, yaml.safe_load_all(done.stdout))
+        return sorted(thing["metadata"]["name"] for thing in things if thing["kind"] == "StatefulSet")
+
+    def test_a_condition_turns_it_on_and_off(self):
+        for enabled, names in (("true", ["shop-kvstore"]), ("false", [])):
+            found = self.stateful_sets([{"condition": "kvstore.enabled"}], f"--set=kvstore.enabled={enabled}")
+            self.assertEqual(found, names)
+
+    def test_each_alias_has_its_own_name(self):
+        found = self.stateful_sets([{"alias": "cache"}, {"alias": "user_sessions"}])
+        self.assertEqual(found, ["shop-cache", "shop-user-sessions"])
+
+    def test_an_installed_alias_keeps_its_name(self):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), InstalledRelease))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        config = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "config")
+        config.write_text(json.dumps({
+            "clusters": [{"name": "mock", "cluster": {"server": f"http://127.0.0.1:{server.server_port}"}}],
+            "contexts": [{"name": "mock", "context": {"cluster": "mock"}}], "current-context": "mock"}))
+        # The mock knows only StatefulSets.
+        for template in (self.folder / "charts/kvstore/templates").glob("*.yaml"):
+            if template.name != "statefulset.yaml":
+                template.unlink()
+
+        found = self.stateful_sets([{"alias": "cache"}, {"alias": "sessions"}], f"--kubeconfig={config}",
+                                   "--dry-run=server", "--disable-openapi-validation", "--take-ownership")
+        self.assertEqual(found, ["shop-kvstore", "shop-sessions"])

@@ -6,19 +6,21 @@ replicaCount: 3
 founders: 3
 # To lower replicaCount, decommission the highest pods, and then repeat the new count here.
 decommissionedTo: 0
-# The name of the Service, and the prefix of all other names. Empty: from the release's name.
+# The name of the Service, and the prefix of all other names. Empty: from the release's name and the chart's alias.
 fullnameOverride: ""
 
 image:
   repository: kvstore/kvstore
   tag: ""  # empty: the chart's appVersion
   digest: ""  # wins over the tag
+  pullPolicy: ""  # Always, IfNotPresent or Never; empty: the default of Kubernetes
   pullSecrets: []
 # Runs once to create the two Secrets below. It is not used if you bring both.
 secretsImage:
   repository: kvstore/operator
   tag: ""
   digest: ""
+  pullPolicy: ""
 
 auth:
   # false: no logins and no TLS. It cannot be changed later.
@@ -34,7 +36,7 @@ tls:
   plainClients: false
 
 storage:
-  size: 10Gi
+  size: 10Gi  # or such as 100G, 1.5Ti
   className: ""  # empty: the default class
 resources:
   requests: {cpu: 500m, memory: 1Gi}
@@ -48,6 +50,8 @@ mountSecrets: []
 
 service:
   type: ClusterIP
+  # With the type LoadBalancer: the networks that may connect, such as 10.0.0.0/8. Empty: all.
+  loadBalancerSourceRanges: []
   annotations: {}
 # For HTTP. Tell the controller to call the pods with TLS, or set tls.plainClients.
 ingress:
@@ -73,6 +77,7 @@ tolerations: []
 priorityClassName: ""
 # An existing account of the nodes, to which a cloud role for backups can be bound.
 serviceAccountName: ""
+podLabels: {}
 podAnnotations: {}
 # The user and group of all pods; keep it once there are data. null: the platform assigns them, as OpenShift does.
 userId: 65532

@@ -18,9 +18,45 @@
 {{- if and (not .Values.auth.enabled) (or .Values.auth.existingSecret .Values.tls.existingSecret) }}
   {{- fail "auth.enabled=false turns logins and TLS off; remove auth.existingSecret and tls.existingSecret" }}
 {{- end }}
-{{- range list "id" "data_dir" "advertise" "join" "peers" "initial_cluster" "insecure" }}
-  {{- if hasKey ($.Values.config | default dict) . }}
-    {{- fail (printf "config.%s is set by the chart; remove it" .) }}
+{{- if eq (toString .Values.enabled) "false" }}
+  {{- fail "enabled is false, but takes effect only as the `condition` of a dependency in the parent's Chart.yaml" }}
+{{- end }}
+{{- if and .Values.service.loadBalancerSourceRanges (ne .Values.service.type "LoadBalancer") }}
+  {{- fail "service.loadBalancerSourceRanges needs service.type=LoadBalancer" }}
+{{- end }}
+{{- range include "kvstore.selector" . | fromYaml | keys | concat (list "kvstore.io/serving") }}
+  {{- if hasKey ($.Values.podLabels | default dict) . }}
+    {{- fail (printf "podLabels.%s is set by the chart; remove it" .) }}
+  {{- end }}
+{{- end }}
+
+{{- /* Flags and variables override the file. It may repeat the value in $fixed; "" permits none. */}}
+{{- $config := dict }}
+{{- include "kvstore.flatten" (list "" .Values.config $config) }}
+{{- $fixed := dict "id" "" "data_dir" "" "advertise" "" "join" "" "peers" "" "initial_cluster" "" "insecure" "" }}
+{{- $fixed = merge $fixed (dict "rejoin" "true" "shutdown_delay" "5s" "security.bootstrap" (ternary "always" "public" .Values.auth.enabled)) }}
+{{- if .Values.auth.enabled }}
+  {{- $fixed = merge $fixed (dict "tls.cert" "" "tls.key" "" "tls.ca" "" "tls.peers" "required") }}
+  {{- if .Values.tls.plainClients }}
+    {{- $_ := set $fixed "security.plain_clients" "allow" }}
+  {{- end }}
+{{- end }}
+{{- if .Values.zone.enabled }}
+  {{- $_ := set $fixed "zone" "" }}
+{{- end }}
+{{- range $setting, $value := $fixed }}
+  {{- if and (hasKey $config $setting) (or (not $value) (ne $value (toString (get $config $setting)))) }}
+    {{- fail (printf "config.%s is set by the chart; remove it" $setting) }}
+  {{- end }}
+{{- end }}
+{{- range $setting, $port := dict "http.addr" 8080 "grpc.addr" 9090 "resp.addr" 6379 "peer.addr" 7070 }}
+  {{- with get $config $setting }}
+    {{- if not (hasSuffix (printf ":%d" $port) (toString .)) }}
+      {{- fail (printf "config.%s must keep the port %d, which the Services use" $setting $port) }}
+    {{- end }}
+    {{- if and (has $setting (list "http.addr" "peer.addr")) (not (regexMatch `^(0\.0\.0\.0|\[::\])?:` .)) }}
+      {{- fail (printf "config.%s must be 0.0.0.0:%d or [::]:%d, so that probes and other nodes reach the pod" $setting $port $port) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 

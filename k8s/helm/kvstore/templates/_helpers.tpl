@@ -1,6 +1,45 @@
 {{- define "kvstore.name" -}}
 {{- $ofRelease := ternary .Release.Name (printf "%s-kvstore" .Release.Name) (contains "kvstore" .Release.Name) -}}
-{{- .Values.fullnameOverride | default $ofRelease -}}
+{{- if .Values.fullnameOverride -}}
+  {{- .Values.fullnameOverride -}}
+{{- else if eq .Chart.Name "kvstore" -}}
+  {{- $ofRelease -}}
+{{- else -}}
+  {{- /* Chart 0.1.0 ignored the alias. A cluster that it installed keeps its name, and so its volumes. */ -}}
+  {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $ofRelease | dig "metadata" "labels" "helm.sh/chart" "" -}}
+  {{- $ofAlias := printf "%s-%s" .Release.Name .Chart.Name | lower | replace "_" "-" -}}
+  {{- ternary $ofRelease $ofAlias (regexMatch (printf "^%s-[0-9]+[.]" .Chart.Name) $installed) -}}
+{{- end -}}
+{{- end }}
+
+{{/* Takes a list: a prefix, nested settings, and a dict that receives them under dotted names. */}}
+{{- define "kvstore.flatten" -}}
+{{- range $key, $value := index . 1 -}}
+  {{- if kindIs "map" $value -}}
+    {{- include "kvstore.flatten" (list (print (first $) $key ".") $value (last $)) -}}
+  {{- else -}}
+    {{- $_ := set (last $) (print (first $) $key) $value -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A service mesh's sidecar connects over loopback, where the server checks the Host header. */}}
+{{- define "kvstore.allowedHosts" -}}
+{{- $name := include "kvstore.name" . -}}
+{{- $hosts := list -}}
+{{- range list $name (print $name "-nodes") (print "$(POD_NAME)." $name "-nodes") -}}
+  {{- $full := print . ".$(POD_NAMESPACE)" -}}
+  {{- $hosts = concat $hosts (list . $full (print $full ".svc") (print $full ".svc.cluster.local")) -}}
+{{- end -}}
+{{- range append .Values.tls.extraHosts (ternary .Values.ingress.host "" .Values.ingress.enabled) -}}
+  {{- /* The setting accepts no wildcards, and IPv6 addresses need no entry. */ -}}
+  {{- if not (regexMatch "[*:]" .) -}}
+    {{- $hosts = append $hosts . -}}
+  {{- end -}}
+{{- end -}}
+{{- $config := dict -}}
+{{- include "kvstore.flatten" (list "" .Values.config $config) -}}
+{{- append $hosts (get $config "http.allowed_hosts" | join ",") | compact | join "," -}}
 {{- end }}
 
 {{- define "kvstore.selector" -}}

@@ -5,6 +5,9 @@ restartPolicy: OnFailure
 containers:
   - name: secrets
     image: {{ include "kvstore.image" (list .Values.secretsImage .Chart) }}
+    {{- with .Values.secretsImage.pullPolicy }}
+    imagePullPolicy: {{ . }}
+    {{- end }}
     args:
       - create-secrets
       {{- if not .Values.auth.existingSecret }}

@@ -1,6 +1,8 @@
 {{- include "kvstore.check" . }}
 {{- $name := include "kvstore.name" . }}
 {{- $image := include "kvstore.image" (list .Values.image .Chart) }}
+{{- $config := dict }}
+{{- include "kvstore.flatten" (list "" .Values.config $config) }}
 {{- $founders := list }}
 {{- range until (int .Values.founders) }}
   {{- $founders = append $founders (printf "%s-%d=%s-%d.$(DOMAIN):7070" $name . $name .) }}
@@ -41,6 +43,9 @@ spec:
       labels:
         {{- include "kvstore.selector" . | nindent 8 }}
         kvstore.io/serving: "true"
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       annotations:
         # The settings travel with the pod, so a wrong one reaches only pods that were replaced.
         kvstore.io/config: {{ .Values.config | default dict | toJson | quote }}
@@ -81,6 +86,9 @@ spec:
         # Only this container sees the authority's key.
         - name: certificate
           image: {{ $image }}
+          {{- with .Values.image.pullPolicy }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
           args:
             - cert
             - create-node
@@ -100,6 +108,9 @@ spec:
       containers:
         - name: kvstore
           image: {{ $image }}
+          {{- with .Values.image.pullPolicy }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
           args:
             - server
             - --config=/etc/kvstore/config/kvstore.yaml
@@ -124,6 +135,14 @@ spec:
             {{- end }}
           env:
             {{- include "kvstore.identity" . | nindent 12 }}
+            - name: KVSTORE_HTTP_ALLOWED_HOSTS
+              value: {{ include "kvstore.allowedHosts" . | quote }}
+            {{- /* The image sets these variables, and a variable overrides the file. */}}
+            {{- range $protocol := list "http" "grpc" "resp" "peer" }}
+            {{- with get $config (print $protocol ".addr") }}
+            - {name: KVSTORE_{{ upper $protocol }}_ADDR, value: {{ quote . }}}
+            {{- end }}
+            {{- end }}
             {{- with $founders }}
             - name: KVSTORE_INITIAL_CLUSTER
               value: {{ join "," . }}
@@ -197,7 +216,9 @@ spec:
           secret: {secretName: {{ quote $secret }}, defaultMode: 288}
         {{- end }}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

@@ -1,5 +1,8 @@
 {{- define "kvstore.testStep" -}}
 image: {{ include "kvstore.image" (list .Values.image .Chart) }}
+{{- with .Values.image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
 {{ include "kvstore.smallContainer" . }}
 env:
   - {name: KVSTORE_ENDPOINTS, value: "{{ include "kvstore.name" . }}:8080"}

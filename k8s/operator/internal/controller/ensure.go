@@ -72,6 +72,9 @@ func (p *pass) ensureObjects(ctx context.Context) (err error) {
 	if p.set, err = kube.Find[appsv1.StatefulSet](ctx, p.kube, kube.StatefulSets, c.Name); err != nil {
 		return err
 	}
+	if err := objects.CheckConfig(c); err != nil {
+		return err
+	}
 	type part struct {
 		kind   kube.Kind
 		object metav1.Object

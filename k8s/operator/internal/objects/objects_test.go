@@ -78,3 +78,20 @@ func TestPodsRunAsTheGivenUserOrLeaveItToThePlatform(t *testing.T) {
 		}
 	}
 }
+
+func TestPodsGetTheAllowedHostsAndListenAddressesAsVariables(t *testing.T) {
+	c := &api.Cluster{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	c.Spec.TLS.ExtraHosts = []string{"lb.example", "*.example", "::1"}
+	c.Spec.Config = map[string]any{"http": map[string]any{"allowed_hosts": []any{"a", "b"}}, "resp.addr": "127.0.0.1:6379"}
+	variables := map[string]string{}
+	for _, variable := range podSpec(c).Containers[0].Env {
+		variables[variable.Name] = variable.Value
+	}
+	hosts := variables["KVSTORE_HTTP_ALLOWED_HOSTS"]
+	if !strings.HasPrefix(hosts, "shop,shop.$(POD_NAMESPACE),") || !strings.HasSuffix(hosts, ",lb.example,a,b") {
+		t.Errorf("the allowed hosts are %q", hosts)
+	}
+	if got := variables["KVSTORE_RESP_ADDR"]; got != "127.0.0.1:6379" {
+		t.Errorf("the Redis address is %q", got)
+	}
+}

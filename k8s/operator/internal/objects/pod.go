@@ -3,6 +3,7 @@ package objects
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,7 +100,7 @@ func serverContainer(c *api.Cluster) corev1.Container {
 			"--rejoin",
 			"--shutdown-delay=5s",
 		},
-		Env: append(identity(c), founders),
+		Env: slices.Concat(identity(c), networkVariables(c), []corev1.EnvVar{founders}),
 		Ports: []corev1.ContainerPort{
 			{Name: "http", ContainerPort: HTTPPort}, {Name: "grpc", ContainerPort: grpcPort},
 			{Name: "redis", ContainerPort: redisPort}, {Name: "peer", ContainerPort: peerPort},
