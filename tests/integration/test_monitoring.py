@@ -89,6 +89,22 @@ class MonitoringFiles(ClusterTestCase):
         self.assertEqual(unknown_words(wrong, ["e"], exposition), set("abcde"))
 
 
+class Dashboards(unittest.TestCase):
+    def test_percent_axes_are_bounded(self) -> None:
+        for panel in (panel for dashboard in DASHBOARDS for panel in dashboard["panels"]):
+            field = panel["fieldConfig"]["defaults"]
+            if panel["type"] == "timeseries" and field["unit"] == "percentunit":
+                top = field.get("max", field.get("custom", {}).get("axisSoftMax"))
+                self.assertEqual((field.get("min"), top), (0, 1), panel["title"])
+                if any("predict_linear" in target["expr"] for target in panel["targets"]):
+                    self.assertIn("max", field, "a soft limit does not bound a forecast")
+
+    def test_metrics_that_other_programs_export_are_restricted_to_kvstore(self) -> None:
+        for query, _ in queries():
+            for matchers in re.findall(r"\b(?:process_\w+|up)\b({.*?})?", query):
+                self.assertIn('job=~".*kvstore.*"', matchers, query)
+
+
 class Metrics(ClusterTestCase):
     def test_every_protocol_tells_the_servers_faults_from_the_clients(self) -> None:
         node = self.started("--default-engine", "memory")
