@@ -98,6 +98,28 @@ class Containers(ClusterTestCase):
         self.assertIn("world", self.curl("curl -u admin:correct-horse http://localhost:8080/v1/keys/hello"))
         self.assertNotIn("correct-horse", node.log())
 
+    def test_the_manuals_example_of_secrets_starts_a_healthy_node(self) -> None:
+        page = (ROOT / "docs/operate/containers.md").read_text()
+        commands, compose = re.findall(r"(?s)## Secrets\n.*?```sh\n(.*?)```.*?```yaml\n(.*?)```", page)[0]
+        files = self.folder / "secrets"
+        files.mkdir()
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-subj", "/CN=kv.example.com", "-addext", "subjectAltName=DNS:kv.example.com",
+                        "-keyout", files / "tls.key", "-out", files / "tls.crt"], check=True, capture_output=True)
+        subprocess.run(["sh", "-ec", commands.replace("sudo ", "")], cwd=self.folder, check=True)
+        example = yaml.safe_load(compose)
+        service, mounted = example["services"]["kvstore"], self.image.root / "run/secrets"
+        mounted.mkdir(parents=True)
+        self.addCleanup(shutil.rmtree, mounted)
+        for name in service["secrets"]:  # Like a bind mount, this keeps the owner and the mode.
+            subprocess.run(["cp", "-p", self.folder / example["secrets"][name]["file"], mounted / name], check=True)
+
+        node = self.start(**service["environment"])
+        self.eventually(node.is_healthy)
+        password = (files / "password").read_text().strip()
+        self.curl(f"curl --cacert {files}/tls.crt -u admin:{password} --resolve kv.example.com:8080:{node.host} "
+                  "https://kv.example.com:8080/v1/keys")
+
     def test_a_folder_of_root_is_refused_with_the_command_that_mends_it(self) -> None:
         os.chown(self.volume, 0, 0)
         node = self.start()
