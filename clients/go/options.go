@@ -43,6 +43,7 @@ type callOptions struct {
 	limit                         uint64
 	reverse, keysOnly, noSnapshot bool
 	onState                       func(WatchState, error)
+	onProgress                    func(string)
 }
 
 type freshness struct {
@@ -200,4 +201,11 @@ func From(position string) Option {
 // With it, a watch that has begun waits for a node without limit.
 func OnState(tell func(WatchState, error)) Option {
 	return plainOption("OnState", forWatch, func(o *callOptions) { o.onState = tell })
+}
+
+// OnProgress reports each position that comes without an event: when a watch connects, and every 15
+// seconds while it is quiet. Store it like [Event.Position], which expires with the keyspace's history.
+// It runs in the loop's goroutine, after the loop has handled all earlier events.
+func OnProgress(report func(position string)) Option {
+	return plainOption("OnProgress", forWatch, func(o *callOptions) { o.onProgress = report })
 }

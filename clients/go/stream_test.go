@@ -129,3 +129,26 @@ func TestATransactionThatIsCancelledBeforeItsCommitIsNotInDoubt(t *testing.T) {
 
 	wantError(t, err, ErrCanceled)
 }
+
+func TestAWatchReportsProgressInOrderWithItsEvents(t *testing.T) {
+	events := []*kvpb.Event{{Record: &kvpb.Record{Key: []byte("a")}}}
+	c := clientOf(t, script{method.Watch: func(s grpc.ServerStream) error {
+		err := s.RecvMsg(&kvpb.WatchRequest{})
+		for _, reply := range []*kvpb.WatchResponse{
+			{Position: "1"}, {Events: events}, {Position: "2"}, {Position: "3"}, {Events: events, Position: "4"},
+		} {
+			err = cmp.Or(err, s.SendMsg(reply))
+		}
+		return err
+	}})
+
+	var seen []string
+	for event, err := range c.Watch(t.Context(), Keys{}, OnProgress(func(position string) { seen = append(seen, position) })) {
+		wantError(t, err, nil)
+		if seen = append(seen, event.Key+event.Position); event.Position == "4" {
+			break
+		}
+	}
+
+	want(t, strings.Join(seen, " "), "1 a2 3 a4")
+}

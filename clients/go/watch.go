@@ -64,7 +64,7 @@ func (c *Client) Watch(ctx context.Context, keys Keys, options ...Option) iter.S
 		if err != nil {
 			return err
 		}
-		w := watcher{client: c, keys: keys, position: o.position, onState: o.onState}
+		w := watcher{client: c, keys: keys, position: o.position, onState: o.onState, onProgress: o.onProgress}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		var stop error
@@ -80,10 +80,11 @@ func (c *Client) Watch(ctx context.Context, keys Keys, options ...Option) iter.S
 }
 
 type watcher struct {
-	client   *Client
-	keys     Keys
-	position string // behind the last event that was handed over
-	onState  func(WatchState, error)
+	client     *Client
+	keys       Keys
+	position   string // behind the last event that was handed over
+	onState    func(WatchState, error)
+	onProgress func(string)
 }
 
 func (w *watcher) run(ctx context.Context, yield func(Event) bool) error {
@@ -178,5 +179,8 @@ func (w *watcher) handOver(events []*kvpb.Event, behind string, yield func(Event
 		}
 	}
 	w.position = behind
+	if len(events) == 0 && w.onProgress != nil {
+		w.onProgress(behind)
+	}
 	return true
 }

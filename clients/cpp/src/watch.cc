@@ -104,6 +104,8 @@ private:
             ready_at_ = held_bytes_ = 0;
             if (!ready_.empty()) {
                 ready_.back().position = position_;
+            } else if (options_.on_progress) {
+                options_.on_progress(position_);
             }
         }
         return {};

@@ -76,6 +76,28 @@ TEST(Watches, HandOverNothingTwiceWhenATransactionIsCut) {
               "watch: 1 start { call { } range { prefix: 'x' } position: '1' }");
 }
 
+TEST(Watches, ReportProgressInOrderWithTheirEvents) {
+    FakeNode node;
+    node.on("Watch",
+            {streamed({"position: '1'",
+                       "events {}",
+                       "position: '2'",
+                       "position: '3'",
+                       "events {} position: '4'"})});
+    std::string log;
+    const auto on_progress = [&](const Position& position) {
+        log += position + ' ';
+    };
+    Watch watch = node.client().watch({}, {}, {.on_progress = on_progress});
+
+    for (int i = 0; i < 2; ++i) {
+        const Position position = watch.next()->value().position;
+        log += 'e' + position + ' ';
+    }
+
+    EXPECT_EQ(log, "1 e2 3 e4 ");
+}
+
 TEST(Watches, WithoutAListenerReportAnOutageAndGoOn) {
     FakeNode node;
     node.on("Watch", {reply("position: '1'"), refusal("UNAVAILABLE")});

@@ -153,6 +153,11 @@ export interface WatchOptions extends KeyRange, CallOptions {
   position?: string;
   /** With it, a watch that has begun waits for a node without limit. Without it, for a minute. */
   onState?: (state: "connected" | "waiting", why?: KVStoreError) => void;
+  /**
+   * Gets each position that comes without an event: when the watch connects, and every 15 seconds while it is quiet.
+   * Store it like an event's position. It runs after the loop has handled all earlier events.
+   */
+  onProgress?: (position: string) => void;
 }
 
 /** One change. Only a put has a value. */

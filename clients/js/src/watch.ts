@@ -13,7 +13,7 @@ import type { Stream } from "./transport.js";
 import type { WatchEvent, WatchOptions } from "./types.js";
 import { latchOf, Scope } from "./waiting.js";
 
-const WATCH_OPTIONS = [...RANGE_OPTIONS, ...CALL_OPTIONS, "position", "onState"];
+const WATCH_OPTIONS = [...RANGE_OPTIONS, ...CALL_OPTIONS, "position", "onState", "onProgress"];
 const UNTOLD_OUTAGE_MS_MAX = 60_000;
 const HELD_BYTES_MAX = 256 * 2 ** 20;
 const EVENT_BYTES = 64;
@@ -148,6 +148,7 @@ class Watcher {
       yield { ...recordOf(record), kind: KINDS[kind] ?? "unknown", end: bufferOf(end), more, position };
     }
     this.#position = behind;
+    if (events.length === 0) this.options.onProgress?.(behind);
   }
 
   #checkLife(): void {

@@ -101,3 +101,20 @@ test("a lock is lost when its key changes, and a lease when the client closes", 
   await node.client.close();
   assert.ok(lease.signal.reason instanceof LeaseLostError);
 });
+
+test("a watch reports progress in order with its events", async (t) => {
+  const node = await FakeNode.start(t);
+  node.on(pb.WatchService.method.watch, ({ send }) => {
+    const events = [{ record: recordNamed("a") }];
+    for (const reply of [{ position: "1" }, { events }, { position: "2" }, { position: "3" }]) send(reply);
+    send({ events, position: "4" });
+  });
+  const seen: string[] = [];
+
+  for await (const { key, position } of node.client.watch({ onProgress: (position) => seen.push(position) })) {
+    seen.push(key.toString() + position);
+    if (position === "4") break;
+  }
+
+  assert.equal(seen.join(" "), "1 a2 3 a4");
+});

@@ -108,6 +108,10 @@ struct WatchOptions {
     std::function<void(WatchState)> on_state{};
     std::optional<Milliseconds> timeout{};  // for finding a node
     std::stop_token stop{};
+    // Gets each position that comes without an event: when the watch connects, and every 15
+    // seconds while it is quiet. Store it like an event's position. Runs on the thread that
+    // starts or reads the watch, after next() has returned all earlier events.
+    std::function<void(const std::string&)> on_progress{};
 };
 
 struct TransactOptions {

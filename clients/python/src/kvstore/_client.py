@@ -33,7 +33,7 @@ from ._settings import DEFAULT_ENDPOINTS, Options, Settings, parse_url
 from ._shortcut import PAIR_BYTES_MAX, Request, Shortcut, encode_pair
 from ._tasks import Tasks
 from ._transaction import Transaction, transact
-from ._watch import OnState, Watch
+from ._watch import OnProgress, OnState, Watch
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -309,15 +309,17 @@ class KVStoreClient:
         end: Data | None = None,
         position: str | None = None,
         on_state: OnState | None = None,
+        on_progress: OnProgress | None = None,
         timeout: float | None = None,
     ) -> Watch:
         """Iterates over changes, from now on or behind an event's `position`. The timeout is for its start.
 
         After that it waits for the cluster without limit, and tells `on_state` "waiting" and "connected".
+        `on_progress` gets each position that comes without an event. Store it like an event's position.
         """
         request = watch_pb2.WatchRequest(start={"range": range_of(prefix, start, end), "position": position})
         self._scope.read(request.start)
-        return Watch(self._core, request, timeout, on_state)
+        return Watch(self._core, request, timeout, on_state, on_progress)
 
     def lease(self, ttl_seconds: float, *, timeout: float | None = None) -> Acquiring[Lease]:
         """Makes a lease. Its keys go when it is released, or `ttl_seconds` after the last renewal."""

@@ -18,6 +18,7 @@ from ._runtime import Runtime
 
 State = Literal["connected", "waiting"]
 OnState = Callable[[State], object]
+OnProgress = Callable[[str], object]
 
 LOG = logging.getLogger("kvstore")
 # A reader that polls briefly must still give a new stream the time to begin.
@@ -53,12 +54,19 @@ class Watch:
     """The changes of some keys, each once. It begins when it is awaited, entered or iterated."""
 
     def __init__(
-        self, core: Core, request: watch_pb2.WatchRequest, timeout: float | None, on_state: OnState | None = None
+        self,
+        core: Core,
+        request: watch_pb2.WatchRequest,
+        timeout: float | None,
+        on_state: OnState | None = None,
+        on_progress: OnProgress | None = None,
     ) -> None:
         self._core = core
         self._request = request
         self._timeout = timeout
         self._on_state = on_state
+        self._on_progress = on_progress
+        self._progress = ""  # A position that came without events and has not been reported.
         self._state: State = "waiting"
         self._stream: Stream[watch_pb2.WatchResponse] | None = None
         self._reading: Reading | None = None
@@ -136,6 +144,7 @@ class Watch:
             if not self._is_closed and not self._core.is_closed:
                 self._breaks += 1
                 self._tell("waiting")
+        self._report_progress()
 
     async def _reconnect(self, end: float | None) -> None:
         deadline = min(self._core.deadline(self._timeout), max(end or math.inf, monotonic() + RECONNECT_SECONDS_MIN))
@@ -155,6 +164,7 @@ class Watch:
             self.close()
         else:
             self._tell("connected")
+            self._report_progress()
 
     async def _open(self, link: Link, seconds: float) -> Stream[watch_pb2.WatchResponse]:
         self._held.clear()
@@ -171,6 +181,12 @@ class Watch:
         if self._on_state and state != before:
             self._on_state(state)
 
+    def _report_progress(self) -> None:
+        """Replies are read only when no event is ready, so the position never skips an undelivered event."""
+        position, self._progress = self._progress, ""
+        if position and self._on_progress:
+            self._on_progress(position)
+
     def _take(self, reply: watch_pb2.WatchResponse) -> None:
         if reply.ended:
             raise Failure.of_error(reply.error) if reply.HasField("error") else Failure.broken("the watch was ended")
@@ -181,5 +197,6 @@ class Watch:
                 record, kind = each.record, KINDS.get(each.kind, "unknown")
                 position = reply.position if each is self._held[-1] else before
                 self._ready.append(Event(kind, record.key, record.value, record.revision, position, each.end))
+            self._progress = "" if self._held else reply.position
             self._held.clear()
             self._request.start.position = reply.position
