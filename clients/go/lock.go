@@ -41,6 +41,14 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration) (*Loc
 	}
 }
 
+// TryLock is [Client.Lock] without waiting: it fails with [ErrConflict] if the lock is held.
+func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
+	if err := checkKey(name); err != nil {
+		return nil, err
+	}
+	return c.tryLock(ctx, name, ttl)
+}
+
 func (c *Client) tryLock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
 	lease, err := c.Lease(ctx, ttl)
 	if err != nil {

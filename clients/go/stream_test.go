@@ -152,3 +152,18 @@ func TestAWatchReportsProgressInOrderWithItsEvents(t *testing.T) {
 
 	want(t, strings.Join(seen, " "), "1 a2 3 a4")
 }
+
+func TestTryLockDoesNotWaitForAHeldLock(t *testing.T) {
+	c := clientOf(t, script{
+		method.GrantLease: answering(func(int, *kvpb.GrantLeaseRequest) (proto.Message, error) {
+			return &kvpb.GrantLeaseResponse{Lease: 1}, nil
+		}),
+		method.Put: answering(func(int, *kvpb.PutRequest) (proto.Message, error) {
+			return nil, refused(kvpb.Reason_REASON_CONFLICT, "held")
+		}),
+	})
+
+	_, err := c.TryLock(t.Context(), "job", time.Hour)
+
+	wantError(t, err, ErrConflict)
+}

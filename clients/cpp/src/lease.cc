@@ -172,28 +172,35 @@ Result<Lease> Client::lease(Milliseconds ttl, const CallOptions& options) const 
     return Lease(*std::move(holding));
 }
 
-Result<Lock> Client::lock(std::string_view name, const LockOptions& options) const {
+Result<Lock> Client::try_lock(std::string_view name, const LockOptions& options) const {
     KVSTORE_CHECK(detail::check_op(Op::Kind::kPut, name));
     const detail::Time deadline = link_->deadline(options.timeout);
-    for (;;) {
-        auto granted = detail::grant(link_, options.ttl, deadline, options.stop);
-        KVSTORE_CHECK(granted);
-        detail::Holding& holding = **granted;
-        const auto taken = put(name,
-                               detail::holder_name(),
-                               {.lease = holding.tenure().id,
-                                .if_absent = true,
-                                .timeout = detail::time_until(deadline),
-                                .stop = options.stop});
-        if (taken.ok() && !holding.is_lost()) {
-            holding.guard(name, taken->revision);
-            return Lock(Lease(*std::move(granted)), taken->revision);
-        }
-        holding.abandon();  // this also undoes a put whose outcome is unknown
+    auto granted = detail::grant(link_, options.ttl, deadline, options.stop);
+    KVSTORE_CHECK(granted);
+    detail::Holding& holding = **granted;
+    const auto taken = put(name,
+                           detail::holder_name(),
+                           {.lease = holding.tenure().id,
+                            .if_absent = true,
+                            .timeout = detail::time_until(deadline),
+                            .stop = options.stop});
+    if (taken.ok() && !holding.is_lost()) {
+        holding.guard(name, taken->revision);
+        return Lock(Lease(*std::move(granted)), taken->revision);
+    }
+    holding.abandon();  // this also undoes a put whose outcome is unknown
+    KVSTORE_CHECK(taken);
+    return Error{.code = Code::kLeaseLost, .message = "the lock's lease expired; raise its ttl"};
+}
+
+Result<Lock> Client::lock(std::string_view name, const LockOptions& options) const {
+    const detail::Time deadline = link_->deadline(options.timeout);
+    for (LockOptions attempt = options;; attempt.timeout = detail::time_until(deadline)) {
+        auto taken = try_lock(name, attempt);
         if (taken.is(Code::kConflict)) {
             KVSTORE_CHECK(detail::wait_until_absent(*this, Bytes(name), deadline, options.stop));
         } else if (!taken.is(Code::kLeaseLost) && !taken.is(Code::kUnknownOutcome)) {
-            KVSTORE_CHECK(taken);
+            return taken;
         }
     }
 }

@@ -126,6 +126,19 @@ TEST(Streams, HandOverNothingAfterAStop) {
     EXPECT_EQ(verdict(watch.next()), "Cancelled");
 }
 
+TEST(Locks, AreTriedOnceOrWaitedFor) {
+    FakeNode node;
+    node.on("GrantLease", {reply("lease: 1")});
+    node.on("RevokeLease", {reply()});
+    node.on("Put", {refusal("CONFLICT"), refusal("CONFLICT"), reply("revision: 7")});
+    node.on("Watch", {streamed({"position: '1'"})});
+    node.on("Get", {reply()});
+    const Client client = node.client();
+
+    EXPECT_EQ(verdict(client.try_lock("job", {.ttl = Milliseconds(3'600'000)})), "Conflict");
+    EXPECT_EQ(client.lock("job", {.ttl = Milliseconds(3'600'000)}).value().token(), 7U);
+}
+
 TEST(Leases, AreReleasedUnderTheirOwnToken) {
     FakeNode node;
     node.on("GrantLease", {reply("lease: 7")});

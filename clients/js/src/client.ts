@@ -197,6 +197,13 @@ export class KVStoreClient {
     return locker.acquire(scopeOf(this.#core, options, Infinity), options.ttlSeconds ?? LOCK_TTL_SECONDS);
   }
 
+  /** Like `lock`, but does not wait: rejects with `ConflictError` if the lock is held. */
+  async tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
+    checkOptions("tryLock", options, [...CALL_OPTIONS, "ttlSeconds"]);
+    const locker = new Locker(this.#core, this.#keeper, keyOf(name));
+    return locker.tryOnce(scopeOf(this.#core, options), options.ttlSeconds ?? LOCK_TTL_SECONDS);
+  }
+
   /**
    * Returns a view of the client whose reads, at any consistency, show at least what it has written and read before.
    * It goes on from the `token` of a session in any process.

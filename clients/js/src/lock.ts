@@ -24,7 +24,7 @@ export class Locker {
   async acquire(scope: Scope, ttlSeconds: number): Promise<Lock> {
     for (;;) {
       try {
-        return await this.#tryOnce(scope.deadline === Infinity ? this.#forOneCall(scope) : scope, ttlSeconds);
+        return await this.tryOnce(scope.deadline === Infinity ? this.#forOneCall(scope) : scope, ttlSeconds);
       } catch (error) {
         // After the other two, the key goes with the lease that was given up.
         if (error instanceof ConflictError) await this.#awaitChange(scope, error.revision);
@@ -37,7 +37,7 @@ export class Locker {
     return scope.within(this.core.config.timeoutMs);
   }
 
-  async #tryOnce(scope: Scope, ttlSeconds: number): Promise<Lock> {
+  async tryOnce(scope: Scope, ttlSeconds: number): Promise<Lock> {
     const lease = await grantLease(this.core, this.keeper, scope, ttlSeconds);
     try {
       const call = new Call(this.core, scope, { write: true });

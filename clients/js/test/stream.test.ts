@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClosedError, LeaseLostError, type Transaction } from "../src/index.js";
 import * as pb from "../src/pb.js";
-import { endOf, eventually, FakeNode, LOST_ANSWER } from "./fake.js";
+import { endOf, eventually, FakeNode, LOST_ANSWER, refusedWith } from "./fake.js";
 
 const recordNamed = (key: string) => ({ key: Buffer.from(key) });
 
@@ -117,4 +117,12 @@ test("a watch reports progress in order with its events", async (t) => {
   }
 
   assert.equal(seen.join(" "), "1 a2 3 a4");
+});
+
+test("tryLock does not wait for a held lock", async (t) => {
+  const node = await FakeNode.start(t);
+  node.on(pb.LeaseService.method.grantLease, ({ send }) => send({ lease: 1n }));
+  node.on(pb.KvService.method.put, ({ fail }) => fail(refusedWith(pb.Reason.CONFLICT)));
+
+  assert.equal((await endOf(node.client.tryLock("job", { ttlSeconds: 3600 }))).name, "ConflictError");
 });

@@ -108,6 +108,9 @@ public:
     // Takes the key `name`, as `kvstore lock` does.
     // Errors: kDeadlineExceeded: another holder kept it until the timeout.
     Result<Lock> lock(std::string_view name, const LockOptions& options = {}) const;
+    // Like lock(), but does not wait.
+    // Errors: kConflict: the lock is held.
+    Result<Lock> try_lock(std::string_view name, const LockOptions& options = {}) const;
 
     // Makes a client on the same connections whose reads, at any consistency, show
     // all that it has seen or written. `token` continues another session.

@@ -151,6 +151,7 @@ class KVStoreClient:
     increment = blocking(aio.KVStoreClient.increment)
     batch = blocking(aio.KVStoreClient.batch)
     execute = blocking(aio.KVStoreClient.execute)
+    snapshot = blocking(aio.KVStoreClient.snapshot)
     scan = adapted(aio.KVStoreClient.scan, Scan)
     watch = adapted(aio.KVStoreClient.watch, Watch)
     lease = adapted(aio.KVStoreClient.lease, Lease)
@@ -167,7 +168,7 @@ class KVStoreClient:
         """What this session has seen, for `session` in any process and language."""
         return self._inner.token
 
-    def transact(self, function: Callable[[Transaction], T], *, timeout: float = LONG_TIMEOUT_SECONDS) -> T:
+    def transact(self, function: Callable[[Transaction], T], *, timeout: float | None = LONG_TIMEOUT_SECONDS) -> T:
         """May run `function` several times, and commits the writes of its last run. An exception writes nothing."""
 
         async def run(transaction: aio.Transaction) -> T:

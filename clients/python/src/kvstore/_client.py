@@ -10,7 +10,7 @@ from ._batch import Batch, execute
 from ._core import Core
 from ._join import Joiner
 from ._leases import Keeper, L, Lease
-from ._link import DELETE, GET, PUT, Method
+from ._link import DELETE, GET, PUT, SNAPSHOT, Method
 from ._locks import Lock, acquire
 from ._operations import (
     Condition,
@@ -24,7 +24,7 @@ from ._operations import (
     only_if,
     range_of,
 )
-from ._pb import kv_pb2, types_pb2, watch_pb2
+from ._pb import kv_pb2, transaction_pb2, types_pb2, watch_pb2
 from ._results import Outcome, Record, Result, Written, record_of
 from ._runtime import Runtime
 from ._scan import Scan
@@ -259,10 +259,11 @@ class KVStoreClient:
         )
 
     async def transact(
-        self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float = LONG_TIMEOUT_SECONDS
+        self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float | None = LONG_TIMEOUT_SECONDS
     ) -> T:
         """May run `function` several times, and commits the writes of its last run. An exception writes nothing."""
-        return await transact(self._scope, function, self._core.deadline(timeout))
+        deadline = self._core.deadline(LONG_TIMEOUT_SECONDS if timeout is None else timeout)
+        return await transact(self._scope, function, deadline)
 
     def transactional(
         self, function: Callable[Concatenate[Transaction, P], Awaitable[T]]
@@ -275,6 +276,21 @@ class KVStoreClient:
 
         return run
 
+    async def snapshot(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        timeout: float | None = None,
+    ) -> str:
+        """Returns the current position, for a `scan` or `watch` of these keys. It expires with the history."""
+        deadline = self._core.deadline(timeout)
+        request = transaction_pb2.SnapshotRequest(range=range_of(prefix, start, end))
+        self._scope.read(request)
+        reply = await self._core.call(lambda link, seconds: link.call(SNAPSHOT, request, seconds), deadline)
+        return reply.position
+
     def scan(
         self,
         prefix: Data | None = None,
@@ -285,6 +301,7 @@ class KVStoreClient:
         reverse: bool = False,
         keys_only: bool = False,
         snapshot: bool = True,
+        position: str | None = None,
         consistency: Consistency | None = None,
         max_staleness_seconds: float | None = None,
         timeout: float | None = None,
@@ -292,11 +309,14 @@ class KVStoreClient:
         """Iterates over the keys with `prefix`, from `start` on and before `end`. The timeout is for each page.
 
         All pages show one moment, except with `snapshot=False`, a weaker consistency or a quorum keyspace.
+        With the `position` of a snapshot, they show that moment.
         """
         request = kv_pb2.ScanRequest(range=range_of(prefix, start, end), reverse=reverse, keys_only=keys_only)
         request.limit = operations.whole(limit or 0, "limit")
         self._scope.read(request, consistency, max_staleness_seconds)
-        scan = Scan(self._scope, request, snapshot and request.call.consistency not in WEAK_LEVELS, timeout)
+        request.position = position or ""
+        needs_snapshot = snapshot and not position and request.call.consistency not in WEAK_LEVELS
+        scan = Scan(self._scope, request, needs_snapshot, timeout)
         if limit == 0:
             scan.close()
         return scan
@@ -312,7 +332,7 @@ class KVStoreClient:
         on_progress: OnProgress | None = None,
         timeout: float | None = None,
     ) -> Watch:
-        """Iterates over changes, from now on or behind an event's `position`. The timeout is for its start.
+        """Iterates over changes, from now on or after a `position`. The timeout is for its start.
 
         After that it waits for the cluster without limit, and tells `on_state` "waiting" and "connected".
         `on_progress` gets each position that comes without an event. Store it like an event's position.
@@ -325,6 +345,12 @@ class KVStoreClient:
         """Makes a lease. Its keys go when it is released, or `ttl_seconds` after the last renewal."""
         return Acquiring(self._keeper.grant(Lease, self._scope, ttl_seconds, self._core.deadline(timeout)))
 
-    def lock(self, name: Data, ttl_seconds: float = 10, *, timeout: float = LONG_TIMEOUT_SECONDS) -> Acquiring[Lock]:
-        """Waits until the key `name` is absent, and holds it. Waiters are not served in order."""
-        return Acquiring(acquire(self._scope, self._keeper, key_of(name), ttl_seconds, self._core.deadline(timeout)))
+    def lock(
+        self, name: Data, ttl_seconds: float = 10, *, timeout: float | None = LONG_TIMEOUT_SECONDS
+    ) -> Acquiring[Lock]:
+        """Waits until the key `name` is absent, and holds it. Waiters are not served in order.
+
+        A `timeout` of 0 tries once, and None waits without limit. Raises DeadlineExceededError if it stays held.
+        """
+        deadline = self._core.wait_deadline(timeout)
+        return Acquiring(acquire(self._scope, self._keeper, key_of(name), ttl_seconds, deadline, timeout == 0))

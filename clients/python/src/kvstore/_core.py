@@ -1,5 +1,6 @@
 """Takes a call to its end: deadline, repeats and the final error."""
 
+import math
 import weakref
 from collections.abc import Awaitable, Callable
 from time import monotonic
@@ -69,6 +70,13 @@ class Core:
         except errors.ClosedError as error:
             raise keep_doubt(error, given_id) from None
         return monotonic() + (self.settings.timeout if timeout is None else seconds_of(timeout, "timeout"))
+
+    def wait_deadline(self, timeout: float | None) -> float:
+        """Begins a call that waits for others. With 0 it does not wait, and with None it has no limit."""
+        if timeout is not None and timeout != 0:
+            return self.deadline(timeout)
+        self.deadline(None)  # Raises if the client cannot be used.
+        return math.inf if timeout is None else monotonic()
 
     async def call(
         self,

@@ -1,5 +1,6 @@
 """Locks, which exclude those of `kvstore lock` and of the other clients too."""
 
+import math
 import os
 import socket
 from contextlib import closing, suppress
@@ -20,6 +21,9 @@ from ._pb import kv_pb2, watch_pb2
 from ._scope import Scope
 from ._watch import Watch
 
+# A short timeout must still leave time to connect and take a free lock.
+FIRST_TRY_SECONDS_MIN = 1
+
 
 class Lock(Lease):
     """A key with a lease, which one holder has at a time."""
@@ -39,19 +43,29 @@ class Lock(Lease):
             self._end("its key was deleted or replaced")
 
 
-async def acquire(scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float) -> Lock:
+async def acquire(
+    scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float, is_single_try: bool
+) -> Lock:
     """However long it may wait, each step has only the client's timeout, so that a hung node is left soon."""
+    if is_single_try:
+        try:
+            return await _try(scope, keeper, name, ttl_seconds, math.inf)
+        except ConflictError:
+            raise DeadlineExceededError(f"the lock {name!r} was not acquired: another client holds it") from None
+    try_until = max(deadline, monotonic() + FIRST_TRY_SECONDS_MIN)
     while True:
         try:
             with suppress(ConflictError):
-                return await _try(scope, keeper, name, ttl_seconds, deadline)
-            await _wait_until_free(scope, name, deadline)
+                return await _try(scope, keeper, name, ttl_seconds, try_until)
+            if monotonic() < deadline:
+                await _wait_until_free(scope, name, deadline)
             why = "another client holds it"
         except (*PASSING_ERRORS, LeaseLostError, UnknownOutcomeError) as error:
             why = str(error)
             await scope.core.closing.wait(min(backoff(3), deadline - monotonic()))
         if monotonic() + REPEAT_SECONDS_MIN >= deadline:
             raise DeadlineExceededError(f"the lock {name!r} was not acquired in time: {why}")
+        try_until = deadline
 
 
 async def _try(scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float) -> Lock:
@@ -88,4 +102,4 @@ async def _wait_until_free(scope: Scope, name: bytes, deadline: float) -> None:
             return
         reply = await core.call(lambda link, seconds: link.call(GET, read, seconds), soon)
         if reply.HasField("record") and (left := deadline - monotonic()) > 0:
-            await watch.poll(left)
+            await watch.poll(None if left == math.inf else left)

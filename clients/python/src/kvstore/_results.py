@@ -57,6 +57,8 @@ class Event:
     """A watch from here misses no later event. It may repeat the events that arrived together with this one."""
     end: bytes = b""
     """Of "clear", which deletes the keys from `key` up to this one. Empty: up to the last key."""
+    more: bool = False
+    """Whether the next event belongs to the same transaction."""
 
 
 def record_of(record: types_pb2.Record) -> Record:

@@ -99,17 +99,20 @@ class Watch:
     async def poll(self, timeout: float | None = None) -> Event | None:
         """Returns the next event, or None when the watch is closed or after `timeout` seconds.
 
-        While the watch connects anew, it may take half a second longer.
+        With 0 it does not wait: an event that is still being received is left for a later call.
+        While the watch reconnects, it may take half a second longer.
         """
-        end = None if timeout is None else self._core.deadline(timeout)
+        end = None if timeout is None else self._core.wait_deadline(timeout)
         await self.__aenter__()
+        has_tried = False
         while not self._is_closed:
             if self._core.is_closed:
                 raise ClosedError(CLOSED)
             if self._ready:
                 return self._ready.popleft()
-            if end is not None and monotonic() >= end:
+            if has_tried and end is not None and monotonic() >= end:
                 break
+            has_tried = True
             await (self._read(self._stream, end) if self._stream else self._reconnect(end))
         return None
 
@@ -196,7 +199,8 @@ class Watch:
             for each in self._held:
                 record, kind = each.record, KINDS.get(each.kind, "unknown")
                 position = reply.position if each is self._held[-1] else before
-                self._ready.append(Event(kind, record.key, record.value, record.revision, position, each.end))
+                event = Event(kind, record.key, record.value, record.revision, position, each.end, each.more)
+                self._ready.append(event)
             self._progress = "" if self._held else reply.position
             self._held.clear()
             self._request.start.position = reply.position
