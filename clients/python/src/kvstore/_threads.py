@@ -3,6 +3,7 @@
 import os
 import queue
 import socket
+import sys
 import threading
 from collections.abc import Coroutine
 from typing import Any, TypeVar
@@ -18,6 +19,19 @@ T = TypeVar("T")
 
 # Only the look-up of a name can take that long, since it cannot be interrupted.
 STOP_SECONDS = 2
+GEVENT_ADVICE = (
+    "this call would hang, since gevent has patched threading and gRPC is not set up for it; call "
+    "grpc.experimental.gevent.init_gevent() after monkey.patch_all() and before the client's first call"
+)
+
+
+def lacks_gevent_setup() -> bool:
+    """gRPC serves streams from a thread. As a greenlet, that thread blocks all others unless gRPC knows of gevent."""
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is None or not monkey.is_module_patched("threading"):
+        return False
+    # gRPC has no public way to ask. If this flag goes away, nothing is refused.
+    return not getattr(sys.modules.get("grpc._cython.cygrpc"), "g_gevent_activated", True)
 
 
 def finish(work: Coroutine[Any, Any, T]) -> T:
@@ -90,6 +104,8 @@ class ThreadChannel:
             raise failure_of(error) from None
 
     def open(self, path: str, request: bytes | None, seconds: float | None, metadata: Metadata) -> ThreadStream:
+        if lacks_gevent_setup():
+            raise Failure(ClosedError, GEVENT_ADVICE, may_pass=False)
         requests: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         try:
             method: Any = self._channel.stream_stream(path) if request is None else self._channel.unary_stream(path)
