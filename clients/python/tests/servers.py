@@ -64,14 +64,16 @@ class Fake(grpc.GenericRpcHandler):
     An entry is the fields of a reply, an Error, HANG, BREAK, or a tuple of these.
     """
 
-    def __init__(self, address: str, scripts: dict[str, list[Any]]) -> None:
+    def __init__(self, address: str, scripts: dict[str, list[Any]], streams_max: int = 1000) -> None:
         self.scripts = scripts
         self.requests: dict[str, list[Any]] = defaultdict(list)
         self.methods: list[str] = []
         self.logins: list[str] = []
         self.peers: set[str] = set()
+        self.peer_of_calls: list[str] = []
         self.hanging: set[threading.Event] = set()
-        self.server = grpc.server(ThreadPoolExecutor(64), [self])
+        options = [("grpc.max_concurrent_streams", streams_max)]
+        self.server = grpc.server(ThreadPoolExecutor(256), [self], options=options)
         self.port = self.server.add_insecure_port(address)
         self.address = f"{address.split(':')[0]}:{self.port}"
         self.server.start()
@@ -86,6 +88,7 @@ class Fake(grpc.GenericRpcHandler):
         def answer(requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
             self.logins.append(dict(context.invocation_metadata()).get("authorization", ""))
             self.peers.add(context.peer())
+            self.peer_of_calls.append(context.peer())
             for request in map(MESSAGES[f"{method}Request"].FromString, requests):
                 self.requests[method].append(request)
                 if method != "Interact" or request.WhichOneof("step") not in ("begin", "write"):

@@ -97,7 +97,7 @@ class Choice(FakeTestCase):
     def test_many_streams_get_a_further_connection(self) -> None:
         node = self.fake(Watch=[({}, HANG)])
         client = self.client(node)
-        with mock.patch("kvstore._nodes.STREAMS_MAX", 2), client.watch(), client.watch(), client.watch():
+        with mock.patch("kvstore._nodes.LONG_STREAMS_MAX", 2), client.watch(), client.watch(), client.watch():
             self.assertEqual(len(node.peers), 2)
 
 

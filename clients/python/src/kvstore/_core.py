@@ -85,8 +85,12 @@ class Core:
         size: int | None = 0,
         write: Write | None = None,
         repeats: "Repeats | None" = None,
+        is_long_lived: bool = False,
     ) -> T:
-        """With None for its `size` in bytes, the call takes none of the client's places."""
+        """With None for its `size` in bytes, the call takes none of the client's places.
+
+        `is_long_lived` is for an attempt that leaves a stream open.
+        """
         gate, nodes, user = self.gate, self.nodes, object()
         if size is not None and not gate.try_enter(size):
             try:
@@ -100,7 +104,7 @@ class Core:
                     raise (repeats or Repeats(self, write, now)).error()
                 node = nodes.pick(now, repeats.tried if repeats else None)
                 try:
-                    link = nodes.link(node)
+                    link = nodes.link(node, is_long_lived)
                 except errors.ClosedError as error:
                     if self.is_closed:
                         continue

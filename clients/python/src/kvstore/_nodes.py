@@ -14,6 +14,9 @@ from ._settings import Address, Settings
 
 NODES_IN_USE = 3
 STREAMS_MAX = 900
+# gRPC does not reveal a peer's stream limit, and queues what exceeds it. That is harmless for short calls, but a stream
+# may stay open for ever. Proxies allow as few as 100, so long-lived streams leave part of those to the short calls.
+LONG_STREAMS_MAX = 64
 FAILURES_BEFORE_PAUSE = 2
 PAUSE_SECONDS_MAX = 10
 CONNECT_SECONDS = 3
@@ -95,9 +98,9 @@ class Nodes:
             self._review_at = min(node.paused_until or math.inf for node in nodes)
             return on_trial
 
-    def link(self, node: Node) -> Link:
+    def link(self, node: Node, is_long_lived: bool = False) -> Link:
         for link in (seen := node.links):
-            if len(link.users) < STREAMS_MAX:
+            if len(link.users) < (LONG_STREAMS_MAX if is_long_lived else STREAMS_MAX):
                 return link
         with self._lock:
             if self._is_closed:

@@ -89,7 +89,7 @@ class Scan:
         if self._stream:
             with suppress(Failure):  # A lasting one comes again below.
                 return await self._stream.read(share_of(deadline - monotonic()))
-        return await core.call(self._open, deadline)
+        return await core.call(self._open, deadline, is_long_lived=True)
 
     async def _glance(self, link: Link, seconds: float) -> kv_pb2.ScanResponse:
         request = kv_pb2.ScanRequest()

@@ -134,7 +134,10 @@ class Transaction:
 
         self._is_waiting = True
         try:
-            reply = await (self._exchange(*steps) if self._stream else self._scope.core.call(begin, self._deadline))
+            if self._stream:
+                reply = await self._exchange(*steps)
+            else:
+                reply = await self._scope.core.call(begin, self._deadline, is_long_lived=True)
         except (Failure, KVStoreError) as error:
             self._error = self._error_of(error) if isinstance(error, Failure) else error
             raise self._error from None

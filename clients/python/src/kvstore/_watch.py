@@ -161,7 +161,7 @@ class Watch:
             LOG.warning("a watch is waiting for the cluster: %s", error)
 
     async def _connect(self, deadline: float) -> None:
-        self._stream = await self._core.call(self._open, deadline)
+        self._stream = await self._core.call(self._open, deadline, is_long_lived=True)
         self._has_begun = True
         if self._is_closed:
             self.close()
