@@ -167,3 +167,29 @@ func TestTryLockDoesNotWaitForAHeldLock(t *testing.T) {
 
 	wantError(t, err, ErrConflict)
 }
+
+func TestGetManyReadsInOneStepAndGuardsEveryKey(t *testing.T) {
+	var reads, conditions atomic.Int64
+	c := clientOf(t, script{
+		method.Interact: answering(func(_ int, q *kvpb.InteractRequest) (proto.Message, error) {
+			if q.GetRead() == nil {
+				return nil, nil
+			}
+			reads.Add(1)
+			return &kvpb.InteractResponse{Records: []*kvpb.Record{{Key: []byte("b"), Value: []byte("2"), Revision: 7}}}, nil
+		}),
+		method.Execute: answering(func(_ int, q *kvpb.ExecuteRequest) (proto.Message, error) {
+			conditions.Store(int64(len(q.Conditions)))
+			return nil, refused(kvpb.Reason_REASON_PERMISSION_DENIED, "")
+		}),
+	})
+
+	err := c.Transact(t.Context(), func(tx *Tx) error {
+		values, err := tx.GetMany("a", "b")
+		want(t, values, map[string][]byte{"b": []byte("2")})
+		return cmp.Or(err, tx.Delete("c"))
+	})
+
+	wantError(t, err, ErrPermissionDenied)
+	want(t, []int64{reads.Load(), conditions.Load()}, []int64{1, 2})
+}

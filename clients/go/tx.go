@@ -54,10 +54,40 @@ func (tx *Tx) GetRecord(key string) (Record, error) {
 	if len(reply.Records) > 0 {
 		record = reply.Records[0]
 	}
-	if _, known := tx.seen[key]; !known && tx.written[key] == nil {
-		tx.seen[key] = record.GetRevision()
-	}
+	tx.noteRead(key, record.GetRevision())
 	return Result{Record: optionalRecord(record)}.found()
+}
+
+// GetMany reads keys in one round trip, and returns the values of those that exist.
+func (tx *Tx) GetMany(keys ...string) (map[string][]byte, error) {
+	read, values := &kvpb.InteractRequest_Read{}, map[string][]byte{}
+	for _, key := range keys {
+		if err := tx.accept(checkKey(key)); err != nil {
+			return nil, err
+		}
+		read.Keys = append(read.Keys, []byte(key))
+	}
+	if len(keys) == 0 {
+		return values, tx.check()
+	}
+	reply, err := tx.step(&kvpb.InteractRequest{Step: &kvpb.InteractRequest_Read_{Read: read}})
+	if err != nil {
+		return nil, err
+	}
+	revisions := map[string]uint64{}
+	for _, record := range reply.Records {
+		values[string(record.Key)], revisions[string(record.Key)] = record.Value, record.Revision
+	}
+	for _, key := range keys {
+		tx.noteRead(key, revisions[key])
+	}
+	return values, nil
+}
+
+func (tx *Tx) noteRead(key string, revision uint64) {
+	if _, known := tx.seen[key]; !known && tx.written[key] == nil {
+		tx.seen[key] = revision
+	}
 }
 
 // Put writes a key at the commit. It takes [WithTTL] and [WithLease].

@@ -225,6 +225,14 @@ Bytes read_step(std::string_view key) {
     return frame(wrap(2, wrap(1, key)));
 }
 
+Bytes read_many_step(const std::vector<std::string_view>& keys) {
+    Bytes fields;
+    for (const std::string_view key : keys) {
+        fields += wrap(1, key);
+    }
+    return frame(wrap(2, fields));
+}
+
 Bytes scan_step(std::string_view range, std::uint32_t limit) {
     return frame(wrap(3, Message().bytes(1, range).number(2, limit).take()));
 }

@@ -61,6 +61,7 @@ Bytes revoke_body(std::uint64_t lease);
 
 // The steps of Interact, each in its frame.
 Bytes read_step(std::string_view key);
+Bytes read_many_step(const std::vector<std::string_view>& keys);
 Bytes scan_step(std::string_view range, std::uint32_t limit);
 Bytes write_step(const Op& op);
 Bytes commit_step();

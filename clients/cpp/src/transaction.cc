@@ -32,6 +32,38 @@ public:
         return found.empty() ? std::nullopt : std::optional(std::move(found[0]));
     }
 
+    Result<std::vector<std::optional<Bytes>>> read_many(const std::vector<Bytes>& keys) {
+        KVSTORE_CHECK(state_);
+        std::map<Bytes, Bytes> found;
+        std::vector<std::string_view> unwritten;
+        for (const Bytes& key : keys) {
+            KVSTORE_CHECK(note(check_op(Op::Kind::kGet, key)));
+            if (const auto own = writes_.find(key); own == writes_.end()) {
+                unwritten.emplace_back(key);
+            } else if (own->second.kind == Op::Kind::kPut) {
+                found.emplace(key, own->second.value);
+            }
+        }
+        if (!unwritten.empty()) {
+            auto reply = step(read_many_step(unwritten));
+            KVSTORE_CHECK(reply);
+            for (Record& record : reply->records) {
+                revisions_.emplace(record.key, record.revision);
+                found.emplace(std::move(record.key), std::move(record.value));
+            }
+            for (const std::string_view key : unwritten) {
+                revisions_.emplace(key, 0);  // only the absent keys have no entry yet
+            }
+        }
+        std::vector<std::optional<Bytes>> values;
+        values.reserve(keys.size());
+        for (const Bytes& key : keys) {
+            const auto entry = found.find(key);
+            values.push_back(entry == found.end() ? std::nullopt : std::optional(entry->second));
+        }
+        return values;
+    }
+
     Result<std::vector<Record>> scan(const Range& range, std::uint32_t limit) {
         has_scanned_ = true;
         std::vector<Record> records;
@@ -209,6 +241,10 @@ Result<std::optional<Bytes>> Transaction::get(std::string_view key) {
 
 Result<std::optional<Record>> Transaction::get_record(std::string_view key) {
     return run_->read(key);
+}
+
+Result<std::vector<std::optional<Bytes>>> Transaction::get_many(const std::vector<Bytes>& keys) {
+    return run_->read_many(keys);
 }
 
 Result<std::vector<Record>> Transaction::scan(const Range& range, std::uint32_t limit) {

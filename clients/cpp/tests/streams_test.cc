@@ -126,6 +126,25 @@ TEST(Streams, HandOverNothingAfterAStop) {
     EXPECT_EQ(verdict(watch.next()), "Cancelled");
 }
 
+TEST(Transactions, ReadManyKeysInOneStepAndGuardEach) {
+    FakeNode node;
+    node.on("Interact", {silence(), streamed({"records {key: 'b' value: '2' revision: 7}"})});
+    node.on("Execute", {refusal("PERMISSION_DENIED")});
+    std::vector<std::optional<Bytes>> values;
+
+    const auto done = node.client().transact([&](Transaction& tx) -> Status {
+        tx.put("c", "3");
+        values = tx.get_many({"a", "b", "c"}).value();
+        return {};
+    });
+
+    EXPECT_EQ(verdict(done), "PermissionDenied");
+    EXPECT_EQ(values, (std::vector<std::optional<Bytes>>{std::nullopt, "2", "3"}));
+    EXPECT_EQ(node.seen("Interact").at(1).text, "read { keys: 'a' keys: 'b' }");
+    const std::string commit = node.seen("Execute").at(0).text;
+    EXPECT_TRUE(contains(commit, "key: 'a'") && contains(commit, "revision: 7")) << commit;
+}
+
 TEST(Locks, AreTriedOnceOrWaitedFor) {
     FakeNode node;
     node.on("GrantLease", {reply("lease: 1")});

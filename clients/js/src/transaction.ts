@@ -87,6 +87,21 @@ class Run implements Transaction {
     return record ? recordOf(record) : null;
   }
 
+  async getMany(given: readonly Bytes[]): Promise<(Buffer | null)[]> {
+    const keys = this.#guard(() => given.map((key) => keyOf(key)));
+    if (keys.length === 0) return [];
+    const areOwn = keys.map((key) => this.#written.has(key.toString("latin1")));
+    const { records } = await this.#read({ step: { case: "read", value: { keys } } });
+    const found = new Map(records.map((each) => recordOf(each)).map((each) => [each.key.toString("latin1"), each]));
+    return keys.map((key, index) => {
+      const name = key.toString("latin1");
+      const record = found.get(name);
+      const revision = record?.revision ?? 0n;
+      if (!areOwn[index] && !this.#seen.has(name)) this.#seen.set(name, conditionOf({ key, revision }));
+      return record?.value ?? null;
+    });
+  }
+
   put(key: Bytes, value: Bytes, options: Expiry = {}): void {
     this.#guard(() => {
       checkOptions("a transaction's put", options, EXPIRY_OPTIONS);

@@ -180,6 +180,8 @@ export interface Transaction {
   get(key: Bytes): Promise<Buffer | null>;
   /** A write of this transaction has revision 0n. */
   getRecord(key: Bytes): Promise<KVRecord | null>;
+  /** Reads in one round trip. The values are in the order of `keys`, with null for an absent key. */
+  getMany(keys: readonly Bytes[]): Promise<(Buffer | null)[]>;
   put(key: Bytes, value: Bytes, options?: Expiry): void;
   delete(key: Bytes): void;
   /** A key that appears among these before the commit is a conflict. */

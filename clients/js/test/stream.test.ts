@@ -126,3 +126,22 @@ test("tryLock does not wait for a held lock", async (t) => {
 
   assert.equal((await endOf(node.client.tryLock("job", { ttlSeconds: 3600 }))).name, "ConflictError");
 });
+
+test("getMany reads in one step and guards every key", async (t) => {
+  const node = await FakeNode.start(t);
+  const steps = node.on(pb.TransactionService.method.interact, ({ send }, { step }) => {
+    if (step.case === "read") send({ records: [{ ...recordNamed("b"), value: Buffer.from("2"), revision: 7n }] });
+  });
+  const commits = node.on(pb.TransactionService.method.execute, ({ send }) =>
+    send({ conditionsHeld: true, outcomes: [{}] }),
+  );
+
+  const values = await node.client.transact((tx) => {
+    tx.delete("c");
+    return tx.getMany(["a", "b"]);
+  });
+
+  assert.deepEqual(values, [null, Buffer.from("2")]);
+  assert.equal(steps.filter(({ step }) => step.case === "read").length, 1);
+  assert.equal(commits[0]?.conditions.length, 2);
+});

@@ -28,6 +28,8 @@ public:
 
     Result<std::optional<Bytes>> get(std::string_view key);
     Result<std::optional<Record>> get_record(std::string_view key);
+    // Reads in one round trip. The values are in the order of `keys`.
+    Result<std::vector<std::optional<Bytes>>> get_many(const std::vector<Bytes>& keys);
     // A key that appears in the range before the commit is a conflict too. `limit` 0: none.
     Result<std::vector<Record>> scan(const Range& range, std::uint32_t limit = 0);
     void put(std::string_view key, std::string_view value) { put(key, value, {}); }

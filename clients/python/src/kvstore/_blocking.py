@@ -45,6 +45,7 @@ class Transaction:
 
     get = blocking(aio.Transaction.get)
     get_record = blocking(aio.Transaction.get_record)
+    get_many = blocking(aio.Transaction.get_many)
     scan = blocking(aio.Transaction.scan)
     put = blocking(aio.Transaction.put)
     delete = blocking(aio.Transaction.delete)

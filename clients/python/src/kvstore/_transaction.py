@@ -5,7 +5,7 @@ were read, since that can be repeated like any write. Only the stream can check 
 """
 
 import itertools
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import closing
 from time import monotonic
 from typing import TypeVar
@@ -24,7 +24,7 @@ from ._errors import (
 from ._failure import Failure
 from ._link import INTERACT, Link, Stream
 from ._nodes import CLOSED
-from ._operations import Data, LeaseLike, Operation, key_of, range_of, whole
+from ._operations import Data, LeaseLike, Operation, WrongTypeError, key_of, range_of, whole
 from ._pb.transaction_pb2 import ExecuteRequest, InteractRequest, InteractResponse
 from ._results import Record, record_of
 from ._scope import Scope
@@ -68,6 +68,22 @@ class Transaction:
         record = record_of(reply.records[0]) if reply.records else None
         self._revisions.setdefault(key, record.revision if record else 0)
         return record
+
+    async def get_many(self, keys: Iterable[Data]) -> list[bytes | None]:
+        """Returns the values in the order of `keys`, and None for an absent key. It takes one round trip."""
+        self._check()
+        if isinstance(keys, (str, bytes, bytearray, memoryview)):
+            raise WrongTypeError("get_many takes a list of keys; use get for one key")
+        wanted = [key_of(key) for key in keys]
+        values = {key: await self.get(key) for key in wanted if key in self._writes}
+        if unwritten := [key for key in dict.fromkeys(wanted) if key not in values]:
+            reply = await self._ask(InteractRequest(read={"keys": unwritten}))
+            found = {record.key: record for record in reply.records}
+            for key in unwritten:
+                record = found.get(key)
+                self._revisions.setdefault(key, record.revision if record else 0)
+                values[key] = record.value if record else None
+        return [values[key] for key in wanted]
 
     async def scan(
         self,
