@@ -128,8 +128,7 @@ class ClientMemory(ClusterTestCase):
         self.assertEqual(server.http("POST", "/v1/batch/get", {"keys": ["large"] * 12}).status, 200)
         self.assertRegex(str(greedy.read()), "BUSY .*limits.client_bytes_max")
 
-    def test_large_answers_of_many_clients_are_sent_whole_or_refused(self):
-        server = self.loaded(*SMALL_BUDGET)
+    def large_answers(self, server):
         request = with_body(b"POST /v1/batch/get", b"json", json.dumps({"keys": ["large"] * 24}).encode())
         clients = [self.web(server) for _ in range(30)]
         with self.growing_less_than(server, 500 * MIB):
@@ -139,7 +138,19 @@ class ClientMemory(ClusterTestCase):
                 reader.peek(1)
         answers = [read_answer(reader) for _, reader in clients]
         self.assertEqual({status for status, _ in answers}, {200, 429})
-        self.assertEqual({len(json.loads(body)["results"]) for status, body in answers if status == 200}, {24})
+        return [body for status, body in answers if status == 200]
+
+    def test_large_answers_of_many_clients_are_sent_whole_or_refused(self):
+        bodies = self.large_answers(self.loaded(*SMALL_BUDGET, "--cores", "1"))
+        self.assertEqual({len(json.loads(body)["results"]) for body in bodies}, {24})
+
+    def test_on_several_cores_a_large_answer_is_cut_short_only_by_an_eviction(self):
+        """Cores may pass the budget together for a moment. Then the largest connection is closed."""
+        server = self.loaded(*SMALL_BUDGET, "--cores", "2")
+        bodies = self.large_answers(server)
+        whole = [body for body in bodies if len(body) > 24 * MIB]
+        self.assertLessEqual(len(bodies) - len(whole), metric(server, EVICTIONS))
+        self.assertEqual([len(json.loads(body)["results"]) for body in whole], [24] * len(whole))
 
     def test_a_json_body_of_countless_values_is_not_parsed(self):
         server = self.started(*IN_MEMORY)
