@@ -37,7 +37,7 @@ def parser():
         return commands.add_parser(name, help=text, description=text)
 
     add = command("setup", "install what is missing, by apt and the clients' package managers")
-    add.add_argument("--server", action="store_true", help="leave out what only the clients need")
+    add.add_argument("--server", action="store_true", help="only what ./dev run and a release build need")
     add = command("build", "build a preset (release fills bin/)")
     add.add_argument("preset", nargs="?", default="release")
     add.add_argument("targets", nargs="*")
@@ -146,7 +146,8 @@ def dispatch(options):
     if command == "ci":
         return dev_ci.ci(options.suites, options.full, options.record)
     if command not in {"new", "release", "stats"}:
-        dev_setup.setup(verbose=command == "setup")
+        is_release_build = command == "run" or (command == "build" and options.preset == "release")
+        dev_setup.setup(verbose=command == "setup", server_only=is_release_build or getattr(options, "server", False))
     if getattr(options, "cores", None):
         os.environ.update(dev_test.cores_settings(options.cores))
     if command == "build":

@@ -7,15 +7,18 @@ import subprocess
 
 from dev_common import BUILD, Failure, run, say
 
-PACKAGES = """
-clang-19 clang-tidy-22 clang-format-19 lld-19 libclang-rt-19-dev llvm-19
-cmake ninja-build make ccache pkg-config git python3 curl procps openssl ca-certificates
+# Enough for ./dev run and a release build.
+SERVER_PACKAGES = """
+clang-19 lld-19 cmake ninja-build make ccache pkg-config git python3 curl redis-tools openssl ca-certificates
 libboost1.81-dev libboost-json1.81-dev liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto
-libp11-kit-dev softhsm2
-libgtest-dev libgmock-dev libbenchmark-dev
-redis-server redis-tools python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace
+libp11-kit-dev libbenchmark-dev
+""".split()
+
+PACKAGES = SERVER_PACKAGES + """
+clang-tidy-22 clang-format-19 libclang-rt-19-dev llvm-19 procps softhsm2 libgtest-dev libgmock-dev
+redis-server python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace e2fsprogs xz-utils zstd
 python3-grpcio python3-protobuf python3-websockets python3-venv
 flake8 mypy prometheus
 """.split()
@@ -24,6 +27,9 @@ flake8 mypy prometheus
 BENCH_PACKAGES = ["wrk", "nginx-light"]
 
 POLICY = pathlib.Path("/usr/sbin/policy-rc.d")
+# Only Debian's security archive has clang-tidy-22, and a root made by debootstrap does not list that archive.
+SECURITY_SOURCE = "deb http://deb.debian.org/debian-security bookworm-security main"
+SOURCE_FILE = "/etc/apt/sources.list.d/kvstore-setup.list"
 
 
 def missing_packages(wanted):
@@ -44,9 +50,15 @@ def still_missing(listing, wanted):
     return [name for name in wanted if name not in installed]
 
 
-def setup(verbose=True, more=()) -> None:
+def lacks_security_archive() -> bool:
+    query = ["apt-get", "indextargets", "--format", "$(RELEASE)"]
+    releases = subprocess.run(query, capture_output=True, text=True, check=False).stdout.split()
+    return "bookworm" in releases and "bookworm-security" not in releases
+
+
+def setup(verbose=True, more=(), server_only: bool = False) -> None:
     """Makes everything available that the other commands use, and `more`. Instant when it is."""
-    wanted = [*PACKAGES, *more]
+    wanted = list(dict.fromkeys([*(SERVER_PACKAGES if server_only else PACKAGES), *more]))
     if os.environ.get("KVSTORE_NO_SETUP") == "1":
         return
     if shutil.which("dpkg-query") is None:
@@ -67,8 +79,12 @@ def setup(verbose=True, more=()) -> None:
     own_policy = not POLICY.exists()
     if own_policy:
         run([*as_root, "sh", "-c", f"printf '#!/bin/sh\\nexit 101\\n' >{POLICY}; chmod 755 {POLICY}"])
+    own_source = False
     try:
         run([*as_root, *quiet_apt, "apt-get", "update", "-q"])
+        if own_source := "clang-tidy-22" in missing and lacks_security_archive():
+            run([*as_root, "sh", "-c", f"echo {SECURITY_SOURCE} >{SOURCE_FILE}"])
+            run([*as_root, *quiet_apt, "apt-get", "update", "-q"])
         run([*as_root, *quiet_apt, *install])
         # After the next boot these would hold kvstore's default ports.
         if (services := sorted({"prometheus", "redis-server"} & {*missing})) and shutil.which("systemctl"):
@@ -77,5 +93,7 @@ def setup(verbose=True, more=()) -> None:
         for stale in BUILD.glob("*/CMakeFiles/*/*.pch"):
             stale.unlink()
     finally:
+        if own_source:
+            run([*as_root, "rm", "-f", SOURCE_FILE])
         if own_policy:
             run([*as_root, "rm", "-f", POLICY])
