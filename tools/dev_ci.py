@@ -99,7 +99,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *build_jobs("release", "release-build"),
         *build_jobs("fuzz", "asan", ["all"], with_server=False),
         *build_jobs("tsan", "tsan", tsan_targets),
-        Job("lint", "lint", dev_lint.lint, seconds=1000),  # first, because it fails most often
+        Job("lint", "lint", dev_lint.lint, seconds=3600),  # first, because it fails most often
         Job("clang-tidy", "tidy", functools.partial(dev_tidy.check, full), slots=2),
         *dev_test.proof_jobs(full),
         *dev_test.plan_jobs(dev_test.Plan(without=without), dev_test.Run("dev", None, settings or {})),

@@ -230,7 +230,7 @@ def run_script(path: pathlib.Path, run: Run, part: tuple[int, int] = (0, 1), onl
             "KVSTORE_ROOT": str(ROOT),
             "KVSTORE_BUILD_DIR": str(build_dir),
             "KVSTORE_BIN": str(build_dir / "kvstore"),
-            "PYTHONPATH": f"{path.parent}:{ROOT / 'tools'}",
+            "PYTHONPATH": f"{path.parent}:{ROOT / 'tests/integration'}:{ROOT / 'tools'}",
             "TMPDIR": folder,
         }  # fmt: skip
         code, output = run_captured([*command, "--logs", folder], SCRIPT_SECONDS, env)
