@@ -7,10 +7,10 @@
 // Without bounds, a few small worlds are walked in less than a minute.
 // docs/internals/raft.md ("The explored world") tells what a step is, and why it is sound
 // to leave out what is left out.
-#include <optional>
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
