@@ -57,15 +57,18 @@ OUTSIDE_SUITES = {
     ),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
-         "cmake/KvstoreExternals.cmake", "docs/operate/install.md"],
+         "CMakeLists.txt", "cmake", "cmd", "docs/operate/install.md"],
         dev_package.packages,
     ),
     "image": OutsideSuite(
-        ["deploy/docker", "docker-compose.yml", "tests/integration/*container*", "tools/dev_image.py"],
+        ["deploy/docker", "docker-compose.yml", "tests/integration/*container*", "tools/dev_image.py", "cmake", "cmd"],
         lambda: dev_image.PACKAGES,
     ),
-    "operator": OutsideSuite(["k8s/operator"]),
-    "charts": OutsideSuite(["k8s", "terraform", "tests/kubernetes/test_chart.py", "tests/kubernetes/test_terraform.py"]),
+    "operator": OutsideSuite(["k8s/operator", "k8s/manifests", "tools/dev_kubernetes.py"]),
+    "charts": OutsideSuite([
+        "k8s", "terraform", "monitoring", "tests/kubernetes/test_chart.py", "tests/kubernetes/test_terraform.py",
+        "tools/dev_kubernetes.py",
+    ]),
     "kubernetes": OutsideSuite(["k8s", "tests/kubernetes", "tools/dev_kubernetes.py"]),
     "scan": OutsideSuite(["api/openapi.yaml", "tests/integration/web_scan.py"], lambda: dev_scan.PACKAGES),
 }  # fmt: skip
@@ -96,7 +99,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
     tsan_targets = [dev_test.target_of(module) for module in TSAN_MODULES]
     return [
         *build_jobs("dev", "dev-build", ["all"]),
-        *build_jobs("release", "release-build"),
+        *build_jobs("release", "release-build", ["all"]),
         *build_jobs("fuzz", "asan", ["all"], with_server=False),
         *build_jobs("tsan", "tsan", tsan_targets),
         Job("lint", "lint", dev_lint.lint, seconds=3600),  # first, because it fails most often
@@ -156,8 +159,8 @@ def ci(suites: Sequence[str], full: bool, record: bool) -> Counts:
     counts = run_suites(suites, known)
     if record and not counts.failures:
         # A suite that this machine cannot run has not passed.
-        skipped = {job.suite for job in known if any(name == job.name for name, _ in counts.skips)}
-        last_passed.record(sorted({*suites} & {*OUTSIDE_SUITES, *INCREMENTAL_SUITES} - skipped), commit)
+        passed = {*suites} - counts.suites_with_skips
+        last_passed.record(sorted(passed & {*OUTSIDE_SUITES, *INCREMENTAL_SUITES}), commit)
         say("updated tools/last_passed.toml; commit it")
     say(f"ci took {(time.monotonic() - begin) / 60:.1f} min")
     return counts

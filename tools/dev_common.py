@@ -41,6 +41,7 @@ class Counts:
     timeouts: dict[str, str] = dataclasses.field(default_factory=dict)
     # Tests that timed out, and passed when they ran again.
     flaky: list[str] = dataclasses.field(default_factory=list)
+    suites_with_skips: set[str] = dataclasses.field(default_factory=set)
 
     def add(self, other: "Counts") -> None:
         self.passed += other.passed
@@ -48,6 +49,7 @@ class Counts:
         self.skips += other.skips
         self.timeouts |= other.timeouts
         self.flaky += other.flaky
+        self.suites_with_skips |= other.suites_with_skips
 
     def line(self) -> str:
         return f"{self.passed} passed, {len(self.failures)} failed, {len(self.skips)} skipped"

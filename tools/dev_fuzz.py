@@ -58,7 +58,7 @@ def fuzz_one(target: Target, seconds: int) -> Counts:
     crashes.mkdir(parents=True, exist_ok=True)
     command = [
         program, corpus, target.seeds, f"-max_total_time={seconds}" if seconds else "-runs=0",
-        f"-artifact_prefix={crashes}/{target.name}-", "-timeout=60", "-rss_limit_mb=2048", "-print_final_stats=1",
+        f"-artifact_prefix={crashes}/{target.name}-", "-timeout=10", "-rss_limit_mb=2048", "-print_final_stats=1",
         "-print_funcs=0", "-verbosity=0",
     ]  # fmt: skip
     if run(command, env=test_settings("fuzz"), check=False) == 0:
@@ -76,5 +76,9 @@ def graph(full: bool) -> list[Job]:
         is_changed = changed is None or any((ROOT / name).is_relative_to(target.module_folder) for name in changed)
         return CI_SECONDS if is_changed or target.name in in_rotation else 0
 
+    # libFuzzer's limits are in wall time, so it runs at the priority of the jobs that wait.
     needs = [tests_job_name("fuzz")]
-    return [Job(each.name, "fuzz", functools.partial(fuzz_one, each, seconds_of(each)), needs) for each in known]
+    return [
+        Job(each.name, "fuzz", functools.partial(fuzz_one, each, seconds_of(each)), needs, waits=True, slots=4)
+        for each in known
+    ]

@@ -42,6 +42,7 @@ def run_graph(graph: Sequence[Job], with_budgets: bool = True) -> Counts:
     total = Counts()
     for result in results:
         total.add(result.counts)
+    total.suites_with_skips = {result.job.suite for result in results if result.counts.skips}
     if with_budgets:
         say("\n".join(["\nThe largest jobs (all are in build/jobs/times.txt):", heading, *rows[:LARGEST_SHOWN]]))
         total.add(check_budgets(results, table()["budgets"]))

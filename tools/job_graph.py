@@ -24,6 +24,8 @@ from dev_common import Counts, Failure, say
 WAITING_SLOTS_PER_CPU = 4
 COMPUTE_NICENESS = 15
 JOB_SECONDS_MAX = 3600
+CLEANUP_SECONDS = 10
+END_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 LOG_LINES_SHOWN = 300
 
 
@@ -100,7 +102,7 @@ def run_jobs(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Resul
         if job.retry and counts.timeouts:
             run = functools.partial(job.retry, list(counts.timeouts.values()))
             [second] = run_once([dataclasses.replace(job, name=f"{job.name} (retry)", run=run, needs=())], folder, cpus)
-            if second.counts.passed and not second.counts.failures:
+            if second.counts.passed and not second.counts.failures and not second.counts.skips:
                 counts.failures = [failure for failure in counts.failures if failure[0] not in counts.timeouts]
                 counts.flaky += counts.timeouts
                 counts.passed += second.counts.passed
@@ -116,14 +118,22 @@ def run_once(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Resul
     # A run without tests that wait has nothing to make room for.
     niceness = COMPUTE_NICENESS if any(job.waits for job in jobs) else 0
     begin = time.monotonic()
-    on_termination = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # Jobs inherit these handlers. A signal that the caller ignores, as under nohup, stays ignored.
+    handlers = {
+        number: signal.signal(number, signal.default_int_handler)
+        for number in END_SIGNALS
+        if number == signal.SIGTERM or signal.getsignal(number) != signal.SIG_IGN
+    }
     try:
         while True:
             passed = {name for name, result in results.items() if not result.counts.failures}
             ready = [job for job in pending if passed.issuperset(job.needs)]
             if job := next_job(ready, [job for job, _ in running.values()], cpus):
                 pending.remove(job)
+                # A signal must not come between the start of a job and its entry in `running`.
+                signal.pthread_sigmask(signal.SIG_BLOCK, END_SIGNALS)
                 running[start(job, folder, 0 if job.waits else niceness)] = (job, time.monotonic())
+                signal.pthread_sigmask(signal.SIG_UNBLOCK, END_SIGNALS)
             elif running:
                 result = finish_one(running, folder)
                 results[result.job.name] = result
@@ -131,10 +141,9 @@ def run_once(jobs: Sequence[Job], folder: pathlib.Path, cpus: int) -> list[Resul
             else:
                 break
     finally:
-        signal.signal(signal.SIGTERM, on_termination)
-        for pid in running:
-            kill_session(pid)
-            os.waitpid(pid, 0)
+        interrupt(list(running))
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
     assert not pending or len(passed) < len(results), f"{pending[0].name} needs a job that is not in the graph"
     blocked = [Result(job, Counts(skips=[(job.name, "a job that it needs failed")])) for job in pending]
     return [*results.values(), *blocked]
@@ -157,7 +166,7 @@ def start(job: Job, folder: pathlib.Path, niceness: int) -> int:
 def run_in_child(job: Job, log: pathlib.Path, niceness: int) -> NoReturn:
     try:
         os.setsid()
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, END_SIGNALS)
         signal.alarm(JOB_SECONDS_MAX)
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
@@ -190,12 +199,25 @@ def finish_one(running: dict[int, tuple[Job, float]], folder: pathlib.Path) -> R
     job, started = running.pop(pid)
     kill_session(pid)
     code = os.waitstatus_to_exitcode(status)
-    if code == 0:
-        counts = pickle.loads(log_of(job, folder).with_suffix(".result").read_bytes())
+    result = log_of(job, folder).with_suffix(".result")
+    if code == 0 and result.exists():
+        counts = pickle.loads(result.read_bytes())
     else:
-        how = f"still running after {JOB_SECONDS_MAX} s" if code == -signal.SIGALRM else f"crashed with code {code}"
+        how = f"still running after {JOB_SECONDS_MAX} s" if code == -signal.SIGALRM else f"ended with code {code}"
         counts = Counts(failures=[(f"{job.name}: {how}", "")])
     return Result(job, counts, time.monotonic() - started, usage.ru_utime + usage.ru_stime)
+
+
+def interrupt(leaders: list[int]) -> None:
+    """Ends jobs early. Each gets a moment to remove its temporary folders, which may be in memory."""
+    end = time.monotonic() + CLEANUP_SECONDS
+    for leader in leaders:
+        os.kill(leader, signal.SIGTERM)
+    for leader in leaders:
+        while time.monotonic() < end and not os.waitid(os.P_PID, leader, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+            time.sleep(0.02)
+        kill_session(leader)
+        os.waitpid(leader, 0)
 
 
 def kill_session(leader: int) -> None:

@@ -11,6 +11,7 @@ import json
 import pathlib
 import subprocess
 import sys
+import threading
 import unittest
 
 LOGS_SHOWN = 4
@@ -38,6 +39,17 @@ class Result(unittest.TextTestResult):
         self.passed = []
         # For each failed test: whether all of its errors are timeouts.
         self.only_timed_out: dict[str, bool] = {}
+        # Clients in threads collect wrong results for a check that a timeout skips, so such a test is not retried.
+        self.has_threads = False
+        threading.setprofile(self.note_thread)
+
+    def note_thread(self, *_: object) -> None:
+        sys.setprofile(None)
+        self.has_threads = True
+
+    def startTest(self, test):
+        super().startTest(test)
+        self.has_threads = threading.active_count() > 1
 
     def addSuccess(self, test):
         super().addSuccess(test)
@@ -59,7 +71,8 @@ class Result(unittest.TextTestResult):
     def note_error(self, test: unittest.TestCase, error: BaseException) -> None:
         if self.logs and test.id() not in self.only_timed_out:
             self.stream.write(server_logs(self.logs))
-        self.only_timed_out[test.id()] = self.only_timed_out.get(test.id(), True) and is_timeout(error)
+        may_retry = is_timeout(error) and not self.has_threads
+        self.only_timed_out[test.id()] = self.only_timed_out.get(test.id(), True) and may_retry
 
 
 def server_logs(folder: pathlib.Path) -> str:

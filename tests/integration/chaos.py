@@ -19,7 +19,7 @@ from chaos_grpc import GrpcClient
 from chaos_network import Network, NoNetwork
 from chaos_nodes import ChaosNode, Equipment
 from cluster_support import ClusterTestCase, free_ports, status, wait_settled
-from support import BINARY, clean_environment
+from support import BINARY, ROOT, clean_environment
 
 WANDERERS_PER_PROTOCOL = 2
 # After the last fault every node must serve within this time.
@@ -200,7 +200,8 @@ class ChaosTestCase(ClusterTestCase):
 
     def keep_evidence(self, seed):
         """The history, the events, and each node's folder with its data and logs."""
-        place = pathlib.Path(tempfile.mkdtemp(prefix=f"kvstore-chaos-{seed}-"))
+        (ROOT / "build").mkdir(exist_ok=True)
+        place = pathlib.Path(tempfile.mkdtemp(prefix=f"chaos-{seed}-", dir=ROOT / "build"))
         for node in self.nodes:
             # The clean-up reports a crash. Its evidence must be kept first.
             with contextlib.suppress(AssertionError):

@@ -113,7 +113,9 @@ class Server:
             wait_until(has_banner, "the banner", START_SECONDS)
         except WaitTimeout:
             self.kill()
-            raise WaitTimeout(f"not ready after {START_SECONDS} s: {self.log()[-4000:]}") from None
+            # A restart that hangs is a fault of recovery, which a retry would hide.
+            kind = WaitTimeout if self.starts == 1 else AssertionError
+            raise kind(f"not ready after {START_SECONDS} s: {self.log()[-4000:]}") from None
         self.read_banner(self.log())
         return self
 
@@ -158,7 +160,10 @@ class Server:
     def terminate(self):
         """SIGTERM. Returns: the exit code."""
         self.process.send_signal(signal.SIGTERM)
-        code = self.process.wait(STOP_SECONDS)
+        try:
+            code = self.process.wait(STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            raise AssertionError(f"still running {STOP_SECONDS} s after SIGTERM: {self.log()[-4000:]}") from None
         self.check_no_crash()
         return code
 

@@ -6,6 +6,7 @@ import io
 import os
 import pathlib
 import random
+import signal
 import subprocess
 import sys
 import tempfile
@@ -19,7 +20,7 @@ import dev_fuzz
 import dev_test
 import job_costs
 import last_passed
-from dev_common import ROOT, Counts, Failure, git_lines
+from dev_common import ROOT, Counts, Failure, git_lines, run_captured
 from job_graph import Job, Result, longest_first, next_job, run_jobs, with_needs
 
 
@@ -110,6 +111,17 @@ class Running(InFolder):
         with open(reader, "rb") as pipe:
             self.assertEqual(pipe.read(), b"")
 
+    def test_a_closed_terminal_ends_the_jobs_and_removes_their_data(self):
+        def work():
+            with tempfile.TemporaryDirectory(prefix="data", dir=self.folder):
+                run_captured(["sh", "-c", f"kill -HUP {os.getppid()}; exec sleep 3000"], 3000)
+
+        self.addCleanup(signal.signal, signal.SIGHUP, signal.signal(signal.SIGHUP, signal.SIG_DFL))
+        with self.assertRaises(KeyboardInterrupt), mock.patch("job_graph.CLEANUP_SECONDS", 60):
+            self.run_jobs(job("a", work))
+
+        self.assertEqual(list(self.folder.glob("data*")), [])
+
 
 class Retries(InFolder):
     def outcome(self, first_time, second_time="pass", method="test_a(self)"):
@@ -142,6 +154,7 @@ class Retries(InFolder):
 
     def test_a_second_timeout_fails(self):
         self.assertEqual(self.outcome("raise TimeoutError", "raise TimeoutError"), (1, 1, 0))
+        self.assertEqual(self.outcome("raise TimeoutError", "self.skipTest('no root')"), (1, 1, 0))
 
     def test_a_wrong_result_is_never_retried(self):
         for wrong in (
@@ -150,6 +163,7 @@ class Retries(InFolder):
             "self.addCleanup(self.fail, 'a node crashed'); raise TimeoutError",
             "with self.subTest(): self.fail('lost')\nraise TimeoutError",
             "try: self.fail('lost')\nfinally: raise TimeoutError",
+            "import threading; client = threading.Thread(); client.start(); client.join(); raise TimeoutError",
         ):
             self.assertEqual(self.outcome(wrong), (1, 1, 0), wrong)
 
@@ -214,6 +228,17 @@ class Choice(unittest.TestCase):
         self.assertIn("wire_gossip_fuzz", fuzzed(0, ["src/wire/frame.cc"]) - fuzzed(0, []))
         turns = [name for rotation in range(4) for name in fuzzed(rotation, [])]
         self.assertCountEqual(turns, [target.name for target in dev_fuzz.targets()])
+
+    def test_a_suite_with_a_skipped_test_is_not_recorded(self):
+        graph = [Job("a", "scan", lambda: Counts(skips=[("a test", "needs root")])), Job("b", "image", Counts)]
+        folder, record = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), mock.Mock()
+        with (
+            mock.patch.multiple(dev_ci, all_jobs=lambda _: graph, setup=mock.Mock()),
+            mock.patch.multiple(last_passed, clean_commit=lambda: "abc", record=record),
+            mock.patch.object(job_costs, "FOLDER", folder),
+        ):
+            dev_ci.ci(["scan", "image"], full=False, record=True)
+        record.assert_called_once_with(["image"], "abc")
 
     def test_a_record_replaces_or_adds_lines(self):
         path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "record.toml")
