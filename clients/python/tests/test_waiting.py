@@ -37,6 +37,20 @@ class OnARealNode(unittest.TestCase):
             self.client.put("poll", "1")
             self.assertEqual(until(lambda: watch.poll(0)).value, b"1")
 
+    def test_polling_without_waiting_catches_up(self) -> None:
+        with self.client.watch("queue") as watch, mock.patch("kvstore._watch.NEW_READ_SECONDS_MIN", PATIENCE):
+            events = []
+            for number in range(10):
+                self.client.put("queue", str(number))
+                events.append(watch.poll(0))
+        self.assertLessEqual(events.count(None), 2)  # On a slow machine, a position may come between the events.
+
+    def test_a_callback_that_would_not_be_awaited_is_refused(self) -> None:
+        async def store(_: str) -> None: ...
+
+        for name in ("on_state", "on_progress"):
+            self.assertRaisesRegex(TypeError, "plain function", self.client.watch, "a", **{name: store})
+
     def test_polling_without_waiting_lets_the_event_loop_run(self) -> None:
         async def main() -> None:
             async with aio.KVStoreClient(self.address, timeout=PATIENCE) as client, client.watch("spin") as watch:

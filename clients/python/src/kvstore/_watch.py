@@ -1,5 +1,6 @@
 """Watches, which go on at their position when a node fails."""
 
+import inspect
 import logging
 import math
 from collections import deque
@@ -12,6 +13,7 @@ from ._errors import ClosedError, UnauthenticatedError
 from ._failure import Failure
 from ._link import WATCH, Link, Stream
 from ._nodes import CLOSED
+from ._operations import WrongTypeError
 from ._pb import watch_pb2
 from ._results import Event, EventKind
 from ._runtime import Runtime
@@ -23,6 +25,8 @@ OnProgress = Callable[[str], object]
 LOG = logging.getLogger("kvstore")
 # A reader that polls briefly must still give a new stream the time to begin.
 RECONNECT_SECONDS_MIN = 0.5
+# A reply that has arrived already still needs a moment to be read, or a loop of poll(0) would never catch up.
+NEW_READ_SECONDS_MIN = 0.02
 NAP_SECONDS = 60
 KINDS: dict[int, EventKind] = {
     watch_pb2.Event.KIND_PUT: "put",
@@ -76,6 +80,8 @@ class Watch:
         self._breaks = 0
         self._has_begun = False
         self._is_closed = False
+        if inspect.iscoroutinefunction(on_state) or inspect.iscoroutinefunction(on_progress):
+            raise WrongTypeError("on_state and on_progress are not awaited; pass a plain function, not `async def`")
 
     def __await__(self) -> Generator[Any, None, "Watch"]:
         return self.__aenter__().__await__()
@@ -99,7 +105,7 @@ class Watch:
     async def poll(self, timeout: float | None = None) -> Event | None:
         """Returns the next event, or None when the watch is closed or after `timeout` seconds.
 
-        With 0 it does not wait: an event that is still being received is left for a later call.
+        With 0 it returns what has arrived. It waits up to 20 ms once after each reply, and otherwise not at all.
         While the watch reconnects, it may take half a second longer.
         """
         end = None if timeout is None else self._core.wait_deadline(timeout)
@@ -127,8 +133,10 @@ class Watch:
     async def _read(self, stream: Stream[watch_pb2.WatchResponse], end: float | None) -> None:
         runtime, result = self._core.runtime, None
         if self._reading or end is not None or not runtime.is_blocking:
-            self._reading = self._reading or Reading(runtime, stream)
-            if not await self._reading.done.wait(NAP_SECONDS if end is None else end - monotonic()):
+            seconds = NAP_SECONDS if end is None else end - monotonic()
+            if not self._reading:
+                self._reading, seconds = Reading(runtime, stream), max(seconds, NEW_READ_SECONDS_MIN)
+            if not await self._reading.done.wait(seconds):
                 return
             result, self._reading = self._reading.result, None
         try:
