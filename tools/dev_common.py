@@ -168,8 +168,8 @@ def added_since(base: str, suffix: str) -> list[str]:
 
 
 def seed_of_tree() -> int:
-    """The same for the same committed code and tests, so that a verdict can be repeated."""
-    if trees := git_lines("rev-parse", "HEAD:src", "HEAD:tests"):
+    """The same for the same committed code and workloads, so that a verdict can be repeated."""
+    if trees := git_lines("rev-parse", "HEAD:src", "HEAD:tests/sim"):
         return (int(trees[0][:10], 16) ^ int(trees[1][:10], 16)) + 1
     return random.SystemRandom().randrange(1, 2**40)
 
