@@ -21,9 +21,9 @@ if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
   find_program(KVSTORE_CCACHE ccache)
   if(KVSTORE_CCACHE)
     # A second clone is served from what the first one compiled: no path of the clone counts.
-    # In depend mode, a cache miss does not run the preprocessor first.
+    # Do not use depend mode: batches include full paths, which only the preprocessor mode ignores.
     list(APPEND CMAKE_CXX_COMPILER_LAUNCHER env
-         CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+         CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
          CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 ${KVSTORE_CCACHE})
   endif()
 endif()
