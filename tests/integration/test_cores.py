@@ -18,6 +18,7 @@ from support import (
     BINARY, BROKEN_CONNECTION, CONFIG_INVALID, CORES, OK, DidNotStart, RedisError, ServerTestCase,
     clean_environment, encode_command,
 )  # fmt: skip
+from waiting import WaitTimeout
 
 SHUFFLED = ("--cores", "4", "--connection-placement", "shuffle")
 IN_MEMORY = ("--default-engine", "memory", "--durability", "memory")
@@ -127,7 +128,8 @@ class Load(ServerTestCase):
             busy[0]("MSET", "a", "a" * 2000, "b", "b" * 2000)
             end = time.monotonic() + 60
             while not sum(metric(server, "kvstore_core_connections_moved_total")):
-                self.assertLess(time.monotonic(), end, "no connection has moved")
+                if time.monotonic() > end:  # A server that waits for CPUs does not spread its connections.
+                    raise WaitTimeout("no connection has moved")
                 for client in busy:
                     client.send_raw(encode_command("LCS", "a", "b", "LEN"))
                 self.assertEqual([client.read() for client in busy], [0] * len(busy))

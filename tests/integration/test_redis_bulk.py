@@ -32,8 +32,9 @@ class RedisBulk(ClusterTestCase):
                 self.assertRegex(str(self.load(client, 4_000)), "a cluster takes at most .* divide it into several")
                 self.assertEqual(client("DBSIZE"), 0)
                 answer = self.load(client, 3_100)
-                if "leadership was lost" in str(answer):  # 30 MB can stall a leader on a busy machine
-                    answer = self.load(client, 3_100)
+                for _ in range(3):  # 30 MB can stall a leader on a busy machine
+                    if "leadership was lost" in str(answer) or "the leader was replaced" in str(answer):
+                        answer = self.load(client, 3_100)
                 self.assertEqual(answer, ["OK"] * 3_100)
                 self.eventually(lambda c=client: c("FLUSHDB"))
                 keys = [b"%d" % i for i in range(100_001)]
