@@ -13,6 +13,7 @@ import re
 import subprocess
 import sys
 import tomllib
+from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).parents[1]
 CODE = {".h", ".cc"}
@@ -48,6 +49,11 @@ AWAIT_WITH_BRACES = re.compile(
 )
 AWAIT_TWICE = re.compile(r"co_await[^;]*co_await")
 
+# Two messages may be compared with each other, for example to log an error only once.
+DECIDES_BY_MESSAGE = re.compile(
+    r"\bmessage\(\)\s*(?:\.(?:r?find|starts_with|ends_with|contains|compare)\(|[=!]=\s*(?:\"|k[A-Z]))"
+)
+
 # In prose: a page, or a source file with its folder.
 CITED = re.compile(
     r"(?<![\w/.~:<*-])"
@@ -80,6 +86,13 @@ def rule_banned(path, text):
             continue
         for match in re.finditer(pattern, code):
             yield line_of(code, match.start()), f"'{match.group().strip()}': use {instead}"
+
+
+def rule_message(path: str, text: str) -> Iterator[tuple[int, str]]:
+    is_test = re.search(r"/testing/|_(test|fuzz|bench)\.cc$", path)
+    if path.startswith("src/") and path != "src/base/reason.cc" and not is_test:
+        for match in DECIDES_BY_MESSAGE.finditer(text):
+            yield line_of(text, match.start()), "decides by the text of an error: add a Reason in base/reason.h"
 
 
 def rule_await(path, text):
@@ -166,7 +179,7 @@ def tracked_files():
 def main():
     ratchet_file = ROOT / "tools" / "ratchet.toml"
     ratchet = tomllib.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
-    code_rules = [rule_banned, rule_await, rule_header, rule_leftovers]
+    code_rules = [rule_banned, rule_message, rule_await, rule_header, rule_leftovers]
     problems = 0
     for path in tracked_files():
         suffix = pathlib.Path(path).suffix

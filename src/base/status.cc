@@ -55,17 +55,31 @@ void Status::DeleteRep::operator()(Rep* rep) const noexcept {
 }
 
 Status Status::with_context(std::string_view context) const {
-    if (ok()) {
-        return {};
+    return ok() ? Status() : with_message(std::string(context) + ": " + rep_->message);
+}
+
+Status Status::with_reason(Reason reason) const {
+    Status changed = *this;
+    if (!ok()) {
+        changed.rep_->reason = reason;
     }
-    return {rep_->code, rep_->effect, std::string(context) + ": " + rep_->message};
+    return changed;
+}
+
+Status Status::with_message(std::string message) const {
+    Status changed = *this;
+    if (!ok()) {
+        changed.rep_->message = std::move(message);
+    }
+    return changed;
 }
 
 Status Status::with_unknown_effect() const {
-    if (ok()) {
-        return {};
+    Status changed = *this;
+    if (!ok()) {
+        changed.rep_->effect = Effect::kUnknown;
     }
-    return {rep_->code, Effect::kUnknown, rep_->message};
+    return changed;
 }
 
 std::string Status::to_string() const {

@@ -49,6 +49,9 @@ enum class Effect : std::uint8_t {
     kUnknown,  // it may yet take effect
 };
 
+// Defined in base/reason.h, so that a new reason recompiles few files.
+enum class Reason : std::uint8_t;
+
 // The outcome of a call that returns nothing else.
 //
 // Runs on: any; a value. An OK status is one null pointer.
@@ -68,12 +71,16 @@ public:
     [[nodiscard]] bool ok() const noexcept { return rep_ == nullptr; }
     [[nodiscard]] Code code() const noexcept { return ok() ? Code::kOk : rep_->code; }
     [[nodiscard]] Effect effect() const noexcept { return ok() ? Effect::kNone : rep_->effect; }
+    [[nodiscard]] Reason reason() const noexcept { return ok() ? Reason{} : rep_->reason; }
     [[nodiscard]] std::string_view message() const noexcept {
         return ok() ? std::string_view() : std::string_view(rep_->message);
     }
 
     // The same error with `context` and a colon before its message.
     [[nodiscard]] Status with_context(std::string_view context) const;
+    [[nodiscard]] Status with_reason(Reason reason) const;
+    // The same error with another text.
+    [[nodiscard]] Status with_message(std::string message) const;
     // The same error, known less precisely: its effect is unknown.
     [[nodiscard]] Status with_unknown_effect() const;
 
@@ -84,6 +91,7 @@ private:
     struct Rep {
         Code code;
         Effect effect;
+        Reason reason{};
         std::string message;
     };
     // Not inline: a Status is destroyed in many thousand places, and is nearly always ok.

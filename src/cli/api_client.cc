@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/reason.h"
 
 namespace kvstore::cli {
 namespace {
@@ -167,7 +168,23 @@ Status status_of_answer(const http::Response& answer) {
         }
     }
     const Effect effect = text_of(*problem, "effect") == "none" ? Effect::kNone : Effect::kUnknown;
-    return {code, effect, text_of(*problem, "detail")};
+    const Status error(code, effect, text_of(*problem, "detail"));
+    if (text_of(*problem, "title") == "key not found") {
+        return error.with_reason(Reason::kKeyNotFound);
+    }
+    if (text_of(*problem, "title") == "no such path") {
+        return error.with_reason(Reason::kUnknownRoute);
+    }
+    return recover_reason(error);
+}
+
+Status no_server_answered(const Status& failure) {
+    const Reason reason = failure.reason() == Reason::kNone ? Reason::kNoServer : failure.reason();
+    return failure
+        .with_message(std::string(failure.message()) +
+                      "; start a server with `kvstore server`, or name the HTTP address of one "
+                      "with --endpoints")
+        .with_reason(reason);
 }
 
 Result<std::vector<env::Address>> parse_endpoints(std::string_view text) {
@@ -319,17 +336,18 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request)
         failure = answer.ok() ? status_of_answer(*answer)
                               : answer.status().with_context(client_->server().to_string());
         // A proxy that speaks HTTP/2 alone has said more to the gRPC call.
-        if (!answer.ok() && grpc_refusal_.message().find("HTTP status") != std::string_view::npos) {
+        if (!answer.ok() && grpc_refusal_.reason() == Reason::kNotGrpc) {
             failure =
                 failure.with_context(std::string(grpc_refusal_.message()) + "; then over HTTP/1.1");
         }
-        if (request.method == http::Method::kGet) {
-            failure =
-                Status(failure.code(), std::string(failure.message()));  // a read has no effect
+        if (request.method == http::Method::kGet) {  // a read has no effect
+            failure = Status(failure.code(), std::string(failure.message()))
+                          .with_reason(failure.reason());
         }
         // In TLS 1.3 this refusal comes after the handshake, as the end of the connection.
-        if (!answer.ok() && failure.message().find(kOwnCertificateRefused) != std::string::npos) {
-            co_return Status(Code::kUnauthenticated, std::string(failure.message()));
+        if (!answer.ok() && failure.reason() == Reason::kOwnCertificateRefused) {
+            co_return Status(Code::kUnauthenticated, std::string(failure.message()))
+                .with_reason(failure.reason());
         }
         const bool may_try_another =
             failure.code() == Code::kUnavailable && failure.effect() == Effect::kNone;
@@ -342,10 +360,7 @@ async::Task<Result<http::Response>> ApiClient::call(http::ClientRequest request)
     if (is_answered) {
         co_return failure;
     }
-    co_return Status(failure.code(),
-                     std::string(failure.message()) +
-                         "; start a server with `kvstore server`, or name the HTTP address of one "
-                         "with --endpoints");
+    co_return no_server_answered(failure);
 }
 
 async::Task<Result<json::object>> ApiClient::call_json(http::ClientRequest request) {
@@ -376,7 +391,7 @@ async::Task<Result<std::optional<Bytes>>> ApiClient::get(Bytes key) {
         co_return std::optional<Bytes>(std::move(answer->body));
     }
     // A keyspace that does not exist is an error; a key that does not is an answer.
-    if (answer.status().code() == Code::kNotFound && answer.status().message() == "key not found") {
+    if (answer.status().reason() == Reason::kKeyNotFound) {
         co_return std::optional<Bytes>();
     }
     co_return answer.status();
@@ -389,7 +404,7 @@ async::Task<Result<std::optional<json::object>>> ApiClient::get_record(Bytes key
     if (answer.ok()) {
         co_return std::optional<json::object>(*std::move(answer));
     }
-    if (answer.status().code() == Code::kNotFound && answer.status().message() == "key not found") {
+    if (answer.status().reason() == Reason::kKeyNotFound) {
         co_return std::optional<json::object>();
     }
     co_return answer.status();

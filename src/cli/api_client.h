@@ -23,8 +23,8 @@
 
 namespace kvstore::cli {
 
-// Words in the error of a connection whose server does not take the client's certificate.
-inline constexpr std::string_view kOwnCertificateRefused = "it refuses the certificate of this end";
+// Adds advice to the error of a call that no endpoint answered.
+[[nodiscard]] Status no_server_answered(const Status& failure);
 
 struct ApiOptions {
     std::vector<env::Address> endpoints;

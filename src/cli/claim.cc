@@ -6,6 +6,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "base/reason.h"
 #include "cli/lease_calls.h"
 #include "cli/shown_text.h"
 
@@ -51,7 +52,7 @@ async::Task<Result<std::optional<json::object>>> load_record_at(FailoverClient* 
     if (record.ok()) {
         co_return std::optional(*std::move(record));
     }
-    if (record.status().code() == Code::kNotFound && record.status().message() == "key not found") {
+    if (record.status().reason() == Reason::kKeyNotFound) {
         co_return std::optional<json::object>();
     }
     co_return record.status();

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "cli/login.h"
 #include "cli/output.h"
 #include "cli/tls_files.h"
@@ -72,12 +73,12 @@ ExitCode usage_error(const ClientCommand& command, const Status& why) {
 std::string repair_of(const ClientSession& session, const Status& why) {
     const ApiOptions& options = session.api.options();
     // The server advises a parameter of the URL, which only some commands can give.
-    if (why.message().find("?consistency=eventual") != std::string_view::npos) {
+    if (why.reason() == Reason::kNoLeader) {
         return session.command == "get" || session.command == "scan" || session.command == "export"
                    ? "\n  --consistency eventual reads what this node holds"
                    : "\n  `kvstore endpoint health` tells which nodes are missing, and what to do";
     }
-    if (why.message().find("its certificate is refused") != std::string_view::npos) {
+    if (why.reason() == Reason::kPeerCertificateRefused) {
         return "\n  --cacert names the authority of the nodes, and the endpoint must be a name or "
                "address that stands in the node's certificate" +
                (options.context_ca.empty()
@@ -85,8 +86,7 @@ std::string repair_of(const ClientSession& session, const Status& why) {
                     : "\n  without --cacert it is that of the saved context '" + options.context +
                           "'; --context none does without it");
     }
-    if (why.message().find("no TLS with") != std::string_view::npos &&
-        !options.context_ca.empty()) {
+    if (why.reason() == Reason::kTlsHandshakeFailed && !options.context_ca.empty()) {
         return "\n  the saved context '" + options.context +
                "' asks for TLS; --context none does without it";
     }

@@ -13,6 +13,7 @@
 
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "cli/cert_command.h"
 #include "cli/client_command.h"
 #include "cli/output.h"
@@ -162,8 +163,7 @@ bool is_done(const json::object& answer) {
 
 // The first release knows no upgrades, and says so in words that help nobody.
 Status explained(const Status& why) {
-    const bool is_older = why.code() == Code::kNotFound &&
-                          why.message().starts_with("nothing answers " + std::string(kUpgrade));
+    const bool is_older = why.reason() == Reason::kUnknownRoute;
     return is_older ? Status(Code::kUnimplemented,
                              "the node that was asked runs an older version; ask one that runs the "
                              "new version (--url)")

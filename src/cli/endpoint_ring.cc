@@ -44,11 +44,7 @@ Status EndpointRing::explain(const Status& failure) const {
     if (was_answered_ || failure.code() != Code::kUnavailable) {
         return failure;
     }
-    return {failure.code(),
-            failure.effect(),
-            std::string(failure.message()) +
-                "; start a server with `kvstore server`, or name the HTTP address of one with "
-                "--endpoints"};
+    return no_server_answered(failure);
 }
 
 async::Task<void> EndpointRing::pause_until(MonotonicTime when) {

@@ -69,7 +69,8 @@ async::Task<Result<json::object>> FailoverClient::call(http::ClientRequest reque
             ring_.is_deserted() && why.code() == Code::kUnavailable && effect == Effect::kNone;
         if (!is_passing(why) || is_refused || ring_.is_cancelled() ||
             deadline.has_passed(env_.clock.now())) {
-            co_return ring_.explain(Status(why.code(), effect, std::string(why.message())));
+            co_return ring_.explain(
+                Status(why.code(), effect, std::string(why.message())).with_reason(why.reason()));
         }
     }
 }

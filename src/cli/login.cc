@@ -15,6 +15,7 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/parse.h"
+#include "base/reason.h"
 #include "cli/input.h"
 #include "cli/tls_files.h"
 #include "kv/warden.h"
@@ -297,7 +298,7 @@ Status read_login_and_tls(const Arguments& arguments,
 }
 
 std::string login_advice(const ApiOptions& options, const Status& why) {
-    if (why.message().find(kOwnCertificateRefused) != std::string_view::npos) {
+    if (why.reason() == Reason::kOwnCertificateRefused) {
         return "\n  the certificate of --cert has expired, or is of another authority; `kvstore "
                "cert create-client` makes a new one";
     }

@@ -12,6 +12,7 @@
 #include "async/sync.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "cli/api_client.h"
 #include "cli/embedded_node.h"
 #include "cli/login.h"
@@ -256,7 +257,8 @@ ExitCode report(const Arguments& arguments,
         return ExitCode::kDenied;
     }
     if (!status.ok()) {
-        const bool has_advice = status.message().find("start a server") != std::string_view::npos;
+        const bool has_advice =
+            status.reason() == Reason::kNoServer || status.reason() == Reason::kTlsHandshakeFailed;
         write_error(
             "kvstore stress: " + status.to_string() +
             (has_advice ? "\n" : "\n  start a server with `kvstore server`, or use --embedded\n"));

@@ -184,6 +184,11 @@ std::string report_text(const DataReport& report) {
 }  // namespace
 
 Status DataReport::status() const {
+    KVSTORE_TRY_OK(data_status());
+    return security_status;
+}
+
+Status DataReport::data_status() const {
     if (!wal_status.ok()) {
         return wal_status;
     }
@@ -195,7 +200,7 @@ Status DataReport::status() const {
     if (!missing.empty() && shards.empty()) {
         return {Code::kCorruption, "shards/ is missing, though the log has entries of shards"};
     }
-    return security_status;
+    return {};
 }
 
 async::Task<Result<DataReport>> verify_data(env::Env* env, server::Encryption* encryption) {
@@ -255,7 +260,7 @@ ExitCode run_verify(const std::vector<std::string>& arguments) {
     write_output(report_text(*report));
     const Status status = report->status();
     if (!status.ok()) {
-        const bool are_data_whole = status.message() == report->security_status.message();
+        const bool are_data_whole = report->data_status().ok();
         write_error(
             "kvstore verify-data: " + directory + ": " + status.to_string() +
             (are_data_whole

@@ -31,6 +31,8 @@ struct DataReport {
 
     // The first damage found; ok when there is none.
     [[nodiscard]] Status status() const;
+    // The same without the security files.
+    [[nodiscard]] Status data_status() const;
 };
 
 // Locks the data directory that is the root folder of `env` and checks the log and every shard.

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/build_info.h"
 #include "base/log.h"
+#include "base/reason.h"
 #include "cluster/internal/admission.h"
 #include "cluster/internal/member_calls.h"
 #include "cluster/internal/roll_call.h"
@@ -325,7 +326,8 @@ void Members::sync_peers() {
 Status Members::refusal_by_peers() const {
     for (const rpc::PeerStatus& peer : parts_.transport.peers()) {
         if (peer.refusal.code() == Code::kPermissionDenied) {
-            return {Code::kConflict, std::string(peer.refusal.message())};
+            return Status(Code::kConflict, std::string(peer.refusal.message()))
+                .with_reason(peer.refusal.reason());
         }
     }
     return {};
@@ -397,10 +399,11 @@ Status check_program(Level newest, Level cluster) {
 }
 
 Status departed_status(const NodeRecord& record) {
-    return {Code::kPermissionDenied,
-            "node " + std::to_string(record.id.value()) + " ('" + record.name +
-                "') is no member any more (" + std::string(node_state_name(record.state)) +
-                "); start it with an empty data directory and --join"};
+    return Status(Code::kPermissionDenied,
+                  "node " + std::to_string(record.id.value()) + " ('" + record.name +
+                      "') is no member any more (" + std::string(node_state_name(record.state)) +
+                      "); start it with an empty data directory and --join")
+        .with_reason(record.state == NodeState::kRemoved ? Reason::kNodeRemoved : Reason::kNone);
 }
 
 // A removed node cannot read the records any more: it may learn of its removal only by a refusal.
@@ -410,10 +413,7 @@ bool Members::is_removed() const {
     if (record == nullptr || standing_.ok()) {
         return false;
     }
-    NodeRecord removed = *record;
-    removed.state = NodeState::kRemoved;
-    return record->state == NodeState::kRemoved ||
-           standing_.message().ends_with(departed_status(removed).message());
+    return record->state == NodeState::kRemoved || standing_.reason() == Reason::kNodeRemoved;
 }
 
 void Members::exclude(const Status& why) {

@@ -10,6 +10,7 @@
 #include <openssl/ssl.h>
 
 #include "base/assert.h"
+#include "base/reason.h"
 #include "crypto/internal/octets.h"
 #include "crypto/internal/x509.h"
 
@@ -336,10 +337,12 @@ Status TlsStream::failure() const {
     if (const auto verdict = SSL_get_verify_result(state_->ssl.get()); verdict != X509_V_OK) {
         const std::string_view why =
             state_->objection.empty() ? X509_verify_cert_error_string(verdict) : state_->objection;
-        return {Code::kUnauthenticated, "its certificate is refused: " + std::string(why)};
+        return Status(Code::kUnauthenticated, "its certificate is refused: " + std::string(why))
+            .with_reason(Reason::kPeerCertificateRefused);
     }
     if (is_alert_about_certificate(reason)) {
-        return {Code::kUnauthenticated, "it refuses the certificate of this end: " + words};
+        return Status(Code::kUnauthenticated, "it refuses the certificate of this end: " + words)
+            .with_reason(Reason::kOwnCertificateRefused);
     }
     if (reason == SSL_R_WRONG_VERSION_NUMBER && !is_established_) {
         return {Code::kUnavailable, "it does not speak TLS"};

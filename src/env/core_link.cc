@@ -18,13 +18,15 @@ constexpr std::size_t kLookAhead = 16;
 void put_status(Bytes& to, const Status& status) {
     put_fixed(to, status.code());
     put_fixed(to, status.effect());
+    put_fixed(to, status.reason());
     put_length_prefixed(to, status.message());
 }
 
 Status take_status(Decoder& from) {
     const auto code = from.fixed<Code>();
     const auto effect = from.fixed<Effect>();
-    return {code, effect, std::string(from.length_prefixed())};
+    const auto reason = from.fixed<Reason>();
+    return Status(code, effect, std::string(from.length_prefixed())).with_reason(reason);
 }
 
 CoreLink::CoreLink(CoreLinks& all, Env& env, std::uint32_t core_count, std::size_t bytes_max)

@@ -44,7 +44,7 @@ async::Task<Result<std::optional<TwinFile>>> read_twin_file(Disk* disk,
     if (!first.ok() && !second.ok()) {
         if (first.status().code() != Code::kNotFound) {
             const std::string also = "; " + std::string(second.status().message());
-            co_return Status(first.status().code(), std::string(first.status().message()) + also);
+            co_return first.status().with_message(std::string(first.status().message()) + also);
         }
         if (second.status().code() != Code::kNotFound) {
             co_return second.status();

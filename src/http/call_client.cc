@@ -10,6 +10,7 @@
 #include "async/sync.h"
 #include "base/assert.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "env/timer.h"
 #include "http/internal/call_framing.h"
 #include "http/internal/h2_fields.h"
@@ -61,10 +62,12 @@ struct OpenCall {
     // A proxy may answer in the server's place.
     [[nodiscard]] Status no_grpc() const {
         if (http_status == "413") {
-            return {Code::kTooLarge, "HTTP status 413: the request is too large for a proxy"};
+            return Status(Code::kTooLarge, "HTTP status 413: the request is too large for a proxy")
+                .with_reason(Reason::kNotGrpc);
         }
         return call_lost(http_status.starts_with('5') ? Code::kUnavailable : Code::kUnimplemented,
-                         "the answer is no gRPC, and has HTTP status " + http_status);
+                         "the answer is no gRPC, and has HTTP status " + http_status)
+            .with_reason(Reason::kNotGrpc);
     }
 
     Status take_data(ByteView data) {
@@ -178,7 +181,8 @@ public:
         connection_ = nullptr;
         end(call_lost(Code::kUnavailable,
                       reason.ok() ? "the connection closed before the answer"
-                                  : std::string(reason.message())));
+                                  : std::string(reason.message()))
+                .with_reason(reason.reason()));
     }
 
     void end(const Status& why) {

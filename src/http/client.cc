@@ -318,7 +318,8 @@ void Client::Link::on_closed(const Status& reason) {
     has_ended_ = true;
     if (parser_) {
         finish(lost(reason.ok() ? "the connection closed before the answer"
-                                : std::string(reason.message())));
+                                : std::string(reason.message()))
+                   .with_reason(reason.reason()));
     }
 }
 
@@ -343,7 +344,8 @@ async::Task<Status> Client::connect(async::Deadline deadline) {
     if (!connected.ok()) {
         link_.reset();
         const Status why = connected.status();
-        co_return Status(why.code(), Effect::kNone, std::string(why.message()));
+        co_return Status(why.code(), Effect::kNone, std::string(why.message()))
+            .with_reason(why.reason());
     }
     if (!link_->attach(*connected)) {
         link_.reset();

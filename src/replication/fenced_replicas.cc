@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "replication/shard_folder.h"
 
 namespace kvstore::replication {
@@ -16,8 +17,7 @@ constexpr std::size_t kDamagedLogsMax = 2;
 }  // namespace
 
 bool is_damage(const Status& why) {
-    return why.code() == Code::kCorruption &&
-           why.message().find("written by a newer kvstore") == std::string_view::npos;
+    return why.code() == Code::kCorruption && why.reason() != Reason::kNewerFormat;
 }
 
 void FencedReplicas::add_marked(DamagedReplica replica) {

@@ -151,7 +151,7 @@ async::Task<Status> NodeHost::open_shards(ShardFolders folders) {
                 const std::string help =
                     "; no other node has it: restore the data directory from "
                     "a backup";
-                why = Status(why.code(), std::string(why.message()) + help);
+                why = why.with_message(std::string(why.message()) + help);
             }
             KVSTORE_CO_TRY_OK(std::move(why));
         }

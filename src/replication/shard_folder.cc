@@ -9,6 +9,7 @@
 
 #include "base/crc32c.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "env/twin_file.h"
 
 namespace kvstore::replication {
@@ -203,7 +204,8 @@ Result<ShardDescription> decode_shard_file(std::string_view content) {
     }
     if (!content.starts_with(kFirstLine)) {
         return Status(Code::kCorruption,
-                      "not a shard description of version 1; was it written by a newer kvstore?");
+                      "not a shard description of version 1; was it written by a newer kvstore?")
+            .with_reason(Reason::kNewerFormat);
     }
     content.remove_prefix(kFirstLine.size());
     const auto id = take_line(content, "id");
@@ -291,7 +293,7 @@ async::Task<Result<std::vector<ShardDescription>>> list_shard_folders(env::Disk*
             text += each.why.message() == first.message() ? "as the first line says"
                                                           : each.why.message();
         }
-        co_return Status(first.code(), text);
+        co_return first.with_message(std::move(text));
     }
     co_return std::move(folders.whole);
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "async/sync.h"
+#include "base/reason.h"
 #include "security/internal/tls_connection.h"
 #include "security/internal/tls_opening.h"
 
@@ -129,7 +130,9 @@ async::Task<Result<env::Connection*>> TlsNetwork::connect_with_tls(
     if (has_hung_up && may_be_plain_ && may_be_plain_()) {
         co_return co_await inner_.network.connect(std::move(address), std::move(handler), deadline);
     }
-    co_return shaken.with_context("no TLS with " + address.to_string());
+    const Reason reason =
+        shaken.reason() == Reason::kNone ? Reason::kTlsHandshakeFailed : shaken.reason();
+    co_return shaken.with_context("no TLS with " + address.to_string()).with_reason(reason);
 }
 
 }  // namespace kvstore::security

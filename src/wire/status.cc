@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/reason.h"
 
 namespace kvstore::wire {
 namespace {
@@ -58,8 +59,9 @@ Status decode_status(ByteView bytes, Status& status) {
     if (!decoder.at_end() || number == 0 || effect > 1 || words.size() > kStatusWordsMax) {
         return {Code::kCorruption, "unreadable status"};
     }
-    status = Status(
-        code_of_number(number), effect == 0 ? Effect::kNone : Effect::kUnknown, std::string(words));
+    status = recover_reason(Status(code_of_number(number),
+                                   effect == 0 ? Effect::kNone : Effect::kUnknown,
+                                   std::string(words)));
     return {};
 }
 

@@ -30,6 +30,12 @@ class CheckSource(unittest.TestCase):
         self.assertTrue(self.messages(check_source.rule_banned, "} catch (const E&) {"))
         self.assertFalse(self.messages(check_source.rule_banned, "} catch (const E&) {", "src/server/x.cc"))
 
+    def test_refuses_a_decision_by_the_text_of_an_error(self):
+        for text in ('why.message().find("x")', 'why.message() == "x"', "why.message() != kText"):
+            self.assertTrue(self.messages(check_source.rule_message, text), text)
+            self.assertFalse(self.messages(check_source.rule_message, text, "src/kv/x_test.cc"), text)
+        self.assertFalse(self.messages(check_source.rule_message, "why.message() != before.message()"))
+
     def test_names_what_to_use_instead(self):
         found = self.messages(check_source.rule_banned, "std::mutex m;")
         self.assertIn("one core per object", found[0])

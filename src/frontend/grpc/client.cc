@@ -71,7 +71,8 @@ async::Task<Status> Client::open(async::Deadline deadline) {
         .path = "/kvstore.v1.KvService/Batch", .message = std::nullopt, .deadline = deadline};
     const Result<http::CallAnswer> answer = co_await calls_.call(std::move(nothing));
     const Status why = answer.ok() ? status_of(answer->end) : answer.status();
-    co_return why.ok() ? why : Status(why.code(), std::string(why.message()));
+    co_return why.ok() ? why
+                       : Status(why.code(), std::string(why.message())).with_reason(why.reason());
 }
 
 async::Task<Result<std::optional<Bytes>>> Client::get(ClientCall call, Bytes key) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/planted_bug.h"
+#include "base/reason.h"
 #include "kv/readable.h"
 #include "kv/shard_records.h"
 #include "trace/span.h"
@@ -34,10 +35,11 @@ Status unconfirmed(const Status& why, const replication::Group& group) {
     if (!is_lonely || !group.health().ok()) {
         return why;
     }
-    return {why.code(),
-            std::string(why.message()) +
-                "; to see what this node holds, however old, read with ?consistency=eventual "
-                "(Redis: CLIENT CONSISTENCY eventual); a write always needs the majority"};
+    return Status(why.code(),
+                  std::string(why.message()) +
+                      "; to see what this node holds, however old, read with ?consistency=eventual "
+                      "(Redis: CLIENT CONSISTENCY eventual); a write always needs the majority")
+        .with_reason(Reason::kNoLeader);
 }
 
 // Whether a causal read would silently lose what its session has seen before a restore.

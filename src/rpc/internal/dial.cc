@@ -147,7 +147,7 @@ async::Task<Result<std::shared_ptr<Link>>> dial(Hub* hub,
     auto connected = co_await hub->env.network.connect(to.address, std::move(handler), deadline);
     if (!connected.ok()) {
         const Status why = connected.status();
-        co_return Status(why.code(), std::string(why.message()));
+        co_return Status(why.code(), std::string(why.message())).with_reason(why.reason());
     }
     if (!link->attach(**connected)) {
         co_return Status(Code::kUnavailable, where + ": closed the connection at once");
@@ -176,7 +176,8 @@ async::Task<Result<std::shared_ptr<Link>>> dial(Hub* hub,
     const Status verdict = judge_hello(*hub, *link, *theirs, to.node);
     if (!verdict.ok()) {
         refuse(*hub, *link, verdict);
-        co_return Status(verdict.code(), std::string(verdict.with_context(where).message()));
+        co_return Status(verdict.code(), std::string(verdict.with_context(where).message()))
+            .with_reason(verdict.reason());
     }
     // It may have gone down behind its hello.
     if (!link->is_open()) {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/reason.h"
 
 namespace kvstore::storage {
 namespace {
@@ -84,7 +85,8 @@ Result<crypto::SecretKey> open_sealed_front(const Keyring& keyring,
     }
     KVSTORE_TRY(const crypto::SecretKey key, keyring.open_header(front));
     if (load_fixed<std::uint32_t>(front.data() + kSealedMagic.size()) != kSealedVersion) {
-        return Status(Code::kCorruption, "the file was encrypted by a newer kvstore");
+        return Status(Code::kCorruption, "the file was encrypted by a newer kvstore")
+            .with_reason(Reason::kNewerFormat);
     }
     if (!front.starts_with(sealed_label(name))) {
         const ByteView written = front.substr(kSealedNameAt, kKeyLabelSize - kSealedNameAt);

@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/hash.h"
 #include "base/planted_bug.h"
+#include "base/reason.h"
 
 namespace kvstore::storage {
 namespace {
@@ -51,7 +52,8 @@ Result<SnapshotHeader> decode_snapshot_header(ByteView bytes) {
         return Status(Code::kCorruption,
                       "snapshot version " + std::to_string(version) +
                           " was written by a newer kvstore; this one reads version " +
-                          std::to_string(kSnapshotVersion));
+                          std::to_string(kSnapshotVersion))
+            .with_reason(Reason::kNewerFormat);
     }
     return SnapshotHeader{.shard = ShardId(load_fixed<std::uint64_t>(bytes.data() + kShardAt)),
                           .applied = Index(load_fixed<std::uint64_t>(bytes.data() + kAppliedAt))};

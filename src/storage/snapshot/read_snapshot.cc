@@ -63,7 +63,8 @@ private:
                 break;
             }
             if (attempt == kReadAgainCount) {
-                co_return damaged(decoded.status().message());
+                co_return damaged(decoded.status().message())
+                    .with_reason(decoded.status().reason());
             }
         }
         if (header_.shard != shard) {

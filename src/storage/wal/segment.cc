@@ -5,6 +5,7 @@
 
 #include "base/coding.h"
 #include "base/crc32c.h"
+#include "base/reason.h"
 
 namespace kvstore::storage {
 namespace {
@@ -77,7 +78,8 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
         return Status(Code::kCorruption,
                       "segment version " + std::to_string(version) +
                           " was written by a newer kvstore; this one reads versions up to " +
-                          std::to_string(kSealedSegmentVersion));
+                          std::to_string(kSealedSegmentVersion))
+            .with_reason(Reason::kNewerFormat);
     }
     SegmentHeader header;
     header.is_sealed = version == kSealedSegmentVersion;

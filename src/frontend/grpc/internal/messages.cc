@@ -11,6 +11,7 @@
 #include "base/clean_text.h"
 #include "base/coding.h"
 #include "base/json_escape.h"
+#include "base/reason.h"
 
 namespace kvstore::grpc {
 namespace {
@@ -223,9 +224,8 @@ Status status_of(const v1::Error& error) {
         code = reason_of(static_cast<Code>(number)) == error.reason() ? static_cast<Code>(number)
                                                                       : code;
     }
-    return {code,
-            error.effect() == v1::EFFECT_NONE ? Effect::kNone : Effect::kUnknown,
-            error.message()};
+    const Effect effect = error.effect() == v1::EFFECT_NONE ? Effect::kNone : Effect::kUnknown;
+    return recover_reason(Status(code, effect, error.message()));
 }
 
 Status status_of(const http::CallEnd& end) {

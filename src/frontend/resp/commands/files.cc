@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/reason.h"
 #include "frontend/resp/internal/commands.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
@@ -49,7 +50,7 @@ async::Task<Status> run_job(AwaitedCall* call, kv::BackupOrder order) {
         // MISCONF would tell clients that the server's own data are damaged.
         co_return Status(Code::kInvalidArgument, std::string(job.trouble.message()));
     }
-    if (job.trouble.message().find(" --") != std::string_view::npos) {
+    if (recover_reason(job.trouble).reason() == Reason::kNeedsCliOption) {
         co_return job.trouble.with_context("use `kvstore load-from-file`");
     }
     co_return job.state == kDone ? Status() : job.trouble;

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/reason.h"
 #include "storage/sorted/internal/database_options.h"
 #include "storage/sorted/internal/manifest.h"
 #include "storage/sorted/internal/rocks_status.h"
@@ -142,7 +143,8 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
             message.replace(at + 1, 3, "sst");
         }
         // A file that is named and gone is damage; the next start would not find it either.
-        return Status(status.IsPathNotFound() ? Code::kCorruption : why.code(), std::move(message));
+        return Status(status.IsPathNotFound() ? Code::kCorruption : why.code(), std::move(message))
+            .with_reason(why.reason());
     }
     events->note_sizes(*opened);
     KVSTORE_TRY_OK(database->read_state());

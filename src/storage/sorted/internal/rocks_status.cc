@@ -6,6 +6,8 @@
 #include <string>
 #include <system_error>
 
+#include "base/reason.h"
+
 namespace kvstore::storage::sorted {
 namespace {
 
@@ -52,7 +54,7 @@ Status to_status(const rocksdb::Status& status, std::string_view directory) {
     if (status.ok()) {
         return {};
     }
-    return Status(to_code(status), status.ToString()).with_context(directory);
+    return recover_reason(Status(to_code(status), status.ToString())).with_context(directory);
 }
 
 }  // namespace kvstore::storage::sorted

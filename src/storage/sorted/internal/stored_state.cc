@@ -3,6 +3,7 @@
 #include <bitset>
 
 #include "base/coding.h"
+#include "base/reason.h"
 
 namespace kvstore::storage::sorted {
 namespace {
@@ -62,7 +63,8 @@ Result<StoredState> StoredState::decode(ByteView stored) {
     if (version != kFormatVersion) {
         return Status(Code::kCorruption,
                       "the engine's state record has format " + std::to_string(version) +
-                          ", this program reads " + std::to_string(kFormatVersion));
+                          ", this program reads " + std::to_string(kFormatVersion))
+            .with_reason(version > kFormatVersion ? Reason::kNewerFormat : Reason::kNone);
     }
     while (!decoder.at_end()) {
         state.dead.push_back(decoder.fixed<std::uint8_t>());

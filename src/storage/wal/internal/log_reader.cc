@@ -147,7 +147,8 @@ async::Task<Result<LogReader::Segment>> LogReader::look_at_segment(std::uint64_t
             break;
         }
         if (attempt == kReadAgainCount) {
-            co_return damaged(number, 0, decoded.status().message());
+            co_return damaged(number, 0, decoded.status().message())
+                .with_reason(decoded.status().reason());
         }
     }
     if (segment.header.number != number) {

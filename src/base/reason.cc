@@ -1,0 +1,38 @@
+#include "base/reason.h"
+
+#include <array>
+#include <string_view>
+
+namespace kvstore {
+namespace {
+
+struct ReasonText {
+    Code code;
+    std::string_view text;
+    Reason reason;
+};
+
+constexpr std::array<ReasonText, 6> kReasonTexts{{
+    {.code = Code::kCorruption, .text = " by a newer kvstore", .reason = Reason::kNewerFormat},
+    {.code = Code::kUnavailable, .text = "?consistency=eventual", .reason = Reason::kNoLeader},
+    {.code = Code::kDeadlineExceeded, .text = "?consistency=eventual", .reason = Reason::kNoLeader},
+    {.code = Code::kPermissionDenied,
+     .text = "is no member any more (removed)",
+     .reason = Reason::kNodeRemoved},
+    {.code = Code::kInvalidArgument, .text = " --", .reason = Reason::kNeedsCliOption},
+    {.code = Code::kAlreadyExists, .text = " --", .reason = Reason::kNeedsCliOption},
+}};
+
+}  // namespace
+
+Status recover_reason(Status error) {
+    for (const ReasonText& known : kReasonTexts) {
+        if (error.code() == known.code &&
+            error.message().find(known.text) != std::string_view::npos) {
+            return error.with_reason(known.reason);
+        }
+    }
+    return error;
+}
+
+}  // namespace kvstore
