@@ -28,6 +28,7 @@ BENCH_PACKAGES = ["wrk", "nginx-light"]
 
 POLICY = pathlib.Path("/usr/sbin/policy-rc.d")
 # Only Debian's security archive has clang-tidy-22, and a root made by debootstrap does not list that archive.
+# The file stays: once libraries come from that archive, their -dev packages must too.
 SECURITY_SOURCE = "deb http://deb.debian.org/debian-security bookworm-security main"
 SOURCE_FILE = "/etc/apt/sources.list.d/kvstore-setup.list"
 
@@ -79,10 +80,10 @@ def setup(verbose=True, more=(), server_only: bool = False) -> None:
     own_policy = not POLICY.exists()
     if own_policy:
         run([*as_root, "sh", "-c", f"printf '#!/bin/sh\\nexit 101\\n' >{POLICY}; chmod 755 {POLICY}"])
-    own_source = False
     try:
         run([*as_root, *quiet_apt, "apt-get", "update", "-q"])
-        if own_source := "clang-tidy-22" in missing and lacks_security_archive():
+        if "clang-tidy-22" in missing and lacks_security_archive():
+            say(f"setup: adding Debian's security archive in {SOURCE_FILE}")
             run([*as_root, "sh", "-c", f"echo {SECURITY_SOURCE} >{SOURCE_FILE}"])
             run([*as_root, *quiet_apt, "apt-get", "update", "-q"])
         run([*as_root, *quiet_apt, *install])
@@ -93,7 +94,5 @@ def setup(verbose=True, more=(), server_only: bool = False) -> None:
         for stale in BUILD.glob("*/CMakeFiles/*/*.pch"):
             stale.unlink()
     finally:
-        if own_source:
-            run([*as_root, "rm", "-f", SOURCE_FILE])
         if own_policy:
             run([*as_root, "rm", "-f", POLICY])
