@@ -132,6 +132,11 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "quorum-trusts-far-clock",
     "quorum-reuses-counter-life",
     "quorum-counter-sends-steps",
+    "quorum-drops-share-by-birth",
+    "quorum-ready-while-unfilled",
+    "cluster-counts-dead-voter",
+    "kv-position-ignores-cluster",
+    "kv-undo-infers-expiry",
 };
 static_assert(!kNames.back().empty(), "every planted bug has a name");
 

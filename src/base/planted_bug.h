@@ -152,6 +152,12 @@ enum class PlantedBug : std::uint8_t {
     kQuorumTrustsFarClock,      // a node stamps by its own wall clock
     kQuorumReusesCounterLife,   // a replica that may have forgotten goes on with its share
     kQuorumCounterSendsSteps,   // a share is added instead of merged
+    kQuorumDropsShareByBirth,   // a reset also removes additions that were made after it
+    kQuorumReadyWhileUnfilled,  // a node is ready before it has refilled its replicas
+    // ---- administration ----
+    kClusterCountsDeadVoter,    // a replacement is added while the dead voter still counts
+    kKvPositionIgnoresCluster,  // a watch position of another history is accepted
+    kKvUndoInfersExpiry,        // undo takes a deleted key for expired if its TTL has passed
 
     kCount,
 };
