@@ -96,8 +96,8 @@ endif()
 # figures). These options leave precompiled headers valid, which -O0 would not.
 set(kvstore_quick_code_generation "")
 if(CMAKE_BUILD_TYPE STREQUAL "Dev" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  target_compile_options(kvstore_options INTERFACE "SHELL:-mllvm -inline-threshold=25")
-  set(kvstore_quick_code_generation "SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=false")
+  set(kvstore_quick_code_generation
+    "SHELL:-mllvm -inline-threshold=25" "SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=false")
   if(KVSTORE_SANITIZE)
     target_compile_options(kvstore_options INTERFACE ${kvstore_quick_code_generation})
   endif()

@@ -32,7 +32,9 @@ MEMORY_BYTES_MIN = 6 << 30
 SCRIPT_FOLDERS = ("tests/integration", "tests/conformance", "tests/compat")
 
 SANITIZER_OPTIONS = {
-    "ASAN_OPTIONS": "detect_stack_use_after_return=1:strict_init_order=1:detect_leaks=1",
+    # The last two save a sixth of the time. For longer allocation stacks, run the test binary directly.
+    "ASAN_OPTIONS": "detect_stack_use_after_return=1:strict_init_order=1:detect_leaks=1"
+    ":malloc_context_size=6:allocator_release_to_os_interval_ms=-1",
     "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1",
     "TSAN_OPTIONS": f"halt_on_error=1:second_deadlock_stack=1:suppressions={ROOT}/tools/tsan.supp",
     "LSAN_OPTIONS": f"suppressions={ROOT}/tools/lsan.supp:print_suppressions=0",

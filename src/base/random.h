@@ -2,9 +2,9 @@
 // seed gives the same numbers on every machine. Not for secrets.
 #pragma once
 
-#include <array>
 #include <bit>
 #include <cstdint>
+#include <initializer_list>
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -14,21 +14,22 @@ namespace kvstore {
 class Random {
 public:
     explicit Random(std::uint64_t seed) noexcept {
-        for (auto& word : state_) {
+        for (std::uint64_t* word : {&state_.a, &state_.b, &state_.c, &state_.d}) {
             seed += 0x9e3779b97f4a7c15ULL;
-            word = mix64(seed);
+            *word = mix64(seed);
         }
     }
 
     std::uint64_t next() noexcept {
-        const std::uint64_t result = std::rotl(state_[1] * 5, 7) * 9;
-        const std::uint64_t shifted = state_[1] << 17U;
-        state_[2] ^= state_[0];
-        state_[3] ^= state_[1];
-        state_[1] ^= state_[2];
-        state_[0] ^= state_[3];
-        state_[2] ^= shifted;
-        state_[3] = std::rotl(state_[3], 45);
+        auto& [a, b, c, d] = state_;
+        const std::uint64_t result = std::rotl(b * 5, 7) * 9;
+        const std::uint64_t shifted = b << 17U;
+        c ^= a;
+        d ^= b;
+        b ^= c;
+        a ^= d;
+        c ^= shifted;
+        d = std::rotl(d, 45);
         return result;
     }
 
@@ -54,7 +55,14 @@ public:
 private:
     __extension__ using Wide = unsigned __int128;
 
-    std::array<std::uint64_t, 4> state_{};
+    // Not an array: its checked operator[] is slow in test builds.
+    struct State {
+        std::uint64_t a = 0;
+        std::uint64_t b = 0;
+        std::uint64_t c = 0;
+        std::uint64_t d = 0;
+    };
+    State state_;
 };
 
 }  // namespace kvstore

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/parse.h"
 
 namespace kvstore::history::testing {
@@ -53,18 +54,20 @@ bool apply(const Operation& operation, MaybeValue& value) {
 
 struct Trial {
     const History& history;
-    std::vector<bool> is_placed;
-    std::set<std::pair<std::vector<bool>, MaybeValue>> failed;
+    std::uint64_t placed = 0;  // one bit for each operation
+    std::set<std::pair<std::uint64_t, MaybeValue>> failed;
+
+    [[nodiscard]] bool is_placed(std::size_t at) const { return ((placed >> at) & 1U) != 0; }
 
     [[nodiscard]] bool may_be_next(std::size_t at) const {
         for (std::size_t other = 0; other < history.size(); ++other) {
-            if (!is_placed[other] && history[other].outcome == Outcome::kOk &&
+            if (!is_placed(other) && history[other].outcome == Outcome::kOk &&
                 history[other].returned < history[at].called) {
                 return false;
             }
             const bool is_too_late = history[at].outcome == Outcome::kUnknown &&
                                      history[at].settled < history[other].called;
-            if (is_placed[other] && is_too_late) {
+            if (is_placed(other) && is_too_late) {
                 return false;
             }
         }
@@ -72,12 +75,12 @@ struct Trial {
     }
 
     bool has_order(const MaybeValue& value) {
-        if (failed.contains({is_placed, value})) {
+        if (failed.contains({placed, value})) {
             return false;
         }
         bool is_complete = true;
         for (std::size_t at = 0; at < history.size(); ++at) {
-            if (is_placed[at] || history[at].outcome == Outcome::kFailed) {
+            if (is_placed(at) || history[at].outcome == Outcome::kFailed) {
                 continue;
             }
             is_complete = is_complete && history[at].outcome == Outcome::kUnknown;
@@ -85,15 +88,15 @@ struct Trial {
             if (!may_be_next(at) || !apply(history[at], after)) {
                 continue;
             }
-            is_placed[at] = true;
+            placed ^= std::uint64_t{1} << at;
             const bool found = has_order(after);
-            is_placed[at] = false;
+            placed ^= std::uint64_t{1} << at;
             if (found) {
                 return true;
             }
         }
         if (!is_complete) {
-            failed.emplace(is_placed, value);
+            failed.emplace(placed, value);
         }
         return is_complete;
     }
@@ -175,7 +178,8 @@ bool are_transactions_serial_by_brute_force(const History& history) {
 }
 
 bool is_linearizable_by_brute_force(const History& history) {
-    Trial trial{.history = history, .is_placed = std::vector<bool>(history.size()), .failed = {}};
+    KVSTORE_ASSERT(history.size() <= 64);
+    Trial trial{.history = history, .failed = {}};
     return trial.has_order(std::nullopt);
 }
 

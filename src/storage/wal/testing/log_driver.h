@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstring>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -191,8 +192,9 @@ private:
         const std::uint64_t dice = random_.below(100);
         const std::uint64_t size_max = dice < 80 ? 200 : dice < 98 ? 9000 : 60'000;
         Bytes data(random_.below(size_max), '\0');
-        for (char& byte : data) {
-            byte = static_cast<char>(random_.below(256));
+        for (std::size_t at = 0; at < data.size(); at += sizeof(std::uint64_t)) {
+            const std::uint64_t word = random_.next();
+            std::memcpy(&data[at], &word, std::min(sizeof(word), data.size() - at));
         }
         return data;
     }
