@@ -239,7 +239,7 @@ TEST_F(WalFullDisk, ADiskThatFailsWhileTheSegmentGrowsEndsTheLog) {
 // Disks that fill up and are emptied at random under random work, and a power cut at the end.
 TEST(WalFullDiskStorm, NothingAcknowledgedIsLostAndNoLogFails) {
     int stalled_count = 0;
-    for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 90; ++seed) {
         WalFixture log(seed);
         Random random(seed);
         log.options.durability = seed % 3 == 0 ? Durability::kInterval : Durability::kAlways;
