@@ -13,10 +13,10 @@ namespace kvstore::posix {
 
 // From here on the call fails with `error` on this thread, and on those that it starts.
 // Returns: false where filters are not allowed; errno says why.
-inline bool refuse_system_call(long number, int error) {
+inline bool refuse_system_call(std::uint32_t number, int error) {
     std::array<sock_filter, 4> program{{
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, static_cast<std::uint32_t>(number), 0, 1),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | static_cast<std::uint32_t>(error)),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
     }};
