@@ -167,14 +167,18 @@ Result<json::object> read_json_script(std::string_view text, std::string_view ob
     options.allow_trailing_commas = true;
     json::stream_parser parser({}, options);
     boost::system::error_code error;
-    const std::size_t used = parser.write(object.data(), object.size(), error);
+    auto line = static_cast<std::size_t>(std::count(text.begin(), object.begin(), '\n'));
+    // Line by line, because the count that write() returns is invalid after a malformed comment.
+    for (; !error && !object.empty(); ++line) {
+        const std::size_t size = std::min(object.find('\n'), object.size() - 1) + 1;
+        parser.write(object.data(), size, error);
+        object.remove_prefix(size);
+    }
     if (!error) {
         parser.finish(error);
     }
     if (error) {
-        const auto before = std::count(text.begin(), object.begin() + used, '\n');
-        return script_error(static_cast<std::size_t>(before) + 1,
-                            "this is no JSON: " + error.message());
+        return script_error(line, "this is no JSON: " + error.message());
     }
     return std::move(parser.release().as_object());
 }

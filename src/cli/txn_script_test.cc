@@ -151,6 +151,8 @@ TEST(TxnScript, NamesLineAndCauseOfWhatItRefuses) {
         {"otherwise\nget a", "line 2: without a condition"},
         {"\n{\"operations\":\n[}\n", "line 3: this is no JSON"},
         {"{}\n{}", "line 2: this is no JSON"},
+        {"{\n\"operations\": / none\n[]}", "line 2: this is no JSON"},
+        {"{\"operations\": /* a\nb */ [ // c\n}", "line 3: this is no JSON"},
     };
     for (const auto& [text, message] : cases) {
         EXPECT_EQ(script_meaning(text).substr(0, message.size()), message) << text;
