@@ -112,6 +112,25 @@ Result<TokenClaims> read_claims(const json_t* claims,
                        .ends_ms = static_cast<std::uint64_t>(ends * 1000)};
 }
 
+// cjose aborts the process on some malformed base64, so it gets only numbers that were encoded here.
+// Returns: the public part of `key` as JSON; empty if a number is missing or malformed.
+std::string public_key_text(const json_t* key, bool is_rsa) {
+    const TokenJson copy(json_object());
+    for (const char* const name : {"kty", "crv"}) {
+        json_object_set(copy.get(), name, json_object_get(key, name));
+    }
+    for (const char* const name : {is_rsa ? "n" : "x", is_rsa ? "e" : "y"}) {
+        const Bytes number = base64_decode(text_in(key, name)).value_or("");
+        if (number.empty()) {
+            return {};
+        }
+        json_object_set_new(copy.get(), name, json_string(base64url_encode(number).c_str()));
+    }
+    std::string text(json_dumpb(copy.get(), nullptr, 0, 0), '\0');
+    json_dumpb(copy.get(), text.data(), text.size(), 0);
+    return text;
+}
+
 Jwk import_key(const json_t* key) {
     constexpr std::size_t kRsaBitsMin = 2048;
     const std::string_view type = text_in(key, "kty");
@@ -119,8 +138,7 @@ Jwk import_key(const json_t* key) {
     if ((type != "RSA" && type != "EC") || (!use.empty() && use != "sig")) {
         return nullptr;
     }
-    std::string text(json_dumpb(key, nullptr, 0, 0), '\0');
-    json_dumpb(key, text.data(), text.size(), 0);
+    const std::string text = public_key_text(key, type == "RSA");
     Jwk imported(cjose_jwk_import(text.data(), text.size(), nullptr));
     ERR_clear_error();
     const bool is_weak = imported != nullptr && type == "RSA" &&
@@ -128,6 +146,12 @@ Jwk import_key(const json_t* key) {
     return is_weak ? nullptr : std::move(imported);
 }
 
+// Correct padding is allowed, since some issuers send it. `base64_decode` also reads + and /.
+std::optional<Bytes> decode_token_part(std::string_view part) {
+    return part.find_first_of("+/") == std::string_view::npos ? base64_decode(part) : std::nullopt;
+}
+
+// Requires: decode_token_part() accepts all three parts of `token`, or cjose may abort.
 bool is_signed_by(std::string_view token, const cjose_jwk_t* key) {
     const Jws jws(cjose_jws_import(token.data(), token.size(), nullptr));
     const bool is_signed = jws != nullptr && cjose_jws_verify(jws.get(), key, nullptr);
@@ -194,10 +218,11 @@ Result<TokenClaims> TokenKeys::verify(std::string_view token,
     }
     const std::size_t first = token.find('.');
     const std::size_t second = token.rfind('.');
-    const TokenJson header = json_of(base64_decode(token.substr(0, first)).value_or(""));
+    const TokenJson header = json_of(decode_token_part(token.substr(0, first)).value_or(""));
     const TokenJson claims =
-        json_of(base64_decode(token.substr(first + 1, second - first - 1)).value_or(""));
-    if (!is_json_object(header.get()) || !is_json_object(claims.get())) {
+        json_of(decode_token_part(token.substr(first + 1, second - first - 1)).value_or(""));
+    if (!is_json_object(header.get()) || !is_json_object(claims.get()) ||
+        decode_token_part(token.substr(second + 1)).value_or("").empty()) {
         return bad_token("is malformed");
     }
     KVSTORE_TRY_OK(check_token_header(header.get(), rules));

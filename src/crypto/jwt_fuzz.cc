@@ -19,9 +19,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const std::string part = base64url_encode(text);
     const std::string header = base64url_encode(R"({"alg":"ES256"})");
     static_cast<void>(TokenKeys::parse(text));
-    for (const std::string& token : {std::string(text),
-                                     part + ".e30.AAAA",
-                                     std::string(header).append(".e30.").append(part)}) {
+    for (const std::string& token :
+         {std::string(text),
+          part + ".e30.AAAA",
+          std::string(header).append(".e30.").append(part),
+          std::string(header).append(".e30.").append(text),
+          std::string(header).append(".").append(text).append(".AAAA")}) {
         KVSTORE_ASSERT(!kKeys->verify(token, {}, 0).ok());
     }
     return 0;
