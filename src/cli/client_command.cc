@@ -153,7 +153,8 @@ Result<ApiOptions> options_of(const ClientCommand& command, const Arguments& arg
         options.timeout = command.timeout;
     }
     const auto data_dir = arguments.value("data-dir");
-    const UserFlag user_flag = command.has_own_user_flag ? UserFlag::kOwn : UserFlag::kLogin;
+    const bool is_own = command.owns_user_flag != nullptr && command.owns_user_flag(arguments);
+    const UserFlag user_flag = is_own ? UserFlag::kOwn : UserFlag::kLogin;
     KVSTORE_TRY_OK(
         data_dir ? read_owner_login(*data_dir, options)
                  : read_login_and_tls(arguments, user_flag, given_endpoints(arguments), options));

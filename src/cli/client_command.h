@@ -42,7 +42,8 @@ struct ClientCommand {
     async::Task<ExitCode> (*run)(ClientSession* session);
     bool prefers_grpc = false;  // unless it prints the JSON of the HTTP API
     Duration timeout{};         // without --command-timeout; 0: the usual one
-    bool has_own_user_flag = false;
+    // Whether --user means something other than the login in this call. Null: never.
+    bool (*owns_user_flag)(const Arguments& arguments) = nullptr;
 };
 
 // A flag of commands that only read.

@@ -283,6 +283,11 @@ Status save_context_endpoints(const std::string& name, const std::vector<env::Ad
     return save_context(context).status();
 }
 
+bool has_login_besides_user_flag(const Arguments& arguments) {
+    return variable("KVSTORE_USER") || variable("KVSTORE_API_KEY") ||
+           flag_or(arguments, "api-key-file", "KVSTORE_API_KEY_FILE");
+}
+
 Status read_login_and_tls(const Arguments& arguments,
                           UserFlag user_flag,
                           std::string_view endpoints,

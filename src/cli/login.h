@@ -55,6 +55,9 @@ inline constexpr FlagSpec kContextFlag{
 // What --user means to a command.
 enum class UserFlag : std::uint8_t { kLogin, kOwn };
 
+// Whether a variable or --api-key-file names a login, so that none is needed from --user.
+[[nodiscard]] bool has_login_besides_user_flag(const Arguments& arguments);
+
 // Sets `options.authorization`. Without other credentials it takes the context that --context
 // names, or the newest one that lists the endpoints; so a password goes to no other server.
 // Sets `options.tls` by read_client_tls(), with `endpoints` as they were written.

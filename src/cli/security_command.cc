@@ -264,14 +264,24 @@ async::Task<ExitCode> run_security(ClientSession* session) {
 
 // ---- audit ----
 
+// `audit show --user NAME` is the older spelling of --filter-user, and scripts rely on it. It logs
+// in only where it cannot be the filter.
+bool is_user_flag_a_filter(const Arguments& arguments) {
+    const bool needs_user = arguments.has("password-file") && !arguments.has("data-dir") &&
+                            !has_login_besides_user_flag(arguments);
+    return !arguments.words().empty() && arguments.words()[0] == "show" &&
+           !arguments.has("filter-user") && !needs_user;
+}
+
 // Prints the lines as they are stored, with the node's name in front.
 async::Task<Status> print_audit_of(ClientSession* session,
                                    std::string name,
                                    std::optional<env::Address> node) {
+    const char* const filter = is_user_flag_a_filter(session->arguments) ? "user" : "filter-user";
     for (std::int64_t after = 0;;) {
         Target target("/v1/audit");
         target.add("after", std::to_string(after))
-            .add("user", session->arguments.value("user").value_or(""));
+            .add("user", session->arguments.value(filter).value_or(""));
         KVSTORE_CO_TRY(const json::object page, co_await ask_node(session, node, target.text()));
         const json::value* const lines = page.if_contains("lines");
         for (const json::value& line :
@@ -328,6 +338,9 @@ async::Task<ExitCode> run_audit_verify(ClientSession* session) {
 
 async::Task<ExitCode> run_audit(ClientSession* session) {
     const std::vector<std::string>& words = session->arguments.words();
+    if (session->arguments.has("filter-user") && words[0] != "show") {
+        co_return report_usage(*session, "--filter-user goes with `audit show`");
+    }
     if (words.size() == 1 && (words[0] == "show" || words[0] == "verify")) {
         co_return co_await (words[0] == "show" ? run_audit_show(session)
                                                : run_audit_verify(session));
@@ -371,21 +384,25 @@ const ClientCommand& security_command() {
 }
 
 const ClientCommand& audit_command() {
-    static constexpr std::array<FlagSpec, 1> kFlags{kDataDirFlag};
+    static constexpr std::array<FlagSpec, 2> kFlags{{
+        {.name = "filter-user", .value = "NAME", .help = "show: only the lines of this user"},
+        kDataDirFlag,
+    }};
     static constexpr ClientCommand kCommand{
         .name = "audit",
-        .usage = "show [--user NAME] | verify | keyspace NAME off|writes|all",
+        .usage = "show [--filter-user NAME] | verify | keyspace NAME off|writes|all",
         .help =
             "Prints the audit logs of all nodes as JSON lines, checks that they are unchanged "
             "(exit code 12 if\n"
-            "not), or has the uses of a keyspace logged. Here --user chooses lines; KVSTORE_USER "
-            "logs in.",
+            "not), or has the uses of a keyspace logged. In `show`, --user filters too, unless "
+            "--filter-user\n"
+            "is given or --password-file needs it.",
         .flags = kFlags,
         .words_min = 1,
         .words_max = 3,
         .run = run_audit,
         .timeout = kRulesTimeout,
-        .has_own_user_flag = true};
+        .owns_user_flag = is_user_flag_a_filter};
     return kCommand;
 }
 

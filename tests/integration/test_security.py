@@ -7,6 +7,7 @@ import re
 import resource
 import time
 import unittest
+from typing import Any
 
 import redis
 
@@ -15,6 +16,7 @@ from support import CONFIG_INVALID, CORRUPTION, Redis, RedisError, encode_comman
 from test_large_deletes import cpu_seconds
 from waiting import assert_eventually, wait_until
 
+USAGE = 2
 DENIED = 5
 CONFLICT = 6
 
@@ -60,6 +62,26 @@ class Stages(SecurityTestCase):
         self.assertEqual({line["event"] for line in lines}, {"login", "refusal"})
         self.assertIn("unchanged", self.command("audit", "verify", at))
         self.assertNotIn(ada["KVSTORE_PASSWORD"], node.log())
+
+    def test_the_audit_command_logs_in_with_user(self) -> None:
+        node = self.secured()
+        self.admin(node, "POST", "/v1/security/users", {"name": "eve", "password": "pw", "roles": [{"role": "admin"}]})
+        file = self.folder / "password"
+        file.touch(0o600)
+        file.write_text("pw")
+        at = f"--endpoints=127.0.0.1:{node.http_port}"
+        eve = ("--user", "eve", "--password-file", str(file), at)
+
+        def users(*flags: str, **variables: Any) -> set[str]:
+            lines = self.command("audit", "show", *flags, **variables).splitlines()
+            return {json.loads(line).get("user") for line in lines}
+
+        self.assertIn("unchanged", self.command("audit", "verify", *eve))
+        self.command("audit", "keyspace", "default", "writes", *eve)
+        self.assertLessEqual({"admin", "eve"}, users(*eve))
+        self.assertEqual(users("--filter-user", "admin", *eve), {"admin"})
+        self.assertEqual(users("--user", "admin", "--password-file", str(file), at, KVSTORE_USER="eve"), {"admin"})
+        self.assertIn("goes with", self.command("audit", "verify", "--filter-user", "admin", *eve, expect=USAGE))
 
     def test_nobody_is_locked_out(self) -> None:
         node = self.node("n1").start()
