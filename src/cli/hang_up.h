@@ -1,8 +1,8 @@
 // What SIGHUP does to a server.
 #pragma once
 
-#include "async/sync.h"
 #include "async/task.h"
+#include "cli/tls_reloader.h"
 #include "posix/runtime.h"
 #include "server/node_tls.h"
 #include "server/tls_settings.h"
@@ -20,16 +20,10 @@ public:
 
     HangUp(posix::Runtime& runtime, const server::TlsSettings& settings, server::NodeTls& tls);
 
-    async::Task<void> stop() { return gate_.close(); }
+    async::Task<void> stop() { return reloader_.stop(); }
 
 private:
-    async::Task<void> reload();
-
-    env::Env& env_;
-    const server::TlsSettings& settings_;
-    server::NodeTls& tls_;
-    async::Gate gate_;
-    bool is_asked_ = false;
+    TlsReloader reloader_;
 };
 
 }  // namespace kvstore::cli

@@ -23,4 +23,16 @@ bool is_on_root_mount(const std::string& path) {
            (entry.stx_mask & STATX_MNT_ID) != 0 && root.stx_mnt_id == entry.stx_mnt_id;
 }
 
+std::optional<std::string> load_file_stamp(const std::string& path) {
+    struct stat entry = {};
+    if (::stat(path.c_str(), &entry) != 0) {
+        return std::string();
+    }
+    if (!S_ISREG(entry.st_mode)) {
+        return std::nullopt;
+    }
+    return std::to_string(entry.st_ino) + " " + std::to_string(entry.st_size) + " " +
+           std::to_string(entry.st_ctim.tv_sec) + "." + std::to_string(entry.st_ctim.tv_nsec);
+}
+
 }  // namespace kvstore::posix

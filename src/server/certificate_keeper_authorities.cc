@@ -231,7 +231,7 @@ Result<const Authority*> CertificateKeeper::find_newest_signer() const {
     if (tls.report().source == CertificateSource::kOperator) {
         return Status(Code::kConflict,
                       "this node has tls.cert, so certificates come from your own authority; "
-                      "SIGHUP makes a node read its files again");
+                      "a node reads its files again when they change");
     }
     if (tls.memory().stage.stage == security::Stage::kOpen) {
         return Status(

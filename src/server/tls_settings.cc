@@ -59,7 +59,8 @@ std::string show_join_token(const Config& config) {
 std::span<const Setting> tls_settings() {
     static const std::array kTlsSettings{
         tls_file_setting<&TlsSettings::cert>(
-            "tls.cert", "this node's certificate from your own authority (PEM); SIGHUP reloads"),
+            "tls.cert",
+            "this node's certificate from your own authority (PEM); reloaded on change"),
         tls_file_setting<&TlsSettings::key>("tls.key", "its key, without a password"),
         tls_file_setting<&TlsSettings::ca>("tls.ca", "the authorities that sign for nodes"),
         tls_file_setting<&TlsSettings::client_ca>(

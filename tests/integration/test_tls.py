@@ -17,6 +17,7 @@ import redis  # type: ignore[import]
 from cluster_support import ClusterTestCase, free_ports, metric
 from grpc_support import Grpc
 from support import BINARY, CONFIG_INVALID, Server, clean_environment, encode_command
+from waiting import assert_eventually
 
 EXPIRY = 'kvstore_tls_certificate_expiry_timestamp_seconds{certificate="node"}'
 
@@ -180,6 +181,30 @@ class OwnCertificates(TlsTestCase):
 
         self.assertNotEqual(self.connect(node.resp_port).getpeercert(), old.getpeercert())
         self.assertEqual(self.ping(old), b"+PONG\r\n")
+
+    def test_renewed_files_are_used_without_a_signal(self) -> None:
+        certs, live = self.folder / "certs", self.folder / "live"
+        shutil.copytree(certs, self.folder / "first")
+        live.symlink_to("first")
+        node = self.started("--tls-cert", str(live / "node1.crt"), "--tls-key", str(live / "node1.key"))
+        for name in ("node1.crt", "node1.key"):
+            (certs / name).unlink()
+        self.kvstore("cert", "create-node", "node1", "--expires", "10d")
+        first = self.connect(node.resp_port).getpeercert()
+
+        def shows_first() -> bool:
+            return self.connect(node.resp_port).getpeercert() == first
+
+        (self.folder / "next").symlink_to("certs")
+        (self.folder / "next").replace(live)
+        assert_eventually(lambda: not shows_first(), "the certificate behind the new link")
+
+        shutil.copyfile(self.folder / "first/node1.crt", certs / "node1.crt")
+        assert_eventually(lambda: "the old certificates stay" in node.log(), "a refusal of half a renewal")
+        self.assertFalse(shows_first())
+        shutil.copyfile(self.folder / "first/node1.key", certs / "node1.key")
+        assert_eventually(shows_first, "the certificate that was written in place")
+        self.assertEqual(node.terminate(), 0)
 
     def issue(self, name: str, issuer: str, *more: str, curve: str = "P-256", days: int = 9) -> None:
         """Has openssl make a certificate, and puts that of its issuer behind it."""
