@@ -29,11 +29,6 @@ Status DirectoryRuntime::use_key(server::EncryptionOptions options) {
     posix::make_memory_private();  // a core dump would hold the keys
     options.access.read_secret = posix::read_key_file;
     options.access.aws_sources = kAwsSources;
-    if ((options.key + options.previous_key).find("https://") != std::string::npos) {
-        KVSTORE_TRY(const auto context,
-                    crypto::TlsContext::make({.counterpart = crypto::Counterpart::kServer}));
-        options.access.tls = &vault_env_.emplace(runtime_.env(), context).env().network;
-    }
     KVSTORE_TRY(encryption_, server::Encryption::make(runtime_.env(), options));
     return {};
 }

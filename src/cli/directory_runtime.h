@@ -2,14 +2,12 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "base/status.h"
 #include "cli/arguments.h"
 #include "posix/outside_disk.h"
 #include "posix/runtime.h"
-#include "security/tls_env.h"
 #include "server/config.h"
 #include "server/encryption/encryption.h"
 
@@ -44,7 +42,6 @@ private:
     std::unique_ptr<server::Encryption> encryption_;
     posix::Runtime runtime_;
     posix::OutsideDisk outside_{runtime_.env().scheduler};
-    std::optional<security::TlsEnv> vault_env_;  // for a Vault behind https
 };
 
 }  // namespace kvstore::cli

@@ -161,6 +161,18 @@ void set_trust(SSL_CTX* context, const TlsContext::Options& options) {
     SSL_CTX_set_verify(context, mode, judge_certificate);
 }
 
+// Many outside services stop at TLS 1.2. Nodes speak only 1.3, and its handshake detects a downgrade.
+bool limit_versions(SSL_CTX* context, Counterpart counterpart) {
+    if (counterpart != Counterpart::kServer) {
+        return SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1;
+    }
+    SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
+    // OpenSSL's configuration file may demand more.
+    const bool is_strict = SSL_CTX_get_min_proto_version(context) >= TLS1_2_VERSION;
+    return (is_strict || SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1) &&
+           SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
+}
+
 void expect_host(SSL* ssl, std::string host) {
     X509_VERIFY_PARAM* const checks = SSL_get0_param(ssl);
     if (X509_VERIFY_PARAM_set1_ip_asc(checks, host.c_str()) == 1) {
@@ -192,7 +204,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const Options& option
     auto state = std::make_unique<State>();
     state->context.reset(SSL_CTX_new(TLS_method()));
     SSL_CTX* const context = state->context.get();
-    if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
+    if (context == nullptr || !limit_versions(context, options.counterpart)) {
         return Status(Code::kInvalidArgument,
                       "OpenSSL offers no TLS 1.3: " + internal::take_openssl_error());
     }
@@ -348,7 +360,10 @@ Status TlsStream::failure() const {
         return {Code::kUnavailable, "it does not speak TLS"};
     }
     if (reason == SSL_R_UNSUPPORTED_PROTOCOL || reason == SSL_R_TLSV1_ALERT_PROTOCOL_VERSION) {
-        return {Code::kUnavailable, "it does not speak TLS 1.3, and older versions are refused"};
+        const bool needs_newest = SSL_get_min_proto_version(state_->ssl.get()) == TLS1_3_VERSION;
+        return {Code::kUnavailable,
+                std::string("it does not speak TLS ") + (needs_newest ? "1.3" : "1.2 or 1.3") +
+                    ", and older versions are refused"};
     }
     return {Code::kUnavailable, "TLS failed: " + words};
 }

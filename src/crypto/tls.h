@@ -1,4 +1,4 @@
-// TLS 1.3 over bytes. The caller carries them, so the same code runs on sockets and in the simulator.
+// TLS over bytes. The caller carries them, so the same code runs on sockets and in the simulator.
 #pragma once
 
 #include <cstdint>
@@ -73,7 +73,7 @@ public:
     // Takes all of `received`, cut anywhere, and appends the data in it to `plain`. The end that
     // calls begins the handshake with empty input.
     // Errors: kUnauthenticated: either end refuses the other's certificate. kUnavailable: the bytes
-    //         are no TLS 1.3, or were changed. The stream is useless after an error.
+    //         are not valid TLS, or were changed. The stream is useless after an error.
     Status receive(ByteView received, Bytes& plain, Bytes& wire);
     // Requires: is_established(). Errors: as receive().
     Status send(ByteView plain, Bytes& wire);

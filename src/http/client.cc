@@ -42,6 +42,10 @@ void append_request(Bytes& to, const ClientRequest& request, const env::Address&
     for (const auto& [name, value] : request.headers) {
         to += "\r\n" + name + ": " + value;
     }
+    // Web application firewalls refuse requests without one.
+    if (!find_header(request.headers, "User-Agent")) {
+        to += "\r\nUser-Agent: kvstore";
+    }
     const bool may_have_body = request.method == Method::kPut || request.method == Method::kPost ||
                                request.method == Method::kPatch;
     if (may_have_body || !request.body.empty()) {

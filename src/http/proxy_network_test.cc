@@ -38,7 +38,8 @@ TEST_F(ThroughAProxy, OnlyTheProxySeesItsPassword) {
     EXPECT_EQ(proxy_.requests.at(0),
               "CONNECT store:443 HTTP/1.1\r\nHost: store:443\r\n"
               "Proxy-Authorization: Basic bWU6cEBzcw==\r\n");
-    EXPECT_EQ(proxy_.requests.at(1), "GET /a HTTP/1.1\r\nHost: store:443\r\n");
+    EXPECT_EQ(proxy_.requests.at(1),
+              "GET /a HTTP/1.1\r\nHost: store:443\r\nUser-Agent: kvstore\r\n");
 }
 
 TEST_F(ThroughAProxy, AFailureNamesTheProxy) {

@@ -132,21 +132,7 @@ async::Task<Result<std::unique_ptr<backup::ObjectStore>>> BackupOutside::open_fi
 async::Task<Result<std::unique_ptr<KeyService>>> BackupOutside::open_key_service(std::string text) {
     KVSTORE_CO_TRY_OK(check_has_machine());
     KVSTORE_CO_TRY(KeyLocator locator, resolve_backup_key(std::move(text), config_.backup_keys));
-    if (const auto* const vault = std::get_if<VaultKeyPlace>(&locator);
-        vault != nullptr && vault->uses_tls) {
-        Result<std::shared_ptr<const crypto::TlsContext>> context(nullptr);
-        const auto load = [&context] {
-            context = crypto::TlsContext::make({.counterpart = crypto::Counterpart::kServer});
-        };
-        co_await env_.disk.run_blocking(load);
-        KVSTORE_CO_TRY_OK(context.status());
-        if (vault_network_ == nullptr) {
-            vault_network_ = std::make_unique<security::TlsNetwork>(env_);
-        }
-        vault_network_->set_context(*context);
-    }
     KeyAccess access{.read_secret = config_.machine.read_secret,
-                     .tls = vault_network_.get(),
                      .aws_sources = config_.machine.aws};
     // The credentials for another maker's store are of no use to KMS.
     if (config_.backup_s3.endpoint.empty()) {
@@ -162,8 +148,12 @@ async::Task<Result<Bytes>> BackupOutside::wrap(std::string locator, crypto::Secr
 
 async::Task<Result<Bytes>> BackupOutside::unwrap(std::string locator, Bytes wrapped) {
     KVSTORE_CO_TRY(const auto service, co_await open_key_service(std::move(locator)));
-    KVSTORE_CO_TRY(Bytes key, co_await service->unwrap(std::move(wrapped)));
-    if (key.size() != crypto::kSecretKeySize) {
+    Result<Bytes> key = co_await service->unwrap(std::move(wrapped));
+    // To backup jobs, kConflict would mean that another node has taken over.
+    if (key.status().code() == Code::kConflict) {
+        co_return Status(Code::kInvalidArgument, std::string(key.status().message()));
+    }
+    if (key.ok() && key->size() != crypto::kSecretKeySize) {
         co_return Status(Code::kUnauthenticated,
                          "the key service has unwrapped no key of 256 bits");
     }

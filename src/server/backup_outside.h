@@ -7,7 +7,6 @@
 #include "backup/outside.h"
 #include "backup/stores/file_shelf.h"
 #include "env/env.h"
-#include "security/tls_network.h"
 #include "server/config.h"
 #include "server/encryption/key_service.h"
 
@@ -44,7 +43,6 @@ private:
     env::Env& env_;
     const Config& config_;
     backup::FileShelf shelf_;
-    std::unique_ptr<security::TlsNetwork> vault_network_;  // made when first needed
 };
 
 }  // namespace kvstore::server

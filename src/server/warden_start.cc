@@ -4,11 +4,10 @@
 #include <string>
 #include <utility>
 
-#include "http/client.h"
 #include "security/policy_file.h"
-#include "security/tls_env.h"
 #include "server/advertised.h"
 #include "server/security_settings.h"
+#include "server/service_call.h"
 
 namespace kvstore::server {
 namespace {
@@ -25,24 +24,21 @@ async::Task<Result<Bytes>> fetch_token_keys(env::Env* env, const Config* config)
         }
         co_return text;
     }
-    http::Client client(*env, place.server, {.body_bytes_max = 1U << 20U});
-    const http::ClientRequest request{.target = place.path};
-    const auto deadline = async::Deadline::after(env->clock.now(), std::chrono::seconds(5));
-    KVSTORE_CO_TRY(http::Response answer, co_await client.request(request, deadline));
+    ServiceCall call{.server = place.server,
+                     .has_tls = place.has_tls,
+                     .request = {.target = place.path},
+                     .response_bytes_max = 1U << 20U,
+                     .sources = config->machine.aws};
+    call.request.headers.emplace_back("Accept", "application/jwk-set+json, application/json");
+    KVSTORE_CO_TRY(http::Response answer, co_await call_service(env, std::move(call)));
     if (answer.status != 200) {
-        co_return Status(Code::kUnavailable, "HTTP status " + std::to_string(answer.status));
+        const bool is_redirect = answer.status / 100 == 3;
+        co_return Status(
+            Code::kUnavailable,
+            "HTTP status " + std::to_string(answer.status) +
+                (is_redirect ? "; redirects are not followed, so set the final URL" : ""));
     }
     co_return std::move(answer.body);
-}
-
-// For an issuer behind https, which the authorities of the operating system vouch for.
-Result<std::shared_ptr<security::TlsEnv>> make_issuer_env(env::Env& env, const KeysPlace& place) {
-    std::shared_ptr<const crypto::TlsContext> context;
-    if (place.has_tls) {
-        KVSTORE_TRY(context,
-                    crypto::TlsContext::make({.counterpart = crypto::Counterpart::kServer}));
-    }
-    return std::make_shared<security::TlsEnv>(env, context);
 }
 
 async::Task<Status> check_links_have_tls(env::Env* env, security::CertificateOffice* certificates) {
@@ -96,9 +92,8 @@ async::Task<Result<std::unique_ptr<kv::Warden>>> start_warden(
         if (place.server.host.empty()) {
             options.tokens.keys_age_max = std::chrono::seconds(2);
         }
-        KVSTORE_CO_TRY(const auto world, make_issuer_env(kv->env(), place));
-        options.tokens.fetch_keys = [world, config] {
-            return fetch_token_keys(&world->env(), config);
+        options.tokens.fetch_keys = [env = &kv->env(), config] {
+            return fetch_token_keys(env, config);
         };
     }
     options.may_require = [env = &kv->env(), certificates] {

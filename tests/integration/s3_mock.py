@@ -12,11 +12,13 @@ import hmac
 import http.server
 import json
 import os
+import pathlib
 import re
 import select
 import socket
 import socketserver
 import ssl
+import subprocess
 import threading
 import time
 import urllib.parse
@@ -27,7 +29,8 @@ BUCKET = "vault"
 REGION = "eu-central-1"
 KEY_ID = "AKIDMOCK"
 SECRET = "mock/secret+key"
-KMS_KEYS = ("alias/one", "alias/two")
+KMS_KEYS = {name: f"arn:aws:kms:{REGION}:{account}:key/{name}" for name, account in
+            (("one", 111122223333), ("two", 111122223333), ("foreign", 444455556666))}  # fmt: skip
 AUTHORIZATION = re.compile(r"AWS4-HMAC-SHA256 Credential=(\w+)/(\S+), ?SignedHeaders=(\S+), ?Signature=(\w+)")
 
 
@@ -87,6 +90,8 @@ class S3Mock(LoopbackServer):
         self.slow_seconds = 0.2
         self.clock_ahead_seconds = 0
         self.wrapped: dict[str, dict[str, object]] = {}
+        self.aliases = {"alias/one": "one", "alias/two": "two"}
+        self.disabled_keys: set[str] = set()
         self.lock = threading.Lock()
         super().__init__(Exchange)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
@@ -148,6 +153,8 @@ class Exchange(http.server.BaseHTTPRequestHandler):
 
     def find_refusal(self, body: bytes) -> Reply | None:
         parts = AUTHORIZATION.fullmatch(self.headers.get("Authorization", ""))
+        if "User-Agent" not in self.headers:
+            return self.error(403, "Forbidden")
         if not parts or parts[1] not in self.server.logins:
             return self.error(403, "InvalidAccessKeyId")
         secret, token = self.server.logins[parts[1]]
@@ -218,18 +225,39 @@ class Exchange(http.server.BaseHTTPRequestHandler):
 
     def call_kms(self, body: bytes) -> Reply:
         asked = json.loads(body)
-        if asked["KeyId"] not in KMS_KEYS:
-            return self.error(400, "NotFoundException")
-        if self.headers["X-Amz-Target"] == "TrentService.Encrypt":
+        encrypts = self.headers["X-Amz-Target"] == "TrentService.Encrypt"
+        kept = {} if encrypts else self.server.wrapped.get(asked["CiphertextBlob"], {})
+        named = asked.get("KeyId", kept.get("KeyId", ""))  # a ciphertext names its key
+        key = self.server.aliases.get(named, named.rpartition(":key/")[2])
+        if key not in KMS_KEYS:
+            return self.error(400, "NotFoundException" if named else "InvalidCiphertextException")
+        if key in self.server.disabled_keys:
+            return self.error(400, "DisabledException")
+        if encrypts:
             blob = base64.b64encode(os.urandom(184)).decode()
-            self.server.wrapped[blob] = asked
-            return Reply(200, json.dumps({"CiphertextBlob": blob}).replace("/", "\\/").encode())
-        kept = self.server.wrapped.get(asked["CiphertextBlob"])
-        if not kept or kept["EncryptionContext"] != asked["EncryptionContext"]:
+            self.server.wrapped[blob] = asked | {"KeyId": key}
+            return Reply(200, json.dumps({"CiphertextBlob": blob, "KeyId": KMS_KEYS[key]}).replace("/", "\\/").encode())
+        if kept.get("EncryptionContext") != asked["EncryptionContext"]:
             return self.error(400, "InvalidCiphertextException")
-        if kept["KeyId"] != asked["KeyId"]:
+        if kept["KeyId"] != key:
             return self.error(400, "IncorrectKeyException")
-        return Reply(200, json.dumps({"Plaintext": kept["Plaintext"]}, separators=(",", ":")).encode())
+        answer = {"Plaintext": kept["Plaintext"], "KeyId": KMS_KEYS[key]}
+        return Reply(200, json.dumps(answer, separators=(",", ":")).encode())
+
+
+def old_tls_server(folder: pathlib.Path) -> tuple[ssl.SSLContext, str]:
+    """Speaks TLS 1.2 at most, as 127.0.0.1 and service.localhost. Returns: also its certificate's file."""
+    certificate, private = folder / "service.crt", folder / "service.key"
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+         "/CN=service", "-addext", "subjectAltName=IP:127.0.0.1,DNS:service.localhost", "-keyout", private,
+         "-out", certificate],
+        capture_output=True, check=True,
+    )  # fmt: skip
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.maximum_version = ssl.TLSVersion.TLSv1_2
+    tls.load_cert_chain(certificate, private)
+    return tls, str(certificate)
 
 
 class ConnectProxy(LoopbackServer):
@@ -239,6 +267,7 @@ class ConnectProxy(LoopbackServer):
         self.target_port = target_port
         self.asked: set[str] = set()
         super().__init__(Tunnel)
+        self.variables = {"https_proxy": f"http://127.0.0.1:{self.port}", "no_proxy": "", "NO_PROXY": ""}
 
 
 class Tunnel(http.server.BaseHTTPRequestHandler):

@@ -12,7 +12,7 @@ from unittest import mock
 import dev_moto
 from cluster_support import ClusterTestCase
 from role_mock import ROLE_ARN, RoleMock
-from s3_mock import BUCKET, KEY_ID, REGION, SECRET, ConnectProxy, Fault, S3Mock
+from s3_mock import BUCKET, KEY_ID, KMS_KEYS, REGION, SECRET, ConnectProxy, Fault, S3Mock, old_tls_server
 from support import BINARY, ERROR, Http, Server, clean_environment
 
 URL = f"s3://{BUCKET}/shop"
@@ -219,12 +219,47 @@ class EncryptedNodes(AwsCase):
         node = self.started("--encryption-key", "awskms:alias/one")
         self.cli(node, "put", "a", "telltale")
         node.kill()
-        other = self.server("--encryption-key", "awskms:alias/two")
+        other = self.server("--encryption-key", "awskms:two")
         self.assert_refuses_to_start(other, ERROR, "not encrypted with this key")
 
         other.start("--encryption-previous-key", "awskms:alias/one").restart_after_kill()
 
         self.assertIn("telltale", self.cli(other, "get", "a"))
+
+    def test_a_node_follows_its_alias_to_a_new_key_of_the_same_account(self) -> None:
+        node = self.started("--encryption-key", "awskms:alias/one")
+        self.cli(node, "put", "a", "telltale")
+        node.kill()
+        self.s3.aliases["alias/one"] = "foreign"
+        self.assert_refuses_to_start(node, ERROR, f"wrapped by awskms:{KMS_KEYS['one']}")
+        self.s3.aliases["alias/one"] = "two"
+        self.s3.disabled_keys = {"one"}
+        self.assert_refuses_to_start(node, ERROR, "former key must still be enabled")
+
+        self.s3.disabled_keys = set()
+        node.start().kill()
+
+        self.s3.disabled_keys = {"one"}
+        self.assertIn("telltale", self.cli(node.start(), "get", "a"))
+
+    def test_rotations_move_a_running_node_and_its_backups_to_the_new_key_of_an_alias(self) -> None:
+        node = self.started("--encryption-key", "awskms:alias/one")
+        self.cli(node, "backup", "init", URL, "--key", "awskms:alias/one")
+        self.cli(node, "backup", "create")
+        self.s3.aliases["alias/one"] = "two"
+
+        self.cli(node, "encryption", "rotate")
+        self.cli(node, "backup", "rotate-key")
+
+        self.s3.disabled_keys = {"one"}
+        node.restart_after_kill()
+        self.cli(node, "backup", "verify")
+
+    def test_a_key_is_reached_in_the_region_of_its_arn_and_with_tls_1_2(self) -> None:
+        tls, certificate = old_tls_server(self.folder)
+        self.start_mock(tls)
+        os.environ.update(AWS_REGION="us-west-2", AWS_CA_BUNDLE=certificate)
+        self.started("--encryption-key", f"awskms:{KMS_KEYS['one']}")
 
     def test_no_saved_file_stays_plain_in_an_encrypted_directory(self) -> None:
         node = self.started()

@@ -16,6 +16,7 @@ from typing import Any
 from unittest import mock
 
 from cluster_support import ClusterTestCase, voters
+from s3_mock import ConnectProxy, old_tls_server
 from security_support import PLAIN, basic
 from support import BINARY, CONFIG_INVALID, CORRUPTION, ERROR, Server, clean_environment
 
@@ -266,6 +267,8 @@ class Transit(http.server.BaseHTTPRequestHandler):
             self.answer(503, {"errors": ["Vault is sealed"]})
         elif self.headers["X-Vault-Token"] != "hvs.right":
             self.answer(403, {"errors": ["permission denied"]})
+        elif self.server.refusal:
+            self.answer(400, {"errors": [self.server.refusal]})
         elif self.path == "/v1/transit/encrypt/kv":
             ciphertext = "vault:v1:" + base64.b64encode(os.urandom(60)).decode()
             self.server.kept[ciphertext] = body["plaintext"]
@@ -361,7 +364,7 @@ class Keys(EncryptionCase):
 
     def vault(self, tls: ssl.SSLContext | None = None) -> Any:
         vault: Any = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Transit)
-        vault.is_sealed, vault.kept = False, {}
+        vault.is_sealed, vault.kept, vault.refusal = False, {}, ""
         if tls:
             vault.socket = tls.wrap_socket(vault.socket, server_side=True)
         threading.Thread(target=vault.serve_forever, args=(0.05,)).start()
@@ -388,6 +391,34 @@ class Keys(EncryptionCase):
         with mock.patch.dict(os.environ, SSL_CERT_FILE=str(certificate)):
             self.stopped_with_a_key(key)
             self.started_with_the_key("--encryption-key", key)
+
+    def test_vault_is_reached_with_tls_1_2_and_through_a_proxy_unless_it_is_local(self) -> None:
+        tls, certificate = old_tls_server(self.folder)
+        vault = self.vault(tls)
+        proxy = ConnectProxy(vault.server_port)
+        self.addCleanup(proxy.close)
+        self.enterContext(mock.patch.dict(os.environ, proxy.variables, SSL_CERT_FILE=certificate))
+        key = f"vault:transit/kv?token-file={self.secret('t', 'hvs.right')}&addr=https://"
+
+        self.stopped_with_a_key(f"{key}127.0.0.1:{vault.server_port}")
+        self.started_with_the_key("--encryption-key", f"{key}service.localhost:{vault.server_port}")
+
+        self.assertEqual(proxy.asked, {f"service.localhost:{vault.server_port}"})
+
+    def test_the_reasons_of_vault_are_explained(self) -> None:
+        old, new = self.vault(), self.vault()
+        key = f"vault:transit/kv?token-file={self.secret('t', 'hvs.right')}&addr=http://127.0.0.1:"
+        self.stopped_with_a_key(f"{key}{old.server_port}")
+        for reason, advice in (
+            ("missing 'context' for key derivation; the key was created using a derived key", "derived keys"),
+            ("ciphertext or signature version is disallowed by policy (too old)", "min_decryption_version"),
+        ):
+            old.refusal = reason
+            self.assertNotIn("previous-key", self.expect_refused(f"{key}{old.server_port}", ERROR, advice))
+        for present, previous in ((old, new), (new, old)):
+            node = self.server("--encryption-key", f"{key}{present.server_port}",
+                               "--encryption-previous-key", f"{key}{previous.server_port}")  # fmt: skip
+            self.assert_refuses_to_start(node, ERROR, "min_decryption_version")
 
     def test_a_start_waits_for_vault_and_a_running_node_does_without(self) -> None:
         vault = self.vault()

@@ -83,10 +83,15 @@ async::Task<Result<Bytes>> Encryption::wrap(crypto::SecretKey key) {
 
 async::Task<Result<crypto::SecretKey>> Encryption::unwrap(Bytes* wrapped) {
     Result<Bytes> bytes = co_await service_->unwrap(*wrapped);
-    const bool is_previous =
-        bytes.status().code() == Code::kUnauthenticated && previous_ != nullptr;
-    if (is_previous) {
-        bytes = co_await previous_->unwrap(*wrapped);
+    bool is_previous = service_->has_used_former_key();
+    const Code code = bytes.status().code();
+    if (previous_ != nullptr && (code == Code::kUnauthenticated || code == Code::kConflict)) {
+        Result<Bytes> second = co_await previous_->unwrap(*wrapped);
+        // A refused key version explains more than a previous key that does not fit.
+        if (code == Code::kUnauthenticated || second.status().code() != Code::kUnauthenticated) {
+            bytes = std::move(second);
+        }
+        is_previous = true;
     }
     if (bytes.status().code() == Code::kUnauthenticated) {
         co_return Status(Code::kInvalidArgument,

@@ -219,6 +219,13 @@ TEST(KeyLocator, TakesTheThreeForms) {
     EXPECT_TRUE(vault.uses_tls);
 }
 
+TEST(KeyLocator, AnAddressOfVaultNeedsNoPort) {
+    const auto locator =
+        parse_key_locator("vault:transit/kv?addr=https://vault.example&token-file=/t");
+    ASSERT_TRUE(locator.ok());
+    EXPECT_EQ(std::get<VaultKeyPlace>(*locator).address.to_string(), "vault.example:443");
+}
+
 TEST(KeyLocator, RefusesWhatIsIncompleteOrUnsafeAndRepeatsNoneOfIt) {
     for (const char* const text :
          {"",

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "http/message.h"
+#include "http/proxy_network.h"
 
 namespace kvstore::server {
 namespace {
@@ -94,16 +95,11 @@ Result<KeyLocator> parse_vault_place(std::string_view text) {
     std::string_view rest = url;
     place.uses_tls = take_locator_prefix(rest, "https://");
     const bool is_url = place.uses_tls || take_locator_prefix(rest, "http://");
-    rest.remove_suffix(rest.ends_with('/') ? 1 : 0);
-    const Result<env::Address> address = env::Address::parse(rest);
-    if (!is_url || !address.ok() || address->host.empty() || address->port == 0) {
-        return bad_locator("addr is no URL with a host and a port", "addr=http://127.0.0.1:8200");
+    const auto address = http::parse_authority(rest, place.uses_tls ? 443 : 80);
+    if (!is_url || !address) {
+        return bad_locator("addr is not a valid URL", "addr=https://HOST[:PORT]");
     }
-    // A name such as 127.0.0.1.example.org may lead anywhere.
-    const bool is_foreign_name =
-        address->host.starts_with("127.") &&
-        address->host.find_first_not_of("0123456789.") != std::string::npos;
-    if (!place.uses_tls && (!address->is_loopback() || is_foreign_name)) {
+    if (!place.uses_tls && !address->is_loopback()) {
         return Status(Code::kInvalidArgument,
                       "plain http would show the key to the network; addr must be of this "
                       "machine, such as that of a Vault Proxy");

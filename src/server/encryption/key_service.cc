@@ -1,8 +1,8 @@
 #include "server/encryption/key_service.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
-#include <chrono>
 #include <optional>
 #include <utility>
 
@@ -16,12 +16,12 @@
 #include "http/client.h"
 #include "security/secrets.h"
 #include "server/encryption/kms_key_service.h"
+#include "server/service_call.h"
 
 namespace kvstore::server {
 namespace {
 
 constexpr std::size_t kWrapSaltSize = 32;
-constexpr Duration kVaultPatience = std::chrono::seconds(5);
 constexpr std::size_t kVaultAnswerBytesMax = 16U << 10U;
 
 async::Task<Result<Bytes>> make_off_core(env::Disk* disk, Callback<Result<Bytes>()> make) {
@@ -160,18 +160,39 @@ std::optional<std::string> find_vault_datum(const Bytes& answer, const std::stri
     }
 }
 
+// Vault has no error codes. It reports all of these with status 400, and only the text differs.
+struct VaultReason {
+    const char* phrase;
+    std::optional<Code> code;  // nullopt: as for any other refusal
+    const char* advice;
+};
+constexpr std::array<VaultReason, 6> kVaultReasons{{
+    {.phrase = "(too old)",
+     .code = Code::kConflict,
+     .advice =
+         "the data needs a key version below min_decryption_version. Lower that in Vault, "
+         "and raise it only after `kvstore encryption rotate` or `kvstore backup rotate-key`"},
+    {.phrase = "version is too new",
+     .code = std::nullopt,
+     .advice = "the key lacks the version that the data needs; Vault may have been restored from "
+               "an older snapshot"},
+    {.phrase = "key not found", .code = std::nullopt, .advice = "there is no key of that name"},
+    {.phrase = "for key derivation",
+     .code = Code::kInvalidArgument,
+     .advice = "derived keys are not supported; use a key created without derived=true"},
+    {.phrase = "not supported for key type",
+     .code = Code::kInvalidArgument,
+     .advice = "this type of key cannot encrypt; use one of type aes256-gcm96"},
+    {.phrase = "HTTP request to an HTTPS server",
+     .code = Code::kInvalidArgument,
+     .advice = "it expects TLS; write its address with https://"},
+}};
+
 // Wrapped: the ciphertext of Vault's transit engine, as text.
 class VaultKeyService final : public KeyService {
 public:
     VaultKeyService(env::Env& env, VaultKeyPlace place, KeyAccess access)
-        : env_{.scheduler = env.scheduler,
-               .clock = env.clock,
-               .disk = env.disk,
-               .network = place.uses_tls ? *access.tls : env.network,
-               .entropy = env.entropy,
-               .cores = env.cores},
-          place_(std::move(place)),
-          access_(std::move(access)) {}
+        : env_(env), place_(std::move(place)), access_(std::move(access)) {}
 
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
         co_return co_await call(kEncrypt, base64_encode(key.view()));
@@ -215,36 +236,57 @@ private:
         request.headers.emplace_back("X-Vault-Request", "true");
         request.headers.emplace_back("Content-Type", "application/json");
         request.body = "{\"" + std::string(operation.sent) + "\":\"" + text + "\"}";
-        http::Client client(env_, place_.address, {.body_bytes_max = kVaultAnswerBytesMax});
-        const auto deadline = async::Deadline::after(env_.clock.now(), kVaultPatience);
-        const auto answer = co_await client.request(std::move(request), deadline);
+        ServiceCall asked{.server = place_.address,
+                          .has_tls = place_.uses_tls,
+                          .request = std::move(request),
+                          .response_bytes_max = kVaultAnswerBytesMax,
+                          .sources = access_.aws_sources};
+        const auto answer = co_await call_service(&env_, std::move(asked));
         const std::string vault = "Vault at " + place_.address.to_string();
         if (!answer.ok()) {
             co_return Status(Code::kUnavailable,
                              vault + " does not answer: " + std::string(answer.status().message()));
         }
-        const unsigned status = answer->status;
-        const std::string told = vault + " answers " + std::to_string(status) + " to " + path;
-        if (status >= 500 || status == 429 || status == 412) {
-            co_return Status(Code::kUnavailable, told + "; it may be sealed or busy");
-        }
-        if (status == 307) {
-            co_return Status(Code::kUnavailable,
-                             told + "; it may be a standby, and redirects are not followed");
-        }
-        if (status == 401 || status == 403) {
-            co_return Status(Code::kPermissionDenied,
-                             told + "; the token has ended, or may not update that path");
-        }
         auto datum = find_vault_datum(answer->body, operation.answered);
-        if (status != 200 || !datum) {
-            co_return Status(status == 400 ? operation.when_refused : Code::kInvalidArgument,
-                             told + ", without a " + operation.answered);
+        if (answer->status != 200 || !datum) {
+            co_return explain_refusal(
+                *answer,
+                operation,
+                vault + " answers " + std::to_string(answer->status) + " to " + path);
         }
         co_return *std::move(datum);
     }
 
-    env::Env env_;
+    static Status explain_refusal(const http::Response& answer,
+                                  const Operation& operation,
+                                  const std::string& told) {
+        const unsigned status = answer.status;
+        if (status == 429 || status == 412 || status >= 500) {
+            return {Code::kUnavailable, told + "; it may be sealed or busy"};
+        }
+        if (status == 307) {
+            return {Code::kUnavailable,
+                    told + "; it may be a standby, and redirects are not followed"};
+        }
+        if (status == 401 || status == 403) {
+            return {Code::kPermissionDenied,
+                    told +
+                        "; the token has ended, or may not update that path, or the key does not "
+                        "exist"};
+        }
+        if (status == 404) {
+            return {Code::kInvalidArgument, told + "; check the mount path of the transit engine"};
+        }
+        for (const VaultReason& reason : kVaultReasons) {
+            if (answer.body.find(reason.phrase) != Bytes::npos) {
+                return {reason.code.value_or(operation.when_refused), told + "; " + reason.advice};
+            }
+        }
+        return {status == 400 ? operation.when_refused : Code::kInvalidArgument,
+                told + ", without a " + operation.answered};
+    }
+
+    env::Env& env_;
     VaultKeyPlace place_;
     KeyAccess access_;
 };
@@ -265,9 +307,6 @@ Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
         return make_kms_key_service(env, std::move(*kms), access);
     }
     auto& vault = std::get<VaultKeyPlace>(locator);
-    if (vault.uses_tls && access.tls == nullptr) {
-        return Status(Code::kInvalidArgument, "this program cannot reach Vault over https");
-    }
     return Made(std::make_unique<VaultKeyService>(env, std::move(vault), access));
 }
 

@@ -18,8 +18,6 @@ namespace kvstore::server {
 struct KeyAccess {
     // Reads a file that only its owner may read. May block.
     Result<Bytes> (*read_secret)(const std::string& path) = nullptr;
-    // Its connect() speaks TLS and checks the server. Null: https is refused.
-    env::Network* tls = nullptr;
     backup::AwsSources aws_sources{};
     backup::AwsSettings aws_settings{};
 };
@@ -34,11 +32,13 @@ public:
     virtual ~KeyService() = default;
 
     virtual async::Task<Result<Bytes>> wrap(crypto::SecretKey key) = 0;
-    // Errors: also kUnauthenticated: another key has wrapped it.
+    // Errors: also kUnauthenticated: another key has wrapped it. kConflict: the service no longer
+    //         allows the key version that it names; another key may have wrapped it.
     virtual async::Task<Result<Bytes>> unwrap(Bytes wrapped) = 0;
+    // Whether the last successful unwrap() needed another key than the one that wrap() uses now.
+    [[nodiscard]] virtual bool has_used_former_key() const { return false; }
 };
 
-// Errors: kInvalidArgument: it needs TLS, and `access` has none.
 Result<std::unique_ptr<KeyService>> make_key_service(env::Env& env,
                                                      KeyLocator locator,
                                                      const KeyAccess& access);

@@ -1,7 +1,9 @@
 #include "server/encryption/kms_key_service.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include <yaml-cpp/yaml.h>
@@ -45,6 +47,19 @@ Status explain_kms_refusal(const http::Response& answer, const std::string& regi
             told + "; the node needs valid credentials that allow kms:Encrypt and kms:Decrypt"};
 }
 
+// Reads arn:PARTITION:kms:REGION:ACCOUNT:RESOURCE. Returns: empty if `key` is not an ARN.
+std::string_view arn_before_resource(std::string_view key) {
+    constexpr int kColonCount = 5;
+    const bool is_arn = key.starts_with("arn:") && std::ranges::count(key, ':') == kColonCount;
+    return is_arn ? key.substr(0, key.rfind(':')) : std::string_view();
+}
+
+std::string_view region_of_arn(std::string_view key) {
+    std::string_view text = arn_before_resource(key);
+    text = text.substr(0, text.rfind(':'));
+    return text.substr(text.rfind(':') + 1);
+}
+
 class KmsKeyService final : public KeyService {
 public:
     KmsKeyService(env::Env& env, KmsKeyPlace place, const KeyAccess& access)
@@ -55,17 +70,29 @@ public:
                    .sources = access.aws_sources,
                    .answer_bytes_max = kKmsAnswerBytesMax} {
         options_.settings.timeout = kKmsPatience;
+        // KMS finds a key only in that key's region.
+        if (const std::string_view region = region_of_arn(place_.key_id); !region.empty()) {
+            options_.settings.region = region;
+        }
     }
 
     async::Task<Result<Bytes>> wrap(crypto::SecretKey key) override {
-        return call({.name = "Encrypt", .sent = "Plaintext", .answered = "CiphertextBlob"},
-                    base64_encode(key.view()));
+        KVSTORE_CO_TRY(Reply reply, co_await call(kEncrypt, place_.key_id, Bytes(key.view())));
+        co_return std::move(reply.data);
     }
 
     async::Task<Result<Bytes>> unwrap(Bytes wrapped) override {
-        return call({.name = "Decrypt", .sent = "CiphertextBlob", .answered = "Plaintext"},
-                    base64_encode(wrapped));
+        Result<Reply> reply = co_await call(kDecrypt, place_.key_id, wrapped);
+        const bool is_alias = place_.key_id.find("alias/") != std::string::npos;
+        has_used_former_key_ = is_alias && reply.status().code() == Code::kUnauthenticated;
+        if (has_used_former_key_) {
+            reply = co_await decrypt_with_former_key(std::move(wrapped));
+        }
+        KVSTORE_CO_TRY_OK(reply.status());
+        co_return std::move(reply->data);
     }
+
+    [[nodiscard]] bool has_used_former_key() const override { return has_used_former_key_; }
 
 private:
     struct Operation {
@@ -73,19 +100,58 @@ private:
         const char* sent;
         const char* answered;
     };
+    static constexpr Operation kEncrypt{
+        .name = "Encrypt", .sent = "Plaintext", .answered = "CiphertextBlob"};
+    static constexpr Operation kDecrypt{
+        .name = "Decrypt", .sent = "CiphertextBlob", .answered = "Plaintext"};
 
-    async::Task<Result<Bytes>> call(Operation operation, std::string text) {
+    struct Reply {
+        Bytes data;
+        std::string key_arn;
+    };
+
+    // An alias may have moved since `wrapped` was made. Without a KeyId, KMS uses the key that the
+    // ciphertext names. That key must be in the alias's account: otherwise write access to the
+    // files would be enough to plant a key from any account. See docs/adr/0040-kms-aliases.md.
+    async::Task<Result<Reply>> decrypt_with_former_key(Bytes wrapped) {
+        Result<Reply> former = co_await call(kDecrypt, std::string(), std::move(wrapped));
+        const Code code = former.status().code();
+        if (code == Code::kUnavailable || code == Code::kUnauthenticated) {
+            co_return former;
+        }
+        if (!former.ok()) {
+            co_return Status(Code::kUnauthenticated,
+                             "if the alias was moved, its former key must still be enabled and "
+                             "allow kms:Decrypt (" +
+                                 std::string(former.status().message()) + ")");
+        }
+        // Encrypt reports the alias's key, and needs no further permission as DescribeKey would.
+        KVSTORE_CO_TRY(const Reply present, co_await call(kEncrypt, place_.key_id, Bytes("probe")));
+        const std::string_view account = arn_before_resource(present.key_arn);
+        if (account.empty() || account != arn_before_resource(former->key_arn)) {
+            co_return Status(Code::kUnauthenticated,
+                             "it was wrapped by awskms:" + former->key_arn +
+                                 ", which is not in the account of the alias");
+        }
+        co_return former;
+    }
+
+    // An empty `key_id` is left out.
+    async::Task<Result<Reply>> call(Operation operation, std::string key_id, Bytes data) {
         KVSTORE_CO_TRY(const auto client, co_await backup::AwsClient::open(&env_, options_));
         backup::AwsRequest request{.method = http::Method::kPost};
         request.headers["content-type"] = "application/x-amz-json-1.1";
         request.headers["x-amz-target"] = std::string("TrentService.") + operation.name;
         // The context keeps the node from decrypting what other programs wrapped with this key.
-        const Bytes body = R"({"EncryptionContext":{"application":"kvstore"},"KeyId":")" +
-                           place_.key_id + R"(",")" + operation.sent + R"(":")" + text + R"("})";
-        Bytes result;
+        const Bytes body = R"({"EncryptionContext":{"application":"kvstore"},)" +
+                           (key_id.empty() ? "" : R"("KeyId":")" + key_id + R"(",)") + '"' +
+                           operation.sent + R"(":")" + base64_encode(data) + R"("})";
+        Reply result;
         const auto judge = [&](const http::Response& answer) {
-            result = base64_decode(find_kms_member(answer.body, operation.answered)).value_or("");
-            return answer.status == 200 && !result.empty()
+            result.data =
+                base64_decode(find_kms_member(answer.body, operation.answered)).value_or("");
+            result.key_arn = find_kms_member(answer.body, "KeyId");
+            return answer.status == 200 && !result.data.empty()
                        ? Status()
                        : explain_kms_refusal(answer, client->route().region);
         };
@@ -99,6 +165,7 @@ private:
     env::Env& env_;
     KmsKeyPlace place_;
     backup::AwsClient::Options options_;
+    bool has_used_former_key_ = false;
 };
 
 }  // namespace

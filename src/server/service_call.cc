@@ -1,0 +1,29 @@
+#include "server/service_call.h"
+
+#include <chrono>
+#include <utility>
+
+#include "backup/stores/aws_network.h"
+
+namespace kvstore::server {
+
+async::Task<Result<http::Response>> call_service(env::Env* env, ServiceCall call) {
+    constexpr Duration kTimeout = std::chrono::seconds(5);
+    backup::AwsRoute route{.endpoint = {.address = call.server, .has_tls = call.has_tls}};
+    if (call.has_tls && !call.server.is_loopback()) {
+        KVSTORE_CO_TRY(route.proxy, backup::find_https_proxy(call.server, call.sources));
+    }
+    Result<backup::AwsTls> tls = backup::AwsTls();
+    const auto load = [&] {
+        tls = backup::load_aws_tls(route);
+    };
+    co_await env->disk.run_blocking(load);
+    KVSTORE_CO_TRY_OK(tls.status());
+    backup::AwsNetwork network(*env, route, *tls);
+    http::Client client(network.env(), call.server, {.body_bytes_max = call.response_bytes_max});
+    call.request.headers.emplace_back("Host", route.endpoint.authority());
+    const auto deadline = async::Deadline::after(env->clock.now(), kTimeout);
+    co_return co_await client.request(std::move(call.request), deadline);
+}
+
+}  // namespace kvstore::server
