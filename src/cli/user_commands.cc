@@ -140,6 +140,10 @@ JsonAnswer ask_with_notes(ClientSession* session,
     if (session->command == "user" && session->word(0) == "passwd") {
         keep_password(*session, body, answer);
     }
+    if (truth_of(answer, "created")) {
+        write_error("note: there was no user '" + shown_text(session->word(1)) +
+                    "'; tokens with this subject are now refused, until `kvstore user remove`\n");
+    }
     if (session->command == "user" && method == http::Method::kDelete) {
         write_error(
             "note: its certificates would log in a new user of this name; `kvstore cert revoke` "

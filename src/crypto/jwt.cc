@@ -59,21 +59,49 @@ std::vector<std::string> texts_in(const json_t* value) {
     return texts;
 }
 
-const json_t* find_claim(const json_t* claims, const std::string& path) {
-    const json_t* const whole = json_object_get(claims, path.c_str());
-    const std::size_t dot = path.find('.');
-    if (whole != nullptr || dot == std::string::npos) {
-        return whole;
+// A dot may separate two names or be part of one, as in kubernetes.io.namespace.
+json_t* find_claim(const json_t* claims, const std::string& path) {
+    json_t* found = json_object_get(claims, path.c_str());
+    for (std::size_t dot = path.find('.'); found == nullptr && dot != std::string::npos;
+         dot = path.find('.', dot + 1)) {
+        if (const json_t* const inner = json_object_get(claims, path.substr(0, dot).c_str())) {
+            found = find_claim(inner, path.substr(dot + 1));
+        }
     }
-    return find_claim(json_object_get(claims, path.substr(0, dot).c_str()), path.substr(dot + 1));
+    return found;
 }
 
+std::vector<std::string> split_scopes(std::string_view text) {
+    std::vector<std::string> scopes;
+    for (std::size_t at = 0; (at = text.find_first_not_of(' ', at)) != std::string_view::npos;) {
+        at += scopes.emplace_back(text.substr(at, text.find(' ', at) - at)).size();
+    }
+    return scopes;
+}
+
+std::vector<std::string> read_roles(const json_t* claims, const std::string& path) {
+    json_t* const claim = find_claim(claims, path);
+    // Only scopes are split at spaces. Otherwise the group "shop admin" would give the role admin.
+    if ((path == "scope" || path == "scp") && !text_in(claim).empty()) {
+        return split_scopes(text_in(claim));
+    }
+    std::vector<std::string> roles = texts_in(claim);
+    for (void* at = json_object_iter(claim); at != nullptr; at = json_object_iter_next(claim, at)) {
+        const json_t* const value = json_object_iter_value(at);
+        if (json_typeof(value) == JSON_TRUE || is_json_object(value)) {
+            roles.emplace_back(json_object_iter_key(at));
+        }
+    }
+    return roles;
+}
+
+// Headers that point to a key (jku, jwk, x5u, x5c) are ignored: only the issuer's set is trusted.
 Status check_token_header(const json_t* header, const TokenRules& rules) {
     const std::string_view algorithm = text_in(header, "alg");
     if (!is_token_algorithm(algorithm) || std::ranges::count(rules.algorithms, algorithm) == 0) {
         return bad_token("has an algorithm that security.jwt.algorithms does not list");
     }
-    for (const char* const name : {"jku", "jwk", "x5u", "crit", "enc", "zip", "b64"}) {
+    for (const char* const name : {"crit", "enc", "zip", "b64"}) {
         if (json_object_get(header, name) != nullptr) {
             return bad_token("has the header '" + std::string(name) + "', which is not taken");
         }
@@ -100,6 +128,10 @@ Result<TokenClaims> read_claims(const json_t* claims,
     if (!is_json_number(end) || subject.empty() || subject.size() > kSubjectBytesMax) {
         return bad_token("needs 'exp', and a 'sub' of 1 to 256 bytes");
     }
+    // No user could be named after such a subject, so it could not be disabled.
+    if (std::ranges::any_of(subject, [](unsigned char c) { return c < ' ' || c == 0x7f; })) {
+        return bad_token("has a control character in 'sub'");
+    }
     if (json_number_value(end) + kLeeway <= now) {
         return bad_token("has expired by this node's clock");
     }
@@ -108,7 +140,7 @@ Result<TokenClaims> read_claims(const json_t* claims,
     }
     const double ends = std::min(json_number_value(end) + kLeeway, kFarFuture);
     return TokenClaims{.subject = std::string(subject),
-                       .roles = texts_in(find_claim(claims, rules.role_claim)),
+                       .roles = read_roles(claims, rules.role_claim),
                        .ends_ms = static_cast<std::uint64_t>(ends * 1000)};
 }
 
@@ -188,6 +220,10 @@ Result<TokenKeys> TokenKeys::parse(std::string_view text) {
     constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
     const TokenJson set = json_of(text.substr(text.starts_with(kByteOrderMark) ? 3 : 0));
     const json_t* const listed = json_object_get(set.get(), "keys");
+    if (listed == nullptr && !text_in(set.get(), "jwks_uri").empty()) {
+        return Status(Code::kInvalidArgument,
+                      "it is the issuer's discovery document; use the URL in its field jwks_uri");
+    }
     if (listed == nullptr || json_typeof(listed) != JSON_ARRAY) {
         return Status(Code::kInvalidArgument, R"(it is no {"keys":[...]} in UTF-8)");
     }

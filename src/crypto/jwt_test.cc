@@ -7,10 +7,15 @@
 #include <vector>
 
 #include <cjose/cjose.h>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 namespace kvstore::crypto {
 namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 
 class SignedTokens : public ::testing::Test {
 protected:
@@ -40,6 +45,9 @@ protected:
     Result<TokenClaims> verify(std::string_view token, const std::string& role_claim = "groups") {
         return keys_.verify(
             token, {.issuer = "id", .audience = "shop", .role_claim = role_claim}, /*now_ms=*/0);
+    }
+    std::vector<std::string> roles(const std::string& role_claim, const std::string& member) {
+        return verify(sign(R"("sub":"ada",)" + member), role_claim)->roles;
     }
 
 private:
@@ -73,6 +81,41 @@ TEST(IssuerKeys, AKeyWithMisplacedPaddingIsSkipped) {
           R"("y":"QKjSZdlOKcm5Fg47ogXfdD8bYspBIMc1zisxinZEz=A===")"}) {
         EXPECT_TRUE(TokenKeys::parse(R"({"keys":[{)" + key + "}]}")->empty()) << key;
     }
+}
+
+TEST(IssuerKeys, ADiscoveryDocumentIsRecognised) {
+    const Status refused = TokenKeys::parse(R"({"jwks_uri":"https://id.example/keys"})").status();
+    EXPECT_THAT(refused.message(), HasSubstr("jwks_uri"));
+}
+
+TEST_F(SignedTokens, EachDotOfTheRoleClaimMayBePartOfAName) {
+    const std::string pod = R"("kubernetes":{"io":1},"kubernetes.io":{"namespace":"shop"})";
+    EXPECT_THAT(roles("kubernetes.io.namespace", pod), ElementsAre("shop"));
+    EXPECT_THAT(roles("kubernetes.io.pod", pod), IsEmpty());
+    EXPECT_THAT(roles("a.b.c.d", R"("a":{"b.c":{"d":["x","y"]}})"), ElementsAre("x", "y"));
+}
+
+TEST_F(SignedTokens, OnlyScopesAreSplitAtSpaces) {
+    EXPECT_THAT(roles("scope", R"("scope":" openid  reader")"), ElementsAre("openid", "reader"));
+    EXPECT_THAT(roles("scp", R"("scp":["a b","c"])"), ElementsAre("a b", "c"));
+    EXPECT_THAT(roles("groups", R"("groups":"shop admin")"), ElementsAre("shop admin"));
+}
+
+TEST_F(SignedTokens, AnObjectGivesTheRolesThatItAffirms) {
+    EXPECT_THAT(roles("r", R"("r":{"a":{"1":"x"},"b":true,"c":false,"d":null,"e":"no","f":[]})"),
+                ElementsAre("a", "b"));
+}
+
+TEST_F(SignedTokens, HeadersThatPointToAKeyAreIgnored) {
+    for (const char* const name : {"jku", "jwk", "x5u"}) {
+        EXPECT_TRUE(verify(sign(R"("sub":"ada")", name)).ok()) << name;
+    }
+    EXPECT_FALSE(verify(sign(R"("sub":"ada")", "crit")).ok());
+}
+
+TEST_F(SignedTokens, ASubjectThatCouldNotBeDisabledIsRefused) {
+    EXPECT_TRUE(verify(sign(R"("sub":"j\u00f6rg m")")).ok());
+    EXPECT_FALSE(verify(sign(R"("sub":"a\nb")")).ok());
 }
 
 }  // namespace

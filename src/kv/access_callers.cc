@@ -17,6 +17,23 @@ std::string who_is(const CallContext& context) {
     return label.empty() ? "a client without a name" : "'" + label + "'";
 }
 
+// Returns: the end of a refusal's message; empty unless the caller's token has no known role.
+std::string missing_role_advice(const CallContext& context, const security::Policy& policy) {
+    if (context.caller == nullptr || context.caller->proof.kind != security::Proof::Kind::kToken) {
+        return {};
+    }
+    const std::vector<std::string>& roles = context.caller->proof.roles;
+    if (roles.empty()) {
+        return "; the token has no role in the claim that security.jwt.role_claim names";
+    }
+    const auto exists = [&policy](const std::string& role) {
+        return policy.find_role(role) != nullptr;
+    };
+    return std::ranges::any_of(roles, exists)
+               ? ""
+               : "; none of the token's roles exists here; see `kvstore role list`";
+}
+
 }  // namespace
 
 void Access::show(Warden* warden, std::shared_ptr<const security::Rules> rules) {
@@ -116,7 +133,8 @@ Status Access::check(const CallContext& context, Verb verb, std::string_view act
         note_refusal(context.caller.get(), {.action = shown});
         return {Code::kPermissionDenied,
                 who_is(context) + " lacks the right '" + std::string(security::verb_name(verb)) +
-                    "', which " + shown + " needs"};
+                    "', which " + shown + " needs" +
+                    missing_role_advice(context, *gatekeeper_.rules().policy)};
     }
     if (verb == Verb::kObserve || verb == Verb::kAudit) {
         return {};
@@ -198,7 +216,8 @@ Status Access::deny(const CallContext& context, std::string_view keyspace, const
                  {.action = verb, .keyspace = std::string(keyspace), .key = Bytes(lack.key)});
     return {Code::kPermissionDenied,
             who_is(context) + " lacks the right '" + verb +
-                "' on keys of this request in keyspace '" + std::string(keyspace) + "'"};
+                "' on keys of this request in keyspace '" + std::string(keyspace) + "'" +
+                missing_role_advice(context, *gatekeeper_.rules().policy)};
 }
 
 Status Access::judge(const CallContext& context,

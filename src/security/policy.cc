@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/clean_text.h"
+#include "base/json_escape.h"
 
 namespace kvstore::security {
 namespace {
@@ -85,16 +86,38 @@ Status check_entry(const Policy& /*policy*/, const std::vector<Grant>& grants) {
     return check_count(grants.size(), kGrantsMax, "grants");
 }
 
-// A disabled user shuts out the tokens with its name as their subject, which an issuer spells.
-template <typename T>
-bool bars_subject(std::string_view name, const T& entry) {
-    constexpr std::size_t kSubjectBytesMax = 256;
-    if constexpr (std::is_same_v<T, User>) {
-        return entry.is_disabled && entry.passwords.empty() && !name.empty() &&
-               name.size() <= kSubjectBytesMax &&
-               std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; });
+// Subjects and groups are named by a token's issuer, not by us.
+bool is_issuer_name(std::string_view name) {
+    constexpr std::size_t kIssuerNameBytesMax = 256;
+    return !name.empty() && name.size() <= kIssuerNameBytesMax && is_utf8(name) &&
+           std::ranges::none_of(name, [](unsigned char c) { return c < ' ' || c == 0x7f; });
+}
+
+Status check_name(std::string_view name, const ApiKey& /*key*/) {
+    return is_spelled_with(name, "._-@")
+               ? Status()
+               : bad_rule(shown_name(name) +
+                          " is no name for a key; write 1 to 128 of a-z A-Z 0-9 . _ - @");
+}
+
+// A disabled user blocks the tokens that have its name as their subject.
+Status check_name(std::string_view name, const User& user) {
+    if (is_spelled_with(name, "._-@") ||
+        (user.is_disabled && user.passwords.empty() && is_issuer_name(name))) {
+        return {};
     }
-    return false;
+    return bad_rule(shown_name(name) +
+                    " is no name for a user; write 1 to 128 of a-z A-Z 0-9 . _ - @. A token's "
+                    "subject is blocked with `kvstore user disable`, and unblocked with `kvstore "
+                    "user remove`");
+}
+
+Status check_name(std::string_view name, const std::vector<Grant>& /*role*/) {
+    return is_issuer_name(name)
+               ? Status()
+               : bad_rule(shown_name(name) +
+                          " is no name for a role; write 1 to 256 bytes of UTF-8 without control "
+                          "characters");
 }
 
 template <typename T>
@@ -102,10 +125,7 @@ Status check_entries(const Policy& policy,
                      const Policy::Named<T>& entries,
                      const std::string& kind) {
     for (const auto& [name, entry] : entries) {
-        if (!is_spelled_with(name, "._-@") && !bars_subject(name, entry)) {
-            return bad_rule(shown_name(name) + " is no name for a " + kind +
-                            "; write 1 to 128 of a-z A-Z 0-9 . _ - @");
-        }
+        KVSTORE_TRY_OK(check_name(name, entry));
         if (const Status checked = check_entry(policy, entry); !checked.ok()) {
             return checked.with_context(kind + " " + shown_name(name));
         }

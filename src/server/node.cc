@@ -363,6 +363,7 @@ void Node::make_front_ends() {
     facts.inspector = &inspector_.emplace(*kv_, config_, registry_);
     facts.encryption = config_.encryption;
     facts.certificates = certificates_.get();
+    facts.accepts_tokens = !config_.tokens.issuer.empty();
     rest_ = std::make_unique<rest::RestService>(
         kv_->access(),
         registry_,

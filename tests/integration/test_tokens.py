@@ -4,12 +4,17 @@ import base64
 import hmac
 import http.server
 import json
+import os
+import ssl
 import subprocess
 import threading
 import time
 import unittest
+from collections.abc import Callable
 from typing import Any
+from unittest import mock
 
+from s3_mock import ConnectProxy, old_tls_server
 from security_support import SecurityTestCase, bearer
 from support import CONFIG_INVALID, Server
 
@@ -60,19 +65,27 @@ class Tokens(SecurityTestCase):
     def status(node: Server, token: str, method: str = "GET") -> int:
         return int(node.http(method, "/v1/keys/k", None, bearer(token)).status)
 
-    def test_only_a_right_token_is_taken(self) -> None:
-        asked: list[str] = []
+    def issuer(self, asked: list[str], tls: ssl.SSLContext | None = None) -> int:
+        """Serves the keys behind a filter that wants the usual headers. Returns: its port."""
         keys = self.keys
 
         class Issuer(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:  # noqa: N802
                 asked.append(self.path)
-                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(keys), keys))
+                status = 200 if self.headers["User-Agent"] and "json" in self.headers.get("Accept", "") else 403
+                self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%b" % (status, len(keys), keys))
 
         issuer = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Issuer))
-        threading.Thread(target=issuer.serve_forever, daemon=True).start()
+        if tls:
+            issuer.socket = tls.wrap_socket(issuer.socket, server_side=True)
+        threading.Thread(target=issuer.serve_forever, args=(0.05,), daemon=True).start()
         self.addCleanup(issuer.shutdown)
-        node = self.secured(*CLAIMS, "--security-jwt-jwks", f"http://127.0.0.1:{issuer.server_port}/keys")
+        return issuer.server_port
+
+    def test_only_a_right_token_is_taken(self) -> None:
+        asked: list[str] = []
+        port = self.issuer(asked)
+        node = self.secured(*CLAIMS, "--security-jwt-jwks", f"http://127.0.0.1:{port}/keys")
         good = self.token()
         self.assertEqual([self.status(node, token) for token in (good, self.token("RS256"))], [404, 404])
         self.assertEqual(self.status(node, good, "DELETE"), 403)
@@ -86,7 +99,9 @@ class Tokens(SecurityTestCase):
             self.token(header={"kid": "RS256"}),
             self.token(header={"kid": "new"}),
             self.token(header={"kid": "newer"}),
-            self.token(header={"jku": "https://id.example/other"}),
+            self.token(header={"kid": "other", "jku": f"http://127.0.0.1:{port}/other"}),
+            self.token(header={"crit": ["exp"]}),
+            good.rsplit(".", 1)[0] + ".A===",
             self.token(aud="bank"),
             self.token(iss="other"),
             self.token(exp=time.time() - 60),
@@ -102,6 +117,46 @@ class Tokens(SecurityTestCase):
         self.assertEqual(client("ACL", "WHOAMI"), b"jwt:ada")
         self.admin(node, "POST", "/v1/security/users", {"name": "ada", "password": False, "disabled": True})
         self.assertIn("disabled", str(client.pipeline([["GET", "k"]])))
+
+    def test_an_issuer_is_reached_with_tls_1_2_and_through_a_proxy(self) -> None:
+        tls, certificate = old_tls_server(self.folder)
+        port = self.issuer([], tls)
+        proxy = ConnectProxy(port)
+        self.addCleanup(proxy.close)
+        self.enterContext(mock.patch.dict(os.environ, proxy.variables, SSL_CERT_FILE=certificate))
+        node = self.secured(*CLAIMS, "--security-jwt-jwks", f"https://service.localhost:{port}/keys")
+        self.assertEqual((self.status(node, self.token()), proxy.asked), (404, {f"service.localhost:{port}"}))
+
+    def with_key_file(self) -> tuple[Server, Callable[..., str]]:
+        """Returns: a node, and a function that runs a command there as its owner."""
+        (self.folder / "keys.json").write_bytes(self.keys)
+        node = self.secured(*CLAIMS, "--security-jwt-jwks", str(self.folder / "keys.json"))
+        self.eventually((node.data_dir / "admin.key").exists)
+        return node, lambda *words, **options: self.command(*words, "--data-dir", str(node.data_dir), **options)
+
+    def test_any_subject_can_be_disabled(self) -> None:
+        node, run = self.with_key_file()
+        for subject in ("auth0|123", "system:serviceaccount:shop:app", "jörg m@example.org", "repo:a/b", "f81d-4fae"):
+            token = self.token(sub=subject)
+            self.assertEqual(self.status(node, token), 404)
+            self.assertIn("there was no user", run("user", "disable", subject))
+            self.assertEqual(self.status(node, token), 401)
+        self.assertNotIn("there was no user", run("user", "disable", "auth0|123"))
+        self.assertIn("user remove", self.admin(node, "PATCH", "/v1/security/users/repo:a%2Fb",
+                                                {"disabled": False}, expect=400)["detail"])  # fmt: skip
+        run("user", "remove", "repo:a/b")
+        self.assertEqual(self.status(node, self.token(sub="repo:a/b")), 404)
+        self.admin(node, "PATCH", "/v1/security/users/typo", {"disabled": False}, expect=404)
+        self.admin(self.secured(), "PATCH", "/v1/security/users/typo", {"disabled": True}, expect=404)
+
+    def test_a_role_may_have_the_name_of_any_group(self) -> None:
+        node, run = self.with_key_file()
+        for groups, words in (([], b"role_claim"), (["/shop/readers"], b"none of the token's roles")):
+            self.assertIn(words, node.http("GET", "/v1/keys/k", None, bearer(self.token(groups=groups))).data)
+        for group in ("/shop/readers", "system:serviceaccounts:shop", "Domain Users"):
+            run("role", "grant", group, "read")
+            self.assertEqual(self.status(node, self.token(groups=group)), 404)
+        self.admin(node, "PUT", "/v1/security/roles/a%0Ab", {"grants": []}, expect=400)
 
     def test_keys_from_a_file_and_settings_in_yaml(self) -> None:
         (self.folder / "keys.json").write_bytes(self.keys)

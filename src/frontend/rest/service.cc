@@ -307,7 +307,8 @@ async::Task<http::Response> RestService::answer_route(const Route* route,
                       .request = request,
                       .access = kv_,
                       .context = context,
-                      .certificates = facts_.certificates};
+                      .certificates = facts_.certificates,
+                      .accepts_tokens = facts_.accepts_tokens};
         response =
             co_await answer_at_desk(std::get<Route::DeskAnswer>(route->answer), std::move(call));
     }

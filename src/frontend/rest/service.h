@@ -44,6 +44,7 @@ struct NodeFacts {
     MonotonicTime started;
     KeyRotation* encryption = nullptr;  // null: the node's files are plain
     security::CertificateOffice* certificates = nullptr;
+    bool accepts_tokens = false;
     Inspector* inspector = nullptr;  // null: the service is no part of a server
 };
 

@@ -299,11 +299,20 @@ DeskReply change_user(DeskCall* call) {
         KVSTORE_CO_TRY(change.passwords,
                        co_await read_passwords(call, body->at("password"), &answer));
     }
+    // The subject of a token has no user until it is disabled.
+    const bool may_create = call->accepts_tokens && change.is_disabled == true && body->size() == 1;
+    bool is_created = false;
     const auto edit = [&](Policy& policy) {
+        is_created = may_create && policy.users.try_emplace(name).second;
         const auto user = policy.users.find(name);
         return user != policy.users.end() ? change.apply(user->second) : no_such("user", name);
     };
-    co_return co_await change_rules(call, "user change " + name + change.text(), edit, answer);
+    KVSTORE_CO_TRY(
+        answer, co_await change_rules(call, "user change " + name + change.text(), edit, answer));
+    if (is_created) {
+        answer["created"] = true;
+    }
+    co_return answer;
 }
 
 DeskReply remove_user(DeskCall* call) {

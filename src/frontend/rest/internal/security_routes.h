@@ -27,6 +27,7 @@ struct DeskCall {
     kv::Access& access;
     kv::CallContext context;
     security::CertificateOffice* certificates = nullptr;  // null: the node has none
+    bool accepts_tokens = false;
 };
 // The body of a 200.
 using DeskReply = async::Task<Result<boost::json::object>>;
