@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <mutex>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -11,6 +13,8 @@
 
 #include <p11-kit-1/p11-kit/pkcs11.h>
 
+#include "base/fields.h"
+#include "crypto/digest.h"
 #include "crypto/internal/octets.h"
 
 namespace kvstore::crypto {
@@ -35,13 +39,27 @@ Status token_error(CK_RV result, std::string_view call) {
         case CKR_DEVICE_MEMORY:
         case CKR_DEVICE_REMOVED:
         case CKR_TOKEN_NOT_PRESENT:
+        case CKR_HOST_MEMORY:
+        case CKR_SLOT_ID_INVALID:
         case CKR_SESSION_CLOSED:
+        case CKR_SESSION_HANDLE_INVALID:  // the usual result after a token was removed
         case CKR_SESSION_COUNT: return {Code::kUnavailable, "the token has failed: " + told};
         default: return {Code::kInvalidArgument, told};
     }
 }
 
-// A login to a token, with one key found.
+// C_Initialize, C_Finalize and a login each affect the whole process, so sessions must not overlap.
+struct TokenProcessState {
+    std::mutex mutex;
+    std::set<Bytes> refused_logins;  // digests of library, token and PIN
+};
+
+TokenProcessState& token_process_state() {
+    static TokenProcessState state;
+    return state;
+}
+
+// A login to a token, with one key found. Its constructor waits until no other exists.
 class TokenSession {
 public:
     TokenSession() = default;
@@ -49,8 +67,11 @@ public:
     TokenSession& operator=(const TokenSession&) = delete;
     // The library stays loaded: some cannot be unloaded safely.
     ~TokenSession() {
-        if (calls_ != nullptr) {
-            calls_->C_Finalize(nullptr);  // ends the session too
+        if (session_ != CK_INVALID_HANDLE) {
+            calls_->C_CloseSession(session_);
+        }
+        if (must_finalize_) {
+            calls_->C_Finalize(nullptr);
         }
     }
 
@@ -60,9 +81,7 @@ public:
         KVSTORE_TRY_OK(token_error(
             calls_->C_OpenSession(slot, CKF_SERIAL_SESSION, nullptr, nullptr, &session_),
             "C_OpenSession"));
-        Bytes pin = key.pin;
-        KVSTORE_TRY_OK(
-            token_error(calls_->C_Login(session_, CKU_USER, octets(pin), pin.size()), "C_Login"));
+        KVSTORE_TRY_OK(log_in(key));
         return find_key(key.object);
     }
 
@@ -115,11 +134,35 @@ private:
                     path + " is no PKCS#11 library that can be loaded: " +
                         (why != nullptr ? why : "it lists no functions")};
         }
+        calls_ = calls;
         CK_C_INITIALIZE_ARGS arguments{};
         arguments.flags = CKF_OS_LOCKING_OK;
-        KVSTORE_TRY_OK(token_error(calls->C_Initialize(&arguments), "C_Initialize"));
-        calls_ = calls;
-        return {};
+        CK_RV result = calls_->C_Initialize(&arguments);
+        if (result == CKR_CANT_LOCK) {
+            result = calls_->C_Initialize(nullptr);  // calls never overlap, so it needs no locks
+        }
+        must_finalize_ = result == CKR_OK;
+        // Another user of the library, such as an OpenSSL provider, may have initialized it.
+        return token_error(result == CKR_CRYPTOKI_ALREADY_INITIALIZED ? CKR_OK : result,
+                           "C_Initialize");
+    }
+
+    Status log_in(const TokenKey& key) {
+        std::set<Bytes>& refused = token_process_state().refused_logins;
+        const Bytes login = sha256(encode_fields(std::vector{key.module_path, key.token, key.pin}));
+        if (!refused.contains(login)) {
+            Bytes pin = key.pin;
+            const CK_RV result = calls_->C_Login(session_, CKU_USER, octets(pin), pin.size());
+            if (result != CKR_PIN_INCORRECT && result != CKR_PIN_INVALID &&
+                result != CKR_PIN_LEN_RANGE) {
+                return token_error(result == CKR_USER_ALREADY_LOGGED_IN ? CKR_OK : result,
+                                   "C_Login");
+            }
+            refused.insert(login);
+        }
+        return {Code::kPermissionDenied,
+                "the token refuses the PIN; correct the PIN file. To avoid locking the token, this "
+                "PIN is not tried again until a restart"};
     }
 
     Result<CK_SLOT_ID> find_slot(const std::string& label) {
@@ -161,8 +204,10 @@ private:
         return {};
     }
 
+    const std::lock_guard<std::mutex> lock_{token_process_state().mutex};
     CK_FUNCTION_LIST* calls_ = nullptr;
-    CK_SESSION_HANDLE session_ = 0;
+    bool must_finalize_ = false;
+    CK_SESSION_HANDLE session_ = CK_INVALID_HANDLE;
     CK_OBJECT_HANDLE key_ = 0;
 };
 

@@ -17,10 +17,11 @@ struct TokenKey {
 };
 
 // Each call loads the library, logs in, and ends all of that again. It blocks.
-// Requires: one call at a time in the process.
+// Any thread may call; the calls of a process run one at a time.
 // Returns:  the nonce that the token used, the ciphertext and the tag.
 // Errors:   kUnavailable: the token is not there or has failed, and may come back.
-//           kPermissionDenied: the PIN is refused; more attempts may lock the token.
+//           kPermissionDenied: the PIN is refused. The process never sends that PIN to that token
+//           again, because a few wrong attempts lock a token.
 //           kInvalidArgument: the library or the key is missing or unfit.
 Result<Bytes> seal_with_token(const TokenKey& key, Nonce nonce, ByteView plain);
 // Errors: as seal_with_token(); kUnauthenticated: this key did not seal it.

@@ -1,6 +1,7 @@
 """Encryption at rest: nothing readable on the disk, every change noticed, keys from three places."""
 
 import base64
+import concurrent.futures
 import contextlib
 import http.server
 import json
@@ -57,6 +58,18 @@ class EncryptionCase(ClusterTestCase):
         path.write_text(content)
         path.chmod(0o600)
         return str(path)
+
+    def make_token(self) -> None:
+        """Makes the SoftHSM token `prod`, with the key `kv` and the PIN 4711."""
+        (self.folder / "tokens").mkdir()
+        settings = self.secret("softhsm2.conf", f"directories.tokendir = {self.folder}/tokens\n")
+        self.enterContext(mock.patch.dict(os.environ, SOFTHSM2_CONF=settings))
+        (self.folder / "aes").write_text(os.urandom(16).hex())  # a newline or NUL spoils the import
+        for words in (
+            ("--init-token", "--free", "--label", "prod", "--so-pin", "0000"),
+            ("--import", self.folder / "aes", "--aes", "--token", "prod", "--label", "kv", "--id", "01"),
+        ):
+            subprocess.run(["softhsm2-util", *map(str, words), "--pin", "4711"], check=True, capture_output=True)
 
     def run_offline(self, *words: object, expect: int = 0) -> str:
         ended = subprocess.run(
@@ -339,15 +352,7 @@ class Keys(EncryptionCase):
         self.assertTrue((node.data_dir / "policy").exists())
 
     def test_a_token_takes_over_from_a_key_file(self) -> None:
-        (self.folder / "tokens").mkdir()
-        settings = self.secret("softhsm2.conf", f"directories.tokendir = {self.folder}/tokens\n")
-        self.enterContext(mock.patch.dict(os.environ, SOFTHSM2_CONF=settings))
-        (self.folder / "aes").write_text(os.urandom(16).hex())  # a newline or NUL spoils the import
-        for words in (
-            ("--init-token", "--free", "--label", "prod", "--so-pin", "0000"),
-            ("--import", self.folder / "aes", "--aes", "--token", "prod", "--label", "kv", "--id", "01"),
-        ):
-            subprocess.run(["softhsm2-util", *map(str, words), "--pin", "4711"], check=True, capture_output=True)
+        self.make_token()
         token = f"pkcs11:token=prod;object=kv?module-path={SOFT_HSM}&pin-source={self.secret('pin', '4711')}"
         self.stopped_with_a_key(self.key)
         self.expect_refused(token, ERROR, "not encrypted with this key")
@@ -445,6 +450,43 @@ class Keys(EncryptionCase):
         self.expect_refused(key.replace("/kv?", "/other?"), ERROR, "not encrypted with this key")
         self.secret("token", "hvs.wrong")
         self.assertNotIn("hvs.", self.expect_refused(key, ERROR, "answers 403"))
+
+
+class BackupKeyInAToken(EncryptionCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.make_token()
+        pin, key = self.secret("pin", "4711"), "pkcs11:token=prod;object=kv"
+        self.store = self.started("--backup-pkcs11-module", SOFT_HSM, "--backup-pkcs11-pin-file", pin)
+        self.cli(self.store, "backup", "init", str(self.folder / "backups"), "--key", key)
+
+    def list_backups(self) -> int:
+        return self.store.http("POST", "/v1/admin/backup/list").status
+
+    def test_concurrent_calls_all_succeed(self) -> None:
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            calls = [pool.submit(self.list_backups) for _ in range(60)]
+
+        self.assertEqual({call.result() for call in calls}, {200})
+
+    def test_a_refused_pin_is_not_sent_again(self) -> None:
+        def token_state() -> bytes:
+            """SoftHSM raises a counter in this file at each login, also at a failed one."""
+            return next(self.folder.glob("tokens/*/token.object")).read_bytes()
+
+        self.secret("pin", "0815")
+        before = token_state()
+        self.assertEqual(self.list_backups(), 403)
+        after_one_login = token_state()
+        self.assertNotEqual(after_one_login, before)
+
+        self.cli(self.store, "backup", "start")
+        self.eventually(lambda: "refuses the PIN" in self.cli(self.store, "backup", "status"))
+        self.assertEqual(self.list_backups(), 403)
+
+        self.assertEqual(token_state(), after_one_login)
+        self.secret("pin", "4711")
+        self.assertEqual(self.list_backups(), 200)
 
 
 if __name__ == "__main__":
