@@ -27,6 +27,7 @@ constexpr auto kFlags = std::to_array<FlagSpec>({
     {.name = "keep-time-left", .value = "", .help = "keys get the lifetime that they had left"},
     {.name = "to-time", .value = "TIME", .help = "'10m ago', '2026-12-18 14:05:00' [the newest]"},
     {.name = "with-users", .value = "", .help = "also restore roles and users; users are disabled"},
+    {.name = "users-only", .value = "", .help = "like --with-users, but restore no keyspace"},
     {.name = "at", .value = "TIME", .help = "the moment to verify"},
     {.name = "from", .value = "URL", .help = "another repository than the cluster's own"},
     {.name = "key", .value = "SOURCE", .help = "where the nodes find the key, such as file:PATH"},
@@ -173,8 +174,8 @@ constexpr auto kActions = std::to_array<Action>({
     {"verify", "[NAME]", "--at --from --key --recovery-key-file", do_job},
     {"restore",
      "[NAME]",
-     "--to-time --keyspace --as --prefix --replace --keep-time-left --with-users --from --key "
-     "--recovery-key-file",
+     "--to-time --keyspace --as --prefix --replace --keep-time-left --with-users --users-only "
+     "--from --key --recovery-key-file",
      do_job},
     {"rotate-key", "", "--key --recovery-key-file --rewrite", rotate_key},
     {"cancel", "", "", cancel},
@@ -248,8 +249,9 @@ Ending carry_out(ClientSession* session, Action action, std::string folder, std:
         set_bytes(request.body, action.word == "URL" ? "url" : "name", session->word(word_at));
     }
     const char* const variable = std::getenv("KVSTORE_KEYSPACE");
-    if (action.takes("keyspace") &&
-        (arguments.has("keyspace") || (variable != nullptr && *variable != '\0'))) {
+    const bool uses_variable =
+        variable != nullptr && *variable != '\0' && !arguments.has("users-only");
+    if (action.takes("keyspace") && (arguments.has("keyspace") || uses_variable)) {
         set_bytes(request.body, "keyspace", session->api.options().keyspace);
     }
     for (const FlagSpec& flag : kFlags) {

@@ -127,7 +127,16 @@ async::Task<Result<BackupStatus>> BackupDesk::status() {
     if (access_.is_guarded() && !has(Verb::kBackup)) {
         KVSTORE_CO_TRY_OK(access_.check(context_, Verb::kObserve, "backup status"));
     }
-    co_return co_await at_home(&Backups::status);
+    KVSTORE_CO_TRY(BackupStatus status, co_await at_home(&Backups::status));
+    // The notes of such a job name users.
+    if (access_.is_guarded() && !has(Verb::kSecure)) {
+        for (BackupJob& job : status.jobs) {
+            if (job.order.has_users) {
+                job.notes.clear();
+            }
+        }
+    }
+    co_return status;
 }
 
 async::Task<Result<BackupListing>> BackupDesk::list(RepositoryPlace place) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "async/task.h"
@@ -29,6 +30,10 @@ struct BackupSchedule {
     Duration keep{};
 };
 
+// As the keyspace of a restore with users, it selects no keyspace. No keyspace can have this name,
+// so a node of version 0.2 that takes over the job fails it and changes nothing.
+inline constexpr std::string_view kUsersOnly = "@users";
+
 // Long work. A cluster does one job at a time, and goes on with it when a node dies.
 struct BackupOrder {
     enum class Kind : std::uint8_t {
@@ -52,6 +57,8 @@ struct BackupOrder {
     bool replaces = false;
     bool keeps_time_left = false;
     bool has_users = false;
+
+    [[nodiscard]] bool is_users_only() const { return has_users && keyspace == kUsersOnly; }
 };
 
 struct BackupJob {

@@ -116,6 +116,7 @@ class OnANode(SecurityTestCase):
             (keeper, "backup/list", {"from": place}, "secure"),
             (keeper, "backup/verify", {"recovery_key": secret}, "secure"),
             (keeper, "backup/restore", {"with_users": True}, "secure"),
+            (keeper, "backup/restore", {"users_only": True}, "secure"),
             (keeper, "backup/restore", {"keyspace": "default", "as": "redis/1"}, "read"),
             (keeper, "backup/restore", {"keyspace": "redis/1", "as": "default"}, "write"),
         ):

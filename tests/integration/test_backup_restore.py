@@ -1,15 +1,17 @@
 """Restores on real nodes: into other clusters, over a keyspace in use, and onto a disk that fills."""
 
 # mypy: allow-untyped-calls
+import base64
 import concurrent.futures
 import os
 import pathlib
 import subprocess
 import unittest
+from typing import Any
 
 from backup_support import BackupTestCase
 from security_support import SecurityTestCase, grant
-from support import RedisError
+from support import RedisError, Server
 
 FORMAT_1 = pathlib.Path(__file__).resolve().parents[1] / "compat/backups/format-1"
 
@@ -116,6 +118,60 @@ class Restores(BackupTestCase):
 
 
 class Users(SecurityTestCase):
+    def run_job(self, node: Server, kind: str, **body: object) -> Any:
+        def newest() -> Any:
+            return self.admin(node, "GET", "/v1/admin/backup")["jobs"][0]
+
+        self.admin(node, "POST", f"/v1/admin/backup/{kind}", body)
+        self.eventually(lambda: newest()["state"] != "running")
+        return newest()
+
+    def test_revocations_and_audit_levels_come_back_and_disabled_users_are_named(self) -> None:
+        old, new, place = self.secured(), self.secured(), str(self.folder / "backups")
+        for name, is_disabled in (("bob", False), ("eve", True)):
+            self.admin(old, "POST", "/v1/security/users", {"name": name, "password": False, "disabled": is_disabled})
+        self.admin(old, "PUT", "/v1/security/revoked/" + "ab" * 32)
+        for node, levels in ((old, {"a": "writes", "b": "all", "c": "writes"}), (new, {"b": "writes", "c": "all"})):
+            for keyspace, level in levels.items():
+                self.admin(node, "PUT", f"/v1/audit/keyspaces/{keyspace}", {"level": level})
+        self.admin(old, "POST", "/v1/admin/backup/init", {"url": place})
+        self.run_job(old, "create")
+        observer = self.add_user(new, "observer", {"verbs": ["observe"]})
+
+        notes = " ".join(self.run_job(new, "restore", with_users=True, **{"from": place})["notes"])
+
+        rules = self.admin(new, "GET", "/v1/security")
+        self.assertEqual(rules["revoked"], ["ab" * 32])
+        self.assertEqual(rules["audited"], {"a": "writes", "b": "all", "c": "all"})
+        self.assertRegex(notes, "already disabled[^']*'eve' cert")
+        self.assertNotIn(b"eve'", new.http("GET", "/v1/admin/backup", None, observer).data)
+
+    def test_users_that_a_restore_left_out_are_reported_and_can_be_restored_alone(self) -> None:
+        node = self.secured()
+
+        def restore(*flags: str, expect: int = 0) -> str:
+            words = ("backup", "restore", *flags, "--endpoints", f"127.0.0.1:{node.http_port}")
+            password = base64.b64decode(self.admins[node]["Authorization"].split()[1]).decode().partition(":")[2]
+            return self.command(
+                *words, expect=expect, KVSTORE_USER="admin", KVSTORE_PASSWORD=password, KVSTORE_KEYSPACE="default"
+            )
+
+        self.admin(node, "POST", "/v1/security/users", {"name": "bob", "password": False})
+        self.admin(node, "POST", "/v1/admin/backup/init", {"url": str(self.folder / "backups")})
+        self.run_job(node, "create")
+        self.admin(node, "DELETE", "/v1/security/users/bob")
+        self.assertIn("--users-only", restore())
+        self.admin(node, "PUT", "/v1/keys/later", {"value": "1"}, expect=201)
+        self.assertIn("--users-only", restore("--with-users", expect=1))
+        for flags in (["--replace"], ["--keyspace", "default"]):
+            self.assertIn("restores no keys", restore("--users-only", *flags, expect=2))
+
+        restore("--users-only")
+
+        self.assertIn("bob", str(self.admin(node, "GET", "/v1/security/users")))
+        self.admin(node, "GET", "/v1/keys/later")
+        self.assertNotIn("--users-only", restore("--replace"))
+
     def test_a_removed_user_comes_back_only_when_asked_for_and_then_disabled(self) -> None:
         node = self.secured()
 

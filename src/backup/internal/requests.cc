@@ -148,6 +148,12 @@ Status check_order(const kv::BackupOrder& order, std::uint64_t now_ms) {
         return {Code::kInvalidArgument,
                 "that time is still to come; the cluster's clock says " + format_time(now_ms)};
     }
+    if (order.is_users_only() &&
+        (!order.as.empty() || !order.prefix.empty() || order.replaces || order.keeps_time_left)) {
+        return wrong(
+            "--users-only restores no keys; leave out --as, --prefix, --replace and "
+            "--keep-time-left");
+    }
     if (!order.prefix.empty() && order.replaces) {
         return wrong(
             "--replace with --prefix would leave only the prefix in the keyspace; restore it "
@@ -266,7 +272,10 @@ async::Task<Result<kv::BackupStatus>> load_status(Desk* desk, Work* work) {
                             .schedule = row.schedule,
                             .archived_ms = row.archived_ms,
                             .gap_count = row.gap_count,
-                            .trouble = row.trouble.empty() ? row.damage_text() : row.trouble};
+                            .trouble = row.trouble};
+    if (!row.damage.empty()) {
+        status.trouble += (row.trouble.empty() ? "" : "; ") + row.damage_text();
+    }
     for (const JobRecord& record : row.jobs) {
         status.jobs.push_back(record.job);
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backup/internal/loader.h"
+#include "backup/internal/saved_policy.h"
 #include "base/time_text.h"
 #include "kv/keyspace_record.h"
 #include "kv/staging.h"
@@ -27,7 +28,11 @@ Restore::Restore(Parts parts, Moment moment)
       index_(parts_.source.loaded.index),
       job_(parts_.record.job),
       progress_(parts_.record.restore),
-      moment_(std::move(moment)) {}
+      moment_(std::move(moment)) {
+    if (job_.order.is_users_only()) {
+        moment_.keyspaces.clear();
+    }
+}
 
 std::string Restore::name_of(const Standing& standing) const {
     return job_.order.as.empty() ? standing.name : job_.order.as;
@@ -55,6 +60,7 @@ async::Task<Status> Restore::run() {
         KVSTORE_CO_TRY_OK(co_await work_.insist(give_name));
     }
     if (!job_.order.has_users) {
+        co_await note_omitted_users();
         co_return Status();
     }
     const auto users = [this] {
@@ -70,9 +76,12 @@ async::Task<Status> Restore::begin() {
                              " keyspaces, and a new name is for one; choose it with --keyspace");
     }
     if (job_.order.has_users && parts_.warden.stage() == security::Stage::kOpen) {
-        co_return Status(
-            Code::kInvalidArgument,
-            "--with-users needs a secured cluster; run `kvstore security enable` first");
+        co_return Status(Code::kInvalidArgument,
+                         std::string(job_.order.is_users_only() ? "--users-only" : "--with-users") +
+                             " needs a secured cluster; run `kvstore security enable` first");
+    }
+    if (job_.order.is_users_only() && !moment_.rules.is_set()) {
+        co_return Status(Code::kNotFound, "this backup has no users; its cluster was not secured");
     }
     // Dropped results of earlier restores have handed out revisions too.
     Revision highest = std::max(index_.highest_revision, parts_.desk.seen().restored_revision);
@@ -83,8 +92,14 @@ async::Task<Status> Restore::begin() {
         const auto check = [&] {
             return check_name(name_of(standing));
         };
-        KVSTORE_CO_TRY(const Revision in_use, co_await work_.insist(check));
-        highest = std::max(highest, in_use);
+        const Result<Revision> in_use = co_await work_.insist(check);
+        if (in_use.status().code() == Code::kAlreadyExists && job_.order.has_users) {
+            co_return Status(
+                Code::kAlreadyExists,
+                std::string(in_use.status().message()) + "; --users-only restores the users alone");
+        }
+        KVSTORE_CO_TRY_OK(in_use.status());
+        highest = std::max(highest, *in_use);
         lists.insert(lists.end(), {standing.leases_before, standing.leases_after});
     }
     KVSTORE_CO_TRY_OK(co_await repository_.check_all(std::move(lists)));
@@ -281,27 +296,41 @@ async::Task<Status> Restore::publish(const Standing* standing) {
     co_return Status();
 }
 
-async::Task<Status> Restore::restore_users() {
+async::Task<Result<security::Policy>> Restore::load_saved_policy() {
     KVSTORE_CO_TRY(const auto rows,
                    co_await repository_.load_fields<security::Rows>(moment_.rules));
-    KVSTORE_CO_TRY(const security::Policy saved, security::Policy::of_rows(rows));
-    std::size_t count = 0;
+    co_return security::Policy::of_rows(rows);
+}
+
+async::Task<Status> Restore::restore_users() {
+    KVSTORE_CO_TRY(const security::Policy saved, co_await load_saved_policy());
+    std::vector<std::string> notes;
     kv::RulesEdit add = [&](security::Policy& policy) {
-        count = 0;
-        policy.roles.insert(saved.roles.begin(), saved.roles.end());
-        for (auto [name, user] : saved.users) {
-            user.is_disabled = true;
-            count += policy.users.emplace(name, std::move(user)).second ? 1U : 0U;
-        }
+        notes = merge_saved_policy(saved, policy);
         return Status();
     };
     security::Caller owner;
     owner.proof.kind = security::Proof::Kind::kOwner;
     const auto changed = co_await parts_.warden.change(std::move(owner), std::move(add));
     KVSTORE_CO_TRY_OK(changed.status());
-    job_.notes.push_back("users that are back, and disabled until `kvstore user enable`: " +
-                         std::to_string(count));
+    job_.notes.insert(job_.notes.end(), notes.begin(), notes.end());
     co_return Status();
+}
+
+// The keyspaces are restored by now, so a failure to read the rules does not fail the job.
+async::Task<void> Restore::note_omitted_users() {
+    const Result<security::Policy> saved = co_await load_saved_policy();
+    const Result<security::Policy> current = security::Policy::of_rows(kv_.view()->rows.rows);
+    if (!saved.ok() || !current.ok()) {
+        co_return;
+    }
+    security::Policy merged = *current;
+    merge_saved_policy(*saved, merged);
+    if (merged != *current) {
+        job_.notes.emplace_back(
+            "the backup has users or access rules that this cluster lacks; to restore them, run "
+            "`kvstore backup restore --users-only` on the same backup");
+    }
 }
 
 }  // namespace kvstore::backup

@@ -6,6 +6,7 @@
 
 #include "backup/internal/desk.h"
 #include "backup/internal/moment.h"
+#include "security/policy.h"
 
 namespace kvstore::kv {
 class Warden;
@@ -45,7 +46,9 @@ private:
     async::Task<Status> fill_all();
     async::Task<Status> end_load(const Standing* standing, kv::KeyspaceHandle staged);
     async::Task<Status> publish(const Standing* standing);
+    async::Task<Result<security::Policy>> load_saved_policy();
     async::Task<Status> restore_users();
+    async::Task<void> note_omitted_users();
 
     Parts parts_;
     kv::Kv& kv_;

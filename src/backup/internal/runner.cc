@@ -185,8 +185,9 @@ async::Task<Result<OpenedRepository>> Runner::open_source() {
 async::Task<Result<Moment>> Runner::choose_moment(OpenedRepository* source) {
     kv::BackupJob& job = record_.job;
     const ArchiveIndex& index = source->loaded.index;
-    MomentWish wish{
-        .cut = record_.restore.cut, .time_ms = job.order.time_ms, .keyspace = job.order.keyspace};
+    MomentWish wish{.cut = record_.restore.cut,
+                    .time_ms = job.order.time_ms,
+                    .keyspace = job.order.is_users_only() ? "" : job.order.keyspace};
     if (wish.cut != CutNumber()) {
         co_return co_await find_moment(source->repository.get(), &index, wish);
     }

@@ -44,7 +44,8 @@ Members members_of(Kind kind, const http::Request& request) {
                      "prefix_base64",
                      "replace",
                      "keep_time_left",
-                     "with_users"}};
+                     "with_users",
+                     "users_only"}};
         case Kind::kSaveFile: return {request, {"name", "keyspace"}};
         case Kind::kLoadFile:
             return {
@@ -72,7 +73,16 @@ Result<kv::BackupOrder> read_order(Kind kind, const DeskCall& call) {
         .replaces = body.truth("replace"),
         .keeps_time_left = body.truth("keep_time_left"),
         .has_users = body.truth("with_users")};
+    const bool is_users_only = body.truth("users_only");
     KVSTORE_TRY_OK(check_request(call, body));
+    if (is_users_only) {
+        if (!order.keyspace.empty()) {
+            return Status(Code::kInvalidArgument,
+                          "--users-only restores no keys; leave out --keyspace");
+        }
+        order.keyspace = kv::kUsersOnly;
+        order.has_users = true;
+    }
     if (!order.name.empty() && order.time_ms != 0) {
         return Status(Code::kInvalidArgument, "give the name of a backup or a time, not both");
     }
