@@ -34,6 +34,8 @@ public:
                                                                std::string after) = 0;
     // Done when it does not exist.
     virtual async::Task<Status> remove(std::string name) = 0;
+    // Whether a response so far has shown that removed objects may remain as old versions.
+    [[nodiscard]] virtual bool keeps_versions() const { return false; }
     // Makes a new single file appear under its name. Other stores need nothing.
     virtual async::Task<Status> finish() { co_return Status(); }
     // Calls that wait for a network end soon, and later ones at once, with kUnavailable.

@@ -57,6 +57,21 @@ Result<std::string> read_s3_region(std::string_view text) {
     return std::string(text);
 }
 
+Result<std::string> read_s3_sse(std::string_view text) {
+    if (!text.empty() && text != "AES256" && text != "aws:kms" && text != "aws:kms:dsse") {
+        return bad_backup_setting(text, "is invalid; expected AES256, aws:kms or aws:kms:dsse");
+    }
+    return std::string(text);
+}
+
+// It becomes the value of a signed header.
+Result<std::string> read_s3_sse_kms_key(std::string_view text) {
+    if (!std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; })) {
+        return bad_backup_setting(text, "is invalid; expected the ID, alias or ARN of a KMS key");
+    }
+    return std::string(text);
+}
+
 Result<std::string> read_vault_addr(std::string_view text) {
     const BackupKeySettings trial{.vault_addr = std::string(text), .vault_token_file = "token"};
     KVSTORE_TRY_OK(text.empty() ? Status()
@@ -110,6 +125,10 @@ std::span<const Setting> backup_settings() {
             "backup.s3.addressing", "where a request names the bucket: auto, path or virtual"),
         backup_row<&Config::backup_s3, &AwsSettings::timeout, read_backup_span>(
             "backup.s3.timeout", "time for one S3 request, plus 8s for each megabyte"),
+        backup_row<&Config::backup_s3, &AwsSettings::sse, read_s3_sse>(
+            "backup.s3.sse", "server-side encryption of uploads: AES256, aws:kms or aws:kms:dsse"),
+        backup_row<&Config::backup_s3, &AwsSettings::sse_kms_key, read_s3_sse_kms_key>(
+            "backup.s3.sse_kms_key", "KMS key for server-side encryption; else the default key"),
         backup_row<&Config::backup_keys, &BackupKeySettings::vault_addr, read_vault_addr>(
             "backup.vault.addr", "URL of the Vault that holds vault: keys of backups"),
         backup_row<&Config::backup_keys, &BackupKeySettings::vault_token_file>(

@@ -91,6 +91,9 @@ void settle_hosts(Config& config) {
 
 Status check_config(const Config& config) {
     KVSTORE_TRY_OK(check_security_settings(config));
+    if (!config.backup_s3.sse_kms_key.empty() && !config.backup_s3.sse.starts_with("aws:kms")) {
+        return contradiction("backup.s3.sse_kms_key needs backup.s3.sse aws:kms or aws:kms:dsse");
+    }
     struct Listener {
         std::string_view name;
         const env::Address& address;

@@ -55,6 +55,8 @@ constexpr Sample kSamples[] = {
     {"backup.s3.ca_file", "/run/ca.pem", "/run/ca.pem"},
     {"backup.s3.addressing", "virtual", "virtual"},
     {"backup.s3.timeout", "3s", "3s"},
+    {"backup.s3.sse", "aws:kms", "aws:kms"},
+    {"backup.s3.sse_kms_key", "alias/bucket", "alias/bucket"},
     {"backup.vault.addr", "http://127.0.0.1:8200", "http://127.0.0.1:8200"},
     {"backup.vault.token_file", "/run/token", "/run/token"},
     {"backup.pkcs11.module", "/lib/token.so", "/lib/token.so"},

@@ -86,6 +86,9 @@ class S3Mock(LoopbackServer):
         self.faults: collections.Counter[Fault] = collections.Counter()
         self.old_listing: list[str] | None = None  # listed in place of the objects
         self.has_object_lock = False
+        self.denies_deletes = False
+        self.old_versions: dict[str, bytes] | None = None  # a dictionary turns versioning on
+        self.required_sse: dict[str, str] = {}  # the headers without which its policy denies an upload
         self.page_size = 3
         self.slow_seconds = 0.2
         self.clock_ahead_seconds = 0
@@ -195,11 +198,19 @@ class Exchange(http.server.BaseHTTPRequestHandler):
         objects = self.server.objects
         if bucket != BUCKET:
             return self.error(404, "NoSuchBucket")
+        sse = {name.lower(): value for name, value in self.headers.items() if "server-side-encryption" in name.lower()}
+        if sse and self.command != "PUT":
+            return self.error(400, "InvalidArgument")
+        if self.command == "PUT" and not self.server.required_sse.items() <= sse.items():
+            return self.error(403, "AccessDenied")
         if query.get("list-type") == "2":
             return self.list_page(query)
         if self.command == "DELETE":
-            if self.server.has_object_lock:
+            if self.server.has_object_lock or self.server.denies_deletes:
                 return self.error(403, "AccessDenied")
+            if self.server.old_versions is not None:
+                self.server.old_versions[key] = objects.pop(key, b"")
+                return Reply(204, headers={"x-amz-delete-marker": "true"})
             objects.pop(key, None)
             return Reply(204)
         if self.command == "PUT":

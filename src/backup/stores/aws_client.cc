@@ -224,7 +224,8 @@ void AwsClient::cancel() {
 
 std::string describe_aws_error(unsigned status, std::string_view code) {
     const auto is_letter = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               c == '.';
     };
     const bool is_shown = !code.empty() && code.size() < 64 && std::ranges::all_of(code, is_letter);
     return std::to_string(status) + (is_shown ? " " + std::string(code) : "");

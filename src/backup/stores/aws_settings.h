@@ -23,6 +23,8 @@ struct AwsSettings {
     std::string ca_file{};
     Addressing addressing = Addressing::kAuto;
     Duration timeout = std::chrono::seconds(15);  // of one try, besides the time for its bytes
+    std::string sse{};          // x-amz-server-side-encryption of uploads; empty: no header
+    std::string sse_kms_key{};  // for the aws:kms kinds; empty: the store's default key
 };
 
 // Either may be null.

@@ -19,12 +19,18 @@ struct S3Meaning {
 };
 
 constexpr std::array kS3Meanings{
+    S3Meaning{"Throttl", Code::kUnavailable, "the store or its KMS is busy"},
+    S3Meaning{"KMS.KMSInternal", Code::kUnavailable, "the store's KMS is failing"},
+    S3Meaning{"KMS.",
+              Code::kPermissionDenied,
+              "check backup.s3.sse_kms_key or the bucket's KMS key, and that the key is enabled"},
     S3Meaning{"NoSuchBucket", Code::kInvalidArgument, "create the bucket first"},
     S3Meaning{"Quota", Code::kDiskFull, "the bucket is over its quota"},
     S3Meaning{"StorageFull", Code::kDiskFull, "the store is full"},
     S3Meaning{"InvalidAccessKeyId", Code::kPermissionDenied, "check the node's access key"},
     S3Meaning{"SignatureDoesNotMatch", Code::kPermissionDenied, "check the node's secret key"},
     S3Meaning{"ExpiredToken", Code::kPermissionDenied, "renew the node's session token"},
+    S3Meaning{"TokenRefreshRequired", Code::kPermissionDenied, "renew the node's session token"},
     S3Meaning{"InvalidToken", Code::kPermissionDenied, "check the node's session token"},
     S3Meaning{"InvalidObjectState", Code::kPermissionDenied, "bring it back from cold storage"},
     S3Meaning{"HeaderMalformed", Code::kInvalidArgument, "check backup.s3.region"},
@@ -49,9 +55,16 @@ std::pair<Code, std::string_view> find_s3_meaning(unsigned status,
     if (call == S3Call::kRemove && (is_denied || status == 400 || status == 405 || status == 409)) {
         return {Code::kPermissionDenied, "the object is locked, or s3:DeleteObject is not allowed"};
     }
+    if (call == S3Call::kPut && is_denied) {
+        return {Code::kPermissionDenied,
+                "the node needs s3:PutObject, and kms:GenerateDataKey on a KMS key of the bucket. "
+                "If the bucket's policy requires server-side encryption, set backup.s3.sse and "
+                "backup.s3.sse_kms_key to match it"};
+    }
     if (is_denied) {
         return {Code::kPermissionDenied,
-                "the node needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket"};
+                "the node needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket, "
+                "and kms:Decrypt on a KMS key of the bucket"};
     }
     if (status == 507) {
         return {Code::kDiskFull, "the store is full"};
@@ -60,7 +73,9 @@ std::pair<Code, std::string_view> find_s3_meaning(unsigned status,
         (status >= 500 && status != 501)) {
         return {Code::kUnavailable, "the store is busy or failing"};
     }
-    return {Code::kInvalidArgument, "check the bucket's name and backup.s3.endpoint"};
+    return {Code::kInvalidArgument,
+            call == S3Call::kPut ? "check the bucket's name, backup.s3.endpoint and backup.s3.sse"
+                                 : "check the bucket's name and backup.s3.endpoint"};
 }
 
 // Without a name if the body is no error.
@@ -107,6 +122,11 @@ bool asks_for_checksum(const http::Response& answer) {
     const XmlElement error = answer.status == 400 ? read_s3_error(answer) : XmlElement();
     return error.text_of("Code") == "MissingContentMD5" ||
            error.text_of("Message").find("Content-MD5") != std::string_view::npos;
+}
+
+bool shows_versioning(const http::Response& answer) {
+    return http::find_header(answer.headers, "x-amz-delete-marker") == "true" ||
+           http::find_header(answer.headers, "x-amz-version-id").value_or("null") != "null";
 }
 
 Result<S3Page> parse_s3_page(std::string_view body) {

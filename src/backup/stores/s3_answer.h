@@ -17,6 +17,8 @@ enum class S3Call : std::uint8_t { kPut, kLoad, kList, kRemove };
 Status judge_s3_answer(const http::Response& answer, S3Call call, std::string_view region);
 // A bucket with Object Lock refuses uploads that have no checksum header.
 [[nodiscard]] bool asks_for_checksum(const http::Response& answer);
+// Whether a successful response shows that the bucket has versioning, enabled or suspended.
+[[nodiscard]] bool shows_versioning(const http::Response& answer);
 
 struct S3Page {
     std::vector<std::string> keys;

@@ -1,6 +1,7 @@
 #include "backup/stores/s3_store.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -23,10 +24,25 @@ bool has_letters_or(std::string_view text, std::string_view others) {
     });
 }
 
+using S3Headers = std::map<std::string, std::string>;
+
+S3Headers upload_headers_of(const AwsSettings& settings) {
+    S3Headers headers;
+    if (!settings.sse.empty()) {
+        headers["x-amz-server-side-encryption"] = settings.sse;
+    }
+    if (!settings.sse_kms_key.empty()) {
+        headers["x-amz-server-side-encryption-aws-kms-key-id"] = settings.sse_kms_key;
+    }
+    return headers;
+}
+
 class S3Store final : public ObjectStore {
 public:
-    S3Store(S3Place place, std::unique_ptr<AwsClient> client)
-        : place_(std::move(place)), client_(std::move(client)) {}
+    S3Store(S3Place place, S3Headers upload_headers, std::unique_ptr<AwsClient> client)
+        : place_(std::move(place)),
+          upload_headers_(std::move(upload_headers)),
+          client_(std::move(client)) {}
 
     async::Task<Status> put(std::string name, ByteView content) override {
         const auto done = co_await call(S3Call::kPut, http::Method::kPut, name, content);
@@ -45,6 +61,7 @@ public:
         co_return done.ok() ? Status() : done.status().with_unknown_effect();
     }
 
+    [[nodiscard]] bool keeps_versions() const override { return keeps_versions_; }
     void cancel() override { client_->cancel(); }
 
 private:
@@ -61,7 +78,9 @@ private:
     }
 
     const S3Place place_;
+    const S3Headers upload_headers_;  // S3 refuses them on other requests
     const std::unique_ptr<AwsClient> client_;
+    bool keeps_versions_ = false;
 };
 
 async::Task<Result<Bytes>> S3Store::call(S3Call kind,
@@ -70,12 +89,14 @@ async::Task<Result<Bytes>> S3Store::call(S3Call kind,
                                          ByteView body) {
     KVSTORE_CO_TRY_OK(check_object_name(name));
     const AwsRequest request{.method = method,
-                             .path = client_->route().bucket_path + "/" + place_.prefix + name};
+                             .path = client_->route().bucket_path + "/" + place_.prefix + name,
+                             .headers = kind == S3Call::kPut ? upload_headers_ : S3Headers()};
     const auto judge = [this, kind](const http::Response& answer) {
         if (asks_for_checksum(answer)) {
             client_->send_checksums();
             return Status(Code::kUnavailable, "it demands Content-MD5 and does not take SHA-256");
         }
+        keeps_versions_ = keeps_versions_ || shows_versioning(answer);
         return judge_s3_answer(answer, kind, client_->route().region);
     };
     auto content = co_await client_->call(request, body, judge);
@@ -152,8 +173,8 @@ async::Task<Result<std::unique_ptr<ObjectStore>>> open_s3_store(env::Env* env,
                                      .sources = sources,
                                      .answer_bytes_max = kObjectBytesMax};
     KVSTORE_CO_TRY(auto client, co_await AwsClient::open(env, options));
-    co_return std::unique_ptr<ObjectStore>(
-        std::make_unique<S3Store>(std::move(place), std::move(client)));
+    co_return std::unique_ptr<ObjectStore>(std::make_unique<S3Store>(
+        std::move(place), upload_headers_of(options.settings), std::move(client)));
 }
 
 }  // namespace kvstore::backup

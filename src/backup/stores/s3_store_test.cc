@@ -91,6 +91,8 @@ TEST_F(S3Bucket, ARefusalIsToldAtOnceWithAdvice) {
         {error(403, "QuotaExceeded"), Code::kDiskFull, "quota"},
         {answer(507, ""), Code::kDiskFull, "full"},
         {error(400, "ExpiredToken"), Code::kPermissionDenied, "renew"},
+        {error(400, "TokenRefreshRequired"), Code::kPermissionDenied, "renew"},
+        {error(400, "KMS.DisabledException"), Code::kPermissionDenied, "KMS.DisabledException"},
         {error(403, "AccessDenied"), Code::kPermissionDenied, "s3:ListBucket"},
         {"HTTP/1.1 200 X\r\nContent-Length: 67108865\r\n\r\nx", Code::kCorruption, "too large"}};
     for (const auto& [bytes, code, words] : cases) {
@@ -110,6 +112,7 @@ TEST_F(S3Bucket, PassingTroubleIsTriedAgain) {
          std::vector<Bytes>{error(503, "SlowDown"),
                             error(200, "InternalError"),
                             error(400, "RequestTimeout"),
+                            error(400, "KMS.ThrottlingException"),
                             answer(200, "<html>Please log in</html>"),
                             "",
                             "<hang up>",
@@ -174,6 +177,16 @@ TEST_F(S3Bucket, ALockedBucketGetsChecksumsAndKeepsItsObjects) {
     EXPECT_TRUE(run(store_->put("a", "")).ok());
     EXPECT_THAT(server_.requests.at(1), HasSubstr("x-amz-checksum-sha256: 47DEQpj8"));
     EXPECT_EQ(run(store_->remove("a")).code(), Code::kPermissionDenied);
+}
+
+TEST_F(S3Bucket, AVersionIdShowsThatTheBucketKeepsVersions) {
+    server_.answers = {answer(200, "", "ETag: 1\r\nx-amz-version-id: null\r\n"),
+                       answer(200, "", "ETag: 1\r\nx-amz-version-id: 7\r\n")};
+
+    EXPECT_TRUE(run(store_->put("a", "")).ok());
+    EXPECT_FALSE(store_->keeps_versions());
+    EXPECT_TRUE(run(store_->put("a", "")).ok());
+    EXPECT_TRUE(store_->keeps_versions());
 }
 
 TEST_F(S3Bucket, AListingGoesOnBehindEmptyCutAndForeignPages) {
