@@ -169,3 +169,10 @@ groups:
         annotations:
           summary: "Objects of the backup repository are missing or damaged."
           runbook_url: docs/operate/runbooks.md#kvstorebackupdamaged
+      - alert: KvstoreBackupRetentionFailing
+        expr: max by (job, cluster) (kvstore_backup_unremoved_objects) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup store refuses to remove expired objects."
+          runbook_url: docs/operate/runbooks.md#kvstorebackupretentionfailing

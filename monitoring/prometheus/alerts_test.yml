@@ -344,3 +344,17 @@ tests:
     input_series:
       - {series: 'kvstore_backup_damaged{instance="a"}', values: '1 0'}
     alert_rule_test: [{alertname: KvstoreBackupDamaged, eval_time: 1m, exp_alerts: []}]
+
+  - name: KvstoreBackupRetentionFailing fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_backup_unremoved_objects{instance="a"}', values: '3x61'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreBackupRetentionFailing",alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{value: 1}]
+  - name: KvstoreBackupRetentionFailing is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_backup_unremoved_objects{instance="a"}', values: '3x30 0x31'}
+    alert_rule_test: [{alertname: KvstoreBackupRetentionFailing, eval_time: 61m, exp_alerts: []}]

@@ -15,6 +15,7 @@ constexpr Duration kRequestPatience = std::chrono::seconds(3);
 constexpr Duration kBetweenDuties = std::chrono::milliseconds(100);
 constexpr Duration kBetweenTidyings = std::chrono::milliseconds(500);
 constexpr Duration kAfterFailedArchiver = std::chrono::seconds(5);
+constexpr const char* kBackupIsBehind = "the backup is behind";
 
 // It has no timer until the cluster has a desk.
 class NodeService final : public Service {
@@ -34,6 +35,9 @@ public:
           damaged_(parts.registry.add_gauge(
               "kvstore_backup_damaged",
               "1 from when damage is found until a verify of everything finds none.")),
+          unremoved_(parts.registry.add_gauge(
+              "kvstore_backup_unremoved_objects",
+              "Expired objects that the store refuses to remove; 0 unless this node archives.")),
           gaps_(parts.registry.add_counter("kvstore_backup_gaps_total",
                                            "Gaps in the archive that needed a new base.")) {
         kv::follow_records(kv_,
@@ -67,7 +71,12 @@ public:
         return inside(change_schedule(&desk_, &work_, schedule));
     }
     async::Task<Result<kv::BackupStatus>> status() override {
-        return inside(load_status(&desk_, &work_));
+        Result<kv::BackupStatus> status = co_await inside(load_status(&desk_, &work_));
+        if (status.ok() && archiver_ != nullptr && !unsaved_trouble_.empty()) {
+            status->trouble =
+                unsaved_trouble_ + (status->trouble.empty() ? "" : "; ") + status->trouble;
+        }
+        co_return status;
     }
     async::Task<Result<kv::BackupListing>> list(kv::RepositoryPlace place) override {
         return inside(load_listing(&desk_, &work_, std::move(place)));
@@ -123,6 +132,8 @@ private:
             const DeskRow& row = desk_.seen();
             archived_.set(static_cast<std::int64_t>(row.archived_ms / kMsOfASecond));
             damaged_.set(row.damage.empty() ? 0 : 1);
+            unremoved_.set(
+                archiver_ != nullptr ? static_cast<std::int64_t>(archiver_->unremoved_count()) : 0);
             scheduled_.set(row.schedule ? 1 : 0);
             const std::uint64_t known =
                 std::exchange(gap_count_, row.gap_count).value_or(row.gap_count);
@@ -176,7 +187,7 @@ private:
         const Status failure = archiver_->failure();
         if (!failure.ok() && failure.code() != Code::kLocked) {
             archive_again_at_ = kv_.env().clock.now() + kAfterFailedArchiver;
-            co_await tell_trouble(failure);
+            co_await tell_trouble(kBackupIsBehind, failure);
         }
         archiver_.reset();
     }
@@ -187,16 +198,29 @@ private:
     }
 
     // The archiver takes it back with its next good round.
-    async::Task<void> tell_trouble(Status trouble) {
+    async::Task<void> tell_trouble(const char* event, Status trouble) {
         if (trouble.ok() || desk_.seen().trouble == trouble.message()) {
+            unsaved_trouble_.clear();
             co_return;
         }
-        log_warning("the backup is behind", {{"reason", trouble.to_string()}});
+        if (unsaved_trouble_ != trouble.message()) {
+            log_warning(event, {{"reason", trouble.to_string()}});
+        }
         Desk::Edit note = [&trouble](DeskRow& row) {
             row.trouble = trouble.message();
             return Status();
         };
-        static_cast<void>(co_await desk_.edit(&work_, std::move(note)));
+        const Status saved = co_await desk_.edit(&work_, std::move(note));
+        unsaved_trouble_ = saved.ok() ? "" : trouble.message();
+    }
+
+    async::Task<void> tell_archiver_trouble() {
+        if (const Status lag = archiver_->trouble(); !lag.ok()) {
+            co_await tell_trouble(kBackupIsBehind, lag);
+        } else {
+            const Status left = desk_.seen().schedule ? archiver_->retention_trouble() : Status();
+            co_await tell_trouble("old backups do not expire", left);
+        }
     }
 
     // Whatever fails here is tried at the next look.
@@ -208,7 +232,7 @@ private:
             }
             const Status tended = co_await kv::tend_shelf(&kv_);
             if (archiver_ != nullptr && !archiver_->is_stopped()) {
-                co_await tell_trouble(archiver_->trouble());
+                co_await tell_archiver_trouble();
             }
             if (leads() && tended.ok()) {
                 co_await drop_unfinished();
@@ -249,12 +273,14 @@ private:
 
     std::shared_ptr<Archiver> archiver_;
     MonotonicTime archive_again_at_{};
+    std::string unsaved_trouble_;  // the system shard refused it, for example on a full disk
     std::unique_ptr<Runner> runner_;
     std::pair<std::uint64_t, std::string> recovery_key_;  // with its job
 
     metrics::Gauge& archived_;
     metrics::Gauge& scheduled_;
     metrics::Gauge& damaged_;
+    metrics::Gauge& unremoved_;
     metrics::Counter& gaps_;
     std::optional<std::uint64_t> gap_count_;  // at the last look
 };

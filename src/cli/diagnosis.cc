@@ -134,6 +134,12 @@ public:
                 "the backup is damaged",
                 "`kvstore backup verify` tells where");
         }
+        if (node.find_metric("kvstore_backup_unremoved_objects").value_or(0) > 0) {
+            add(Weight::kWarning,
+                "",
+                "expired backups cannot be removed",
+                "`kvstore backup status` shows the reason");
+        }
         if (node.find_metric("kvstore_backup_gaps_total").value_or(0) > 0) {
             add(Weight::kWarning,
                 "",

@@ -32,6 +32,7 @@ TEST(Diagnosis, WarnsOnlyBeyondEachThreshold) {
          "2000",
          "backup"},
         {"kvstore_backup_gaps_total ", "0", "1", "gap"},
+        {"kvstore_backup_unremoved_objects ", "0", "1", "expired backups"},
         {R"(kvstore_tls_certificate_expiry_timestamp_seconds{certificate="node"} )",
          "0",
          "1e6",

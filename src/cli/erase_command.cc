@@ -11,6 +11,7 @@
 #include "cli/encryption_command.h"
 #include "cli/output.h"
 #include "cli/security_calls.h"
+#include "cli/shown_text.h"
 
 namespace kvstore::cli {
 namespace {
@@ -104,9 +105,25 @@ async::Task<ExitCode> erase_in_backups(ClientSession* session, json::object* tol
     }
     (*told)["rewrite"] = *job;
     if (session->format != OutputFormat::kJson) {
-        write_output("  backups   " + job_text(*job));
+        json::object summary = *job;
+        summary.erase("notes");
+        write_output("  backups   " + job_text(summary));
     }
     co_return report_job(*session, *job);
+}
+
+// Each note of a rewrite names something that the store still holds.
+std::string remains_in_backups(const json::object& told) {
+    const json::value* const job = told.if_contains("rewrite");
+    const json::value* const notes =
+        job != nullptr ? job->as_object().if_contains("notes") : nullptr;
+    std::string text;
+    if (notes != nullptr && notes->is_array()) {
+        for (const json::value& note : notes->as_array()) {
+            text += "            " + shown_text(note.is_string() ? note.as_string() : "") + "\n";
+        }
+    }
+    return text;
 }
 
 async::Task<ExitCode> run_erase(ClientSession* session) {
@@ -145,7 +162,8 @@ async::Task<ExitCode> run_erase(ClientSession* session) {
         "            answers to requests with an id of the last 5 minutes, until you erase "
         "again after that\n"
         "            exports, saved files, copies of data directories, and disks of removed "
-        "nodes\n");
+        "nodes\n" +
+            remains_in_backups(*told));
     if (code != ExitCode::kOk) {
         write_error("The erasure is not complete. Remove the cause, and run the command again.\n");
     }

@@ -10,10 +10,10 @@ import unittest
 from unittest import mock
 
 import dev_moto
-from cluster_support import ClusterTestCase
+from cluster_support import ClusterTestCase, metric
 from role_mock import ROLE_ARN, RoleMock
 from s3_mock import BUCKET, KEY_ID, KMS_KEYS, REGION, SECRET, ConnectProxy, Fault, S3Mock, old_tls_server
-from support import BINARY, ERROR, Http, Server, clean_environment
+from support import BINARY, CONFIG_INVALID, ERROR, Http, Server, clean_environment
 
 URL = f"s3://{BUCKET}/shop"
 
@@ -170,6 +170,95 @@ class BackupsInS3(AwsCase):
         log_in("hidden-next", "")
 
         self.cli(node, "backup", "create", "second")
+
+
+class BucketRules(AwsCase):
+    def objects_in(self, folder: str) -> list[str]:
+        return sorted(key for key in list(self.s3.objects) if key.startswith(f"shop/{folder}/"))
+
+    def test_refused_deletes_are_reported_until_the_bucket_allows_them(self) -> None:
+        def trouble() -> str:
+            return node.http("GET", "/v1/admin/backup").json()["trouble"]
+
+        self.s3.denies_deletes = True
+        node = self.started("--backup-interval", "500ms")
+        self.cli(node, "put", "a", "1")
+        self.cli(node, "backup", "init", URL)
+        self.cli(node, "backup", "start", "--every", "1s", "--keep", "1s")
+
+        self.eventually(lambda: "s3:DeleteObject" in trouble())
+        self.assertIn("old backups do not expire", node.log())
+        self.eventually(lambda: metric(node, "kvstore_backup_unremoved_objects") > 0)
+
+        # From here on nothing else expires, so only a retry can remove the objects.
+        self.cli(node, "backup", "start", "--every", "1h", "--keep", "1h")
+        self.assertNotIn("cannot be removed", self.cli(node, "backup", "create", "--incremental"))
+        self.eventually(lambda: "s3:DeleteObject" in trouble())
+        expired = self.objects_in("base")[0]
+        self.s3.denies_deletes = False
+
+        self.eventually(lambda: not trouble() and metric(node, "kvstore_backup_unremoved_objects") == 0)
+        self.assertNotIn(expired, self.s3.objects)
+
+    def test_an_erasure_names_the_old_versions_that_a_bucket_keeps(self) -> None:
+        def erase() -> str:
+            self.cli(node, "put", "user:42", "telltale")
+            self.cli(node, "backup", "create")
+            return self.cli(node, "erase", "--prefix", "user:42", "--backups")
+
+        node = self.started()
+        self.cli(node, "backup", "init", URL)
+        self.assertNotIn("versions", erase())
+
+        self.s3.old_versions = {}
+
+        self.assertRegex(erase(), "(?s)rewrite: done.* remains .*old versions")
+        self.assertTrue(any(b"telltale" in content for content in self.s3.old_versions.values()))
+
+    def test_uploads_carry_the_encryption_headers_that_a_policy_requires(self) -> None:
+        header = "x-amz-server-side-encryption"
+        self.s3.required_sse = {header: "aws:kms", f"{header}-aws-kms-key-id": "alias/bucket"}
+        node = self.started()
+        self.assertIn("backup.s3.sse", self.refusal(node, "backup", "init", URL))
+        node.kill()
+        key = ("--backup-s3-sse-kms-key", "alias/bucket")
+        self.assert_refuses_to_start(self.server(*key), CONFIG_INVALID, "needs backup.s3.sse")
+        self.assert_refuses_to_start(self.server("--backup-s3-sse", "kms"), CONFIG_INVALID, "expected AES256")
+
+        self.drill(node.start("--backup-s3-sse", "aws:kms", *key))
+
+    def test_listings_of_many_pages_lose_no_object(self) -> None:
+        """Each page has one key, and foreign keys come before those of the repository."""
+        self.s3.page_size = 1
+        node = self.started()
+        self.cli(node, "backup", "init", URL)
+        foreign = {f"shop/{folder}/.{number}": b"" for folder in ("base", "index") for number in range(3)}
+        self.s3.objects.update(foreign)
+        self.s3.denies_deletes = True
+        for name in ("first", "second"):
+            self.cli(node, "put", "a", name)
+            self.cli(node, "backup", "create", name)
+        other = self.node("other").start()
+        self.cli(other, "backup", "restore", "--from", URL)
+        self.assertEqual(self.cli(other, "get", "a"), "second\n")
+        self.s3.denies_deletes = False
+
+        self.cli(node, "backup", "delete", "first")
+
+        self.assertLessEqual(len(set(self.objects_in("index")) - set(foreign)), 2)
+        self.assertLessEqual(set(foreign), set(self.s3.objects))
+        self.cli(node, "backup", "verify")
+
+    def test_another_writer_is_noticed_on_a_later_page(self) -> None:
+        self.s3.page_size = 1
+        node = self.started()
+        self.cli(node, "backup", "init", URL, "--key", "awskms:alias/one")
+        self.cli(node, "backup", "create")
+        term, number, digest = self.objects_in("index")[-1].split("-")
+        # One index beyond the last known one can be this cluster's own; two cannot.
+        self.s3.objects.update({f"{term}-{int(number, 16) + step:016x}-{digest}": b"" for step in (100, 101)})
+
+        self.assertIn("ahead of this cluster", self.refusal(node, "backup", "rotate-key"))
 
 
 class Roles(AwsCase):

@@ -157,6 +157,70 @@ class OneNode(FullDisksCase):
             self.assertEqual(client("STRLEN", number - 1), len(value))
 
 
+class WithBackups(FullDisksCase):
+    def begin(self, data_dir, repository):
+        node = self.started(*FLAGS, "--default-history", "1h", "--backup-interval", "200ms", data_dir=data_dir)
+        self.revision = node.http("PUT", key_path("first"), {"value": "old"}).json()["revision"]
+        self.cli(node, "backup", "init", str(repository))
+        self.cli(node, "backup", "start")
+        self.wait_archived(node)
+        return node
+
+    def backups(self, node):
+        return node.http("GET", "/v1/admin/backup").json()
+
+    def wait_archived(self, node):
+        now_ms = time.time() * 1000
+        self.eventually(lambda: self.backups(node)["archived_ms"] > now_ms)
+
+    def expect_recovery(self, node, keys, *, may_lose_history):
+        """Makes room, and the archive catches up. A full data disk gives up history in favour of the log."""
+        self.disks["n1"].empty()
+        self.eventually(lambda: self.write(node, "after") == "OK")
+        self.wait_archived(node)
+        self.eventually(lambda: self.backups(node)["trouble"] == "")
+        past = node.http("GET", f"/v1/keys/first?revision={self.revision}")
+        if not may_lose_history or past.status != 410:
+            self.assertEqual(past.json()["value"], "old")
+        if self.backups(node)["gaps"] != 0:
+            self.assertTrue(may_lose_history)
+            self.assertRegex(self.cli(node, "backup", "list"), "gap from .* no longer retained")
+        self.cli(node, "backup", "verify")
+        self.cli(node, "backup", "restore", "--replace")
+        self.expect_values(node, [*keys, "after"])
+
+    def test_data_and_repository_share_a_disk_that_fills(self):
+        self.add_disks("n1")
+        node = self.begin(self.place("n1"), self.disks["n1"].place / "backups")
+
+        keys = self.fill(node)
+
+        self.expect_refusals([node])
+        self.eventually(lambda: "space" in self.backups(node)["trouble"])
+        self.assertEqual(node.terminate(), OK)
+        self.expect_recovery(node.start(), keys, may_lose_history=True)
+
+    def test_only_the_data_disk_fills(self):
+        self.add_disks("n1")
+        node = self.begin(self.place("n1"), self.folder / "backups")
+
+        keys = self.fill(node)
+
+        self.expect_refusals([node])
+        self.eventually(lambda: "space" in self.backups(node)["trouble"])
+        self.expect_recovery(node, keys, may_lose_history=True)
+
+    def test_only_the_repository_disk_fills(self):
+        self.add_disks("n1")
+        node = self.begin(self.folder / "data", self.disks["n1"].place / "backups")
+
+        self.disks["n1"].fill()
+
+        self.assertEqual(self.write(node, "first"), "OK")
+        self.eventually(lambda: "space" in self.backups(node)["trouble"])
+        self.expect_recovery(node, ["first"], may_lose_history=False)
+
+
 class ThreeNodes(FullDisksCase):
     def test_a_cluster_that_fills_its_disks_itself_answers_and_stops(self) -> None:
         """The engines run out of room here. In the tests that fill a disk from outside, the log does."""

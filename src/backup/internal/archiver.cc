@@ -285,7 +285,7 @@ async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasur
             row.gap_count = index_.gap_count;
             row.erasure_count = index_.erasure_count;
             row.archived_ms = whole_cut_.time_ms != 0 ? whole_cut_.time_ms : row.archived_ms;
-            row.trouble = trouble().ok() ? "" : row.trouble;
+            row.trouble = trouble().ok() && retention_trouble().ok() ? "" : row.trouble;
             std::erase_if(row.erasures, [&](const Erasure& each) {
                 return std::ranges::count(erasures, each) != 0;
             });

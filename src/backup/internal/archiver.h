@@ -14,6 +14,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/internal/desk.h"
@@ -48,6 +49,10 @@ public:
     [[nodiscard]] const Status& failure() const { return failure_; }
     // Why it lags.
     [[nodiscard]] Status trouble() const;
+    // Why expired objects stay in the store. Archiving and jobs are not held up by it.
+    [[nodiscard]] Status retention_trouble() const;
+    // How many objects the store refused to remove in the last sweep, not counting indexes.
+    [[nodiscard]] std::uint64_t unremoved_count() const { return unremoved_.count; }
 
     // ---- jobs; another archiver can go on with each. `work` is the job's own ----
 
@@ -77,6 +82,10 @@ private:
     struct Serials {
         Serial from{};
         Serial until{};  // the first behind them
+    };
+    struct Unremoved {
+        std::uint64_t count = 0;
+        std::vector<std::pair<std::string, Status>> first{};  // names, with the store's refusal
     };
     using Cuts = std::vector<TakenCut>;
     using Rewritten = std::map<Serial, ObjectRef>;
@@ -148,9 +157,14 @@ private:
     // Errors: `found`, unless it is kCorruption.
     async::Task<Status> note_damage(Status found);
 
-    // ---- archiver_sweep.cc; both require the turn of chores ----
+    // ---- archiver_sweep.cc; all require the turn of chores ----
     async::Task<Status> sweep();
-    async::Task<Status> remove_others(ObjectKind kind, const std::set<Serial>* kept, Serials swept);
+    async::Task<Status> remove_others(ObjectKind kind,
+                                      const std::set<Serial>* kept,
+                                      Serials swept,
+                                      Unremoved* left);
+    // Tries one unremoved object in each interval, and asks for a sweep once the store removes it.
+    async::Task<void> retry_removal();
 
     Desk& desk_;
     kv::Kv& kv_;
@@ -189,7 +203,8 @@ private:
     std::map<BaseId, MonotonicTime> retry_at_;
     Bytes rules_version_;
     ObjectRef rules_;
-    std::vector<std::string> unremoved_;  // some that the last sweep had to leave, with the reason
+    Unremoved unremoved_;  // by the last sweep
+    MonotonicTime retry_removal_at_{};
 };
 
 }  // namespace kvstore::backup

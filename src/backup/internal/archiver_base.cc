@@ -54,6 +54,7 @@ async::Task<Status> Archiver::do_chores() {
         retry_at_.clear();
         troubles_.erase("a base");
     }
+    co_await retry_removal();
     if (plan_.file.empty() && std::exchange(wants_sweep_, false)) {
         const Status swept = co_await sweep();
         troubles_["removing old objects"] = swept;

@@ -95,7 +95,14 @@ async::Task<Status> Archiver::create(Work* work, kv::BackupJob* job) {
 
 async::Task<Status> Archiver::sweep_for(kv::BackupJob* job) {
     KVSTORE_CO_TRY_OK(co_await with(&chores_, sweep()));
-    job->notes.insert(job->notes.end(), unremoved_.begin(), unremoved_.end());
+    for (const auto& [name, refusal] : unremoved_.first) {
+        job->notes.push_back("object " + name + " stays: " + std::string(refusal.message()));
+    }
+    if (repository_->store().keeps_versions()) {
+        job->notes.emplace_back(
+            "old versions of the removed objects stay in the bucket, which has versioning, until "
+            "you or a lifecycle rule delete them");
+    }
     co_return co_await with(&rounds_, commit());
 }
 
@@ -140,7 +147,7 @@ async::Task<Status> Archiver::rewrite(Work* work, kv::BackupJob* job) {
         }
     }
     KVSTORE_CO_TRY_OK(co_await sweep_for(job));
-    if (!unremoved_.empty()) {
+    if (unremoved_.count != 0) {
         co_return Status(Code::kConflict,
                          "everything is rewritten, but the store keeps former objects; run it "
                          "again when their locks have ended");

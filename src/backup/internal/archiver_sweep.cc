@@ -39,20 +39,39 @@ async::Task<Status> Archiver::sweep() {
         }
     }
     index_.bytes += bytes - index->bytes;
-    unremoved_.clear();
+    Unremoved left;
     using enum ObjectKind;
     for (const ObjectKind kind : {kIndex, kChapter, kBase, kChanges, kList}) {
-        KVSTORE_CO_TRY_OK(co_await remove_others(kind, &kept, swept));
+        KVSTORE_CO_TRY_OK(co_await remove_others(kind, &kept, swept, &left));
     }
-    KVSTORE_CO_TRY_OK(damage);
-    kept.clear();
-    const Serials old_keys{.until = {.term = repository_->box().generation}};
-    co_return co_await remove_others(kKeys, &kept, old_keys);
+    if (damage.ok()) {
+        kept.clear();
+        const Serials old_keys{.until = {.term = repository_->box().generation}};
+        KVSTORE_CO_TRY_OK(co_await remove_others(kKeys, &kept, old_keys, &left));
+    }
+    unremoved_ = std::move(left);
+    co_return damage;
+}
+
+Status Archiver::retention_trouble() const {
+    return unremoved_.first.empty()
+               ? Status()
+               : unremoved_.first.front().second.with_context("expired objects cannot be removed");
+}
+
+async::Task<void> Archiver::retry_removal() {
+    if (unremoved_.first.empty() || clock_.now() < retry_removal_at_) {
+        co_return;
+    }
+    const Status removed = co_await repository_->store().remove(unremoved_.first.front().first);
+    retry_removal_at_ = clock_.now() + desk_.settings().interval;
+    wants_sweep_ = wants_sweep_ || removed.ok();
 }
 
 async::Task<Status> Archiver::remove_others(ObjectKind kind,
                                             const std::set<Serial>* kept,
-                                            Serials swept) {
+                                            Serials swept,
+                                            Unremoved* left) {
     constexpr std::size_t kUnremovedShownMax = 20;
     for (std::string after;;) {
         KVSTORE_CO_TRY(const std::vector<std::string> names,
@@ -73,9 +92,8 @@ async::Task<Status> Archiver::remove_others(ObjectKind kind,
             const Status removed = co_await work_.insist(remove);
             KVSTORE_CO_TRY_OK(work_.check());
             if (!removed.ok() && kind != ObjectKind::kIndex &&
-                unremoved_.size() < kUnremovedShownMax) {
-                unremoved_.push_back("object " + name +
-                                     " stays: " + std::string(removed.message()));
+                ++left->count <= kUnremovedShownMax) {
+                left->first.emplace_back(name, removed);
             }
         }
     }

@@ -27,11 +27,17 @@ Status other_writer_status() {
 }
 
 async::Task<Status> check_is_only_writer(Desk* desk, Repository* repository, ObjectRef known) {
-    KVSTORE_CO_TRY(const auto names,
-                   co_await repository->list_page(folder_of(ObjectKind::kIndex), known.name()));
     std::set<Serial> later;
-    for (const std::string& name : names) {
-        later.insert(ObjectRef::parse(name).value_or(known).serial);
+    for (std::string after = known.name();;) {
+        KVSTORE_CO_TRY(const auto names,
+                       co_await repository->list_page(folder_of(ObjectKind::kIndex), after));
+        if (names.empty() || names.back() <= after) {
+            break;
+        }
+        for (const std::string& name : names) {
+            later.insert(ObjectRef::parse(name).value_or(known).serial);
+        }
+        after = names.back();
     }
     if (can_be_own(later, desk->seen())) {
         co_return Status();
