@@ -25,13 +25,14 @@ LABEL org.opencontainers.image.title="kvstore" \
       org.opencontainers.image.revision="${REVISION}"
 COPY --from=build /rootfs /
 # Other machines may reach these addresses, so the node requires logins from its first start.
-# KVSTORE_INSECURE=true leaves it open.
+# KVSTORE_INSECURE=true leaves it open. [::] is every interface of IPv4 and IPv6, or of IPv4 alone
+# if the kernel has no IPv6.
 ENV KVSTORE_DATA_DIR=/var/lib/kvstore \
     KVSTORE_SECURITY_BOOTSTRAP=public \
-    KVSTORE_HTTP_ADDR=0.0.0.0:8080 \
-    KVSTORE_GRPC_ADDR=0.0.0.0:9090 \
-    KVSTORE_RESP_ADDR=0.0.0.0:6379 \
-    KVSTORE_PEER_ADDR=0.0.0.0:7070
+    KVSTORE_HTTP_ADDR=[::]:8080 \
+    KVSTORE_GRPC_ADDR=[::]:9090 \
+    KVSTORE_RESP_ADDR=[::]:6379 \
+    KVSTORE_PEER_ADDR=[::]:7070
 USER 65532:65532
 WORKDIR /var/lib/kvstore
 VOLUME /var/lib/kvstore

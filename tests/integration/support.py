@@ -135,9 +135,9 @@ class Server:
 
     def read_banner(self, text):
         def port(name):
-            return int(re.search(rf"^  {name} +\S*?:(\d+)\b", text, re.MULTILINE)[1])
+            return int(re.search(rf"^  {name} +\S*:(\d+)\b", text, re.MULTILINE)[1])
 
-        self.http_port = int(re.search(r"^  http +https?://[^:]+:(\d+)", text, re.MULTILINE)[1])
+        self.http_port = port("http")
         self.resp_port = port("redis")
         self.grpc_port = port("grpc")
 

@@ -1,5 +1,6 @@
 """What the machine around a node does: readers of its log, other accounts, an old kernel."""
 
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -7,24 +8,28 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import stat
 import struct
 import subprocess
 import unittest
 
 from chaos_disks import NotHere, run
-from support import OK, STOP_SECONDS, ServerTestCase
+from container_support import read_last_stage
+from support import OK, STOP_SECONDS, Http, ServerTestCase
 
 SYS_EPOLL_PWAIT2 = 441  # on every architecture
+SYS_SOCKET = 41 if os.uname().machine == "x86_64" else 198
 PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, SECCOMP_MODE_FILTER = 22, 38, 2
 
 
-def refuse_system_call(number: int, error: int) -> None:
+def refuse_system_call(number: int, error: int, first_argument: int | None = None) -> None:
     """Makes the call fail in this process from now on, as a container's seccomp profile does."""
-    load_number, skip_unless_equal, answer = 0x20, 0x15, 0x06
+    load, skip_unless_equal, answer = 0x20, 0x15, 0x06
     fail, allow = 0x0005_0000, 0x7FFF_0000
-    steps = [(load_number, 0, 0, 0), (skip_unless_equal, 0, 1, number), (answer, 0, 0, fail | error),
-             (answer, 0, 0, allow)]  # fmt: skip
+    argument = [] if first_argument is None else [(load, 0, 0, 16), (skip_unless_equal, 0, 1, first_argument)]
+    steps = [(load, 0, 0, 0), (skip_unless_equal, 0, 1 + len(argument), number), *argument,
+             (answer, 0, 0, fail | error), (answer, 0, 0, allow)]  # fmt: skip
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
     program = struct.pack("HP", len(steps), ctypes.addressof(code))
     prctl = ctypes.CDLL(None).prctl
@@ -87,6 +92,28 @@ class Machine(ServerTestCase):
             path.chmod(0o755 if path.is_dir() else 0o644)
         server.start(umask=0o022)
         self.assert_private(data)
+
+    def listening_as_the_image(self):
+        host = dict(pair.split("=") for pair in read_last_stage()["Env"])["KVSTORE_HTTP_ADDR"].rpartition(":")[0]
+        return self.server("--insecure", "--http-addr", f"{host}:0")
+
+    def test_the_images_address_serves_ipv4_and_ipv6(self) -> None:
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            self.skipTest("this machine has no IPv6")
+        server = self.listening_as_the_image().start()
+        for host in ("127.0.0.1", "::1"):
+            with contextlib.closing(Http(server.http_port, host=host)) as client:
+                self.assertEqual(client.request("GET", "/v1/keys").status, 200)
+
+    def test_a_kernel_without_ipv6_will_do(self) -> None:
+        server = self.server("--insecure", "--http-addr", "[::]:0")
+        try:
+            server.start(preexec_fn=lambda: refuse_system_call(SYS_SOCKET, errno.EAFNOSUPPORT, socket.AF_INET6))
+        except subprocess.SubprocessError:
+            self.skipTest("no seccomp filter is allowed here")
+        self.assertEqual(server.http("GET", "/v1/keys").status, 200)
 
     def test_a_kernel_without_epoll_pwait2_will_do(self) -> None:
         server = self.server()

@@ -72,7 +72,7 @@ std::vector<Endpoint> numeric_endpoints(const std::string& host, std::uint16_t p
 
 Result<std::vector<Endpoint>> listen_endpoints(const std::string& host, std::uint16_t port) {
     int error = 0;
-    if (host.empty()) {
+    if (host.empty() || host == "::") {
         // One IPv6 socket takes IPv4 too; without IPv6 the second one serves.
         std::vector<Endpoint> all = look_up("::", port, AI_NUMERICHOST | AI_PASSIVE, &error);
         const std::vector<Endpoint> v4 =
