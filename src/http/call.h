@@ -67,6 +67,16 @@ public:
     // wait_for_room() when the client takes nothing for so long.
     virtual void limit_silence(Duration span) = 0;
 
+    // Sends the message `start` + `rest`, copying `rest` a piece at a time as the client reads.
+    // Messages that write() queues meanwhile follow it.
+    // Requires: both views outlive the call, and no other write_large() is running.
+    // Suspends: until little is left to send.
+    // Errors:   those of a wait. The message is still queued whole.
+    virtual async::Task<Status> write_large(ByteView start, ByteView rest) = 0;
+    // Reports this call's part of memory that it shares with others. Unlike the memory of hold(),
+    // it counts as freed when the connection ends.
+    virtual void hold_shared(std::size_t bytes) = 0;
+
     trace::Context trace;  // the service sets it, for its methods
 
 protected:

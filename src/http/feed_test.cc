@@ -57,7 +57,8 @@ TEST_F(ChunkedFeed, SendsEachPieceAsItIsWrittenAndHasNoIdleTimeout) {
     const auto client = connect();
 
     EXPECT_EQ(client->ask(get("/feed")),
-              "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n"
+              "HTTP/1.1 200 OK\r\nX-Content-Type-Options: nosniff\r\n"
+              "Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n"
               "5\r\nhello\r\n");
     world_.run_for(hours(1));
     nudge();
@@ -77,7 +78,8 @@ TEST_F(ChunkedFeed, FollowsEarlierAnswersAndEndsItsConnection) {
 
 TEST_F(ChunkedFeed, IsRawForHttp10WhichHasNoUpgrade) {
     EXPECT_EQ(ask("GET /short HTTP/1.0\r\nUpgrade: websocket\r\n\r\n"),
-              "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\nhello");
+              "HTTP/1.1 200 OK\r\nX-Content-Type-Options: nosniff\r\n"
+              "Connection: close\r\n\r\nhello");
 }
 
 TEST_F(ChunkedFeed, IsNotBegunForHead) {
@@ -182,7 +184,8 @@ protected:
 
 TEST_F(WebSocket, ShakesHandsSendsTextAndCloses) {
     EXPECT_EQ(ask(handshake("/short")),
-              "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+              "HTTP/1.1 101 Switching Protocols\r\nX-Content-Type-Options: nosniff\r\n"
+              "Upgrade: websocket\r\nConnection: Upgrade\r\n"
               "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n"
               "\x81\x05hello\x88\x02\x03\xe8");
     EXPECT_TRUE(service_.requests.back().is_websocket);
@@ -254,6 +257,8 @@ TEST_F(WebSocket, ClosesWithTheReasonWhenAClientBreaksTheRules) {
     const std::vector<std::pair<std::string, std::string>> cases{
         {"\x81\x01x", breach},
         {masked_frame(0xc1, "x"), breach},
+        {masked_frame(0xa1, "x"), breach},
+        {masked_frame(0x91, "x"), breach},
         {masked_frame(0x83, "x"), breach},
         {masked_frame(0x8b, "x"), breach},
         {masked_frame(0x09, "x"), breach},
@@ -262,12 +267,13 @@ TEST_F(WebSocket, ClosesWithTheReasonWhenAClientBreaksTheRules) {
         {masked_frame(0x01, "x") + masked_frame(0x81, "x"), breach},
         {masked_frame(0x88, "x"), breach},
         {masked_frame(0x88, "\x03\xed"), breach},
-        {masked_frame(0x02, half) + masked_frame(0x80, half), too_large},
+        // The head is enough. Bytes after it would reset the simulated connection.
+        {masked_frame(0x02, half) + masked_frame(0x80, half).substr(0, 8), too_large},
         {"\x82" + std::string(13, '\xff'), too_large}};
     for (const auto& [frames, code] : cases) {
         const auto client = open();
         const std::string heard = client->ask(frames);
-        ASSERT_GT(heard.size(), 4);
+        ASSERT_GT(heard.size(), 4) << ::testing::PrintToString(frames.substr(0, 8));
         EXPECT_EQ(heard[0] + heard.substr(2, 2), "\x88" + code) << heard;
         EXPECT_TRUE(client->is_closed());
     }

@@ -270,6 +270,35 @@ TEST_F(Http2, CallsWaitWhileManyRepliesAreUntakenButNotForEver) {
     EXPECT_EQ(client().heard(last).code(), CallCode::kOk);
 }
 
+TEST_F(Http2, SendsALargeMessageInPiecesAndOthersAfterIt) {
+    budget_.emplace(kMebibyte / 2);
+    const std::uint32_t id = client().begin(call_headers("/pieces"));
+    client().talk();
+    pass(seconds(2));
+    for (int i = 0; i < 16; ++i) {
+        client().open_window(id, 1U << 16U);
+        client().talk();
+    }
+
+    EXPECT_TRUE(client().heard(id).data ==
+                message("start" + Bytes(kMebibyte, 'x')) + message("after"));
+    EXPECT_EQ(client().heard(id).code(), CallCode::kOk);
+}
+
+TEST_F(Http2, FinishesALargeMessageWhoseCallEndsMeanwhile) {
+    const std::uint32_t late = client().begin(call_headers("/pieces", {{"grpc-timeout", "500m"}}));
+    const std::uint32_t gone = client().begin(call_headers("/pieces"));
+    client().talk();
+    client().reset(gone);
+    pass(seconds(2));
+    client().open_window(late, 2 * kMebibyte);
+    client().talk();
+
+    EXPECT_TRUE(client().heard(late).data == message("start" + Bytes(kMebibyte, 'x')));
+    EXPECT_EQ(client().heard(late).code(), CallCode::kDeadlineExceeded);
+    EXPECT_EQ(calls().running_count, 0);
+}
+
 TEST_F(Http2, StreamsTakeTurns) {
     const std::uint32_t first = client().ask(call_headers("/large"), message(""));
     const std::uint32_t second = client().ask(call_headers("/now"), message(""));
@@ -355,6 +384,7 @@ TEST_F(Http2, BearsAClientThatCancelsThousandsOfCalls) {
 // ---- the connection ----
 
 TEST_F(Http2, EndsAConnectionThatBreaksTheProtocol) {
+    constexpr std::uint8_t kPadded = 8;
     Bytes endless = frame(Frame::kHeaders, 0, 1, testing::header_block(call_headers("/now")));
     for (int i = 0; i < 20; ++i) {
         endless += frame(Frame::kContinuation, 0, 1, "");
@@ -363,14 +393,39 @@ TEST_F(Http2, EndsAConnectionThatBreaksTheProtocol) {
                                 frame(Frame::kPing, 0, 0, "short"),
                                 frame(Frame::kHeaders, testing::kEndHeaders, 1, "\xff\xff\xff\xff"),
                                 frame(Frame::kHeaders, 0, 1, Bytes(20'000, 'x')),
+                                frame(Frame::kHeaders, testing::kEndHeaders, 0, ""),
+                                frame(Frame::kHeaders, kPadded, 1, "\x7fx"),
+                                frame(Frame::kHeaders, 0, 1, "") + frame(Frame::kData, 0, 1, "x"),
+                                frame(Frame::kContinuation, testing::kEndHeaders, 1, ""),
+                                frame(Frame::kPush, testing::kEndHeaders, 1, Bytes(4, '\0')),
+                                frame(Frame::kSettings, 0, 0, "short"),
+                                frame(Frame::kSettings, 0, 1, ""),
+                                frame(Frame::kSettings, 0, 0, Bytes("\0\4\xff\xff\xff\xff", 6)),
+                                frame(Frame::kWindow, 0, 0, Bytes(4, '\0')),
+                                frame(Frame::kWindow, 0, 0, "\x7f\xff\xff\xff"),
+                                frame(Frame::kReset, 0, 0, Bytes(4, '\0')),
+                                frame(Frame::kGoaway, 0, 0, "short"),
                                 endless}) {
         H2Client breaker(connect());
         breaker.send_raw(breach);
         breaker.talk();
 
-        EXPECT_TRUE(breaker.goodbye() && breaker.goodbye()->code != 0);
+        EXPECT_TRUE(breaker.goodbye() && breaker.goodbye()->code != 0)
+            << ::testing::PrintToString(breach.substr(0, 20));
         EXPECT_TRUE(breaker.raw().is_closed());
     }
+    expect_it_still_serves();
+}
+
+TEST_F(Http2, ResetsAStreamWithMalformedHeaders) {
+    for (const Headers& headers : {Headers{{":method", "GET"}},
+                                   call_headers("/now", {{":path", "/again"}}),
+                                   call_headers("/now", {{"Capital", "x"}}),
+                                   call_headers("/now", {{"connection", "close"}}),
+                                   call_headers("/now", {{"content-length", "1"}})}) {
+        EXPECT_EQ(client().call(headers, message("abc")).reset, 1U) << headers.back().first;
+    }
+    expect_it_still_serves();
 }
 
 TEST_F(Http2, IgnoresTheResetOfAStreamThatNeverBegan) {

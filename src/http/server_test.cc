@@ -26,7 +26,8 @@ std::string body_of(std::string_view answer) {
 
 TEST_F(HttpServer, SaysWhatTheServiceAnswered) {
     EXPECT_EQ(ask(post("/now/a", "hello")),
-              "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 17\r\n\r\n"
+              "HTTP/1.1 200 OK\r\nX-Content-Type-Options: nosniff\r\n"
+              "Content-Type: text/plain\r\nContent-Length: 17\r\n\r\n"
               "POST /now/a hello");
 }
 

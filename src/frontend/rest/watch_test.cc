@@ -47,7 +47,9 @@ protected:
         auto client = RawClient::connect(machine_, address_);
         const std::string answer =
             client->ask("GET /v1/watch/" + what + " HTTP/1.0\r\n" + headers + "\r\n");
-        EXPECT_THAT(answer, HasSubstr("200 OK\r\nContent-Type: text/event-stream\r\n"));
+        EXPECT_THAT(answer,
+                    HasSubstr("200 OK\r\nX-Content-Type-Options: nosniff\r\n"
+                              "Content-Type: text/event-stream\r\n"));
         unread_ = parse(answer.substr(answer.find("\r\n\r\n") + 4));
         ready_ = unread_.at(0);
         unread_.erase(unread_.begin());

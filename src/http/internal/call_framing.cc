@@ -33,9 +33,13 @@ std::optional<MessagePrefix> parse_prefix(ByteView bytes) {
                          .size = load_big_endian32(&bytes[1])};
 }
 
+void append_prefix(Bytes& to, MessagePrefix prefix) {
+    to.push_back(static_cast<char>(prefix.form));
+    put_big_endian32(to, static_cast<std::uint32_t>(prefix.size));
+}
+
 void append_message(Bytes& to, MessagePrefix::Form form, ByteView message) {
-    to.push_back(static_cast<char>(form));
-    put_big_endian32(to, static_cast<std::uint32_t>(message.size()));
+    append_prefix(to, {.form = form, .size = message.size()});
     to.append(message);
 }
 

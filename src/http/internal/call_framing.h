@@ -23,6 +23,7 @@ struct MessagePrefix {
 
 // Nullopt: fewer than kPrefixSize bytes.
 [[nodiscard]] std::optional<MessagePrefix> parse_prefix(ByteView bytes);
+void append_prefix(Bytes& to, MessagePrefix prefix);
 void append_message(Bytes& to, MessagePrefix::Form form, ByteView message);
 
 // "100m", "5S". More than a year counts as a year. Nullopt: malformed.

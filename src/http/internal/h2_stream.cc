@@ -138,7 +138,7 @@ void H2Stream::recount() {
     const StreamSizes now{
         .input =
             is_closed_ ? 0 : kStreamOverhead + head_bytes_ + input_.memory_bytes() + feed_bytes_,
-        .output = output_.memory_bytes(),
+        .output = output_.memory_bytes() + (postponed_ ? postponed_->size() : 0),
         .admitted = prefix ? prefix->size : 0,
         .held = held_bytes_ + inflating_bytes_,
         .kept = std::min(kept_bytes_, held_bytes_)};
@@ -277,7 +277,7 @@ void H2Stream::send_plain(const Response& response) {
     const std::string length = std::to_string(response.body.size());
     const bool may_have_body =
         response.status != 204 && response.status != 304 && response.feed == nullptr;
-    std::vector<Field> fields{{":status", status}};
+    std::vector<Field> fields{{":status", status}, {"x-content-type-options", "nosniff"}};
     if (!response.content_type.empty()) {
         fields.emplace_back("content-type", response.content_type);
     }

@@ -66,6 +66,8 @@ private:
     async::Task<Result<std::optional<Bytes>>> read() override;
     void limit_silence(Duration span) override { silence_max_ = span; }
     void write(ByteView message) override;
+    async::Task<Status> write_large(ByteView start, ByteView rest) override;
+    void hold_shared(std::size_t bytes) override;
     async::Task<Status> wait_for_room() override;
     async::Task<Status> pause(Duration span) override;
     void nudge() override;
@@ -85,6 +87,7 @@ private:
     async::Task<void> serve_unary();
     async::Task<void> serve_call();
     void queue(ByteView message);
+    void announce_output();
     void finish(CallEnd end);
     void send_end();
 
@@ -103,6 +106,7 @@ private:
     std::optional<Duration> silence_max_;
 
     ByteQueue output_;
+    std::optional<Bytes> postponed_;  // during write_large(): the messages that follow it
     enum class Answer : std::uint8_t {
         kOpen,
         kWritten,  // give() ends the stream with the last of output_
@@ -114,7 +118,7 @@ private:
     StreamSizes sizes_;  // as the connection knows them
     std::size_t held_bytes_ = 0;
     std::size_t kept_bytes_ = 0;
-    std::size_t feed_bytes_ = 0;  // held by a feed, which ends with the stream
+    std::size_t feed_bytes_ = 0;  // held by a feed or by hold_shared(); freed with the stream
     std::size_t inflating_bytes_ = 0;
     std::array<async::OneShot<bool>*, 2> waiters_{};  // a reader and a writer
     bool is_nudged_ = false;

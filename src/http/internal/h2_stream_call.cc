@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/parse.h"
 #include "http/internal/gzip.h"
 #include "http/internal/h2_stream.h"
@@ -14,6 +15,8 @@ namespace {
 
 // A call waits for room above this.
 constexpr std::size_t kUnsentBytesMax = 64U << 10U;
+// write_large() copies this much at a time.
+constexpr std::size_t kLargePieceBytes = 32U << 10U;
 // Uncompressed in one step.
 constexpr std::size_t kInflatedStepMin = 4U << 10U;
 constexpr std::size_t kInflatedStepMax = 256U << 10U;
@@ -187,15 +190,50 @@ void H2Stream::queue(ByteView message) {
     if (is_closed_) {
         return;
     }
+    Bytes& to = postponed_ ? *postponed_ : output_.back();
     if (is_gzip_ && message.size() >= kGzippedBytesMin && message.size() <= kGzippedBytesMax &&
         !connection_.has_used_turn()) {
         connection_.note_work(message.size());
-        append_message(output_.back(), MessagePrefix::Form::kCompressed, gzip(message));
+        append_message(to, MessagePrefix::Form::kCompressed, gzip(message));
     } else {
         connection_.note_work(message.size() / kCopiedPerWork);
-        append_message(output_.back(), MessagePrefix::Form::kPlain, message);
+        append_message(to, MessagePrefix::Form::kPlain, message);
     }
+    announce_output();
+}
+
+async::Task<Status> H2Stream::write_large(ByteView start, ByteView rest) {
+    KVSTORE_ASSERT(!postponed_);
+    if (is_closed_) {
+        co_return check_waiting();
+    }
+    append_prefix(output_.back(), {.size = start.size() + rest.size()});
+    output_.back() += start;
+    postponed_.emplace();
+    Status going;
+    while (going.ok() && rest.size() > kLargePieceBytes) {
+        connection_.note_work(kLargePieceBytes / kCopiedPerWork);
+        output_.back() += rest.substr(0, kLargePieceBytes);
+        rest.remove_prefix(kLargePieceBytes);
+        announce_output();
+        connection_.settle();
+        going = co_await wait_for_room();
+    }
+    // After half a message, the client would report damage instead of the call's status.
+    const Bytes postponed = std::exchange(postponed_, std::nullopt).value_or(Bytes());
+    if (!is_closed_) {
+        output_.back().append(rest).append(postponed);
+    }
+    announce_output();
+    connection_.settle();
+    co_return going;
+}
+
+void H2Stream::announce_output() {
     recount();
+    if (is_closed_) {
+        return;
+    }
     if (std::exchange(has_responded_, true)) {
         connection_.session().resume(id_);
     } else {
@@ -246,6 +284,12 @@ void H2Stream::nudge() {
 void H2Stream::hold(std::size_t bytes) {
     held_bytes_ = bytes;
     recount();
+}
+
+void H2Stream::hold_shared(std::size_t bytes) {
+    feed_bytes_ = bytes;
+    recount();
+    connection_.settle();
 }
 
 void H2Stream::finish(CallEnd end) {

@@ -26,11 +26,7 @@ public:
     async::Task<Status> wait_for_room() override { return stream_.wait_for_room(); }
     async::Task<Status> pause(Duration span) override { return stream_.pause(span); }
     void nudge() override { stream_.nudge(); }
-    void hold(std::size_t bytes) override {
-        stream_.feed_bytes_ = bytes;
-        stream_.recount();
-        stream_.connection_.settle();
-    }
+    void hold(std::size_t bytes) override { stream_.hold_shared(bytes); }
 
 private:
     H2Stream& stream_;

@@ -28,6 +28,7 @@ void append_status_and_type(Bytes& to, const Response& response) {
     append_number(to, response.status);
     to += ' ';
     to += reason_phrase(response.status);
+    to += "\r\nX-Content-Type-Options: nosniff";
     if (!response.content_type.empty()) {
         to += "\r\nContent-Type: ";
         to += response.content_type;

@@ -8,6 +8,7 @@
 
 #include "base/coding.h"
 #include "base/parse.h"
+#include "env/timer.h"
 #include "http/testing/http_fixture.h"
 
 namespace kvstore::http::testing {
@@ -236,6 +237,13 @@ async::Task<Status> ScriptedCalls::act(Exchange* exchange) {
     }
     if (path == "/hasty" || path == "/now" || path == "/echo" || path == "/sum") {
         co_return co_await read_all(exchange);
+    }
+    if (path == "/pieces") {
+        const Bytes rest(1U << 20U, 'x');
+        env::Timer timer(env_.clock);
+        timer.start(env_.clock.now() + std::chrono::seconds(1),
+                    [exchange] { exchange->write("after"); });
+        co_return co_await exchange->write_large("start", rest);
     }
     if (path == "/deaf") {
         co_return co_await exchange->pause(std::chrono::hours(1));

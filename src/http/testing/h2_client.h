@@ -122,6 +122,7 @@ private:
 //     /sum      how many bytes came
 //     /flood    pieces of 10,000 bytes without an end
 //     /large    one reply of 1 MiB
+//     /pieces   one reply of 1 MiB in pieces, and "after", which is written a second into it
 //     /deaf     reads nothing, until the call is cut short
 //     /stuck    takes a second, whatever happens
 //     others    NOT_FOUND, with the header x-say as text and details
