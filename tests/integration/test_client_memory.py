@@ -1,6 +1,8 @@
 """Pipelines of any shape are answered, and requests and replies stay within one memory budget."""
 
 import contextlib
+import gzip
+import itertools
 import json
 import pathlib
 import re
@@ -9,7 +11,11 @@ import threading
 import time
 import unittest
 
+import grpc
+
 from cluster_support import ClusterTestCase, metric
+from grpc_support import Grpc
+from native_support import Watcher
 from support import RedisError, encode_command
 
 MIB = 1024 * 1024
@@ -151,6 +157,43 @@ class ClientMemory(ClusterTestCase):
         whole = [body for body in bodies if len(body) > 24 * MIB]
         self.assertLessEqual(len(bodies) - len(whole), metric(server, EVICTIONS))
         self.assertEqual([len(json.loads(body)["results"]) for body in whole], [24] * len(whole))
+
+    def grpc(self, server, **options):
+        client = Grpc(server.grpc_port, **options)
+        self.addCleanup(client.channel.close)
+        return client
+
+    def test_grpc_watches_share_a_large_value(self):
+        server = self.started("--limits-client-bytes-max", "32MiB", "--default-engine", "memory")
+        client = self.grpc(server)
+        watchers = [Watcher(client, key=b"large") for _ in range(40)]
+        for watcher in watchers:
+            self.addCleanup(watcher.close)
+        value = bytes(range(256)) * (3 * MIB // 256)
+        self.redis(server)("SET", "large", value)
+        for watcher in watchers:
+            ((event,),), reply = watcher.read()
+            self.assertTrue((event.record.key, event.record.value) == (b"large", value))
+            self.assertTrue(reply.position and event.record.revision)
+        self.assertEqual(metric(server, EVICTIONS), 0)
+
+    def test_oversized_grpc_messages_take_bounded_memory(self):
+        server = self.started(*IN_MEMORY, "--limits-client-bytes-max", "16MiB", "--cores", "1")
+        plain, packed = self.grpc(server), self.grpc(server, compression=grpc.Compression.Gzip)
+        with self.growing_less_than(server, 120 * MIB):
+            # Above the budget, and above the limit for a message.
+            for client, size in itertools.product((plain, packed), (20 * MIB, 40 * MIB)):
+                with self.assertRaises(grpc.RpcError) as caught:
+                    client.Put(key=b"k", value=bytes(size))
+                self.assertEqual(caught.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+                client.Put(key=b"k", value=b"small")
+        self.assertEqual(metric(server, EVICTIONS), 0)
+
+    def test_a_gzip_body_is_not_inflated(self):
+        server = self.started(*IN_MEMORY, "--limits-client-bytes-max", "16MiB")
+        body = gzip.compress(bytes(MIB)) * 1024
+        with self.growing_less_than(server, 32 * MIB):
+            self.assertEqual(server.http("PUT", "/v1/keys/k", body, {"Content-Encoding": "gzip"}).status, 415)
 
     def test_a_json_body_of_countless_values_is_not_parsed(self):
         server = self.started(*IN_MEMORY)

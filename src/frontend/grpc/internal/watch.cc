@@ -1,6 +1,7 @@
 // Watch: one coroutine reads the requests of a stream, and one gives its watches their turns.
 #include "kv/watch.h"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <memory>
@@ -11,6 +12,8 @@
 #include <kvstore/v1/watch.pb.h>
 
 #include "async/sync.h"
+#include "base/coding.h"
+#include "env/timer.h"
 #include "frontend/grpc/internal/messages.h"
 #include "frontend/grpc/internal/methods.h"
 #include "frontend/grpc/internal/translate.h"
@@ -22,12 +25,14 @@ constexpr std::size_t kWatchesMax = 10'000;
 // Starts and marks under way; no further request is read above it.
 constexpr std::size_t kErrandsMax = 256;
 constexpr std::size_t kOpenMarksMax = 1'000;  // of one watch
-// A turn ends behind the transaction that passes the first. A reply ends at the second.
+// A turn ends behind the transaction that passes the first. A reply ends at the second. A
+// larger event is a reply of its own, whose value is not copied for each watch.
 constexpr std::size_t kWatchTurnBytes = 32U << 10U;
-constexpr std::size_t kWatchReplyBytes = 1U << 20U;
+constexpr std::size_t kWatchReplyBytes = 64U << 10U;
 constexpr std::size_t kEventOverhead = 48;
 constexpr std::size_t kWatchMemory = 1024;  // for each shard
 constexpr Duration kProgressInterval = std::chrono::seconds(15);
+constexpr Duration kShareInterval = std::chrono::seconds(1);
 
 v1::Event::Kind kind_of(mvcc::Change::Kind kind) {
     switch (kind) {
@@ -50,6 +55,34 @@ std::size_t size_of(const kv::WatchBatch& batch) {
     return bytes;
 }
 
+void put_event(const kv::WatchBatch& batch, std::size_t index, Bytes value, v1::Event& to) {
+    const kv::WatchEvent& event = batch.events[index];
+    to.set_kind(kind_of(event.kind));
+    put_record(event.key, std::move(value), event.record, *to.mutable_record());
+    to.set_end(event.end.data(), event.end.size());
+    to.set_more(index + 1 < batch.events.size());
+}
+
+// Encodes `message` with one more field, which holds `start` and `rest_size` bytes that follow.
+Bytes encode_with_open_field(const google::protobuf::MessageLite& message,
+                             unsigned field,
+                             ByteView start,
+                             std::size_t rest_size) {
+    constexpr unsigned kLengthDelimited = 2;
+    Bytes bytes = message.SerializeAsString();
+    put_varint(bytes, (field << 3U) | kLengthDelimited);
+    put_varint(bytes, start.size() + rest_size);
+    return bytes.append(start);
+}
+
+// Encodes `reply` with `event` in it, up to where the bytes of the event's value begin.
+Bytes encode_up_to_value(const v1::WatchResponse& reply, v1::Event event, std::size_t size) {
+    Bytes bytes = encode_with_open_field(event.record(), v1::Record::kValueFieldNumber, {}, size);
+    event.clear_record();
+    bytes = encode_with_open_field(event, v1::Event::kRecordFieldNumber, bytes, size);
+    return encode_with_open_field(reply, v1::WatchResponse::kEventsFieldNumber, bytes, size);
+}
+
 Result<kv::WatchRequest> request_of(const v1::WatchRequest::Start& start) {
     const mvcc::ScanRequest bounds = bounds_of(start.range());
     kv::WatchRequest request{.from = bounds.from, .to = bounds.to};
@@ -70,6 +103,7 @@ public:
     WatchStream(Shared& shared, http::Exchange& exchange)
         : kv_(shared.kv),
           exchange_(exchange),
+          share_timer_(kv_.env().clock),
           has_ended_errand_(kv_.env().scheduler),
           running_(kv_.env().scheduler) {}
 
@@ -293,22 +327,16 @@ private:
                 break;
             }
             // A reply without a position holds a part of one transaction, and nothing else.
-            if (reply_.events_size() > 0 && bytes + size_of(batch_) > kWatchReplyBytes) {
+            const std::size_t size = size_of(batch_);
+            if (reply_.events_size() > 0 && bytes + size > kWatchReplyBytes) {
                 send_with_position(*entry, before, reply_);
                 reply_.Clear();
                 bytes = 0;
             }
-            for (std::size_t next = add_events(0, bytes); next < batch_.events.size();
-                 next = add_events(next, bytes)) {
-                reply_.set_watch(entry->number);
-                exchange_.write(reply_.SerializeAsString());
-                v1::WatchResponse().Swap(&reply_);
-                bytes = 0;
-                KVSTORE_CO_TRY_OK(co_await exchange_.wait_for_room());
-                if (entry->has_ended) {
-                    co_return Status();
-                }
+            if (size > kWatchReplyBytes) {
+                co_return co_await send_large_batch(entry);
             }
+            add_events(0, bytes);
             reply_.set_mark(batch_.mark.value_or(0));
             entry->open_marks -= batch_.mark ? 1U : 0U;
         }
@@ -317,21 +345,68 @@ private:
         co_return Status();
     }
 
+    // Sends the batch in several replies, at the pace of the client, and ends the turn.
+    // Requires: reply_ is empty.
+    async::Task<Status> send_large_batch(EntryPtr entry) {
+        count_share(size_of(batch_));
+        Status going;
+        for (std::size_t next = 0;
+             going.ok() && !entry->has_ended && next < batch_.events.size();) {
+            const std::size_t first = next;
+            const bool is_large = size_of(batch_.events[first]) > kWatchReplyBytes;
+            std::size_t bytes = 0;
+            next = is_large ? first + 1 : add_events(first, bytes);
+            reply_.set_watch(entry->number);
+            if (next == batch_.events.size()) {
+                entry->told = entry->watch->position().text();
+                reply_.set_position(entry->told);
+            }
+            if (is_large) {
+                going = co_await send_large_event(first);
+            } else {
+                exchange_.write(reply_.SerializeAsString());
+            }
+            v1::WatchResponse().Swap(&reply_);
+            if (going.ok() && next < batch_.events.size()) {
+                going = co_await exchange_.wait_for_room();
+            }
+        }
+        share_timer_.cancel();
+        batch_ = {};
+        exchange_.hold_shared(0);
+        enqueue(*entry);
+        co_return going;
+    }
+
+    async::Task<Status> send_large_event(std::size_t index) {
+        const ByteView value = batch_.events[index].record.value;
+        v1::Event event;
+        put_event(batch_, index, {}, event);
+        const Bytes start = encode_up_to_value(reply_, std::move(event), value.size());
+        co_return co_await exchange_.write_large(start, value);
+    }
+
+    // Watches share the bytes of a transaction, so each counts its part. That part grows as the
+    // others finish. One more reference may be the store's own.
+    void count_share(std::size_t bytes) {
+        const auto references =
+            batch_.kept.empty() ? 0 : static_cast<std::size_t>(batch_.kept[0].use_count());
+        const std::size_t sharers = std::max<std::size_t>(references, 2) - 1;
+        share_timer_.start(kv_.env().clock.now() + kShareInterval,
+                           [this, bytes] { count_share(bytes); });
+        exchange_.hold_shared((batch_.events.size() * sizeof(kv::WatchEvent)) + (bytes / sharers));
+    }
+
     // Adds the batch's events from `first` on, while they fit. Returns: the first that does not.
     std::size_t add_events(std::size_t first, std::size_t& bytes) {
         std::size_t next = first;
         for (; next < batch_.events.size(); ++next) {
-            const kv::WatchEvent& event = batch_.events[next];
-            const std::size_t size = size_of(event);
+            const std::size_t size = size_of(batch_.events[next]);
             if (next > first && bytes + size > kWatchReplyBytes) {
                 break;
             }
             bytes += size;
-            v1::Event& added = *reply_.add_events();
-            added.set_kind(kind_of(event.kind));
-            put_record(event.key, Bytes(event.record.value), event.record, *added.mutable_record());
-            added.set_end(event.end.data(), event.end.size());
-            added.set_more(next + 1 < batch_.events.size());
+            put_event(batch_, next, Bytes(batch_.events[next].record.value), *reply_.add_events());
         }
         return next;
     }
@@ -370,6 +445,7 @@ private:
     std::optional<Status> read_end_;  // why no more requests are read
     std::size_t held_bytes_ = 0;
     std::size_t errands_ = 0;
+    env::Timer share_timer_;  // runs during send_large_batch()
     async::Event has_ended_errand_;
     async::Gate running_;
 };
