@@ -109,6 +109,13 @@ class OwnCertificates(TlsTestCase):
         self.assertIn("TLSv1.3", said)
         self.assertIn("protocol version", self.run_tool(*shake, "-tls1_2", expect=None))
 
+    def test_a_name_in_the_certificate_passes_over_loopback(self) -> None:
+        self.kvstore("cert", "create-node", "n2", "--hosts", "localhost,kv.example")
+        port = self.started("--id", "n2", *self.flags("n2")).http_port
+        said = self.run_tool("curl", "-sSi", "--http2", "--noproxy", "*", "--cacert", self.file("ca.crt"), "--resolve",
+                             f"kv.example:{port}:127.0.0.1", f"https://kv.example:{port}/v1/keys")  # fmt: skip
+        self.assertRegex(said, r"(?s)^HTTP/2 200.*x-content-type-options: nosniff")
+
     def test_the_command_line_checks_the_authority_and_the_host(self) -> None:
         self.kvstore("cert", "create-node", "n2", "--hosts", "localhost")
         node = self.started("--id", "n2", *self.flags("n2"))

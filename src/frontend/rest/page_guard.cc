@@ -57,6 +57,20 @@ bool is_of_page(std::string_view origin) {
     return origin == "null" || origin.starts_with("http://") || origin.starts_with("https://");
 }
 
+// The port of "https://kv:8443" or "kv:8443"; `usual` if it names none.
+std::string_view port_of(std::string_view origin_or_host, std::string_view usual) {
+    const std::size_t end = origin_or_host.find_last_not_of("0123456789");
+    const bool has_port = end != std::string_view::npos && origin_or_host[end] == ':';
+    return has_port ? origin_or_host.substr(end + 1) : usual;
+}
+
+// Whether the browser may have added the login by itself, without the page knowing it.
+bool has_browser_login(const http::Request& request) {
+    const std::string_view login = http::trim_blanks(request.header("Authorization").value_or(""));
+    return http::is_media_type(login.substr(0, login.find_first_of(" \t")), "basic") ||
+           (request.tls != nullptr && !request.tls->fingerprint.empty());
+}
+
 }  // namespace
 
 Result<HostNames> parse_host_names(std::string_view text) {
@@ -89,7 +103,7 @@ bool PageGuard::is_allowed(std::string_view name) const {
 
 bool PageGuard::is_called_rightly(const http::Request& request) const {
     const auto host = request.header("Host");
-    if (!host || !request.peer.is_loopback()) {
+    if (!host || !request.peer.is_loopback() || request.tls != nullptr) {
         return true;
     }
     const std::string name = name_of(*host);
@@ -102,15 +116,22 @@ bool PageGuard::is_foreign(std::string_view origin, const http::Request& request
         return false;
     }
     const std::string name = name_of(origin);
-    if (is_this_machine(name) || own_.contains(name) || is_allowed(name)) {
+    const bool needs_same_port = has_browser_login(request);
+    if (is_allowed(name) || (!needs_same_port && (is_this_machine(name) || own_.contains(name)))) {
         return false;
     }
+    const std::string_view usual_port = origin.starts_with("https:") ? "443" : "80";
+    const auto is_same = [&](std::string_view host) {
+        // A plain request may come from a proxy that ends TLS.
+        const std::string_view port = port_of(host, request.tls != nullptr ? "443" : usual_port);
+        return name_of(host) == name && (!needs_same_port || port == port_of(origin, usual_port));
+    };
     // A proxy that calls this node by another name says by which it was called. A page cannot: a
     // browser asks first before it sends this header for one.
     return std::ranges::none_of(
         std::array{request.header("Host"), request.header("X-Forwarded-Host")},
-        [&name](const auto& host) {
-            return host && name_of(host->substr(0, host->find(','))) == name;
+        [&is_same](const auto& host) {
+            return host && is_same(http::trim_blanks(host->substr(0, host->find(','))));
         });
 }
 
@@ -139,7 +160,8 @@ http::Headers PageGuard::for_page(const http::Request& request) const {
     http::Headers headers{{"Access-Control-Allow-Origin", std::string(*origin)},
                           {"Vary", "Origin"}};
     if (!request.header("Access-Control-Request-Method")) {
-        headers.emplace_back("Access-Control-Expose-Headers", "ETag, Kvstore-Session, Retry-After");
+        headers.emplace_back("Access-Control-Expose-Headers",
+                             "ETag, Kvstore-Session, Kvstore-Warning, Retry-After");
         return headers;
     }
     const auto wanted = request.header("Access-Control-Request-Headers");

@@ -5,11 +5,14 @@
 //
 //     Origin    where the page came from. It must be the name or address that the request goes to,
 //               a name of this node, or the machine on which the browser runs: what serves pages
-//               there can reach the node without one.
+//               there can reach the node without one. If the request has a login that browsers add
+//               by themselves (Basic, a client certificate), the page could act as that user. Then
+//               it must have the host and the port that the request goes to.
 //     Host      the name that the client called. A page whose own name is made to lead to this
 //               machine (DNS rebinding) is of one origin with the node, and may read all answers.
 //               So a request that comes over loopback must name an address, `localhost`, or a name
-//               of this node. Elsewhere any name that leads here is a good one.
+//               of this node. Elsewhere any name that leads here is a good one. So is any name over
+//               TLS, where the browser has checked it against the node's certificate.
 //
 // A program that is no browser sends no Origin, and passes.
 #pragma once

@@ -1,5 +1,6 @@
 #include "frontend/rest/page_guard.h"
 
+#include <memory>
 #include <string>
 
 #include <gmock/gmock.h>
@@ -99,6 +100,30 @@ TEST_F(PageGuards, LetPagesPassThatAreAsGoodAsPrograms) {
                        {{"Host", "127.0.0.1:8080"},
                         {"X-Forwarded-Host", "www.example.com, inner"},
                         {"Origin", "https://www.example.com"}}));
+}
+
+TEST_F(PageGuards, RequireTheSamePortForALoginThatTheBrowserAdds) {
+    const auto passes_with = [this](const char* login, const char* origin, const char* host) {
+        return passes("127.0.0.1", {{"Host", host}, {"Origin", origin}, {"Authorization", login}});
+    };
+    for (const char* origin : {"http://localhost:3000",
+                               "http://localhost",
+                               "http://127.0.0.1:8080",
+                               "http://n1.example.com:8080"}) {
+        EXPECT_FALSE(passes_with("basic YTpi", origin, "localhost:8080")) << origin;
+        EXPECT_TRUE(passes_with("Bearer key", origin, "localhost:8080")) << origin;
+    }
+    EXPECT_TRUE(passes_with("Basic YTpi", "http://localhost:8080", "localhost:8080"));
+    EXPECT_TRUE(passes_with("Basic YTpi", "http://[::1]", "[::1]:80"));
+    EXPECT_TRUE(passes_with("Basic YTpi", "https://n1.example.com", "n1.example.com"));
+    EXPECT_TRUE(passes_with("Basic YTpi", "https://app.example.com:3000", "localhost:8080"));
+
+    http::Request request = request_from("192.0.2.1", {{"Host", "kv"}, {"Origin", "http://kv"}});
+    request.tls = std::make_shared<env::TlsPeer>(
+        env::TlsPeer{.user = "ada", .node = "", .fingerprint = "ab"});
+    EXPECT_FALSE(guard_.check(request).ok());
+    request.headers.back().second = "https://kv";
+    EXPECT_TRUE(guard_.check(request).ok());
 }
 
 TEST_F(PageGuards, LetOnlyAllowedPagesRead) {
