@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "frontend/rest/event_source.h"
+
 namespace kvstore::server {
 namespace {
 
@@ -92,6 +94,9 @@ http::Response FrontDoor::answer(const http::Request& request) const {
                                        doing_ + R"(","effect":"none"})" + "\n");
     response.content_type = "application/problem+json";
     response.headers.emplace_back("Retry-After", "1");
+    if (rest::is_from_event_source(request)) {
+        rest::invite_reconnect(response);
+    }
     return response;
 }
 

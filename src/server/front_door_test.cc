@@ -74,6 +74,17 @@ TEST_F(FrontDoorTest, IsAliveAndNotReadyBeforeThereAreServices) {
     EXPECT_EQ(get("/readyz").body, "served");
 }
 
+TEST_F(FrontDoorTest, InvitesAnEventSourceToReconnectBeforeThereAreServices) {
+    http::Request request;
+    request.path = "/v1/watch/a";
+    request.headers = {{"Accept", "text/event-stream"}};
+
+    const http::Response response = world_.block_on(host_, door_.handle(std::move(request)));
+
+    EXPECT_EQ(response.status, 200U);
+    EXPECT_THAT(response.body, HasSubstr("retry: 1000\nevent: end\ndata: {"));
+}
+
 TEST_F(FrontDoorTest, GivesNoticeToThoseWhoAskRegularly) {
     EXPECT_EQ(door_.notice(), Duration());
     probe(2, seconds(1));

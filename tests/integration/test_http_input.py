@@ -1,9 +1,12 @@
 """HTTP requests as forms, proxies and balancers send them: each works or is refused, and none is misread."""
 
 import gzip
+import re
 import unittest
 
-from support import Server, ServerTestCase
+import yaml
+
+from support import ROOT, Server, ServerTestCase
 
 
 class HttpInput(ServerTestCase):
@@ -27,6 +30,70 @@ class HttpInput(ServerTestCase):
             self.assertIn(right, answer.json()["detail"])
         self.assertEqual(self.node.http("GET", "/v1/keys/k").json()["value"], "old")
         self.assertEqual(self.node.http("PUT", "/v1/keys/k", {"value": "new", "comment": "ignored"}).status, 200)
+
+    def test_a_name_that_would_have_no_effect_is_refused(self) -> None:
+        self.put("a")
+        self.assertEqual(self.node.http("POST", "/v1/keyspaces", {"name": "shop"}).status, 201)
+        item, stale = {"key": "a", "value": "new"}, {"If-Match": '"999"'}
+        for request in (
+            ("POST", "/Set", item, stale),
+            ("POST", "/v1/batch/put", {"items": [item]}, stale),
+            ("POST", "/v1/batch/delete", {"keys": [{"key": "a", "keyspace": "shop"}]}),
+            ("DELETE", "/v1/keyspaces/shop?dry_run=true"),
+            ("PUT", "/v1/keys/a", {"value": "new", "ifValue": "9"}),
+            ("GET", "/v1/keys/a", None, stale),
+        ):
+            with self.subTest(request):
+                self.assertEqual(self.node.http(*request).status, 400)
+        self.assertEqual(self.node.http("GET", "/v1/keys/a").json()["value"], "old")
+        self.assertEqual(self.node.http("GET", "/v1/keyspaces/shop").status, 200)
+
+    def test_a_read_of_the_past_never_returns_the_present(self) -> None:
+        self.put("p")
+        for target in ("/v1/batch/get?revision=1", "/v1/batch/get?at=2s"):
+            self.assertEqual(self.node.http("POST", target, {"keys": ["p"]}).status, 400, target)
+        for target in ("/Get?key=p&at=2s", "/kvstore?key=p&at=2s", "/Get?key=p&position=x"):
+            self.assertEqual(self.node.http("GET", target).status, 400, target)
+
+    def test_other_names_cause_a_warning_unless_the_request_is_strict(self) -> None:
+        body = {"value": "1", "a\r\nb": 1}
+        answer = self.node.http("PUT", "/v1/keys/k?pretty", body)
+        self.assertEqual((answer.status, answer.headers["kvstore-warning"]), (201, "ignored: pretty a%0D%0Ab"))
+        self.assertEqual(self.node.http("PUT", "/v1/keys/k?strict=true", body).status, 400)
+        self.assertNotIn("kvstore-warning", self.node.http("PUT", "/v1/keys/k?strict=true", {"value": "1"}).headers)
+
+    def test_every_route_checks_names_and_knows_those_of_the_contract(self) -> None:
+        contract = yaml.load((ROOT / "api/openapi.yaml").read_text(), yaml.CSafeLoader)
+
+        def resolved(part):
+            while "$ref" in part:
+                _, _, kind, name = part["$ref"].split("/")
+                part = contract["components"][kind][name]
+            return part
+
+        def known(method, target, body=None):
+            answer = self.node.http(method.upper(), target, body)
+            self.assertEqual(answer.status, 400, (method, target))
+            self.assertIn("'zzz' is not known", answer.json()["detail"])
+            return set(answer.json()["detail"].partition("known here:")[2].split())
+
+        for path, operations in contract["paths"].items():
+            target = re.sub(r"{\w+}", "x", path) + "?strict=true"
+            for method in operations.keys() - {"parameters"} if path not in ("/livez", "/readyz") else ():
+                listed = map(resolved, operations.get("parameters", []) + operations[method].get("parameters", []))
+                query = {each["name"] for each in listed if each["in"] == "query"}
+                self.assertLessEqual(query, known(method, target + "&zzz"), (method, path))
+                content = resolved(operations[method].get("requestBody", {})).get("content", {})
+                members = resolved(content.get("application/json", {}).get("schema", {})).get("properties", {})
+                self.assertLessEqual(set(members), known(method, target, {"zzz": 1}), (method, path))
+
+    def test_harmless_extras_that_the_first_release_accepted_are_accepted(self) -> None:
+        self.put("k")
+        for query, more, headers in (("", {}, {"Content-Encoding": "UTF-8"}), ("", {"least": 1}, {}),
+                                     ("?please=1", {}, {}), ("", {}, {"Idempotency-Key": ""})):  # fmt: skip
+            with self.subTest((query, more, headers)):
+                answer = self.node.http("PUT", f"/v1/keys/k{query}", {"value": "1", **more}, headers)
+                self.assertEqual(answer.status, 200)
 
     def test_a_lifetime_and_a_step_may_stand_in_the_query(self) -> None:
         self.put("k?ttl_seconds=3600", "1")

@@ -11,6 +11,7 @@ import unittest
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from cluster_support import ClusterTestCase
 from http_support import SPACE, ShardsTestCase
 from waiting import wait_until
 
@@ -87,6 +88,17 @@ class HttpWatch(ShardsTestCase):
         self.assertEqual(keys_of(next(everything)), ["a", "m", "z"])
         self.assertEqual(keys_of(next(everything)), sorted(many))
         self.assertEqual(keys_of(next(some)), [key for key in many if key.startswith("m")])
+
+    def test_a_malformed_websocket_frame_gets_its_close_code_although_more_follows(self) -> None:
+        handshake = (b"GET /v1/watch/ HTTP/1.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                     b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n")  # fmt: skip
+        for head, code in ((b"\x82" + b"\xff" * 13, 1009), (b"\x81\x01x", 1002), (b"\xf3\x80", 1002)):
+            with socket.create_connection(("127.0.0.1", self.node.http_port), timeout=30) as client:
+                client.sendall(handshake)
+                with client.makefile("rb") as reader:
+                    self.assertIn(b" 101 ", reader.readline())
+                    client.sendall(head + bytes(200_000))
+                    self.assertRegex(reader.read(), b"(?s)\x88." + code.to_bytes(2, "big"))
 
     def test_a_flush_is_told_as_a_range(self) -> None:
         events = self.watch("")
@@ -193,3 +205,16 @@ class HttpWatch(ShardsTestCase):
             asyncio.run(asyncio.wait_for(talk(), 60))
         except TimeoutError:
             self.fail("an expected message did not arrive")
+
+
+class Outage(ClusterTestCase):
+    def test_an_event_source_is_invited_to_reconnect(self) -> None:
+        node, other = self.cluster(2)
+        other.kill()
+        hurry, events = {"Kvstore-Timeout": "200ms"}, {"Accept": "text/event-stream"}
+
+        self.assertIn(node.http("GET", "/v1/watch/a", headers=hurry).status, (503, 504))
+        answer = node.http("GET", "/v1/watch/a", headers=hurry | events)
+        self.assertEqual((answer.status, answer.headers["content-type"]), (200, "text/event-stream"))
+        self.assertRegex(answer.data.decode(), r'\Aretry: \d+\nevent: end\ndata: {.*"status":50[34].*}\n\n\Z')
+        self.assertEqual(node.http("GET", "/v1/watch/a?position=nonsense", headers=events).status, 400)

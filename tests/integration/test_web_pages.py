@@ -1,5 +1,6 @@
 """Web pages of other origins can neither write to a node nor read it; programs go on as before."""
 
+import base64
 import http.client
 import unittest
 
@@ -28,6 +29,21 @@ class WebPages(ServerTestCase):
         for target in ("/v1/keys/a", "/v1/keys", "/Get?key=a", "/v1/status"):
             self.assertEqual(self.ask(server, "GET", target, headers={"Host": "other.example.com"}).status, 403)
         self.assertEqual(self.ask(server, "GET", "/v1/keys/a").json()["value"], "1")
+
+    def test_a_page_of_another_port_cannot_use_the_browsers_login(self):
+        server = self.started()
+        password = self.ask(server, "POST", "/v1/security/enable").json()["password"]
+        login = {"Authorization": "Basic " + base64.b64encode(f"admin:{password}".encode()).decode()}
+        for port, status in ((server.http_port + 1, 403), (server.http_port, 200)):
+            page = {"Origin": f"http://127.0.0.1:{port}", **login}
+            answer = self.ask(server, "POST", "/v1/security/users", {"name": "eve", "password": False}, page)
+            self.assertEqual(answer.status, status, answer.data)
+            self.assertEqual(answer.headers["x-content-type-options"], "nosniff")
+
+        connection = http.client.HTTPConnection("127.0.0.1", server.http_port, timeout=20)
+        self.addCleanup(connection.close)
+        connection.request("GET", "/v1/status", headers={"Authorization": "Bearer x", "Kvstore-Client": "console"})
+        self.assertEqual(connection.getresponse().getheader("WWW-Authenticate"), 'Bearer realm="kvstore"')
 
     def test_programs_need_no_headers(self):
         server = self.started()

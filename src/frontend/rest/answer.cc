@@ -5,7 +5,6 @@
 #include "base/parse.h"
 #include "base/text_encoding.h"
 #include "frontend/rest/internal/json_cost.h"
-#include "frontend/rest/internal/names.h"
 #include "kv/leases.h"
 
 namespace kvstore::rest {
@@ -15,7 +14,6 @@ namespace json = boost::json;
 
 constexpr std::string_view kJsonType = "application/json";
 constexpr std::string_view kProblemType = "application/problem+json";
-constexpr std::size_t kJsonDepthMax = 32;
 constexpr std::size_t kJsonValuesMax = 65'536;
 constexpr std::size_t kJsonValuesPerItem = 32;
 // The memory of one parsed value, in the parser's stack and in the tree.
@@ -34,17 +32,12 @@ Status check_parsing_cost(const http::Request& request, std::size_t items_max) {
     if (request.body.size() <= kJsonValuesMax) {
         return {};
     }
-    const std::size_t count_max = kJsonValuesMax + (items_max * kJsonValuesPerItem);
+    const std::size_t count_max = json_values_max(items_max);
     const std::size_t count = count_json_values(request.body, count_max);
     if (count <= count_max) {
         return request.make_room(request.body.size() + (count * kJsonValueBytes));
     }
-    std::string why = "the body has more than " + std::to_string(count_max) + " JSON values";
-    if (items_max > 0) {
-        why += "; a batch has at most " + std::to_string(items_max) +
-               " items (limits.batch_items_max)";
-    }
-    return {Code::kTooLarge, std::move(why)};
+    return too_many_json_values(items_max);
 }
 
 http::Response problem_response(unsigned status, json::object body) {
@@ -209,6 +202,25 @@ void put_session(http::Response& to, const kv::SessionToken& session) {
 
 // ---- requests ----
 
+std::size_t json_values_max(std::size_t items_max) {
+    return kJsonValuesMax + (items_max * kJsonValuesPerItem);
+}
+
+Status too_many_json_values(std::size_t items_max) {
+    std::string why =
+        "the body has more than " + std::to_string(json_values_max(items_max)) + " JSON values";
+    if (items_max > 0) {
+        why += "; a batch has at most " + std::to_string(items_max) +
+               " items (limits.batch_items_max)";
+    }
+    return {Code::kTooLarge, std::move(why)};
+}
+
+bool has_raw_body(const http::Request& request) {
+    const auto type = request.header("Content-Type");
+    return type && http::is_media_type(*type, kRawType);
+}
+
 Result<json::object> parse_object(const http::Request& request, std::size_t items_max) {
     KVSTORE_TRY_OK(check_parsing_cost(request, items_max));
     json::parse_options options;
@@ -229,24 +241,6 @@ Result<json::object> parse_object(const http::Request& request, std::size_t item
         return invalid("the body must be a JSON object");
     }
     return std::move(value.as_object());
-}
-
-Result<json::object> parse_keys_body(const http::Request& request, std::size_t items_max) {
-    KVSTORE_TRY(json::object body, parse_object(request, items_max));
-    const json::value* const named = body.if_contains("keyspace");
-    if (named != nullptr && named->is_string() && !named->as_string().empty() &&
-        text(named->as_string()) != request.parameter("keyspace").value_or("default")) {
-        return invalid("'keyspace' has no effect in the body: name it in the URL, as ?keyspace=");
-    }
-    return body;
-}
-
-Status check_empty_body(const http::Request& request) {
-    if (request.body.empty()) {
-        return {};
-    }
-    KVSTORE_TRY(const json::object body, parse_keys_body(request));
-    return check_only_members(body, {});
 }
 
 Result<std::optional<Bytes>> bytes_member(const json::object& from, std::string_view name) {

@@ -13,51 +13,14 @@ namespace {
 namespace json = boost::json;
 using Kind = kv::BackupOrder::Kind;
 
-// An ignored ?keyspace= would make a restore one of all keyspaces.
-Status check_request(const DeskCall& call, const Members& body) {
-    return call.request.query.empty()
-               ? body.status()
-               : Status(Code::kInvalidArgument, "this path takes no query; use the body");
-}
-
 kv::RepositoryPlace place_of(Members& body, std::string_view url_name) {
     return {.url = body.text(url_name),
             .key = body.text("key"),
             .recovery_key = body.text("recovery_key")};
 }
 
-Members members_of(Kind kind, const http::Request& request) {
-    switch (kind) {
-        case Kind::kCreate: return {request, {"name", "incremental"}};
-        case Kind::kDelete: return {request, {"name"}};
-        case Kind::kVerify: return {request, {"name", "at", "from", "key", "recovery_key"}};
-        case Kind::kRestore:
-            return {request,
-                    {"name",
-                     "to_time",
-                     "from",
-                     "key",
-                     "recovery_key",
-                     "keyspace",
-                     "as",
-                     "prefix",
-                     "prefix_base64",
-                     "replace",
-                     "keep_time_left",
-                     "with_users",
-                     "users_only"}};
-        case Kind::kSaveFile: return {request, {"name", "keyspace"}};
-        case Kind::kLoadFile:
-            return {
-                request,
-                {"name", "keyspace", "as", "prefix", "prefix_base64", "replace", "keep_time_left"}};
-        case Kind::kRewrite: break;
-    }
-    return {request, {}};
-}
-
 Result<kv::BackupOrder> read_order(Kind kind, const DeskCall& call) {
-    Members body = members_of(kind, call.request);
+    Members body(call.request);
     if (kind == Kind::kDelete || kind == Kind::kSaveFile || kind == Kind::kLoadFile) {
         body.require("name");
     }
@@ -74,7 +37,7 @@ Result<kv::BackupOrder> read_order(Kind kind, const DeskCall& call) {
         .keeps_time_left = body.truth("keep_time_left"),
         .has_users = body.truth("with_users")};
     const bool is_users_only = body.truth("users_only");
-    KVSTORE_TRY_OK(check_request(call, body));
+    KVSTORE_TRY_OK(body.status());
     if (is_users_only) {
         if (!order.keyspace.empty()) {
             return Status(Code::kInvalidArgument,
@@ -149,29 +112,29 @@ DeskReply show_backups(DeskCall* call) {
 }
 
 DeskReply init_backups(DeskCall* call) {
-    Members body(call->request, {"url", "key", "recovery_key"});
+    Members body(call->request);
     body.require("url");
     const kv::RepositoryPlace place = place_of(body, "url");
-    KVSTORE_CO_TRY_OK(check_request(*call, body));
+    KVSTORE_CO_TRY_OK(body.status());
     kv::BackupDesk desk(call->access, call->context);
     KVSTORE_CO_TRY(const std::string recovery_key, co_await desk.init(place));
     co_return key_object(recovery_key);
 }
 
 DeskReply rotate_backup_key(DeskCall* call) {
-    Members body(call->request, {"key", "recovery_key"});
+    Members body(call->request);
     const kv::RepositoryPlace place = place_of(body, "url");
-    KVSTORE_CO_TRY_OK(check_request(*call, body));
+    KVSTORE_CO_TRY_OK(body.status());
     kv::BackupDesk desk(call->access, call->context);
     KVSTORE_CO_TRY(const std::string recovery_key, co_await desk.rotate_key(place));
     co_return key_object(recovery_key);
 }
 
 DeskReply start_backups(DeskCall* call) {
-    Members body(call->request, {"every", "keep"});
+    Members body(call->request);
     const kv::BackupSchedule schedule{.every = std::chrono::milliseconds(body.span_ms("every")),
                                       .keep = std::chrono::milliseconds(body.span_ms("keep"))};
-    KVSTORE_CO_TRY_OK(check_request(*call, body));
+    KVSTORE_CO_TRY_OK(body.status());
     kv::BackupDesk desk(call->access, call->context);
     KVSTORE_CO_TRY_OK(co_await desk.set_schedule(schedule));
     const Result<kv::BackupStatus> status = co_await desk.status();
@@ -182,16 +145,15 @@ DeskReply start_backups(DeskCall* call) {
 }
 
 DeskReply stop_backups(DeskCall* call) {
-    KVSTORE_CO_TRY_OK(check_request(*call, Members(call->request, {})));
     kv::BackupDesk desk(call->access, call->context);
     KVSTORE_CO_TRY_OK(co_await desk.set_schedule(std::nullopt));
     co_return json::object();
 }
 
 DeskReply list_backups(DeskCall* call) {
-    Members body(call->request, {"from", "key", "recovery_key"});
+    Members body(call->request);
     const kv::RepositoryPlace place = place_of(body, "from");
-    KVSTORE_CO_TRY_OK(check_request(*call, body));
+    KVSTORE_CO_TRY_OK(body.status());
     kv::BackupDesk desk(call->access, call->context);
     KVSTORE_CO_TRY(const kv::BackupListing listing, co_await desk.list(place));
     json::object answer{
@@ -212,9 +174,9 @@ DeskReply list_backups(DeskCall* call) {
 }
 
 DeskReply cancel_job(DeskCall* call) {
-    Members body(call->request, {"id"});
+    Members body(call->request);
     const std::optional<std::uint64_t> id = parse_uint64(body.text("id"));
-    KVSTORE_CO_TRY_OK(check_request(*call, body));
+    KVSTORE_CO_TRY_OK(body.status());
     if (!id) {
         co_return Status(Code::kInvalidArgument, "'id' must be that of a job");
     }

@@ -6,7 +6,6 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/json_cost.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -33,7 +32,6 @@ Result<BatchItem> read_item(const http::Request& request, const json::value& val
         return invalid("must be an object with 'key' and 'value'");
     }
     const json::object& object = value.as_object();
-    KVSTORE_TRY_OK(check_members(object, kMembersOfPut));
     BatchItem item;
     KVSTORE_TRY(auto key, bytes_member(object, "key"));
     KVSTORE_TRY(auto content, bytes_member(object, "value"));
@@ -48,14 +46,7 @@ Result<BatchItem> read_item(const http::Request& request, const json::value& val
 }
 
 Result<std::vector<BatchItem>> read_items(const http::Request& request, std::size_t count_max) {
-    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "lease"}));
-    KVSTORE_TRY(const json::object body, parse_keys_body(request, count_max));
-    constexpr std::string_view kInItems = "it belongs to each item";
-    KVSTORE_TRY_OK(
-        check_misplaced(body, {"ttl_seconds", "lease", "expected", "expected_base64"}, kInItems));
-    if (request.parameter("ttl_seconds")) {
-        return invalid("'?ttl_seconds=' has no effect here: " + std::string(kInItems));
-    }
+    KVSTORE_TRY(const json::object body, parse_object(request, count_max));
     KVSTORE_TRY(const json::array* const array, array_member(body, "items", count_max));
     std::vector<BatchItem> items;
     items.reserve(array->size());
@@ -70,11 +61,7 @@ Result<std::vector<BatchItem>> read_items(const http::Request& request, std::siz
 }
 
 Result<std::vector<Bytes>> read_keys(const http::Request& request, std::size_t count_max) {
-    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "consistency", "max_staleness"}));
-    if (request.parameter("position")) {
-        return invalid("'?position=' has no effect here: GET /v1/keys reads a snapshot");
-    }
-    KVSTORE_TRY(const json::object body, parse_keys_body(request, count_max));
+    KVSTORE_TRY(const json::object body, parse_object(request, count_max));
     return keys_member(body, "keys", count_max);
 }
 

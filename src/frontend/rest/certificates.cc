@@ -6,7 +6,6 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/security_routes.h"
 
 namespace kvstore::rest {
@@ -108,8 +107,6 @@ DeskReply sign_client_certificate(DeskCall* call) {
     constexpr std::uint64_t kLifetimeMs = std::uint64_t{90} * 86'400'000;
     KVSTORE_CO_TRY(security::CertificateOffice* const office, office_of(*call));
     KVSTORE_CO_TRY(const json::object asked, parse_object(call->request));
-    const Status names = check_only_members(asked, {"name", "public_key", "expires"});
-    KVSTORE_CO_TRY_OK(names);
     KVSTORE_CO_TRY(const Bytes name, needed_text(asked, "name"));
     KVSTORE_CO_TRY(const Bytes public_key, needed_text(asked, "public_key"));
     KVSTORE_CO_TRY(const std::uint64_t span_ms, span_ms_member(asked, "expires"));
@@ -121,8 +118,6 @@ DeskReply sign_client_certificate(DeskCall* call) {
 DeskReply sign_invitation(DeskCall* call) {
     KVSTORE_CO_TRY(security::CertificateOffice* const office, office_of(*call));
     KVSTORE_CO_TRY(const json::object asked, parse_object(call->request));
-    const Status names = check_only_members(asked, {"name", "public_key"});
-    KVSTORE_CO_TRY_OK(names);
     KVSTORE_CO_TRY(const Bytes name, needed_text(asked, "name"));
     KVSTORE_CO_TRY(const Bytes public_key, needed_text(asked, "public_key"));
     KVSTORE_CO_TRY(std::string certificate, office->sign_invitation(name, public_key));
@@ -131,8 +126,6 @@ DeskReply sign_invitation(DeskCall* call) {
 
 DeskReply rotate_certificates(DeskCall* call) {
     KVSTORE_CO_TRY(const json::object asked, parse_object(call->request));
-    const Status names = check_only_members(asked, {"step"});
-    KVSTORE_CO_TRY_OK(names);
     KVSTORE_CO_TRY(const Bytes step, needed_text(asked, "step"));
     if (step != "nodes" && step != "authority" && step != "finish") {
         co_return Status(Code::kInvalidArgument, "'step' must be nodes, authority or finish");

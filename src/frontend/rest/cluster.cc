@@ -5,7 +5,6 @@
 #include "base/parse.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -202,7 +201,6 @@ struct NewMemberRequest {
 
 Result<NewMemberRequest> new_member_of(const http::Request& request) {
     KVSTORE_TRY(const json::object body, parse_object(request));
-    KVSTORE_TRY_OK(check_members(body, {"name", "learner"}));
     const json::value* const name = body.if_contains("name");
     const json::value* const learner = body.if_contains("learner");
     if (name == nullptr || !name->is_string()) {

@@ -3,7 +3,6 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -13,9 +12,7 @@ namespace json = boost::json;
 
 // In the body, since proxies log a query.
 Result<Bytes> erased_prefix(const http::Request& request) {
-    KVSTORE_TRY_OK(check_only_parameters(request, {}));
     KVSTORE_TRY(const json::object body, parse_object(request));
-    KVSTORE_TRY_OK(check_only_members(body, {"prefix", "prefix_base64"}));
     KVSTORE_TRY(std::optional<Bytes> prefix, bytes_member(body, "prefix"));
     if (!prefix || prefix->empty()) {
         return Status(Code::kInvalidArgument, "'prefix' must say which keys are erased");
@@ -25,7 +22,6 @@ Result<Bytes> erased_prefix(const http::Request& request) {
 
 Result<kv::Position> erased_position(const http::Request& request) {
     KVSTORE_TRY(const json::object body, parse_object(request));
-    KVSTORE_TRY_OK(check_only_members(body, {"position"}));
     KVSTORE_TRY(const std::optional<Bytes> text, bytes_member(body, "position"));
     if (!text) {
         return Status(Code::kInvalidArgument, "'position' must be what /v1/erase answered");

@@ -6,7 +6,6 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -36,19 +35,14 @@ Result<std::int64_t> step_of(const http::Request& request, const json::object& b
 Result<Increment> read_increment(const http::Request& request) {
     Increment increment;
     KVSTORE_TRY(increment.key, rest_of_path(request, kKeysPrefix, kIncrementSuffix));
-    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "ttl_seconds", "by"}));
     KVSTORE_TRY(increment.condition, header_condition(request));
     json::object body;
     if (!request.body.empty()) {
-        KVSTORE_TRY(body, parse_keys_body(request));
-        KVSTORE_TRY_OK(check_members(body, {"by", "ttl_seconds", "expected", "expected_base64"}));
+        KVSTORE_TRY(body, parse_object(request));
     }
     KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));
     KVSTORE_TRY(increment.condition, one_condition(increment.condition, expected));
     KVSTORE_TRY(increment.lifetime, lifetime_of(request, body));
-    if (increment.lifetime.lease != 0) {
-        return Status(Code::kInvalidArgument, "'lease' has no effect here: PUT takes it");
-    }
     KVSTORE_TRY(increment.by, step_of(request, body));
     return increment;
 }

@@ -18,16 +18,9 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr std::string_view kRawType = "application/octet-stream";
-
 bool wants_raw(const http::Request& request) {
     const auto accept = request.header("Accept");
     return accept && http::is_media_type(accept->substr(0, accept->find(',')), kRawType);
-}
-
-bool is_raw(const http::Request& request) {
-    const auto type = request.header("Content-Type");
-    return type && http::is_media_type(*type, kRawType);
 }
 
 http::Response record_response(const http::Request& request,
@@ -67,7 +60,7 @@ struct KeyWrite {
 
 // Other stores take a plain value or a form, and curl sends both without a type of their own.
 Result<json::object> parse_put_body(const http::Request& request) {
-    auto body = parse_keys_body(request);
+    auto body = parse_object(request);
     const std::size_t first = request.body.find_first_not_of(" \t\r\n");
     const bool is_meant_as_json = first != Bytes::npos && request.body[first] == '{';
     if (body.status().code() != Code::kInvalidArgument || is_meant_as_json) {
@@ -80,17 +73,15 @@ Result<json::object> parse_put_body(const http::Request& request) {
 Result<KeyWrite> read_put(const http::Request& request) {
     KeyWrite write;
     KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
-    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "prev", "ttl_seconds", "lease"}));
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(const OwnedCondition header, header_condition(request));
-    if (is_raw(request)) {
+    if (has_raw_body(request)) {
         write.value = request.body;
         KVSTORE_TRY(write.lifetime, lifetime_of(request, {}));
         write.condition = header;
         return write;
     }
     KVSTORE_TRY(const json::object body, parse_put_body(request));
-    KVSTORE_TRY_OK(check_members(body, kMembersOfPut));
     KVSTORE_TRY(auto value, bytes_member(body, "value"));
     if (!value) {
         return Status(Code::kInvalidArgument, "the body needs 'value' or 'value_base64'");
@@ -105,12 +96,10 @@ Result<KeyWrite> read_put(const http::Request& request) {
 Result<KeyWrite> read_delete(const http::Request& request) {
     KeyWrite write;
     KVSTORE_TRY(write.key, rest_of_path(request, kKeysPrefix));
-    KVSTORE_TRY_OK(check_write_parameters(request, {"keyspace", "prev"}));
     KVSTORE_TRY(write.wants_previous, bool_parameter(request, "prev"));
     KVSTORE_TRY(write.condition, header_condition(request));
     if (!request.body.empty()) {
-        KVSTORE_TRY(const json::object body, parse_keys_body(request));
-        KVSTORE_TRY_OK(check_members(body, {"expected", "expected_base64"}));
+        KVSTORE_TRY(const json::object body, parse_object(request));
         KVSTORE_TRY(const OwnedCondition expected, expected_condition(body));
         KVSTORE_TRY(write.condition, one_condition(write.condition, expected));
     }
@@ -169,20 +158,6 @@ void go_on_at(const Bytes& place, mvcc::ScanRequest& scan) {
 Result<mvcc::ScanRequest> read_scan(const http::Request& request,
                                     const kv::Limits& limits,
                                     bool is_quorum) {
-    KVSTORE_TRY_OK(check_parameters(request,
-                                    {"keyspace",
-                                     "consistency",
-                                     "max_staleness",
-                                     "revision",
-                                     "position",
-                                     "prefix",
-                                     "from",
-                                     "to",
-                                     "limit",
-                                     "reverse",
-                                     "keys_only",
-                                     "count_only",
-                                     "cursor"}));
     mvcc::ScanRequest scan;
     if (const auto prefix = request.parameter("prefix")) {
         scan.from = *prefix;
@@ -292,6 +267,10 @@ bool RestService::try_get_key(const http::Request& request, http::Response& resp
     if (!is_plain || request.header("Kvstore-Timeout")) {
         return false;
     }
+    static const RouteNames& names = names_of_route("GET /v1/keys/{name}");
+    if (const auto warning = check_names(request, names, 0); !warning.ok() || !warning->empty()) {
+        return false;
+    }
     auto context = context_of(request, nullptr);
     const auto key =
         http::percent_decode(std::string_view(request.path).substr(kKeysPrefix.size()));
@@ -319,12 +298,10 @@ bool RestService::try_get_key(const http::Request& request, http::Response& resp
 async::Task<http::Response> RestService::get_key(http::Request request, kv::CallContext context) {
     auto key = rest_of_path(request, kKeysPrefix);
     const auto revision = number_parameter(request, "revision", 1, ~0ULL);
-    const Status names = check_parameters(
-        request, {"keyspace", "consistency", "max_staleness", "revision", "position"});
     const auto position = position_of(request);
     const auto time_ms = asked_time(request, kv_.now_ms());
     for (const Status& status :
-         {key.status(), time_ms.status(), revision.status(), position.status(), names}) {
+         {key.status(), time_ms.status(), revision.status(), position.status()}) {
         if (!status.ok()) {
             co_return problem(status);
         }

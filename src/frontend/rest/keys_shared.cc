@@ -4,7 +4,6 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 
 namespace kvstore::rest {
 namespace {
@@ -23,9 +22,6 @@ Result<Bytes> key_item(const json::value& value) {
     if (!value.is_object()) {
         return Status(Code::kInvalidArgument, "must be a string, or an object with 'key_base64'");
     }
-    KVSTORE_TRY_OK(check_misplaced(value.as_object(),
-                                   {"expected", "expected_base64"},
-                                   "DELETE /v1/keys/{key} takes a condition"));
     KVSTORE_TRY(auto key, bytes_member(value.as_object(), "key"));
     if (!key.has_value()) {
         return Status(Code::kInvalidArgument, "needs 'key' or 'key_base64'");

@@ -93,8 +93,6 @@ Result<quorum::Settings> read_quorum_settings(const json::object& body) {
 }
 
 Status read_options(const json::object& body, kv::KeyspaceOptions& options) {
-    KVSTORE_TRY_OK(check_members(
-        body, {"name", "replication", "replication_factor", "engine", "history", "split_at"}));
     KVSTORE_TRY(const auto replication, text_member(body, "replication"));
     if (replication == "quorum") {
         options.replication = kv::Replication::kQuorum;
@@ -211,15 +209,6 @@ async::Task<http::Response> RestService::change_keyspace(http::Request request,
     for (const Status& status : {name.status(), body.status(), context.status()}) {
         if (!status.ok()) {
             co_return problem(status);
-        }
-    }
-    for (const auto& member : *body) {
-        if (member.key() != "history" && member.key() != "replication_factor" &&
-            member.key() != "r" && member.key() != "w" && member.key() != "grace") {
-            co_return problem(
-                invalid("'" + std::string(member.key()) +
-                        "' cannot be changed; 'history' and "
-                        "'replication_factor' can, and 'r', 'w' and 'grace' of a quorum keyspace"));
         }
     }
     const auto history = history_member(*body);

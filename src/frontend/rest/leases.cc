@@ -7,7 +7,6 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -16,12 +15,10 @@ namespace {
 namespace json = boost::json;
 
 Result<std::uint64_t> read_grant(const http::Request& request) {
-    KVSTORE_TRY_OK(check_only_parameters(request, {}));
     json::object body;
     if (!request.body.empty()) {
-        KVSTORE_TRY(body, parse_keys_body(request));
+        KVSTORE_TRY(body, parse_object(request));
     }
-    KVSTORE_TRY_OK(check_only_members(body, {"ttl_seconds", "ttl_ms"}));
     KVSTORE_TRY(const auto seconds, number_member(body, "ttl_seconds", 1, kv::kLeaseMsMax / 1000));
     KVSTORE_TRY(const auto ms, number_member(body, "ttl_ms", kv::kLeaseMsMin, kv::kLeaseMsMax));
     if (seconds.has_value() == ms.has_value()) {
@@ -35,15 +32,7 @@ Result<kv::LeaseId> lease_of_path(const http::Request& request, std::string_view
     return kv::parse_lease(text);
 }
 
-// Of a request that says nothing else.
-Result<kv::LeaseId> read_bare_lease(const http::Request& request, std::string_view suffix = {}) {
-    KVSTORE_TRY_OK(check_only_parameters(request, {}));
-    KVSTORE_TRY_OK(check_empty_body(request));
-    return lease_of_path(request, suffix);
-}
-
 Result<kv::LeaseId> read_after(const http::Request& request) {
-    KVSTORE_TRY_OK(check_only_parameters(request, {"after"}));
     const std::string_view text = request.parameter("after").value_or("");
     const auto after = text.empty() ? Result<kv::LeaseId>(0) : kv::parse_lease(text);
     if (!after.ok()) {
@@ -143,10 +132,9 @@ async::Task<http::Response> RestService::list_leases(http::Request request,
 }
 
 async::Task<http::Response> RestService::get_lease(http::Request request, kv::CallContext context) {
-    const Status names = check_only_parameters(request, {"keys", "from"});
     const auto wants_keys = bool_parameter(request, "keys");
     const auto lease = lease_of_path(request);
-    for (const Status& status : {names, wants_keys.status(), lease.status()}) {
+    for (const Status& status : {wants_keys.status(), lease.status()}) {
         if (!status.ok()) {
             co_return problem(status);
         }
@@ -170,7 +158,7 @@ async::Task<http::Response> RestService::get_lease(http::Request request, kv::Ca
 
 async::Task<http::Response> RestService::keep_lease(http::Request request,
                                                     kv::CallContext context) {
-    const auto lease = read_bare_lease(request, kKeepSuffix);
+    const auto lease = lease_of_path(request, kKeepSuffix);
     if (!lease.ok()) {
         co_return problem(lease.status());
     }
@@ -189,7 +177,7 @@ async::Task<http::Response> RestService::keep_lease(http::Request request,
 
 async::Task<http::Response> RestService::revoke_lease(http::Request request,
                                                       kv::CallContext context) {
-    const auto lease = read_bare_lease(request);
+    const auto lease = lease_of_path(request);
     if (!lease.ok()) {
         co_return problem(lease.status());
     }

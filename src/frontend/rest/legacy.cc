@@ -4,7 +4,6 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -37,11 +36,9 @@ enum class Needs : std::uint8_t { kKey, kValue };
 
 // They take the names of the newer paths too.
 Result<LegacyWrite> read_write(const http::Request& request, Needs needs) {
-    KVSTORE_TRY_OK(check_write_parameters(request, {"key", "keyspace", "ttl_seconds", "lease"}));
     json::object body;
     if (needs == Needs::kValue || !request.body.empty()) {
-        KVSTORE_TRY(body, parse_keys_body(request));
-        KVSTORE_TRY_OK(check_members(body, kMembersOfPut));
+        KVSTORE_TRY(body, parse_object(request));
     }
     LegacyWrite write;
     KVSTORE_TRY(write.key, read_key(request, body));
@@ -94,9 +91,7 @@ async::Task<http::Response> RestService::legacy_get(http::Request request,
                                                     kv::CallContext context) {
     const auto key = read_key(request, {});
     const auto revision = number_parameter(request, "revision", 1, ~0ULL);
-    const Status names =
-        check_parameters(request, {"key", "keyspace", "consistency", "max_staleness", "revision"});
-    for (const Status& status : {key.status(), revision.status(), names}) {
+    for (const Status& status : {key.status(), revision.status()}) {
         if (!status.ok()) {
             co_return problem(status);
         }

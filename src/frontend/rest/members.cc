@@ -4,7 +4,6 @@
 
 #include "base/time_text.h"
 #include "frontend/rest/internal/answer.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/security_routes.h"
 
 namespace kvstore::rest {
@@ -17,12 +16,9 @@ T Members::take(Result<T> result) {
     return result.ok() ? *std::move(result) : T();
 }
 
-Members::Members(const http::Request& request, std::initializer_list<std::string_view> known) {
+Members::Members(const http::Request& request) {
     if (!request.body.empty()) {
         body_ = take(parse_object(request));
-    }
-    if (status_.ok()) {
-        status_ = check_only_members(body_, known);
     }
 }
 

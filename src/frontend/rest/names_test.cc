@@ -1,13 +1,136 @@
 #include "frontend/rest/internal/names.h"
 
+#include <algorithm>
 #include <string>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "frontend/rest/internal/keys.h"
+#include "frontend/rest/testing/rest_fixture.h"
 
 namespace kvstore::rest {
 namespace {
+
+using ::testing::Contains;
+using ::testing::HasSubstr;
+
+const NameList& members_of_put() {
+    return names_of_route("PUT /v1/keys/{name}").members;
+}
+
+bool has_name(const NameList& names, std::string_view name) {
+    return std::ranges::find(names, name) != names.end();
+}
+
+// "refused", "ignored" or "accepted".
+std::string treatment(const http::Request& request, const RouteNames& route) {
+    const auto warning = check_names(request, route, 10);
+    if (!warning.ok()) {
+        return "refused";
+    }
+    return warning->empty() ? "accepted" : "ignored";
+}
+
+std::string treatment_of_body(std::string body, const RouteNames& route) {
+    http::Request request;
+    request.body = std::move(body);
+    return treatment(request, route);
+}
+
+std::string treatment_of_put(std::string body) {
+    return treatment_of_body(std::move(body), names_of_route("PUT /v1/keys/{name}"));
+}
+
+std::string due_treatment(const NameList& known, const NameList& labels, std::string_view name) {
+    if (has_name(known, name)) {
+        return "accepted";
+    }
+    return has_name(labels, name) ? "ignored" : "refused";
+}
+
+void expect_no_silence(const RouteNames& route, const std::string& name) {
+    http::Request request;
+    request.query = {{name, "1"}};
+    EXPECT_EQ(treatment(request, route),
+              due_treatment(route.parameters, route.parameter_labels, name))
+        << name;
+    const std::string object = R"({")" + name + R"(":"1"})";
+    EXPECT_EQ(treatment_of_body(object, route),
+              due_treatment(route.members, route.member_labels, name))
+        << name;
+    if (!route.item_members.empty()) {
+        const std::string list =
+            R"({")" + std::string(route.members.back()) + R"(":[)" + object + "]}";
+        EXPECT_EQ(treatment_of_body(list, route),
+                  due_treatment(route.item_members, route.member_labels, name))
+            << name;
+    }
+}
+
+TEST(Names, ThatAnyRouteKnowsAreAcceptedOrRefusedOnEveryRoute) {
+    EXPECT_THAT(all_known_names(), Contains("dry_run"));
+    for (const RouteNames& route : all_route_names()) {
+        if (route.unknown == UnknownNames::kUnchecked) {
+            continue;
+        }
+        SCOPED_TRACE(route.route);
+        for (const std::string_view name : all_known_names()) {
+            expect_no_silence(route, std::string(name));
+        }
+    }
+}
+
+TEST(Names, OfHeadersAreNeverIgnoredWithoutAWarning) {
+    for (const RouteNames& route : all_route_names()) {
+        if (route.unknown == UnknownNames::kUnchecked) {
+            continue;
+        }
+        const auto expect = [&route](const char* name, const char* otherwise) {
+            http::Request request;
+            request.headers = {{name, "1"}};
+            EXPECT_EQ(treatment(request, route),
+                      has_name(route.headers, name) ? "accepted" : otherwise)
+                << route.route << " " << name;
+        };
+        for (const char* name :
+             {"If-Match", "if-unmodified-since", "Last-Event-ID", "Kvstore-Keyspace"}) {
+            expect(name, "refused");
+        }
+        for (const char* name :
+             {"Kvstore-Session", "Kvstore-Timeout", "Idempotency-Key", "Kvstore-Colour"}) {
+            expect(name, "ignored");
+        }
+        expect("If-None-Match", route.route.starts_with("GET") ? "accepted" : "refused");
+        expect("X-Request-Id", "accepted");
+    }
+}
+
+TEST(Names, ThatLookLikeConditionsAreRefused) {
+    for (const std::string name : {"ifValue",
+                                   "if_revision",
+                                   "IF-NOT-EXISTS",
+                                   "ifexists",
+                                   "if",
+                                   "expectedVersion",
+                                   "prevIndex",
+                                   "nx",
+                                   "only_if",
+                                   "dryRun",
+                                   "mod_revision",
+                                   R"(\u0069fValue)"}) {
+        EXPECT_EQ(treatment_of_put(R"({"value":"1",")" + name + R"(":"1"})"), "refused") << name;
+    }
+    for (const std::string name : {"iframe", "least", "please", "unexpected", "preview", "id"}) {
+        EXPECT_EQ(treatment_of_put(R"({"value":"1",")" + name + R"(":"1"})"), "ignored") << name;
+    }
+}
+
+TEST(Names, InsideOfOtherMembersAreNotChecked) {
+    EXPECT_EQ(treatment_of_put(R"({"tags":[{"if":1}],"more":{"a":{"if":[1]}},"value":"1"})"),
+              "ignored");
+    EXPECT_EQ(treatment_of_put(R"({"tags":[[{"a":1}]],"more":{"a":[]},"if":1})"), "refused");
+    EXPECT_EQ(treatment_of_put(R"({"value":"1","prefix":"","limit":null})"), "ignored");
+}
 
 TEST(Names, AreMeantForThoseThatTheyAreCloseTo) {
     for (const auto& [name, meant] : {std::pair("Expected", "expected"),
@@ -21,7 +144,7 @@ TEST(Names, AreMeantForThoseThatTheyAreCloseTo) {
                                       std::pair("ttl_second", "ttl_seconds"),
                                       std::pair("expires_in", "ttl_seconds"),
                                       std::pair("Value", "value")}) {
-        EXPECT_EQ(meant_by(name, kMembersOfPut), meant) << name;
+        EXPECT_EQ(meant_by(name, members_of_put()), meant) << name;
     }
     for (const char* name : {"value",
                              "expected",
@@ -35,18 +158,40 @@ TEST(Names, AreMeantForThoseThatTheyAreCloseTo) {
                              "unexpected",
                              "content_type",
                              "by"}) {
-        EXPECT_EQ(meant_by(name, kMembersOfPut), "") << name;
+        EXPECT_EQ(meant_by(name, members_of_put()), "") << name;
     }
     // Short names are close to too much.
-    EXPECT_EQ(meant_by("b", {"by"}), "");
-    EXPECT_EQ(meant_by("By", {"by"}), "by");
+    const NameList by{"by"};
+    EXPECT_EQ(meant_by("b", by), "");
+    EXPECT_EQ(meant_by("By", by), "by");
 }
 
 TEST(Names, MayBeOthersBesideTheRightOne) {
-    const boost::json::object both{{"value", "1"}, {"value2", "2"}};
-    EXPECT_TRUE(check_members(both, kMembersOfPut).ok());
-    const boost::json::object one{{"value2", "2"}};
-    EXPECT_FALSE(check_members(one, kMembersOfPut).ok());
+    EXPECT_EQ(treatment_of_put(R"({"value":"1","value2":"2"})"), "ignored");
+    EXPECT_EQ(treatment_of_put(R"({"value2":"2"})"), "refused");
+}
+
+class RestNames : public testing::RestFixture {};
+
+TEST_F(RestNames, MayBeLeftInARecordThatIsSentBack) {
+    put("/v1/keys/a", R"({"value":"1","ttl_seconds":60})");
+    const std::string record = get("/v1/keys/a").body;
+
+    EXPECT_EQ(put("/v1/keys/a?strict", record).status, 400);
+    EXPECT_EQ(post("/v1/batch/delete", R"({"keys":[)" + record + "]}").number("deleted"), 1);
+}
+
+TEST_F(RestNames, AreRefusedWithThePlaceWhereTheyBelong) {
+    const auto why = [this](const char* target, const char* body) {
+        return post(target, body).text("detail");
+    };
+
+    EXPECT_THAT(why("/v1/batch/get", R"({"keys":[{"key":"a","keyspace":"b"}]})"),
+                HasSubstr("in the URL, as ?keyspace="));
+    EXPECT_THAT(why("/v1/batch/put?ttl_seconds=1", R"({"items":[]})"), HasSubstr("in each item"));
+    EXPECT_THAT(why("/v1/undo?dry_run", "{}"), HasSubstr("at the top of the body"));
+    EXPECT_THAT(why("/v1/batch/get?keyspace=default&keyspace=b", "{}"), HasSubstr("given twice"));
+    EXPECT_THAT(why("/v1/admin/save", "dry_run=true"), HasSubstr("takes no body"));
 }
 
 }  // namespace

@@ -59,8 +59,7 @@ async::Task<http::Response> RestService::repair_ring(http::Request request,
     const auto name = rest_of_path(request, kRingsPrefix);
     const auto context = context_of(request, judged.caller);
     const auto accepts_loss = bool_parameter(request, "accept_loss");
-    for (const Status& status :
-         {name.status(), context.status(), accepts_loss.status(), check_empty_body(request)}) {
+    for (const Status& status : {name.status(), context.status(), accepts_loss.status()}) {
         if (!status.ok()) {
             co_return problem(status);
         }

@@ -1,4 +1,5 @@
-// Every route of the HTTP API, with what its caller needs.
+// Every route of the HTTP API, with what its caller needs. route_names.cc has a row for each.
+#include "base/assert.h"
 #include "frontend/rest/internal/backup_routes.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/route.h"
@@ -12,7 +13,14 @@ const std::vector<RestService::Route>& RestService::routes() {
     using enum Need;
     using S = RestService;
     using Job = kv::BackupOrder::Kind;
-    static const std::vector<Route> kRoutes{
+    const auto with_names = [](std::vector<Route> routes) {
+        KVSTORE_ASSERT(routes.size() == all_route_names().size());
+        for (Route& route : routes) {
+            route.names = &names_of_route(route.pattern());
+        }
+        return routes;
+    };
+    static const std::vector<Route> kRoutes = with_names({
         {kKeys, kGet, kKeysPrefix, true, &S::get_key},
         {kKeys, kPut, kKeysPrefix, true, &S::put_key},
         {kKeys, kDelete, kKeysPrefix, true, &S::delete_key},
@@ -114,7 +122,7 @@ const std::vector<RestService::Route>& RestService::routes() {
         {kLogin, kGet, "/v1/audit", false, show_audit},
         {kLogin, kGet, "/v1/audit/verify", false, verify_audit},
         {kLogin, kPut, kAuditedPrefix, true, set_audited},
-    };
+    });
     return kRoutes;
 }
 

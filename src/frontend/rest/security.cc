@@ -7,7 +7,6 @@
 #include "crypto/digest.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/security_routes.h"
 #include "security/secrets.h"
 #include "security/stage_changes.h"
@@ -85,7 +84,6 @@ DeskReply show_security(DeskCall* call) {
 }
 
 DeskReply enable_security(DeskCall* call) {
-    KVSTORE_CO_TRY_OK(check_empty_body(call->request));
     const std::string password = security::draw_password(call->env.entropy);
     const Bytes secret = security::draw_bytes(call->env.entropy, crypto::kDigestSize);
     KVSTORE_CO_TRY(const crypto::PasswordHash hash, co_await call->desk.hash_password(password));
@@ -104,11 +102,6 @@ DeskReply require_security(DeskCall* call) {
     if (!call->request.body.empty()) {
         KVSTORE_CO_TRY(asked, parse_object(call->request));
     }
-    const Status names = check_only_members(asked, {"try"});
-    KVSTORE_CO_TRY_OK(names);
-    // A try in the query would be passed over, and logins required for good.
-    const Status query = check_only_parameters(call->request, {});
-    KVSTORE_CO_TRY_OK(query);
     KVSTORE_CO_TRY(const std::uint64_t try_ms, span_ms_member(asked, "try"));
     const std::uint64_t now_ms = wall_ms_of(*call);
     const auto edit = [=](security::Policy& policy) {
@@ -159,8 +152,6 @@ DeskReply change_revoked(DeskCall* call) {
 // ---- audit ----
 
 DeskReply show_audit(DeskCall* call) {
-    const Status names = check_only_parameters(call->request, {"user", "after"});
-    KVSTORE_CO_TRY_OK(names);
     KVSTORE_CO_TRY(const auto after, number_parameter(call->request, "after", 0, ~0ULL));
     const security::AuditQuery query{
         .after = after.value_or(0),

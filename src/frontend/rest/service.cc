@@ -9,9 +9,11 @@
 #include "base/clean_text.h"
 #include "base/json_escape.h"
 #include "base/parse.h"
+#include "frontend/rest/event_source.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/etag.h"
 #include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/route.h"
 #include "kv/metrics.h"
 
@@ -39,9 +41,27 @@ kv::Fault fault_of_status(unsigned status) {
 // A value is kept as it comes. What is said of its coding would be lost, and readers would get
 // compressed bytes without knowing.
 bool has_coded_body(const http::Request& request) {
-    const auto coding = request.header("Content-Encoding");
-    return coding && !coding->empty() && !request.body.empty() &&
-           !http::is_media_type(*coding, "identity");
+    // Programs often name a character set here, which changes no byte.
+    constexpr std::array<std::string_view, 9> kUncoded{"identity",
+                                                       "none",
+                                                       "binary",
+                                                       "utf-8",
+                                                       "utf8",
+                                                       "ascii",
+                                                       "us-ascii",
+                                                       "iso-8859-1",
+                                                       "windows-1252"};
+    const std::string_view coding = request.header("Content-Encoding").value_or("");
+    return !coding.empty() && !request.body.empty() &&
+           std::ranges::none_of(kUncoded,
+                                [coding](auto each) { return http::is_media_type(coding, each); });
+}
+
+// A Basic challenge would open the browser's password dialog over the console's login form.
+void remove_basic_challenge(http::Response& response) {
+    std::erase_if(response.headers, [](const auto& header) {
+        return header.first == "WWW-Authenticate" && header.second.starts_with("Basic");
+    });
 }
 
 http::Response coding_refused(const http::Request& request) {
@@ -61,17 +81,18 @@ http::Method method_of(const http::Request& request) {
     return is_get ? http::Method::kGet : request.method;
 }
 
-// Not set without the header. Its draft standard puts the text in quotes, and most clients do not.
+// Not set if the header is missing or empty. Its draft standard quotes the text; most clients do
+// not.
 Result<txn::RequestId> request_id_of(const http::Request& request) {
     constexpr std::string_view kHeader = "Idempotency-Key";
-    auto text = request.header(kHeader);
-    if (!text) {
+    std::string_view text = request.header(kHeader).value_or("");
+    if (text.size() >= 2 && text.starts_with('"') && text.ends_with('"')) {
+        text = text.substr(1, text.size() - 2);
+    }
+    if (text.empty()) {
         return txn::RequestId();
     }
-    if (text->size() >= 2 && text->starts_with('"') && text->ends_with('"')) {
-        text = text->substr(1, text->size() - 2);
-    }
-    const auto id = txn::RequestId::parse(*text);
+    const auto id = txn::RequestId::parse(text);
     return id.ok() ? id : id.status().with_context(std::string(kHeader));
 }
 
@@ -203,19 +224,28 @@ async::Task<http::Response> RestService::handle(http::Request request) {
         is_probe ? trace::Span() : meter_.begin_span_of(request, http::method_name(request.method));
     // Whether a node is ready is no secret, and balancers call it by any name.
     const Status guarded = is_probe ? Status() : guard_.check(request);
+    const bool is_console = request.header("Kvstore-Client") == "console";
+    const bool is_event_source = is_from_event_source(request);
+    http::Headers for_page;
     http::Response response;
     if (guarded.ok() && has_coded_body(request)) {
         response = coding_refused(request);
     } else if (guarded.ok()) {
-        const http::Headers for_page = guard_.for_page(request);
+        for_page = guard_.for_page(request);
         response = co_await dispatch(std::move(request), &span);
-        response.headers.insert(response.headers.end(), for_page.begin(), for_page.end());
     } else {
         response = problem(guarded);
     }
     if (!is_probe) {
         note_status(response.status, span);
     }
+    if (is_console) {
+        remove_basic_challenge(response);
+    }
+    if (is_event_source) {
+        invite_reconnect(response);
+    }
+    response.headers.insert(response.headers.end(), for_page.begin(), for_page.end());
     record_since(begin);
     co_return response;
 }
@@ -238,13 +268,21 @@ async::Task<http::Response> RestService::dispatch(http::Request request, trace::
                     co_return problem(admitted);
                 }
             }
-            if (route.need == Need::kKeys) {
-                co_return co_await answer_in_session(std::get<DataAnswer>(route.answer),
+            const auto warning = check_names(request, *route.names, kv_.limits().batch_items_max);
+            if (!warning.ok()) {
+                co_return problem(warning.status());
+            }
+            auto answering = route.need == Need::kKeys
+                                 ? answer_in_session(std::get<DataAnswer>(route.answer),
                                                      std::move(request),
                                                      std::move(context.caller),
-                                                     span->context());
+                                                     span->context())
+                                 : answer_route(&route, std::move(request), std::move(context));
+            http::Response response = co_await std::move(answering);
+            if (!warning->empty()) {
+                response.headers.emplace_back(kWarningHeader, *warning);
             }
-            co_return co_await answer_route(&route, std::move(request), std::move(context));
+            co_return response;
         }
         allowed += allowed.empty() ? "" : ", ";
         allowed += http::method_name(route.method);

@@ -363,7 +363,8 @@ TEST_F(RestBatches, AreRefusedAsAWholeWhereOneItemMakesNoSense) {
         {R"({"items":[{"key":"a","value":"1","ttl_seconds":0}]})", "items[0]"},
         {R"({"items":[{"key":"a","value":"1","expected":1}]})", "items[0]"},
         {R"({"items":{}})", "'items', an array"},
-        {R"({"keys":[]})", "'items', an array"},
+        {"{}", "'items', an array"},
+        {R"({"keys":[]})", "known here: items"},
         {"", "JSON"},
     };
     for (const auto& [body, word] : kBad) {

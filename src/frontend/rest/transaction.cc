@@ -7,7 +7,6 @@
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/json_cost.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/transaction_plan.h"
 #include "frontend/rest/service.h"
 
@@ -118,12 +117,6 @@ async::Task<http::Response> RestService::transact(http::Request request, kv::Cal
 
 async::Task<http::Response> RestService::take_snapshot(http::Request request,
                                                        kv::CallContext context) {
-    for (const Status& status :
-         {check_only_parameters(request, {"prefix"}), check_empty_body(request)}) {
-        if (!status.ok()) {
-            co_return problem(status);
-        }
-    }
     const kv::KeyspaceHandle keyspace = keyspace_of(request);
     if (keyspace == nullptr) {
         co_return keyspace_not_found(request);

@@ -174,12 +174,7 @@ Status read_list(const json::object& body,
 Status read_transaction(const http::Request& request,
                         std::size_t count_max,
                         TransactionPlan& plan) {
-    KVSTORE_TRY_OK(check_only_parameters(request, {}));
-    if (request.header("If-Match") || request.header("If-None-Match")) {
-        return wrong("If-Match and If-None-Match have no effect here: use 'conditions'");
-    }
-    KVSTORE_TRY(const json::object body, parse_keys_body(request, count_max));
-    KVSTORE_TRY_OK(check_only_members(body, {"conditions", "operations", "otherwise"}));
+    KVSTORE_TRY(const json::object body, parse_object(request, count_max));
     std::size_t count = 0;
     for (const auto& member : body) {
         count += member.value().is_array() ? member.value().as_array().size() : 0;

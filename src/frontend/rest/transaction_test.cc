@@ -168,11 +168,12 @@ TEST_F(RestIdempotencyKey, MakesAWriteHappenOnce) {
     EXPECT_EQ(get("/v1/keys/n").text("value"), "2");
 }
 
-TEST_F(RestIdempotencyKey, IsRefusedWhenItIsEmptyOrOfAnotherRequest) {
+TEST_F(RestIdempotencyKey, IsRefusedWhenItIsTooLongOrOfAnotherRequest) {
     put("/v1/keys/a", R"({"value":"1"})", {{"Idempotency-Key", "a"}});
 
     EXPECT_EQ(put("/v1/keys/a", R"({"value":"2"})", {{"Idempotency-Key", "a"}}).status, 400);
-    expect_refused(erase("/v1/keys/a", "", {{"Idempotency-Key", ""}}), "Idempotency-Key");
+    expect_refused(erase("/v1/keys/a", "", {{"Idempotency-Key", std::string(256, 'k')}}),
+                   "Idempotency-Key");
     EXPECT_EQ(get("/v1/keys/a").text("value"), "1");
 }
 
@@ -201,7 +202,7 @@ TEST_F(RestSnapshot, IsReadByItsPosition) {
     expect_refused(get("/v1/keys?position=nonsense"), "?position=");
     expect_refused(get("/v1/keys?postion=x"), "did you mean 'position'");
     expect_refused(post("/v1/batch/get" + at, R"({"keys":["a"]})"), "no effect here");
-    expect_refused(post("/v1/snapshot", R"({"prefix":"a"})"), "'prefix' is not known");
+    expect_refused(post("/v1/snapshot", R"({"prefix":"a"})"), "in the URL, as ?prefix=");
 }
 
 // ---- leases ----

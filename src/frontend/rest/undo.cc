@@ -3,7 +3,6 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/members.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/service.h"
 #include "kv/past_desk.h"
 
@@ -34,8 +33,7 @@ json::object step_object(const kv::UndoStep& step, kv::PastCursor cursor) {
 async::Task<Result<json::object>> undo_step(kv::PastDesk desk,
                                             const http::Request* request,
                                             std::uint64_t now_ms) {
-    KVSTORE_CO_TRY_OK(check_only_parameters(*request, {}));
-    Members body(*request, {"prefix", "prefix_base64", "all", "to", "until", "dry_run", "cursor"});
+    Members body(*request);
     body.require("to");
     const kv::UndoOrder order{.prefix = body.text("prefix"),
                               .to_ms = body.time_ms("to", now_ms),

@@ -27,17 +27,6 @@ Status bad_member(std::string message) {
     return {Code::kInvalidArgument, std::move(message)};
 }
 
-Result<json::object> read_body(const http::Request& request,
-                               std::initializer_list<std::string_view> known) {
-    KVSTORE_TRY(json::object body, parse_object(request));
-    KVSTORE_TRY_OK(check_only_members(body, known));
-    KVSTORE_TRY_OK(check_only_parameters(request, {}));
-    if (request.parameter("keyspace")) {
-        return bad_member("?keyspace= has no effect here: name it in the body, beside the role");
-    }
-    return body;
-}
-
 Result<std::string> needed_text(const json::object& from, std::string_view name) {
     KVSTORE_TRY(auto text, bytes_member(from, name));
     if (!text) {
@@ -269,8 +258,7 @@ DeskReply list_users(DeskCall* call) {
 }
 
 DeskReply add_user(DeskCall* call) {
-    const Result<json::object> body =
-        read_body(call->request, {"name", "password", "roles", "disabled"});
+    const Result<json::object> body = parse_object(call->request);
     KVSTORE_CO_TRY_OK(body.status());
     KVSTORE_CO_TRY(const std::string name, needed_text(*body, "name"));
     KVSTORE_CO_TRY(UserChange change, UserChange::read(*body));
@@ -289,8 +277,7 @@ DeskReply add_user(DeskCall* call) {
 
 DeskReply change_user(DeskCall* call) {
     KVSTORE_CO_TRY(const Bytes name, rest_of_path(call->request, kUsersPrefix));
-    const Result<json::object> body =
-        read_body(call->request, {"disabled", "password", "grant", "revoke"});
+    const Result<json::object> body = parse_object(call->request);
     KVSTORE_CO_TRY_OK(body.status());
     KVSTORE_CO_TRY(UserChange change, UserChange::read(*body));
     json::object answer;
@@ -339,8 +326,7 @@ DeskReply list_roles(DeskCall* call) {
 DeskReply set_role(DeskCall* call) {
     KVSTORE_CO_TRY(const Bytes name, rest_of_path(call->request, kRolesPrefix));
     const bool replaces = call->request.method == http::Method::kPut;
-    const Result<json::object> body = replaces ? read_body(call->request, {"grants"})
-                                               : read_body(call->request, {"grant", "revoke"});
+    const Result<json::object> body = parse_object(call->request);
     KVSTORE_CO_TRY_OK(body.status());
     KVSTORE_CO_TRY(const auto granted,
                    read_list(*body, replaces ? "grants" : "grant", read_grant_item));
@@ -386,7 +372,7 @@ DeskReply list_api_keys(DeskCall* call) {
 }
 
 DeskReply create_api_key(DeskCall* call) {
-    const Result<json::object> body = read_body(call->request, {"name", "roles", "expires"});
+    const Result<json::object> body = parse_object(call->request);
     KVSTORE_CO_TRY_OK(body.status());
     KVSTORE_CO_TRY(const std::string name, needed_text(*body, "name"));
     KVSTORE_CO_TRY(const std::uint64_t span_ms, span_ms_member(*body, "expires"));

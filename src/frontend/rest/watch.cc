@@ -6,7 +6,6 @@
 
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
-#include "frontend/rest/internal/names.h"
 #include "frontend/rest/internal/watch_feed.h"
 #include "frontend/rest/service.h"
 
@@ -14,7 +13,6 @@ namespace kvstore::rest {
 namespace {
 
 Result<kv::WatchRequest> read_watch(const http::Request& request) {
-    KVSTORE_TRY_OK(check_only_parameters(request, {"exact", "position", "after_revision"}));
     kv::WatchRequest watch;
     KVSTORE_TRY(watch.from, rest_of_path(request, kWatchPrefix));
     KVSTORE_TRY(const bool is_exact, bool_parameter(request, "exact"));
@@ -56,7 +54,7 @@ async::Task<http::Response> RestService::watch_keys(http::Request request,
         co_return problem(opened);
     }
     http::Response response;
-    response.content_type = "text/event-stream";
+    response.content_type = kEventStreamType;
     // Without the second, nginx holds events back.
     response.headers = {{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
     response.feed = std::move(feed);

@@ -53,16 +53,19 @@ void put_session(http::Response& to, const kv::SessionToken& session);
 
 // ---- requests ----
 
+inline constexpr std::size_t kJsonDepthMax = 32;
+inline constexpr std::string_view kRawType = "application/octet-stream";
+
+// The bound on the values of a body that may be a batch of `items_max` items, and its error.
+[[nodiscard]] std::size_t json_values_max(std::size_t items_max);
+[[nodiscard]] Status too_many_json_values(std::size_t items_max);
+
+[[nodiscard]] bool has_raw_body(const http::Request& request);
+
 // Parses the body, which may be a batch of up to `items_max` items.
 // Errors: kInvalidArgument that says where; kTooLarge: far more values than the route can use;
 //         those of http::Request::make_room().
 Result<boost::json::object> parse_object(const http::Request& request, std::size_t items_max = 0);
-// The same for a request on keys. Errors: also when the body names another keyspace than the URL.
-Result<boost::json::object> parse_keys_body(const http::Request& request,
-                                            std::size_t items_max = 0);
-
-// Errors: kInvalidArgument: there is a body, and it is no empty object.
-[[nodiscard]] Status check_empty_body(const http::Request& request);
 
 // A member that is bytes: `name` as text, or `name_base64`. Nullopt when neither is there.
 // Errors: kInvalidArgument: both, not text, not base64.

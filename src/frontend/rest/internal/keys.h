@@ -1,7 +1,6 @@
 // What the handlers of keys share: the key of a path, conditions, expiry, results.
 #pragma once
 
-#include <initializer_list>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -60,10 +59,6 @@ Result<OwnedCondition> expected_condition(const boost::json::object& body);
 
 // The condition of a request that may carry one in its headers or its body, not both.
 Result<OwnedCondition> one_condition(const OwnedCondition& header, const OwnedCondition& body);
-
-// What the body of a put, and an item of a batch, may say.
-inline constexpr std::initializer_list<std::string_view> kMembersOfPut{
-    "value", "value_base64", "ttl_seconds", "lease", "expected", "expected_base64"};
 
 // How long a key lives. At most one of both is given.
 struct Lifetime {

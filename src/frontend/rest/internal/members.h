@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
 #include <string>
 #include <string_view>
 
@@ -17,7 +16,7 @@ namespace kvstore::rest {
 // An absent member is empty, false or 0. No body is an empty object.
 class Members {
 public:
-    Members(const http::Request& request, std::initializer_list<std::string_view> known);
+    explicit Members(const http::Request& request);
 
     void require(std::string_view name);
     // An empty one is refused: it is often a variable that was not set, and absent may mean "all".

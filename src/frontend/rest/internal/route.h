@@ -6,6 +6,7 @@
 #include <string_view>
 #include <variant>
 
+#include "frontend/rest/internal/route_names.h"
 #include "frontend/rest/internal/security_routes.h"
 #include "frontend/rest/service.h"
 
@@ -25,7 +26,8 @@ struct RestService::Route {
     std::string_view path;
     bool is_prefix;  // `path` ends in '/', and what follows is a name
     std::variant<PlainAnswer, DataAnswer, DeskAnswer> answer;
-    std::string_view suffix = {};  // behind the name
+    std::string_view suffix = {};       // behind the name
+    const RouteNames* names = nullptr;  // set by routes()
 
     // "PUT /v1/keys/{name}": it holds nothing that a client has sent.
     [[nodiscard]] std::string pattern() const {

@@ -19,6 +19,7 @@
 namespace kvstore::rest {
 
 inline constexpr std::string_view kWatchPrefix = "/v1/watch/";
+inline constexpr std::string_view kEventStreamType = "text/event-stream";
 
 // Writes `ready`, an event for each transaction, `progress` in silence, and `end`. A large
 // transaction is written in pieces, at the pace of the client.
