@@ -38,8 +38,15 @@ std::size_t sequence_length(std::string_view text, std::size_t at) noexcept {
     return 0;
 }
 
-void append_escaped_ascii(std::string& to, char c) {
+void append_code_point(std::string& to, unsigned number) {
     constexpr std::string_view kHex = "0123456789abcdef";
+    to += "\\u";
+    for (const unsigned shift : {12U, 8U, 4U, 0U}) {
+        to += kHex[(number >> shift) & 0xfU];
+    }
+}
+
+void append_escaped_ascii(std::string& to, char c) {
     switch (c) {
         case '"': to += "\\\""; return;
         case '\\': to += "\\\\"; return;
@@ -50,12 +57,25 @@ void append_escaped_ascii(std::string& to, char c) {
     }
     const auto byte = static_cast<unsigned char>(c);
     if (byte < 0x20 || byte == 0x7f) {
-        to += "\\u00";
-        to += kHex[byte >> 4U];
-        to += kHex[byte & 0xfU];
+        append_code_point(to, byte);
         return;
     }
     to += c;
+}
+
+// JSON allows C1 controls, line separators and bidirectional overrides, but a terminal that shows a
+// log would act on them.
+void append_escaped_sequence(std::string& to, std::string_view sequence) {
+    unsigned number = byte_at(sequence, 0) & (0x7fU >> sequence.size());
+    for (std::size_t at = 1; at < sequence.size(); ++at) {
+        number = (number << 6U) | (byte_at(sequence, at) & 0x3fU);
+    }
+    if (number <= 0x9f || (number >= 0x2028 && number <= 0x202e) ||
+        (number >= 0x2066 && number <= 0x2069)) {
+        append_code_point(to, number);
+    } else {
+        to += sequence;
+    }
 }
 
 }  // namespace
@@ -68,7 +88,7 @@ void append_json_escaped(std::string& to, std::string_view text) {
         } else if (length == 0) {
             to += "\xef\xbf\xbd";
         } else {
-            to.append(text, at, length);
+            append_escaped_sequence(to, text.substr(at, length));
         }
         at += length == 0 ? 1 : length;
     }

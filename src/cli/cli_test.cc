@@ -78,6 +78,14 @@ TEST(TextTable, AlignsColumnsAndEndsLinesWithoutBlanks) {
     EXPECT_EQ(table.text(), "ID  NAME    ZONE\n1   a\n10  longer  z\n");
 }
 
+TEST(TextTable, KeepsACellOnItsLine) {
+    TextTable table({"NAME"});
+    table.add({"a\nb\x1b"});
+    table.add({R"("quoted")"});
+
+    EXPECT_EQ(table.text(), "NAME\n\"a\\nb\\x1b\"\n\"quoted\"\n");
+}
+
 TEST(Ttl, IsRoundedUpToWholeSeconds) {
     EXPECT_EQ(*parse_ttl("1h"), 3600);
     EXPECT_EQ(*parse_ttl("1500ms"), 2);

@@ -1,6 +1,7 @@
 // put, get, delete, scan, incr, ttl.
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
@@ -12,6 +13,7 @@
 #include "cli/lease_calls.h"
 #include "cli/output.h"
 #include "cli/progress_bar.h"
+#include "cli/shown_text.h"
 #include "cli/time_flag.h"
 
 namespace kvstore::cli {
@@ -189,15 +191,20 @@ std::string row_text(const ClientSession& session, const json::object& row) {
     if (session.format == OutputFormat::kJson) {
         return json::serialize(row) + "\n";
     }
-    std::string key = bytes_of(row, "key").value_or("");
+    const bool is_table = session.format == OutputFormat::kTable;
+    const auto cell = [&](std::string_view name) {
+        std::string bytes = bytes_of(row, name).value_or("");
+        return is_table ? shown_text(bytes) : shown_on_terminal(std::move(bytes));
+    };
+    std::string key = cell("key");
     if (session.arguments.has("keys-only")) {
         return key + "\n";
     }
-    if (session.format == OutputFormat::kTable) {
+    if (is_table) {
         key.resize(std::max<std::size_t>(key.size(), 32), ' ');
-        return key + "  " + bytes_of(row, "value").value_or("") + "\n";
+        return key + "  " + cell("value") + "\n";
     }
-    return key + "\t" + bytes_of(row, "value").value_or("") + "\n";
+    return key + "\t" + cell("value") + "\n";
 }
 
 bool print_page(const ClientSession& session, const json::object& page) {

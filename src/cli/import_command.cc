@@ -21,6 +21,7 @@
 #include "cli/output.h"
 #include "cli/progress_bar.h"
 #include "cli/record_reader.h"
+#include "cli/shown_text.h"
 
 namespace kvstore::cli {
 namespace {
@@ -84,7 +85,7 @@ struct Import {
 
 void complain(Import& import, std::size_t line, std::string_view why) {
     if (++import.bad_records <= kComplaintsMax) {
-        write_error("line " + std::to_string(line) + ": " + std::string(why) + "\n");
+        write_error("line " + std::to_string(line) + ": " + shown_text(why) + "\n");
     }
 }
 

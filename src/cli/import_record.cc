@@ -92,7 +92,11 @@ void append_bytes(std::string& to, std::string_view name, ByteView bytes) {
     const auto count = [bytes](auto is_such) {
         return static_cast<std::size_t>(std::ranges::count_if(bytes, is_such));
     };
-    const std::size_t controls = count([](char c) { return (c >= 0 && c < ' ') || c == '\x7f'; });
+    std::size_t controls = count([](char c) { return (c >= 0 && c < ' ') || c == '\x7f'; });
+    // U+0080 to U+009F are escaped too.
+    for (std::size_t at = bytes.find('\xc2'); at < bytes.size(); at = bytes.find('\xc2', at + 1)) {
+        controls += bytes.substr(at, 2) < "\xc2\xa0" ? 1U : 0U;
+    }
     const std::size_t others = count([](char c) { return c < 0 || c == '"' || c == '\\'; });
     to += '"';
     to += name;

@@ -4,6 +4,11 @@
 #include <cstdio>
 #include <cstring>
 #include <string>
+#include <utility>
+
+#include <unistd.h>
+
+#include "cli/shown_text.h"
 
 namespace kvstore::cli {
 namespace {
@@ -13,9 +18,25 @@ std::string& failure() {
     return why;
 }
 
+bool is_output_a_terminal() {
+    static const bool kIsTerminal = ::isatty(STDOUT_FILENO) == 1;
+    return kIsTerminal;
+}
+
+void write_to_stderr(std::string_view text) {
+    // Nobody is left to tell when stderr fails.
+    (void)std::fwrite(text.data(), 1, text.size(), stderr);
+    (void)std::fflush(stderr);
+}
+
 }  // namespace
 
 bool write_output(std::string_view text) {
+    std::string escaped;
+    if (is_output_a_terminal()) {
+        escaped = terminal_text(text);
+        text = escaped;
+    }
     if (std::fwrite(text.data(), 1, text.size(), stdout) == text.size() &&
         std::fflush(stdout) == 0) {
         return true;
@@ -31,9 +52,15 @@ std::string_view output_failure() {
 }
 
 void write_error(std::string_view text) {
-    // Nobody is left to tell when stderr fails.
-    (void)std::fwrite(text.data(), 1, text.size(), stderr);
-    (void)std::fflush(stderr);
+    write_to_stderr(terminal_text(text));
+}
+
+void write_progress(std::string_view text) {
+    write_to_stderr("\r" + terminal_text(text) + "\x1b[K");
+}
+
+std::string shown_on_terminal(std::string bytes) {
+    return is_output_a_terminal() ? shown_text(bytes) : std::move(bytes);
 }
 
 }  // namespace kvstore::cli

@@ -72,7 +72,7 @@ void ProgressBar::show(MonotonicTime now, Progress progress) {
     has_drawn_ = true;
     progress.elapsed = now - start_;
     // To the line's begin, and away with what stands behind the new text.
-    write_error("\r" + progress_text(progress) + "\x1b[K");
+    write_progress(progress_text(progress));
 }
 
 }  // namespace kvstore::cli

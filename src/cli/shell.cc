@@ -102,8 +102,8 @@ async::Task<Result<std::string>> do_scan(ApiClient* api, Words words) {
     if (rows != nullptr && rows->is_array()) {
         for (const json::value& row : rows->as_array()) {
             if (row.is_object()) {
-                text += bytes_of(row.as_object(), "key").value_or("") + "\t" +
-                        bytes_of(row.as_object(), "value").value_or("") + "\n";
+                text += shown_on_terminal(bytes_of(row.as_object(), "key").value_or("")) + "\t" +
+                        shown_on_terminal(bytes_of(row.as_object(), "value").value_or("")) + "\n";
             }
         }
     }
@@ -218,18 +218,23 @@ public:
         co_return line;
     }
 
+    // Why the input ended early, if it did.
+    [[nodiscard]] const Status& failure() const { return failure_; }
+
 private:
     std::optional<std::string> read() {
         if (reader_ == nullptr) {
             return std::nullopt;
         }
         const auto line = reader_->next();
+        failure_ = line.status();
         return line.ok() ? *line : std::nullopt;
     }
 
     bool is_terminal_;
     std::unique_ptr<LineEditor> editor_;
     std::unique_ptr<LineReader> reader_;
+    Status failure_;
 };
 
 // `DEL x # keep z` would delete z.
@@ -247,6 +252,10 @@ async::Task<PromptEnd> run_lines(env::Env* env,
     PromptEnd end;
     for (;;) {
         const auto line = co_await source->next(env);
+        if (!source->failure().ok()) {
+            end.all_ok = false;
+            write_error("error: " + source->failure().to_string() + "\n");
+        }
         if (!line) {
             co_return end;
         }
@@ -314,7 +323,8 @@ async::Task<ExitCode> run_plan(env::Env* env,
     const bool has_server = co_await is_server_there(plan.may_embed ? plain : env, probe);
     std::string where = "server";
     if (!has_server && plan.may_embed) {
-        if (std::getenv("KVSTORE_ENDPOINTS") != nullptr) {
+        if (const char* given = std::getenv("KVSTORE_ENDPOINTS");
+            given != nullptr && *given != '\0') {
             write_error(
                 "kv_store: no server answers at KVSTORE_ENDPOINTS, so the data are those in " +
                 plan.data_dir + "; `kvstore shell` never does this\n");

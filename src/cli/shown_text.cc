@@ -71,18 +71,24 @@ std::string shown_text(ByteView bytes) {
     return needs_quotes ? text + "\"" : std::string(bytes);
 }
 
-std::string json_line(const boost::json::object& object) {
-    const std::string plain = boost::json::serialize(object);
-    std::string line;
-    for (ByteView rest = plain; !rest.empty();) {
-        const Glyph glyph = take_glyph(rest);
-        if (steers(glyph.number)) {
-            line += "\\u" + two_hex_digits(glyph.number >> 8U) + two_hex_digits(glyph.number);
+std::string terminal_text(ByteView text) {
+    std::string shown;
+    while (!text.empty()) {
+        const bool is_line_end = text.starts_with('\n') || text.starts_with("\r\n");
+        const Glyph glyph = take_glyph(text);
+        if (!steers(glyph.number) || is_line_end || glyph.number == '\t') {
+            shown += glyph.bytes;
+        } else if (glyph.number == kNoCharacter) {
+            shown += escape_of_byte(glyph.bytes.front());
         } else {
-            line += glyph.bytes;
+            shown += "\\u" + two_hex_digits(glyph.number >> 8U) + two_hex_digits(glyph.number);
         }
     }
-    return line + "\n";
+    return shown;
+}
+
+std::string json_line(const boost::json::object& object) {
+    return terminal_text(boost::json::serialize(object)) + "\n";
 }
 
 }  // namespace kvstore::cli

@@ -284,12 +284,12 @@ Status run_seeds(const Plan& plan, Totals& totals) {
         totals.add(process.seed, report);
         tell_finding(plan, process.seed, report);
         if (is_terminal && plan.count > 1) {
-            write_error("\r" + with_thousands(totals.passed) + " of " + with_thousands(plan.count) +
-                        " seeds held\x1b[K");
+            write_progress(with_thousands(totals.passed) + " of " + with_thousands(plan.count) +
+                           " seeds held");
         }
     }
     if (is_terminal && plan.count > 1) {
-        write_error("\r\x1b[K");
+        write_progress("");
     }
     return {};
 }

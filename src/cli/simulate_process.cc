@@ -86,7 +86,7 @@ void show(Duration done, Duration total) {
     const auto seconds = [](Duration span) {
         return std::to_string(std::chrono::duration_cast<std::chrono::seconds>(span).count());
     };
-    write_error("\r" + seconds(done) + " s of " + seconds(total) + " s\x1b[K");
+    write_progress(seconds(done) + " s of " + seconds(total) + " s");
 }
 
 simulation::Report run_seed(std::uint64_t seed,
@@ -101,7 +101,7 @@ simulation::Report run_seed(std::uint64_t seed,
     }
     simulation::Report report = simulation::run(seed, options, std::move(progress));
     if (shows_progress) {
-        write_error("\r\x1b[K");
+        write_progress("");
     }
     if (runs == SeedRuns::kTwice && report.violation.empty() &&
         simulation::run(seed, options).trace_hash != report.trace_hash) {

@@ -170,14 +170,14 @@ async::Task<void> watch_run(env::Env* env, StressRun* run) {
         const Duration tick = std::chrono::milliseconds(is_timed ? 1000 : 200);
         co_await env->clock.sleep(is_timed ? std::min(tick, left) : tick);
         if (is_shown) {
-            write_error("\r" + with_thousands(run->done_count() - before) + " operations, " +
-                        with_thousands(run->done_count()) + " in all, " +
-                        with_thousands(run->error_count()) + " errors\x1b[K");
+            write_progress(with_thousands(run->done_count() - before) + " operations, " +
+                           with_thousands(run->done_count()) + " in all, " +
+                           with_thousands(run->error_count()) + " errors");
         }
         before = run->done_count();
     }
     if (is_shown) {
-        write_error("\r\x1b[K");
+        write_progress("");
     }
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "cli/shown_text.h"
 
 namespace kvstore::cli {
 
@@ -11,6 +12,11 @@ void TextTable::add(std::vector<std::string> row) {
     KVSTORE_ASSERT(rows_.empty() || row.size() == rows_.front().size());
     widths_.resize(row.size());
     for (std::size_t at = 0; at < row.size(); ++at) {
+        // Callers may have quoted a cell already.
+        if (row[at].find_first_of("\n\t") != std::string::npos ||
+            terminal_text(row[at]) != row[at]) {
+            row[at] = shown_text(row[at]);
+        }
         widths_[at] = std::max(widths_[at], row[at].size());
     }
     rows_.push_back(std::move(row));

@@ -114,7 +114,7 @@ Result<Plan> read_plan(const Arguments& arguments) {
 // A line on stderr that the next one replaces; nothing where stderr is no terminal.
 void show_progress(const std::string& text) {
     if (is_error_terminal()) {
-        write_error("\r" + text + "\x1b[K");
+        write_progress(text);
     }
 }
 
