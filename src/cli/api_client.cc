@@ -9,6 +9,7 @@
 #include "base/json_escape.h"
 #include "base/parse.h"
 #include "base/reason.h"
+#include "mvcc/command.h"
 
 namespace kvstore::cli {
 namespace {
@@ -49,6 +50,16 @@ Code code_of_status(unsigned status) {
 std::string text_of(const json::object& from, std::string_view name) {
     const json::value* value = from.if_contains(name);
     return value != nullptr && value->is_string() ? std::string(value->as_string()) : std::string();
+}
+
+// A node reports such a key as absent, which would hide the mistake from a script.
+Status check_key_size(ByteView key) {
+    if (key.size() <= mvcc::kKeyBytesMax) {
+        return {};
+    }
+    return {Code::kTooLarge,
+            "the key has " + std::to_string(key.size()) + " bytes; the limit is " +
+                std::to_string(mvcc::kKeyBytesMax)};
 }
 
 // A cursor is what is left of the range. Only the run that got it uses it.
@@ -376,6 +387,7 @@ async::Task<Result<json::object>> ApiClient::call_json(http::ClientRequest reque
 }
 
 async::Task<Result<std::optional<Bytes>>> ApiClient::get(Bytes key) {
+    KVSTORE_CO_TRY_OK(check_key_size(key));
     const auto native = co_await begin_grpc();
     if (native) {
         auto value = co_await grpc_->get(*native, key);
@@ -398,6 +410,7 @@ async::Task<Result<std::optional<Bytes>>> ApiClient::get(Bytes key) {
 }
 
 async::Task<Result<std::optional<json::object>>> ApiClient::get_record(Bytes key) {
+    KVSTORE_CO_TRY_OK(check_key_size(key));
     http::ClientRequest request;
     request.target = key_target(key).text();
     auto answer = co_await call_json(std::move(request));

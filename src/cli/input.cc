@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdio>
 
+#include "base/parse.h"
 #include "mvcc/command.h"
 
 namespace kvstore::cli {
@@ -43,6 +44,18 @@ Result<std::optional<std::string>> LineReader::next() {
     return std::optional(std::move(text));
 }
 
+Status LineReader::skip_line() {
+    for (;;) {
+        KVSTORE_TRY(const std::string_view text, peek());
+        const std::size_t end = text.find('\n');
+        begin_ += end == std::string_view::npos ? text.size() : end + 1;
+        if (text.empty() || end != std::string_view::npos) {
+            ++line_number_;
+            return {};
+        }
+    }
+}
+
 Result<std::optional<std::string_view>> LineReader::peek_line() {
     std::size_t seen = 0;
     for (;;) {
@@ -51,6 +64,11 @@ Result<std::optional<std::string_view>> LineReader::peek_line() {
             return std::optional(std::string_view(buffer_).substr(begin_, end - begin_));
         }
         seen = buffer_.size() - begin_;
+        if (seen > kLineBytesMax) {
+            return Status(Code::kTooLarge,
+                          "the line is longer than " + format_size(kLineBytesMax) +
+                              "; check that the file is text with line breaks");
+        }
         KVSTORE_TRY(const bool has_more, read_more());
         if (!has_more) {
             return seen == 0 ? std::nullopt

@@ -16,7 +16,10 @@ namespace kvstore::cli {
 // Errors: kIoError; kTooLarge above what one value may hold.
 Result<Bytes> read_all_input();
 
-// Lines of a text, of any length, each without its newline.
+// Holds the largest key and value even if each byte is a JSON escape of six bytes.
+inline constexpr std::size_t kLineBytesMax = 145U << 20U;
+
+// Lines of a text, each without its newline.
 //
 // Runs on   One thread; blocks.
 class LineReader {
@@ -25,8 +28,11 @@ public:
     static Result<LineReader> open(const std::string& path);
     explicit LineReader(TextSource source) : source_(std::move(source)) {}
 
-    // Nullopt at the end. Errors: those of TextSource::read().
+    // Nullopt at the end. Errors: those of TextSource::read(). kTooLarge: the line is longer than
+    // kLineBytesMax; skip_line() passes it.
     Result<std::optional<std::string>> next();
+    // Passes the rest of the line without keeping it. Errors: those of TextSource::read().
+    Status skip_line();
 
     // The line that next() would give, until the next call. Errors: as next().
     Result<std::optional<std::string_view>> peek_line();

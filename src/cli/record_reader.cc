@@ -1,12 +1,15 @@
 #include "cli/record_reader.h"
 
+#include <algorithm>
 #include <array>
+#include <cstdint>
+#include <new>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include <boost/json/memory_resource.hpp>
 #include <boost/json/monotonic_resource.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/stream_parser.hpp>
 
 #include "base/json_escape.h"
@@ -23,7 +26,81 @@ Status invalid(std::string message) {
     return {Code::kInvalidArgument, std::move(message)};
 }
 
+// Counts the parser's memory. It never refuses: Boost.JSON aborts on an exception inside a number.
+class RecordMemory : public json::memory_resource {
+public:
+    [[nodiscard]] std::size_t used_bytes() const { return used_bytes_; }
+
+private:
+    void* do_allocate(std::size_t size, std::size_t /*alignment*/) override {
+        used_bytes_ += size;
+        return ::operator new(size);
+    }
+    void do_deallocate(void* block, std::size_t size, std::size_t /*alignment*/) override {
+        used_bytes_ -= size;
+        ::operator delete(block);
+    }
+    [[nodiscard]] bool do_is_equal(const json::memory_resource& other) const noexcept override {
+        return this == &other;
+    }
+
+    std::size_t used_bytes_ = 0;
+};
+
+// Parses one JSON value from pieces of text, in bounded memory.
+class RecordParser {
+public:
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): the arrays are scratch space
+    RecordParser() { parser_.reset(&tree_); }
+
+    // Returns: how many bytes were consumed. After an error, these are the bytes before it.
+    std::size_t write(std::string_view text) {
+        std::size_t taken = 0;
+        do {
+            const std::string_view piece = text.substr(taken, kBytesBetweenChecks);
+            taken += parser_.write_some(piece.data(), piece.size(), error_);
+            if (is_open() && memory_.used_bytes() > kMemoryBytesMax) {
+                error_ = make_error_code(boost::system::errc::not_enough_memory);
+            }
+        } while (is_open() && taken < text.size());
+        return taken;
+    }
+    // Parses a line that must hold exactly one value.
+    void write_line(std::string_view line) {
+        const std::size_t taken = write(line);
+        if (!error_ && line.find_first_not_of(kBlanks, taken) != std::string_view::npos) {
+            error_ = json::error::extra_data;
+        }
+        if (is_open()) {
+            parser_.finish(error_);
+        }
+    }
+
+    [[nodiscard]] bool is_open() const { return !error_ && !parser_.done(); }
+    [[nodiscard]] const boost::system::error_code& error() const { return error_; }
+    // Requires: the value is complete. The result must not outlive this parser.
+    json::value release() { return parser_.release(); }
+
+private:
+    // Parsed JSON can be 50 times as large as its text, so the limit on lines is not enough. The
+    // largest record needs up to five times its size.
+    static constexpr std::size_t kMemoryBytesMax = 128U << 20U;
+    static constexpr std::size_t kBytesBetweenChecks = 64U << 10U;
+
+    RecordMemory memory_;
+    std::array<unsigned char, 4096> tree_start_;
+    std::array<unsigned char, 4096> stack_start_;
+    json::monotonic_resource tree_{tree_start_.data(), tree_start_.size(), &memory_};
+    json::stream_parser parser_{&memory_, {}, stack_start_.data(), stack_start_.size()};
+    boost::system::error_code error_;
+};
+
 Status no_json(std::string_view text, const boost::system::error_code& error) {
+    if (error == boost::system::errc::not_enough_memory) {
+        return {Code::kTooLarge,
+                "this JSON value is too large for one record; write one object for each key, on "
+                "its own line or in a top-level array"};
+    }
     if (!is_utf8(text)) {
         return invalid(
             "no UTF-8; save the file as UTF-8, or convert it with "
@@ -61,7 +138,11 @@ class Lines : public RecordFormat {
 public:
     Result<std::optional<ReadRecord>> next(LineReader& reader) override {
         while (table_ == nullptr) {
-            KVSTORE_TRY(const auto text, reader.next());
+            const auto next = reader.next();
+            if (!next.ok()) {
+                return skip_long_line(reader, next.status());
+            }
+            const std::optional<std::string>& text = *next;
             if (!text) {
                 return std::optional<ReadRecord>();
             }
@@ -95,15 +176,13 @@ private:
     }
 
     [[nodiscard]] Result<ImportRecord> parse(std::string_view line) const {
-        // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): room for the parser
-        std::array<unsigned char, 4096> memory;
-        json::monotonic_resource resource(memory.data(), memory.size());
-        boost::system::error_code error;
-        const json::value value = json::parse(line, error, &resource);
-        if (!error && value.is_object()) {
+        RecordParser parser;
+        parser.write_line(line);
+        const json::value value = parser.error() ? json::value() : parser.release();
+        if (value.is_object()) {
             return import_record_of(value.as_object());
         }
-        const Status why = no_json(line, error);
+        const Status why = no_json(line, parser.error());
         if (had_object_ || line.starts_with('{')) {
             return why;
         }
@@ -116,6 +195,9 @@ private:
 };
 
 // JSON objects one after another, in arrays or bare, over as many lines as they like.
+//
+// After a syntax error, reading resumes at the next line with '{' in its first column. An indented
+// '{' may begin a nested object, which must not be imported as a record.
 class JsonValues : public RecordFormat {
 public:
     Result<std::optional<ReadRecord>> next(LineReader& reader) override {
@@ -124,24 +206,59 @@ public:
             return std::optional<ReadRecord>();
         }
         const std::size_t line = reader.line_number() + 1;
-        json::stream_parser parser;
-        while (!parser.done()) {
-            KVSTORE_TRY(const std::string_view text, reader.peek());
+        RecordParser parser;
+        bool is_line_start = false;
+        while (parser.is_open()) {
+            KVSTORE_TRY(std::string_view text, reader.peek());
             if (text.empty()) {
                 return cut_off(line);
             }
-            boost::system::error_code error;
-            const std::size_t taken = parser.write_some(text.data(), text.size(), error);
-            if (error) {
-                return no_json(text.substr(0, taken), error)
-                    .with_context("line " + std::to_string(reader.line_number() + 1));
+            if (is_line_start && text.front() == '{') {
+                return resume(
+                    reader, line, no_json("", json::error::incomplete), LinePlace::kStart);
             }
+            text = text.substr(0, kPieceBytes);
+            text = text.substr(0, std::min(text.find('\n'), text.size() - 1) + 1);
+            const std::size_t taken = parser.write(text);
+            if (parser.error()) {
+                const Status why = no_json(text.substr(0, taken), parser.error());
+                return resume(reader, line, why, LinePlace::kInside);
+            }
+            is_line_start = text.back() == '\n';
             reader.skip(taken);
         }
         return std::optional(ReadRecord{.line = line, .record = record_of(parser.release())});
     }
 
 private:
+    enum class LinePlace : std::uint8_t { kStart, kInside };
+
+    // Bounds the search for a line's end: a whole array may be one line.
+    static constexpr std::size_t kPieceBytes = 4096;
+
+    // Skips the bad value that begins in `line`. Errors: `why`, if no record follows it.
+    Result<std::optional<ReadRecord>> resume(LineReader& reader,
+                                             std::size_t line,
+                                             const Status& why,
+                                             LinePlace place) {
+        const std::size_t error_line = reader.line_number() + 1;
+        for (bool is_found = place == LinePlace::kStart; !is_found;) {
+            KVSTORE_TRY_OK(reader.skip_line());
+            KVSTORE_TRY(const std::string_view text, reader.peek());
+            if (text.empty()) {
+                return why.with_context("line " + std::to_string(error_line));
+            }
+            is_found = text.front() == '{';
+        }
+        has_resumed_ = true;
+        std::string message(why.message());
+        if (reader.line_number() > line) {
+            message +=
+                "; nothing up to line " + std::to_string(reader.line_number()) + " was taken";
+        }
+        return std::optional(ReadRecord{.line = line, .record = invalid(std::move(message))});
+    }
+
     static Status cut_off(std::size_t line) {
         return invalid("what begins in line " + std::to_string(line) +
                        " does not end: the file is cut off");
@@ -152,7 +269,8 @@ private:
         for (;;) {
             KVSTORE_TRY(const std::string_view text, reader.peek());
             if (text.empty()) {
-                return array_line_ == 0 ? Result<bool>(/*value=*/false) : cut_off(array_line_);
+                const bool is_cut_off = array_line_ != 0 && !has_resumed_;
+                return is_cut_off ? cut_off(array_line_) : Result<bool>(/*value=*/false);
             }
             const char c = text.front();
             if (c == '[' && array_line_ == 0) {
@@ -167,21 +285,36 @@ private:
     }
 
     std::size_t array_line_ = 0;  // where the array began in which the reader stands; 0: none
+    bool has_resumed_ = false;    // the skipped lines may have closed that array
 };
 
 // Whether a JSON value begins with this line and goes on behind it.
 bool goes_on(std::string_view line) {
-    json::stream_parser parser;
-    boost::system::error_code error;
-    parser.write_some(line.data(), line.size(), error);
-    if (!error && !parser.done()) {
+    RecordParser parser;
+    parser.write(line);
+    if (parser.is_open()) {
         // No text goes over the end of a line.
-        parser.write_some("\n", 1, error);
+        parser.write("\n");
     }
-    return !error && !parser.done();
+    return parser.is_open();
+}
+
+// Whether a text that begins with '[' is an array of records, and not a line such as "[INFO] start".
+bool is_array(std::string_view text) {
+    const std::string_view line = text.substr(0, text.find('\n'));
+    return line.find('{') != std::string_view::npos ||
+           line.find_first_not_of("[] \t\r") == std::string_view::npos;
 }
 
 }  // namespace
+
+Result<std::optional<ReadRecord>> skip_long_line(LineReader& reader, const Status& why) {
+    if (why.code() != Code::kTooLarge) {
+        return why;
+    }
+    KVSTORE_TRY_OK(reader.skip_line());
+    return std::optional(ReadRecord{.line = reader.line_number(), .record = why});
+}
 
 Result<std::unique_ptr<RecordFormat>> find_record_format(LineReader& reader) {
     std::string_view text;
@@ -190,10 +323,13 @@ Result<std::unique_ptr<RecordFormat>> find_record_format(LineReader& reader) {
         KVSTORE_TRY(text, reader.peek());
     } while (!text.empty() && kBlanks.find(text.front()) != std::string_view::npos);
     // An array may be a single line of any length, so it is not looked at as one.
-    bool is_by_lines = !text.starts_with('[');
+    bool is_by_lines = !text.starts_with('[') || !is_array(text);
     if (text.starts_with('{')) {
-        KVSTORE_TRY(const auto line, reader.peek_line());
-        is_by_lines = !goes_on(*line);
+        const auto line = reader.peek_line();
+        if (!line.ok() && line.status().code() != Code::kTooLarge) {
+            return line.status();
+        }
+        is_by_lines = !line.ok() || !goes_on(line->value_or(""));
     }
     return is_by_lines ? std::unique_ptr<RecordFormat>(std::make_unique<Lines>())
                        : std::make_unique<JsonValues>();

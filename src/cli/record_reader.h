@@ -34,6 +34,10 @@ public:
 // The form that the text shows. Errors: as RecordFormat::next().
 Result<std::unique_ptr<RecordFormat>> find_record_format(LineReader& reader);
 
+// Skips the line that LineReader::next() refused, and returns it as a bad record.
+// Errors: `why` itself, unless it is kTooLarge; those of LineReader.
+Result<std::optional<ReadRecord>> skip_long_line(LineReader& reader, const Status& why);
+
 // A table whose first line is `header`, or null where that names no key and value in any of the
 // usual separators. Errors: kInvalidArgument: a column that is unclear.
 Result<std::unique_ptr<RecordFormat>> open_table(std::string_view header);

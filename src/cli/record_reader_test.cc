@@ -155,6 +155,13 @@ TEST(ImportFile, MayHoldObjectsOverSeveralLines) {
                 ElementsAre(HasSubstr("1! "), "2: b=2"));
 }
 
+TEST(ImportFile, ResumesAfterABadObjectButNotInsideIt) {
+    const std::string good = "{\"key\":\"b\",\"value\":\"2\"}\n";
+    EXPECT_THAT(read_all("{\"key\":\"a\"\n" + good), ElementsAre(HasSubstr("1! "), "2: b=2"));
+    EXPECT_THAT(read_all("{\n  \"key\" 1,\n  \"old\":\n  " + good + "}\n" + good),
+                ElementsAre(HasSubstr("up to line 5"), "6: b=2"));
+}
+
 TEST(ImportFile, MayBeATable) {
     for (const std::string separator : {",", ";", "\t"}) {
         std::string text =

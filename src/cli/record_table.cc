@@ -22,6 +22,9 @@ using Columns = std::vector<std::optional<ImportField>>;
 constexpr std::string_view kSeparators = ",;\t";
 // More than the largest key and value take together.
 constexpr std::size_t kRowBytesMax = 64U << 20U;
+constexpr std::size_t kHeaderBytesMax = 1U << 20U;
+// More than any header has. A line of separators would otherwise take 32 times its size.
+constexpr std::size_t kCellsMax = kHeaderBytesMax + 2;
 
 bool is_blank(std::string_view cell) {
     return cell.find_first_not_of(' ') == std::string_view::npos;
@@ -72,7 +75,13 @@ private:
     }
 
     static void on_cell(void* text, std::size_t size, void* self) {
-        static_cast<RowParser*>(self)->cells_.emplace_back(static_cast<const char*>(text), size);
+        Cells& cells = static_cast<RowParser*>(self)->cells_;
+        if (cells.size() < kCellsMax) {
+            cells.emplace_back(static_cast<const char*>(text), size);
+        } else if (size > 0) {
+            // One surplus value is enough to have the row refused.
+            cells.back().assign(static_cast<const char*>(text), size);
+        }
     }
     static void on_row(int /*end*/, void* self) {
         auto* const parser = static_cast<RowParser*>(self);
@@ -118,7 +127,11 @@ public:
                     return std::optional(ReadRecord{.line = row_line_, .record = read(cells)});
                 }
             }
-            KVSTORE_TRY(auto line, reader.next());
+            auto next = reader.next();
+            if (!next.ok()) {
+                return open_bytes_ == 0 ? skip_long_line(reader, next.status()) : next.status();
+            }
+            std::optional<std::string>& line = *next;
             if (open_bytes_ > 0 && (!line || open_bytes_ > kRowBytesMax)) {
                 return invalid("line " + std::to_string(row_line_) +
                                ": a quote begins here and does not end");
@@ -195,6 +208,9 @@ private:
 }  // namespace
 
 Result<std::unique_ptr<RecordFormat>> open_table(std::string_view header) {
+    if (header.size() > kHeaderBytesMax) {
+        return std::unique_ptr<RecordFormat>();
+    }
     for (const char separator : kSeparators) {
         const Blanks blanks =
             has_blank_behind(separator, header) ? Blanks::kOfSeparators : Blanks::kOfCells;

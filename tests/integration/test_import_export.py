@@ -114,6 +114,18 @@ class Import(ServerTestCase):
             self.cli("import", "-", stdin=text.encode())
         self.assertEqual(self.cli("scan")[0], b"a\t5\nb\t5\nc\t5\n")
 
+    def test_a_bad_first_line_costs_itself_alone(self):
+        for first in (b'{"key":"i"', b'{"key":"i","value":', b"[INFO] start", b"[1/2] start", b"{"):
+            with self.subTest(first):
+                said = self.cli("import", "-", stdin=first + b'\n{"key":"j","value":"1"}\n', code=1)[1]
+                self.assertIn("line 1:", said)
+                self.assertEqual(self.cli("scan")[0], b"j\t1\n")
+                self.cli("delete", "j")
+
+    def test_get_of_an_oversized_key_fails(self):
+        for words in (["get"], ["get", "-o", "json"], ["ttl"]):
+            self.assertIn("the limit is", self.cli(*words, "k" * 70_000, code=1)[1])
+
     def test_files_are_taken_as_people_save_them(self):
         table = 'Key;Value;TTL seconds\r\nstraße;"a;""b""";3600\r\n'
         objects = [{"key": "straße", "value": 'a;"b"', "ttl_seconds": 3600}]
