@@ -23,7 +23,7 @@ x-node: &node
   stop_grace_period: 120s
   networks: [kvstore]
   healthcheck:
-    test: ["CMD", "/usr/bin/kvstore", "endpoint", "health"]
+    test: ["CMD", "/usr/bin/kvstore", "endpoint", "health", "--probe"]
     interval: 5s
     timeout: 3s
     start_period: 30s

@@ -40,6 +40,6 @@ EXPOSE 8080 9090 6379 7070
 # Hands leaderships over, finishes what was accepted, and ends with exit code 0.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s --retries=3 \
-    CMD ["/usr/bin/kvstore", "endpoint", "health"]
+    CMD ["/usr/bin/kvstore", "endpoint", "health", "--probe"]
 ENTRYPOINT ["/usr/bin/kvstore"]
 CMD ["server"]

@@ -147,10 +147,30 @@ Result<ApiOptions> read_without_login(const Arguments& arguments) {
     return options;
 }
 
+Status check_probe_flags(const Arguments& arguments) {
+    for (const FlagSpec& flag : {kCacertFlag,
+                                 kCertFlag,
+                                 kCertKeyFlag,
+                                 kUserFlag,
+                                 kPasswordFileFlag,
+                                 kApiKeyFileFlag,
+                                 kContextFlag}) {
+        if (arguments.has(flag.name)) {
+            return invalid("--probe uses no login and no TLS; remove it, or --" +
+                           std::string(flag.name));
+        }
+    }
+    return {};
+}
+
 Result<ApiOptions> options_of(const ClientCommand& command, const Arguments& arguments) {
     KVSTORE_TRY(ApiOptions options, read_without_login(arguments));
     if (command.timeout != Duration::zero() && !arguments.has("command-timeout")) {
         options.timeout = command.timeout;
+    }
+    if (arguments.has("probe")) {
+        KVSTORE_TRY_OK(check_probe_flags(arguments));
+        return options;
     }
     const auto data_dir = arguments.value("data-dir");
     const bool is_own = command.owns_user_flag != nullptr && command.owns_user_flag(arguments);

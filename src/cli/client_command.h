@@ -1,6 +1,7 @@
 // What all commands that talk to a server share: their flags, their session, their errors.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <span>
 #include <string>
@@ -114,5 +115,11 @@ Result<std::uint64_t> parse_ttl(std::string_view text);
 [[nodiscard]] const ClientCommand& audit_command();
 [[nodiscard]] const ClientCommand& erase_command();
 [[nodiscard]] const ClientCommand& undo_command();
+
+// For a health check, which inherits the variables of the server's container.
+inline constexpr std::array kProbeFlags{
+    FlagSpec{.name = "probe",
+             .value = "",
+             .help = "use plain HTTP and no login, whatever variables and contexts say"}};
 
 }  // namespace kvstore::cli

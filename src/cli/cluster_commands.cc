@@ -790,7 +790,7 @@ const ClientCommand& endpoint_command() {
         .help =
             "Asks each of --endpoints by itself. Exit code 4: one cannot be reached; 1: one is\n"
             "not ready.",
-        .flags = {},
+        .flags = kProbeFlags,
         .words_min = 1,
         .words_max = 1,
         .run = run_endpoint};

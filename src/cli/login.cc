@@ -151,7 +151,8 @@ Result<std::string> read_private_secret(const std::string& path) {
     const fs::file_status status = fs::status(path, error);
     if (fs::is_regular_file(status) &&
         (status.permissions() & fs::perms::others_read) != fs::perms::none) {
-        return no_login("every account can read " + path + "; run `chmod o-r` on it");
+        return no_login("every account can read " + path +
+                        "; run `chmod o-r` on it. For a mounted secret, set the mode on the host");
     }
     return read_secret(path);
 }

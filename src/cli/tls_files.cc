@@ -54,7 +54,7 @@ Result<Bytes> load_secret_file(const std::string& path) {
         (status.permissions() & (fs::perms::others_read | fs::perms::others_write)) !=
             fs::perms::none) {
         return wrong_tls_file(path + " is open to every account on this machine; run `chmod 600 " +
-                              path + "`");
+                              path + "`. For a mounted secret, set the owner and mode on the host");
     }
     return content;
 }

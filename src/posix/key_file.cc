@@ -47,7 +47,8 @@ Result<Bytes> read_key_file(const std::string& path) {
     const mode_t refused = S_IRWXO | (entry.st_uid == 0 && ::geteuid() != 0 ? S_IWGRP : S_IRWXG);
     if ((entry.st_mode & refused) != 0) {
         return Status(Code::kPermissionDenied,
-                      "other accounts may read or change " + path + "; run: chmod 600 " + path);
+                      "other accounts may read or change " + path + "; run: chmod 600 " + path +
+                          " (for a mounted secret, set the owner and mode on the host)");
     }
     return read_opened_file(file, entry, path);
 }

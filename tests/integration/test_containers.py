@@ -114,7 +114,9 @@ class Containers(ClusterTestCase):
         for name in service["secrets"]:  # Like a bind mount, this keeps the owner and the mode.
             subprocess.run(["cp", "-p", self.folder / example["secrets"][name]["file"], mounted / name], check=True)
 
-        node = self.start(**service["environment"])
+        # The health check ignores these, although the certificate lacks 127.0.0.1.
+        login = {"KVSTORE_USER": "admin", "KVSTORE_CACERT": "/run/secrets/tls_cert"}
+        node = self.start(**service["environment"], **login)
         self.eventually(node.is_healthy)
         password = (files / "password").read_text().strip()
         self.curl(f"curl --cacert {files}/tls.crt -u admin:{password} --resolve kv.example.com:8080:{node.host} "
