@@ -71,13 +71,14 @@ async::Task<Status> wait_for_neighbour(env::Env* env, std::vector<env::Address> 
             co_return Status();
         }
         if (seen == Neighbours::kAllWait) {
-            co_return Status(Code::kInvalidArgument,
-                             "all nodes of -peers wait for each other; start the first node "
-                             "without -peers, or give all of them --initial-cluster");
+            co_return Status(
+                Code::kInvalidArgument,
+                "all nodes of -peers or --join wait for each other; start the first node "
+                "without these flags, or give all of them --initial-cluster");
         }
         if (look % kLooksBetweenLines == kSilentLooks) {
-            log_info("waiting for a node of -peers",
-                     {{"help", "start the first node without -peers"}});
+            log_info("waiting for a node of -peers or --join",
+                     {{"help", "start the first node without these flags"}});
         }
         co_await env->clock.sleep(kLookPause);
     }
@@ -138,7 +139,9 @@ bool claim_defaults(posix::Runtime& runtime, const server::Config& config) {
 }
 
 Result<bool> is_new_neighbour(const server::Config& config, const FolderFacts& shared) {
-    const auto peers = server::parse_peers(config.peers);
+    // With initial_cluster, the list to join may name this node itself.
+    const bool joins = !config.join.empty() && config.initial_cluster.empty();
+    const auto peers = joins ? server::parse_join(config.join) : server::parse_peers(config.peers);
     const auto& given = config.given;
     if (!peers.ok() || !std::ranges::all_of(*peers, &env::Address::is_loopback) ||
         !given.contains("grpc.addr") || given.contains("http.addr") ||
@@ -161,7 +164,8 @@ Result<bool> is_new_neighbour(const server::Config& config, const FolderFacts& s
 // Free ports are left too where a first node may still come for them.
 void leave_default_ports(server::Config& config, const FolderFacts& shared) {
     posix::Runtime runtime({.root_directory = config.data_dir, .use_io_uring = false});
-    const bool has_neighbours = !config.peers.empty() || !shared.owner.empty();
+    const bool has_neighbours =
+        !config.peers.empty() || !config.join.empty() || !shared.owner.empty();
     const auto leaves = [&](std::string_view setting, const env::Address& address) {
         return !config.given.contains(setting) &&
                (has_neighbours || is_port_taken(runtime.env(), address));

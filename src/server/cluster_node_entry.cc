@@ -30,6 +30,20 @@ async::Task<std::vector<env::Address>> look_for_members(env::Disk* disk, const C
     co_return found.ok() ? *std::move(found) : std::vector<env::Address>();
 }
 
+// Returns: the given addresses that may be ports for clients. For --join, this holds only if nodes
+// of one machine are started with -addr alone, so that the user knows no port for peers.
+std::vector<env::Address> addresses_to_look_up(const Config& config) {
+    const auto given = config.join.empty() ? parse_peers(config.peers) : parse_join(config.join);
+    if (!given.ok()) {
+        return {};
+    }
+    const bool is_local_join = config.initial_cluster.empty() && !config.slots &&
+                               config.given.contains("grpc.addr") &&
+                               !config.given.contains("peer.addr") &&
+                               std::ranges::all_of(*given, &env::Address::is_loopback);
+    return config.join.empty() || is_local_join ? *given : std::vector<env::Address>();
+}
+
 }  // namespace
 
 async::Task<Status> ClusterNode::settle_identity() {
@@ -148,9 +162,8 @@ async::Task<Status> ClusterNode::join(std::vector<env::Address> addresses) {
         if (!addresses.empty()) {
             std::rotate(addresses.begin(), addresses.begin() + 1, addresses.end());
         }
-        if (const auto given = parse_peers(config_.peers);
-            round % 10 == 0 && config_.join.empty() && given.ok() && !config_.peers.empty()) {
-            addresses = co_await look_up_peers(&env_, *given);
+        if (auto given = addresses_to_look_up(config_); round % 10 == 0 && !given.empty()) {
+            addresses = co_await look_up_peers(&env_, std::move(given));
         }
         if (config_.find_members) {
             std::vector<env::Address> found = co_await look_for_members(&env_.disk, &config_);

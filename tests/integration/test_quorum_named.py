@@ -51,6 +51,14 @@ class Described(QuorumTestCase, GrpcTestCase):
         self.described("node2", first).start()
         self.assertCountEqual([path.name for path in self.folder.glob("data*")], ["data-node1", "data-node2"])
 
+    def test_a_node_with_join_finds_its_own_folder_and_ports(self) -> None:
+        first = self.described("node1").start()
+        second = self.described("node2", first)
+        second.flags = ["--id", "node2", "--join", f"localhost:{first.peer_port}"]
+        self.cli(second.start(), "put", "city", "Utrecht")
+        self.assertEqual(self.cli(first, "get", "city").strip(), "Utrecht")
+        self.assertCountEqual([path.name for path in self.folder.glob("data*")], ["data", "data-node2"])
+
     def test_a_mistyped_id_or_a_given_default_port_makes_no_folder(self) -> None:
         first = self.described("node1").start()
         second = self.described("node2", first)
