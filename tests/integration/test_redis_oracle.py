@@ -45,7 +45,7 @@ PEXPIRETIME a | EXPIREAT k9 1 | EXISTS k9 | SET e 1 PXAT 4102444800000 | PEXPIRE
 SET e 3 | PTTL e | EXPIRE e 10 GT | EXPIRE e -1 LT | EXISTS e
 SET r 1 | RENAME r r2 | RENAME r r3 | RENAME r2 r2 | RENAMENX r2 s | RENAMENX r2 r3 | RENAMENX r3 r3 | RENAME none none
 COPY r3 r4 | COPY r3 r4 | COPY r3 r4 REPLACE | COPY r3 r3 | COPY none x | COPY r3 x FOO | COPY r3 x DB 99 | COPY r3 x DB a
-OBJECT REFCOUNT none | OBJECT ENCODING r3 | OBJECT FREQ r3 | OBJECT FOO r3 | OBJECT HELP | OBJECT ENCODING
+OBJECT REFCOUNT none | OBJECT ENCODING r3 | OBJECT FREQ r3 | OBJECT FOO r3 | OBJECT ENCODING
 SET d foo | DUMP d | DUMP none | RESTORE d2 0 bad | RESTORE d2 -1 bad | RESTORE d2 x bad | RESTORE d2 0 bad FOO
 RESTORE d2 0 \x00\x03foo\n\x00sI9\xdbM\xc1\xba\x97 | GET d2 | RESTORE d2 0 \x00\x03foo\n\x00sI9\xdbM\xc1\xba\x97
 RESTORE d2 0 \x00\xc0{\n\x00H\xe2S\xe1\x00zg\xb9 REPLACE | GET d2 | RESTORE d3 0 x IDLETIME -1 | RESTORE d3 0 x FREQ 256
@@ -212,6 +212,18 @@ class RedisOracle(unittest.TestCase):
             client.send(encode([b"HELLO", b"3"]))
             client.reply()
         self.compare([c for c in commands_of(SCRIPT) if c[0] != b"HELLO"])
+
+    def test_describes_commands_in_its_own_words(self):
+        def sentences(client, *words):
+            client.send(encode(words))
+            reply = client.reply()
+            return set(re.findall(rb"summary\r\n\$\d+\r\n(.+)\r", reply) or re.findall(rb"\+(.* [a-z]+ .*)\r", reply))
+
+        helps = [(name, b"HELP") for name in (b"OBJECT", b"CLIENT", b"CONFIG", b"COMMAND", b"MEMORY")]
+        for words in [(b"COMMAND", b"DOCS"), *helps]:
+            ours = sentences(self.ours, *words)
+            self.assertTrue(ours, words)
+            self.assertEqual(ours & sentences(self.theirs, *words), set())
 
     def test_answers_a_random_pipeline_as_redis_does(self):
         chance = random.Random(SEED)

@@ -269,21 +269,17 @@ std::string_view encoding_of(ByteView value) {
 
 Outcome object_help(Call& call) {
     static constexpr auto kLines = std::to_array<std::string_view>({
-        "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "OBJECT <subcommand> <key>, with one of:",
         "ENCODING <key>",
-        "    Return the kind of internal representation used in order to store the value",
-        "    associated with a <key>.",
+        "    int, embstr or raw: the name that Redis would use for such a value.",
         "FREQ <key>",
-        "    Return the access frequency index of the <key>. The returned integer is",
-        "    proportional to the logarithm of the recent access frequency of the key.",
+        "    Fails for a key that is present: kvstore does not count accesses.",
         "IDLETIME <key>",
-        "    Return the idle time of the <key>, that is the approximated number of",
-        "    seconds elapsed since the last access to the key.",
+        "    Seconds since the key was written, or read through this node.",
         "REFCOUNT <key>",
-        "    Return the number of references of the value associated with the specified",
-        "    <key>.",
+        "    Always 1 for a key that is present.",
         "HELP",
-        "    Prints this help.",
+        "    Lists the subcommands.",
     });
     call.reply().array(kLines.size());
     for (const std::string_view line : kLines) {

@@ -19,13 +19,12 @@ std::string upper_case(std::string_view text) {
 // HELP of every command that has subcommands: their names, from the table that runs them.
 Outcome list_subcommands(Call& call, std::span<const Subcommand> subcommands) {
     call.reply().array(subcommands.size() + 3);
-    call.reply().simple(upper_case(call.name()) +
-                        " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
+    call.reply().simple(upper_case(call.name()) + " <subcommand> [arguments], with one of:");
     for (const Subcommand& subcommand : subcommands) {
         call.reply().simple(upper_case(subcommand.name));
     }
     call.reply().simple("HELP");
-    call.reply().simple("    Prints this help.");
+    call.reply().simple("    Lists the subcommands.");
     return Outcome::kReplied;
 }
 
