@@ -43,19 +43,23 @@ constexpr std::array<Unit, 9> kDurationUnits{{
 // Weeks and years are never written, since released programs cannot read them.
 constexpr int kUnwrittenUnits = 2;
 
-constexpr std::array<Unit, 14> kSizeUnits{{
+constexpr std::array<Unit, 18> kSizeUnits{{
     {.name = "", .factor = 1},
     {.name = "b", .factor = 1},
     {.name = "k", .factor = 1ULL << 10U},
+    {.name = "ki", .factor = 1ULL << 10U},
     {.name = "kib", .factor = 1ULL << 10U},
     {.name = "kb", .factor = 1'000},
     {.name = "m", .factor = 1ULL << 20U},
+    {.name = "mi", .factor = 1ULL << 20U},
     {.name = "mib", .factor = 1ULL << 20U},
     {.name = "mb", .factor = 1'000'000},
     {.name = "g", .factor = 1ULL << 30U},
+    {.name = "gi", .factor = 1ULL << 30U},
     {.name = "gib", .factor = 1ULL << 30U},
     {.name = "gb", .factor = 1'000'000'000},
     {.name = "t", .factor = 1ULL << 40U},
+    {.name = "ti", .factor = 1ULL << 40U},
     {.name = "tib", .factor = 1ULL << 40U},
     {.name = "tb", .factor = 1'000'000'000'000},
 }};

@@ -18,6 +18,7 @@
 #include "base/parse.h"
 #include "cli/directory_runtime.h"
 #include "cli/first_start.h"
+#include "cli/folder_facts.h"
 #include "cli/hang_up.h"
 #include "cli/node_home.h"
 #include "cli/output.h"
@@ -160,16 +161,48 @@ Result<std::string> read_small_file(const std::string& path) {
     return content;
 }
 
+// An empty variable counts as unset: Compose passes one for each name that it cannot substitute.
 const char* lookup_environment(const char* name) {
-    return std::getenv(name);
+    const char* const value = std::getenv(name);
+    return value != nullptr && *value != '\0' ? value : nullptr;
+}
+
+// Returns: NAME=VALUE of each variable that is not empty.
+std::vector<std::string_view> list_environment() {
+    std::vector<std::string_view> environment;
+    for (char** entry = ::environ; entry != nullptr && *entry != nullptr; ++entry) {
+        if (const std::string_view text(*entry); text.find('=') + 1 < text.size()) {
+            environment.push_back(text);
+        }
+    }
+    return environment;
+}
+
+Status apply_config_file(server::Config& config, const ServerFlags& flags) {
+    const char* const variable = lookup_environment("KVSTORE_CONFIG");
+    const bool has_flag = !flags.config_file.empty();
+    if (!has_flag && variable == nullptr) {
+        return {};
+    }
+    const std::string path = has_flag ? flags.config_file : variable;
+    const auto content = read_small_file(path);
+    if (!content.ok()) {
+        return has_flag ? content.status() : content.status().with_context("KVSTORE_CONFIG");
+    }
+    return server::apply_yaml(config, *content, path);
+}
+
+void warn_of_otel_variables(const server::Config& config) {
+    const std::string ignored = server::list_ignored_otel_variables(list_environment());
+    if (!config.observe.trace_endpoint.empty() && !ignored.empty()) {
+        log_warning("some OTEL_* variables are not supported, or have an unsupported value",
+                    {{"ignored", ignored}});
+    }
 }
 
 // A flag or the variable itself says more than a misspelt variable.
 Status check_variables(const ServerFlags& flags) {
-    std::vector<std::string_view> environment;
-    for (char** entry = ::environ; entry != nullptr && *entry != nullptr; ++entry) {
-        environment.emplace_back(*entry);
-    }
+    const std::vector<std::string_view> environment = list_environment();
     return server::check_variable_names(environment, [&flags](const server::Setting& setting) {
         return lookup_environment(setting.environment_variable().c_str()) != nullptr ||
                std::ranges::find(flags.values, &setting, [](const auto& value) {
@@ -266,8 +299,15 @@ ExitCode serve_until_stopped(posix::Runtime& runtime,
     return ExitCode::kOk;
 }
 
+std::string advise_on_shared_folder(const std::string& data_dir, const Status& why) {
+    return why.code() == Code::kConflict && is_folder_in_use(data_dir)
+               ? "; stop that process, or give each node its own --data-dir"
+               : "";
+}
+
 ExitCode refuse_home(const server::Config& config, const Status& why) {
     write_error("kvstore server: " + std::string(why.message()) +
+                advise_on_shared_folder(config.data_dir, why) +
                 advise_on_ownership(config.data_dir) + "\n");
     return why.code() == Code::kInvalidArgument ? ExitCode::kConfigInvalid : server_exit_code(why);
 }
@@ -321,6 +361,7 @@ ExitCode run_node(server::Config* config, const std::vector<std::string>& argume
     auto started = runtime.block_on(server::Node::start(&directory.env(), *config, stop));
     if (!started.ok()) {
         writer.write("kvstore server: " + std::string(started.status().message()) +
+                     advise_on_shared_folder(config->data_dir, started.status()) +
                      advise_on_ownership(config->data_dir) + "\n");
         // Whether a certificate suits may show only in the data directory.
         const bool is_wrong_setting =
@@ -349,10 +390,7 @@ Result<server::Config> read_server_config(const std::vector<std::string>& argume
         !taken.ok()) {
         log_warning("the OTEL_* variables are ignored", {{"reason", taken.message()}});
     }
-    if (!flags.config_file.empty()) {
-        KVSTORE_TRY(const std::string content, read_small_file(flags.config_file));
-        KVSTORE_TRY_OK(server::apply_yaml(config, content, flags.config_file));
-    }
+    KVSTORE_TRY_OK(apply_config_file(config, flags));
     if (const auto dotenv = read_small_file(".env"); dotenv.ok()) {
         KVSTORE_TRY_OK(server::apply_dotenv(config, *dotenv, ".env"));
     }
@@ -393,6 +431,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
     set_log_format(config->observe.log_format.value_or(
         ::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson));
     posix::keep_recent_log();
+    warn_of_otel_variables(*config);
 
     // Process 1 of a container ignores signals for which it has no handler.
     for (const int signal : {SIGTERM, SIGINT}) {
@@ -417,7 +456,7 @@ std::string server_help() {
         "Usage: kvstore server [flags]\n\n"
         "Starts a node. Each flag is also a setting of the YAML file and an environment\n"
         "variable; flags win over the environment, which wins over the file.\n\n"
-        "  --config FILE                 settings in YAML\n"
+        "  --config FILE                 settings in YAML (KVSTORE_CONFIG)\n"
         "  --port PORT                   the port of --grpc-addr, on this machine\n";
     const server::Config defaults;
     for (const server::Setting& setting : server::settings()) {

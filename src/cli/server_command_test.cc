@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -226,6 +227,20 @@ TEST_F(ServerCommandLine, RefusesAMisspeltVariableUnlessAFlagSaysIt) {
     set_variable("KVSTORE_DATADIR", "/volume");
     EXPECT_THAT(refusal({}), HasSubstr("did you mean KVSTORE_DATA_DIR?"));
     EXPECT_TRUE(read_server_config({"--data-dir", "/volume"}).ok());
+}
+
+TEST_F(ServerCommandLine, FollowsTheSamplerOfOpenTelemetry) {
+    set_variable("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:4318");
+    set_variable("OTEL_TRACES_SAMPLER_ARG", "0.5");
+    for (const auto& [sampler, ratio] : {std::pair("", 0.5),
+                                         std::pair("traceidratio", 0.5),
+                                         std::pair("parentbased_always_on", 1.0),
+                                         std::pair("parentbased_always_off", 0.0)}) {
+        set_variable("OTEL_TRACES_SAMPLER", sampler);
+        EXPECT_EQ(read_server_config({})->observe.trace_ratio, ratio) << sampler;
+    }
+    set_variable("OTEL_TRACES_SAMPLER", "always_off");
+    EXPECT_EQ(read_server_config({})->observe.trace_endpoint, "");
 }
 
 TEST_F(ServerCommandLine, BoundsMemoryByTheMachineUnlessTold) {

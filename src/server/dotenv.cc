@@ -91,7 +91,7 @@ Status apply_dotenv(Config& config, std::string_view content, std::string_view f
     for (std::size_t line_number = 1; !rest.empty(); ++line_number) {
         const std::string_view line = take_line(rest);
         warn_of_settings(line, file);
-        if (const auto value = find_value(line, kName)) {
+        if (const auto value = find_value(line, kName); value && !value->empty()) {
             const std::string place = std::string(file) + ":" + std::to_string(line_number);
             KVSTORE_TRY_OK(find_setting("grpc.addr")->apply(config, *value).with_context(place));
         }

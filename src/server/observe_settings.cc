@@ -82,6 +82,106 @@ Status check_otel_protocol(Config& /*config*/, std::string_view text) {
                : Status(Code::kInvalidArgument, "kvstore sends OTLP over HTTP; set trace.endpoint");
 }
 
+// Nullopt where it is not "name=value,name=value" with percent-encoded values.
+std::optional<http::Headers> parse_otel_resource(std::string_view text) {
+    http::Headers attributes;
+    while (!text.empty()) {
+        const std::string_view pair = text.substr(0, text.find(','));
+        text.remove_prefix(std::min(pair.size() + 1, text.size()));
+        const std::size_t equals = pair.find('=');
+        const std::string_view name = http::trim_blanks(pair.substr(0, equals));
+        const auto value = http::percent_decode(http::trim_blanks(pair.substr(equals + 1)));
+        if (equals == std::string_view::npos || name.empty() || !value) {
+            return std::nullopt;
+        }
+        std::erase_if(attributes, [name](const auto& earlier) { return earlier.first == name; });
+        attributes.emplace_back(name, *value);
+    }
+    return attributes;
+}
+
+// A malformed list leaves tracing on; list_ignored_otel_variables() names it.
+Status set_otel_resource(Config& config, std::string_view text) {
+    for (auto& [name, value] : parse_otel_resource(text).value_or(http::Headers())) {
+        if (name != "service.name") {
+            config.observe.trace_resource.emplace_back(std::move(name), std::move(value));
+        } else if (!value.empty()) {
+            config.observe.trace_service = std::move(value);
+        }
+    }
+    return {};
+}
+
+struct OtelSampler {
+    std::string_view name;
+    double ratio;
+    bool reads_argument;
+};
+
+// Null for a sampler that kvstore lacks.
+const OtelSampler* find_otel_sampler(std::string_view name) {
+    static constexpr std::array<OtelSampler, 6> kSamplers{{
+        {.name = "always_on", .ratio = 1, .reads_argument = false},
+        {.name = "always_off", .ratio = 0, .reads_argument = false},
+        {.name = "traceidratio", .ratio = 1, .reads_argument = true},
+        {.name = "parentbased_always_on", .ratio = 1, .reads_argument = false},
+        {.name = "parentbased_always_off", .ratio = 0, .reads_argument = false},
+        {.name = "parentbased_traceidratio", .ratio = 1, .reads_argument = true},
+    }};
+    const auto* const found = std::ranges::find(kSamplers, name, &OtelSampler::name);
+    return found == kSamplers.end() ? nullptr : found;
+}
+
+Status set_otel_sampler(Config& config, std::string_view text) {
+    if (const OtelSampler* const sampler = find_otel_sampler(text)) {
+        config.observe.trace_ratio = sampler->ratio;
+    }
+    return {};
+}
+
+struct OtelVariable {
+    const char* name;
+    decltype(Setting::set) set;
+    const char* overridden_by = nullptr;
+};
+
+// Applied in this order.
+constexpr auto kOtelVariables = std::to_array<OtelVariable>({
+    {.name = "OTEL_EXPORTER_OTLP_PROTOCOL",
+     .set = check_otel_protocol,
+     .overridden_by = "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"},
+    {.name = "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", .set = check_otel_protocol},
+    {.name = "OTEL_EXPORTER_OTLP_ENDPOINT",
+     .set = set_trace_base,
+     .overridden_by = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"},
+    {.name = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", .set = set_trace_endpoint},
+    {.name = "OTEL_EXPORTER_OTLP_HEADERS",
+     .set = set_trace_headers,
+     .overridden_by = "OTEL_EXPORTER_OTLP_TRACES_HEADERS"},
+    {.name = "OTEL_EXPORTER_OTLP_TRACES_HEADERS", .set = set_trace_headers},
+    {.name = "OTEL_RESOURCE_ATTRIBUTES", .set = set_otel_resource},
+    {.name = "OTEL_SERVICE_NAME", .set = set_trace_service},
+    {.name = "OTEL_TRACES_SAMPLER", .set = set_otel_sampler},
+});
+
+bool is_supported_otel_variable(std::string_view name, std::string_view value) {
+    if (name == "OTEL_TRACES_SAMPLER") {
+        return find_otel_sampler(value) != nullptr;
+    }
+    if (name == "OTEL_RESOURCE_ATTRIBUTES") {
+        return parse_otel_resource(value).has_value();
+    }
+    if (name == "OTEL_TRACES_EXPORTER") {
+        return value == "otlp" || value == "none";
+    }
+    if (name == "OTEL_SDK_DISABLED") {
+        return value == "true" || value == "false";
+    }
+    return name == "OTEL_TRACES_SAMPLER_ARG" ||
+           std::ranges::any_of(kOtelVariables,
+                               [name](const OtelVariable& known) { return known.name == name; });
+}
+
 template <auto Field>
 std::string show_observe_text(const Config& config) {
     return config.observe.*Field;
@@ -164,30 +264,45 @@ std::span<const Setting> observe_settings() {
 }
 
 Status apply_otel_environment(Config& config, const char* (*lookup)(const char* name)) {
-    using Variable = std::pair<const char*, decltype(Setting::set)>;
-    constexpr std::array kVariables{
-        Variable("OTEL_EXPORTER_OTLP_PROTOCOL", check_otel_protocol),
-        Variable("OTEL_EXPORTER_OTLP_ENDPOINT", set_trace_base),
-        Variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", set_trace_endpoint),
-        Variable("OTEL_EXPORTER_OTLP_HEADERS", set_trace_headers),
-        Variable("OTEL_SERVICE_NAME", set_trace_service),
-        Variable("OTEL_TRACES_SAMPLER_ARG", set_trace_ratio),
-    };
     const auto value_of = [lookup](const char* name) {
-        const char* const value = lookup(name);
+        const char* const value = name != nullptr ? lookup(name) : nullptr;
         return std::string_view(value != nullptr ? value : "");
     };
+    const std::string_view sampler_name = value_of("OTEL_TRACES_SAMPLER");
     if (value_of("OTEL_SDK_DISABLED") == "true" || value_of("OTEL_TRACES_EXPORTER") == "none") {
         return {};
     }
     Config changed = config;
-    for (const auto& [name, set] : kVariables) {
-        if (const std::string_view value = value_of(name); !value.empty()) {
-            KVSTORE_TRY_OK(set(changed, value).with_context(name));
+    for (const auto& [name, set, overridden_by] : kOtelVariables) {
+        if (!value_of(name).empty() && value_of(overridden_by).empty()) {
+            KVSTORE_TRY_OK(set(changed, value_of(name)).with_context(name));
         }
+    }
+    const OtelSampler* const sampler = find_otel_sampler(sampler_name);
+    const std::string_view argument = value_of("OTEL_TRACES_SAMPLER_ARG");
+    if (!argument.empty() &&
+        (sampler_name.empty() || (sampler != nullptr && sampler->reads_argument))) {
+        KVSTORE_TRY_OK(set_trace_ratio(changed, argument).with_context("OTEL_TRACES_SAMPLER_ARG"));
+    }
+    // A ratio of 0 would still trace requests that a caller has sampled.
+    if (sampler_name == "always_off") {
+        changed.observe.trace_endpoint = config.observe.trace_endpoint;
     }
     config.observe = std::move(changed.observe);
     return {};
+}
+
+std::string list_ignored_otel_variables(std::span<const std::string_view> environment) {
+    std::string ignored;
+    for (const std::string_view entry : environment) {
+        const std::size_t equals = entry.find('=');
+        const std::string_view name = entry.substr(0, equals);
+        if (name.starts_with("OTEL_") &&
+            !is_supported_otel_variable(name, entry.substr(equals + 1))) {
+            ignored.append(ignored.empty() ? "" : ",").append(name);
+        }
+    }
+    return ignored;
 }
 
 }  // namespace kvstore::server

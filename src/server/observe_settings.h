@@ -21,6 +21,7 @@ struct ObserveSettings {
     std::string trace_endpoint;  // empty: tracing is off
     std::string trace_headers;
     std::string trace_service = "kvstore";
+    http::Headers trace_resource;  // names and values of OTEL_RESOURCE_ATTRIBUTES
     double trace_ratio = 0.001;
     std::optional<LogFormat> log_format;  // nullopt: text on a terminal
 
@@ -47,5 +48,9 @@ Result<http::Headers> parse_collector_headers(std::string_view text);
 // suit must not prevent a start.
 // Errors: kInvalidArgument with the variable; `config` is unchanged then.
 Status apply_otel_environment(Config& config, const char* (*lookup)(const char* name));
+
+// Returns: the OTEL_* names among the NAME=VALUE of `environment` that have no effect, with commas.
+[[nodiscard]] std::string list_ignored_otel_variables(
+    std::span<const std::string_view> environment);
 
 }  // namespace kvstore::server

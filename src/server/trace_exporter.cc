@@ -59,12 +59,18 @@ TraceExporter::TraceExporter(env::Env& env,
               url.server,
               {.body_bytes_max = 1U << 20U, .connect_timeout = std::chrono::seconds(2)}),
       head_{.method = http::Method::kPost, .target = url.path},
+      given_resource_(config.observe.trace_resource),
       resource_{{.name = "service.name", .value = config.observe.trace_service},
                 {.name = "service.instance.id", .value = config.id},
                 {.name = "service.version", .value = std::string(build_info().version)}},
       sent_(
           registry.add_counter("kvstore_trace_spans_sent_total", "Spans that the collector took.")),
-      gate_(env.scheduler) {}
+      gate_(env.scheduler) {
+    for (const auto& given : given_resource_) {
+        std::erase_if(resource_, [&given](const auto& own) { return own.name == given.first; });
+        resource_.push_back({.name = given.first, .value = given.second});
+    }
+}
 
 async::Task<void> TraceExporter::stop() {
     is_stopping_ = true;

@@ -47,6 +47,7 @@ private:
     trace::Tracer tracer_;
     http::Client client_;
     http::ClientRequest head_;
+    http::Headers given_resource_;  // owns names in resource_
     std::vector<trace::Attribute> resource_;
     metrics::Counter& sent_;
     MonotonicTime quiet_until_;  // of the log

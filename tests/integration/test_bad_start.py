@@ -84,7 +84,7 @@ class BadSurroundings(ServerTestCase):
             redis("SET", "a", "1")
             second = self.server()
             second.starts = 100  # its own log
-            self.assert_refuses_to_start(second, ERROR, "locked", str(first.process.pid))
+            self.assert_refuses_to_start(second, ERROR, "locked", str(first.process.pid), "--data-dir")
             self.assertEqual(redis("GET", "a"), b"1")
 
     def test_a_directory_of_a_newer_version_is_left_alone(self):

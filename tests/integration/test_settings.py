@@ -59,6 +59,20 @@ class Settings(ServerTestCase):
             node.kill()
             self.assertIn(f"http://127.0.0.1:{node.http_port}", node.log())
 
+    def test_yaml_takes_lists_and_the_sizes_of_kubernetes(self) -> None:
+        node = self.started(*self.yaml(b"lsm: {memory_bytes: 512Mi}\nhttp:\n  allowed_hosts: [a.example, b.example]\n"))
+        self.assertEqual(node.http("GET", "/v1/keys", headers={"Host": "b.example"}).status, 200)
+
+    def test_an_empty_variable_is_unset(self) -> None:
+        (self.folder / ".env").write_text("NODE_ADDRESS=\n")
+        self.without("--grpc-addr", "--port", "0", KVSTORE_LOG_LEVEL="", KVSTORE_CONFIG="", NODE_ADDRESS="").start()
+
+    def test_a_variable_names_the_file_unless_the_flag_does(self) -> None:
+        missing = {"KVSTORE_CONFIG": str(self.folder / "missing.yaml")}
+        self.assert_refuses_to_start(self.without("--grpc-addr", "--port", "0", **missing), CONFIG_INVALID,
+                                     "KVSTORE_CONFIG", "missing.yaml")
+        self.without("--grpc-addr", "--port", "0", *self.yaml(b""), **missing).start()
+
     def test_a_misspelt_variable_stops_the_start(self) -> None:
         server = self.without("--data-dir", KVSTORE_DATADIR=str(self.folder / "volume"))
         self.assert_refuses_to_start(server, CONFIG_INVALID, "KVSTORE_DATADIR", "KVSTORE_DATA_DIR")

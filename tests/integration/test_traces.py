@@ -133,6 +133,23 @@ class Traces(SecurityTestCase):
         wanted = {"path": "/otlp/v1/traces", "Authorization": "Bearer abc=", "service.name": 'the "shop"'}
         self.assertLessEqual(wanted.items(), self.collector.spans[0].items())
 
+    def test_the_sampler_and_resource_variables_apply_and_others_are_named(self) -> None:
+        node = self.server()
+        node.environment = lambda: clean_environment() | {
+            "OTEL_EXPORTER_OTLP_ENDPOINT": self.collector.url,
+            "OTEL_EXPORTER_OTLP_HEADERS": "X-Team=all",
+            "OTEL_EXPORTER_OTLP_TRACES_HEADERS": "X-Team=traces",
+            "OTEL_RESOURCE_ATTRIBUTES": "service.name=shop, region=eu%2Cwest",
+            "OTEL_TRACES_SAMPLER": "always_on",
+            "OTEL_TRACES_SAMPLER_ARG": "0",
+            "OTEL_BSP_MAX_QUEUE_SIZE": "5",
+        }
+        self.assertRegex(node.start().log(), r'"ignored":"OTEL_BSP_MAX_QUEUE_SIZE"')
+        with node.redis() as redis:
+            redis("SET", KEY, "1")
+        span = self.eventually(lambda: [span for span in self.collector.spans if span["name"] == "set"])[0]
+        self.assertLessEqual({"X-Team": "traces", "service.name": "shop", "region": "eu,west"}.items(), span.items())
+
     def test_a_wrong_setting_is_refused_and_a_wrong_common_variable_is_not(self) -> None:
         wrong = {"endpoint": "http://me:planted@127.0.0.1", "headers": "a=planted%0d%0a", "sample-ratio": "nan"}
         for name, value in wrong.items():
