@@ -1,6 +1,7 @@
 """The Go client's part of ./dev; client_library.py describes the functions."""
 
 import functools
+import io
 import os
 import pathlib
 import re
@@ -15,8 +16,9 @@ SOURCES = ROOT / "clients/go"
 FOLDER = BUILD / "clients/go"
 MODULE = "kvstore.example/kvstore/clients/go"
 GENERATED = "clients/go/internal/kvpb"
-GO_NEEDED = (1, 25)
-TOOLCHAIN_VERSION = "v0.0.1-go1.25.5.linux-amd64"
+# The standard library is linked into the operator, so its patch level counts. Raise it when ./dev audit names stdlib.
+GO_NEEDED = (1, 26, 12)
+TOOLCHAIN_VERSION = f"v0.0.1-go{'.'.join(map(str, GO_NEEDED))}.linux-amd64"
 STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.7.0"
 
 
@@ -25,11 +27,17 @@ def packages() -> list[str]:
     return ["gcc", *([] if dev_raft_go.installed_go() else ["golang-go"])]
 
 
+def is_new_enough(go_version: str) -> bool:
+    """Takes the output of `go env GOVERSION`."""
+    found = re.search(r"go(\d+)\.(\d+)\.(\d+)", go_version)
+    return found is not None and tuple(map(int, found.groups())) >= GO_NEEDED
+
+
 @functools.cache
 def toolchain() -> pathlib.Path:
     """Returns: the folder with go and gofmt."""
-    tool, kept = dev_raft_go.any_go(), FOLDER / "toolchain"
-    if dev_raft_go.version_of(tool) >= GO_NEEDED:
+    tool, kept = dev_raft_go.any_go(), FOLDER / f"toolchain-{TOOLCHAIN_VERSION}"
+    if is_new_enough(run_captured([tool, "env", "GOVERSION"], 30)[1]):
         return pathlib.Path(run_captured([tool, "env", "GOROOT"], 30)[1].strip(), "bin")
     if not kept.exists():
         dev_raft_go.keep_toolchain(dev_raft_go.download(tool, dev_raft_go.TOOLCHAIN, TOOLCHAIN_VERSION), kept)
@@ -108,19 +116,32 @@ def benches() -> dict[str, list[str]]:
     return {"go": [str(FOLDER / "bench")]}
 
 
-def package(folder: pathlib.Path) -> list[pathlib.Path]:
-    def without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-        entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
-        return entry
+def packaged_module() -> str:
+    """The module path in the archive. The sources always have MODULE."""
+    module = os.environ.get("KVSTORE_GO_MODULE") or MODULE
+    if not re.fullmatch(r"[a-z0-9-]+(\.[a-z0-9-]+)+(/[\w~-]+(\.[\w~-]+)*)*", module, re.ASCII):
+        raise Failure(f"KVSTORE_GO_MODULE is {module!r}; write a module path such as git.example.org/team/kvstore")
+    return module
 
+
+def write_archive(folder: pathlib.Path, module: str) -> pathlib.Path:
     path = folder / f"kvstore-client-go-{version()}.tar.gz"
     with tarfile.open(path, "w:gz") as archive:
-        archive.add(SOURCES, "kvstore-client-go", filter=without_owner)
-    return [path]
+        for source in [SOURCES, *sorted(SOURCES.rglob("*"))]:
+            entry = archive.gettarinfo(source, str("kvstore-client-go" / source.relative_to(SOURCES)))
+            entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
+            content = source.read_bytes().replace(MODULE.encode(), module.encode()) if entry.isfile() else b""
+            entry.size = len(content)
+            archive.addfile(entry, io.BytesIO(content))
+    return path
+
+
+def package(folder: pathlib.Path) -> list[pathlib.Path]:
+    return [write_archive(folder, packaged_module())]
 
 
 def readme_environment(folder: pathlib.Path) -> dict[str, str]:
-    package(folder)
+    write_archive(folder, MODULE)
     go("mod", "init", "example", cwd=folder)
     return settings()
 

@@ -8,6 +8,7 @@ import sys
 import tempfile
 
 import clients_cpp
+import clients_go
 import clients_js
 import dev_clients
 from dev_build import RELEASE_SERVER, server_job_name
@@ -15,7 +16,7 @@ from dev_common import BUILD, ROOT, Counts, run_captured, say
 from dev_setup import setup
 from dev_test import run_reporting
 from job_graph import Job
-from package_debian import make_debs
+from package_debian import maintainer, make_debs
 from package_release import BUILT_IN, Release
 from package_tarball import make_tarball
 
@@ -31,6 +32,8 @@ def packages() -> list[str]:
 
 
 def package() -> None:
+    # Wrong settings fail here, before the long build.
+    say(f"Go module: {clients_go.packaged_module()}; Debian maintainer: {maintainer()}")
     setup(verbose=False, more=TOOLS)
     libraries = dev_clients.libraries()
     dev_clients.provide_server()

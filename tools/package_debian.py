@@ -2,24 +2,37 @@
 
 import email.utils
 import hashlib
+import os
 import pathlib
 import re
 import shutil
 
-from dev_common import ROOT, run
+from dev_common import ROOT, Failure, run
 from package_help import output_of
 from package_manual import write
 from package_release import BUILT_IN, Release, notices
 
 SOURCE = ROOT / "deploy/debian"
+MAINTAINER = re.compile(r"(?<=^Maintainer: ).+", re.MULTILINE)
 COMPILED_IN = {"kvstore": list(BUILT_IN), "libkvstore0": ["libprotozero-dev"]}
 
 
+def maintainer() -> str:
+    (default,) = MAINTAINER.findall((SOURCE / "control").read_text())
+    name = os.environ.get("KVSTORE_DEB_MAINTAINER") or str(default)
+    if not re.fullmatch(r"[^<>\s][^<>\r\n]* <[^<>@\s]+@[^<>@\s]+>", name):
+        raise Failure(f"KVSTORE_DEB_MAINTAINER is {name!r}; write it as 'Ada Lovelace <ada@example.org>'")
+    return name
+
+
+def control() -> str:
+    return MAINTAINER.sub(lambda _: maintainer(), (SOURCE / "control").read_text())
+
+
 def changelog(release: Release) -> str:
-    (maintainer,) = re.findall(r"^Maintainer: (.+)", (SOURCE / "control").read_text(), re.MULTILINE)
     return (
         f"kvstore ({release.version}) bookworm; urgency=medium\n\n  * Version {release.version}.\n\n"
-        f" -- {maintainer}  {email.utils.format_datetime(release.time)}\n"
+        f" -- {maintainer()}  {email.utils.format_datetime(release.time)}\n"
     )
 
 
@@ -47,7 +60,7 @@ def seal(release: Release, tree: pathlib.Path, binaries: list[pathlib.Path], fol
 def make_debs(release: Release, library_build: pathlib.Path, work: pathlib.Path, folder: pathlib.Path) -> None:
     debian = work / "debian"
     write(debian / "changelog", changelog(release))
-    shutil.copy(SOURCE / "control", debian)
+    write(debian / "control", control())
 
     server = debian / "kvstore"
     release.install(server / "usr/bin", server / "usr/share")

@@ -247,7 +247,9 @@ class NodeAndGo(InRoot):
             for end in .git ''; do git config --global --add url.{REPOSITORY}.insteadOf https://{remote}$end; done
             export GOPRIVATE=kvstore.example GIT_ALLOW_PROTOCOL=file:https
             go mod edit -require {module}@{version} -replace {module}={remote}.git/clients/go@{version}"""
-        for install in (first_block("clients/go/README.md", "sh"), from_git):
+        packaged = clients_go.packaged_module()
+        from_archive = first_block("clients/go/README.md", "sh").replace(module, packaged)
+        for install in (f"sed -i 's|{module}|{packaged}|' app.go; {from_archive}", from_git):
             self.assert_prints(f"""
                 {settings}
                 cd "$(mktemp -d)"; cp ~/app.go /packages/kvstore-client-go-* .; go mod init app
