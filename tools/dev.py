@@ -160,8 +160,8 @@ def dispatch(options):
         return dev_ci.only("grpc")
     if command == "kubernetes" and options.step == "check":
         return dev_ci.only("operator", "charts")
-    if command == "bench" and options.name == "clients":
-        return dev_clients.bench(options.arguments)
+    if command == "bench" and options.name in ("clients", "locks"):
+        return dev_clients.bench(options.name, options.arguments)
     if command == "bench":
         return dev_bench.bench(options.name, options.arguments)
     actions = {

@@ -1,4 +1,4 @@
-"""./dev clients, ./dev generate and ./dev bench clients: the libraries under clients/."""
+"""./dev clients, ./dev generate and ./dev bench clients|locks: the libraries under clients/."""
 
 import argparse
 import functools
@@ -174,10 +174,12 @@ def generate(only_check: bool) -> Counts:
     return counts
 
 
-def bench(arguments: list[str]) -> int:
+def bench(kind: str, arguments: list[str]) -> int:
     provide_server()
     chosen = libraries([word for word in arguments if word in LANGUAGES] or LANGUAGES)
-    benches = {name: words for each in chosen.values() for name, words in each.benches().items()}
+    found = [each.runners() if kind == "locks" else each.benches() for each in chosen.values()]
+    benches = {name: words for programs in found for name, words in programs.items()}
     flags = [word for word in arguments if word not in LANGUAGES]
-    command = [sys.executable, ROOT / "tests/perf/clients.py", json.dumps(benches), *flags]
-    return run(command, env=HARNESS_SETTINGS, check=False)
+    command = [sys.executable, ROOT / f"tests/perf/{kind}.py", json.dumps(benches), *flags]
+    path = os.pathsep.join([HARNESS_SETTINGS["PYTHONPATH"], str(ROOT / "tests/clients")])
+    return run(command, env={"PYTHONPATH": path}, check=False)

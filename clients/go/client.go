@@ -32,6 +32,7 @@ type shared struct {
 	joiner joiner
 	doubts doubts
 	keeper keeper
+	queues lockQueues
 	alarms sync.Pool
 }
 

@@ -28,8 +28,8 @@ type Lease struct {
 
 // Lease makes a lease of at least 100 ms. ctx limits this call, not the lease.
 func (c *Client) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
-	if ttl < leaseMin {
-		return nil, invalid("a lease lives at least %v, not %v", leaseMin, ttl)
+	if err := checkLeaseTTL(ttl); err != nil {
+		return nil, err
 	}
 	for deadline := deadlineOf(ctx, c.config.timeout); ; {
 		// A grant whose answer is lost has no keys and runs out, so it is repeated like a read.
@@ -72,3 +72,10 @@ func (l *Lease) Release(ctx context.Context) error {
 
 func (l *Lease) renewAt() time.Time { return l.sentAt.Add(l.ttl / 3) }
 func (l *Lease) lostAt() time.Time  { return l.sentAt.Add(l.ttl - l.ttl/10) }
+
+func checkLeaseTTL(ttl time.Duration) error {
+	if ttl < leaseMin {
+		return invalid("a lease lives at least %v, not %v", leaseMin, ttl)
+	}
+	return nil
+}

@@ -19,9 +19,18 @@ type Lock struct {
 
 // Lock waits until it has the key name, for as long as ctx allows. ttl is how long the lock outlives
 // a holder that dies. Waiters are not served in order, and a second Lock by the holder waits too.
+// Only one of a client's waiters for a name contacts the server at a time.
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
-	if err := checkKey(name); err != nil {
+	if err := cmp.Or(checkKey(name), checkLeaseTTL(ttl)); err != nil {
 		return nil, err
+	}
+	queue := c.queues.join(name)
+	defer c.queues.leave(name, queue)
+	select {
+	case queue.turn <- struct{}{}:
+		defer func() { <-queue.turn }()
+	case <-ctx.Done():
+		return nil, interrupted(c.life.check(ctx), fmt.Sprintf("while waiting for the lock %q", name))
 	}
 	for {
 		lock, err := c.tryLock(ctx, name, ttl)

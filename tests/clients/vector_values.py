@@ -9,6 +9,7 @@ REFERENCE = re.compile(r"\$\{([\w.]+)(?::(\d+))?\}")
 TESTS: dict[str, Callable[[Any, Any], bool]] = {
     "any_of": lambda wanted, got: got in wanted,
     "above": lambda wanted, got: got is not None and int(got) > int(wanted),
+    "below": lambda wanted, got: got is not None and int(got) < int(wanted),
     "contains": lambda wanted, got: got is not None and wanted in got,
     "lacks": lambda wanted, got: got is not None and wanted not in got,
 }

@@ -13,6 +13,7 @@
 
 #include "call.h"
 #include "keeper.h"
+#include "lock_queues.h"
 
 namespace kvstore::detail {
 
@@ -40,6 +41,7 @@ public:
     }
     [[nodiscard]] const Settings& settings() const { return settings_; }
     Loop& loop() { return loop_; }
+    LockQueues& lock_queues() { return lock_queues_; }
 
     // For the client's thread.
 
@@ -71,6 +73,7 @@ private:
     std::atomic<std::int64_t> clock_offset_ms_ = 0;
     std::atomic<std::size_t> accepted_calls_ = 0;
     std::atomic<std::size_t> accepted_bytes_ = 0;
+    LockQueues lock_queues_;
 
     Loop loop_;
     Pool pool_;

@@ -81,15 +81,20 @@ private:
 
 namespace {
 
+Status check_lease_ttl(Milliseconds ttl) {
+    if (ttl < Milliseconds(100)) {
+        return invalid("a lease's time to live is at least 100 ms");
+    }
+    return {};
+}
+
 // A grant has no request id. Each attempt makes a lease of its own, whose time
 // counts from that attempt. One whose answer is lost has no keys, and runs out.
 Result<std::unique_ptr<Holding>> grant(const std::shared_ptr<Link>& link,
                                        Milliseconds ttl,
                                        Time deadline,
                                        const std::stop_token& stop) {
-    if (ttl < Milliseconds(100)) {
-        return invalid("a lease's time to live is at least 100 ms");
-    }
+    KVSTORE_CHECK(check_lease_ttl(ttl));
     const auto judge = [](const Reply& reply) {
         return reply.leases.size() == 1 ? std::nullopt : std::optional(garbage_fault());
     };
@@ -112,6 +117,21 @@ std::string holder_name() {
     std::array<char, 256> host{};
     ::gethostname(host.data(), host.size() - 1);
     return std::string(host.data()) + ':' + std::to_string(::getpid());
+}
+
+// Wakes every second to see whether the client or session was closed.
+Status wait_for_turn(const Link& link,
+                     LockQueues::Waiter& waiter,
+                     Time deadline,
+                     const std::stop_token& stop) {
+    while (!waiter.wait_for_turn(std::min(deadline, Clock::now() + Seconds(1)), stop)) {
+        KVSTORE_CHECK(link.check({}, {.stop = stop}));
+        if (Clock::now() >= deadline) {
+            return Error{.code = Code::kDeadlineExceeded,
+                         .message = "earlier callers wait for the lock; give a longer timeout"};
+        }
+    }
+    return {};
 }
 
 // Reads the key after each change, and every second in case the watch hangs.
@@ -194,8 +214,16 @@ Result<Lock> Client::try_lock(std::string_view name, const LockOptions& options)
 }
 
 Result<Lock> Client::lock(std::string_view name, const LockOptions& options) const {
+    detail::Engine& engine = *link_->engine();
+    if (engine.is_forked() || engine.is_own_thread()) {
+        return try_lock(name, options);  // fails at once, and says why
+    }
+    KVSTORE_CHECK(detail::check_lease_ttl(options.ttl));
     const detail::Time deadline = link_->deadline(options.timeout);
-    for (LockOptions attempt = options;; attempt.timeout = detail::time_until(deadline)) {
+    detail::LockQueues::Waiter waiter(engine.lock_queues(), name);
+    KVSTORE_CHECK(detail::wait_for_turn(*link_, waiter, deadline, options.stop));
+    for (LockOptions attempt = options;;) {
+        attempt.timeout = detail::time_until(deadline);
         auto taken = try_lock(name, attempt);
         if (taken.is(Code::kConflict)) {
             KVSTORE_CHECK(detail::wait_until_absent(*this, Bytes(name), deadline, options.stop));

@@ -55,10 +55,10 @@ public:
     [[nodiscard]] const std::shared_ptr<Engine>& engine() const { return engine_; }
     [[nodiscard]] Session* session() const { return session_.get(); }
     void close();
-
-private:
+    // Errors: those with which `request` would end before it is sent.
     [[nodiscard]] Status check(const Request& request, const CallOptions& options) const;
 
+private:
     std::shared_ptr<Engine> engine_;
     std::shared_ptr<Session> session_;
     std::atomic<bool> is_closed_ = false;

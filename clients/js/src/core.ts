@@ -3,6 +3,7 @@ import { InvalidArgumentError } from "./errors.js";
 import { IdSource } from "./ids.js";
 import { positive } from "./input.js";
 import { Budget, Room } from "./limits.js";
+import { LockQueues } from "./lock-queues.js";
 import { Pool } from "./pool.js";
 import type { Session } from "./session.js";
 import { now } from "./time.js";
@@ -17,6 +18,7 @@ export interface Core {
   room: Room;
   budget: Budget;
   ids: IdSource;
+  lockQueues: LockQueues;
   session?: Session;
 }
 
@@ -29,6 +31,7 @@ export function coreOf(config: Config): Core {
     room: new Room(),
     budget: new Budget(),
     ids: new IdSource(),
+    lockQueues: new LockQueues(),
   };
 }
 

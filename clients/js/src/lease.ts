@@ -53,8 +53,7 @@ export class KeptLease implements Lease {
 }
 
 export async function grantLease(core: Core, keeper: Keeper, scope: Scope, ttlSeconds: number): Promise<KeptLease> {
-  const ttlMs = Math.ceil(positive("ttlSeconds", ttlSeconds) * 1000);
-  if (ttlMs < LEASE_MS_MIN) throw new InvalidArgumentError(`a lease lives at least ${LEASE_MS_MIN} ms, not ${ttlMs}`);
+  const ttlMs = leaseMsOf(ttlSeconds);
   for (;;) {
     // A grant whose answer is lost has no keys and runs out, so it is repeated like a read.
     const call = new Call(core, scope);
@@ -66,4 +65,10 @@ export async function grantLease(core: Core, keeper: Keeper, scope: Scope, ttlSe
       return lease;
     }
   }
+}
+
+export function leaseMsOf(ttlSeconds: number): number {
+  const ttlMs = Math.ceil(positive("ttlSeconds", ttlSeconds) * 1000);
+  if (ttlMs < LEASE_MS_MIN) throw new InvalidArgumentError(`a lease lives at least ${LEASE_MS_MIN} ms, not ${ttlMs}`);
+  return ttlMs;
 }

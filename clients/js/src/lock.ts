@@ -3,7 +3,7 @@ import type { Core } from "./core.js";
 import { ConflictError, LeaseLostError, UnknownOutcomeError } from "./errors.js";
 import { Failure, isPassing } from "./failure.js";
 import type { Keeper } from "./keeper.js";
-import { grantLease } from "./lease.js";
+import { grantLease, leaseMsOf } from "./lease.js";
 import { methods } from "./methods.js";
 import { rangeOf } from "./requests.js";
 import type { Lock } from "./types.js";
@@ -21,7 +21,12 @@ export class Locker {
     private readonly key: Buffer,
   ) {}
 
-  async acquire(scope: Scope, ttlSeconds: number): Promise<Lock> {
+  acquire(scope: Scope, ttlSeconds: number): Promise<Lock> {
+    leaseMsOf(ttlSeconds); // a wrong argument fails before the wait
+    return this.core.lockQueues.inTurn(this.key, scope, () => this.#contend(scope, ttlSeconds));
+  }
+
+  async #contend(scope: Scope, ttlSeconds: number): Promise<Lock> {
     for (;;) {
       try {
         return await this.tryOnce(scope.deadline === Infinity ? this.#forOneCall(scope) : scope, ttlSeconds);

@@ -10,6 +10,7 @@ from . import _errors as errors
 from ._failure import Failure
 from ._limits import Gate
 from ._link import TRUSTED_SECONDS, Link
+from ._lock_queues import LockQueues
 from ._nodes import CHANCE, CLOSED, Node, Nodes
 from ._operations import seconds_of
 from ._runtime import Runtime
@@ -54,6 +55,7 @@ class Core:
     def reset(self) -> None:
         """Makes all that a forked process must not share with its parent."""
         self.gate = Gate(self.runtime)
+        self.lock_queues = LockQueues(self.runtime)
         self.closing = self.runtime.flag()
         # The upkeep must not keep this object alive.
         runtime, owner = self.runtime, weakref.ref(self)

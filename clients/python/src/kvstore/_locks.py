@@ -15,8 +15,9 @@ from ._errors import (
     LeaseLostError,
     UnknownOutcomeError,
 )
-from ._leases import Keeper, Lease
+from ._leases import NAP_SECONDS_MAX, Keeper, Lease
 from ._link import GET, PUT
+from ._operations import ttl_ms_of
 from ._pb import kv_pb2, watch_pb2
 from ._scope import Scope
 from ._watch import Watch
@@ -46,12 +47,21 @@ class Lock(Lease):
 async def acquire(
     scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float, is_single_try: bool
 ) -> Lock:
-    """However long it may wait, each step has only the client's timeout, so that a hung node is left soon."""
     if is_single_try:
         try:
             return await _try(scope, keeper, name, ttl_seconds, math.inf)
         except ConflictError:
             raise DeadlineExceededError(f"the lock {name!r} was not acquired: another client holds it") from None
+    ttl_ms_of(ttl_seconds)  # A wrong argument fails before the wait.
+    with scope.core.lock_queues.join(name) as turn:
+        while not await turn.wait(min(deadline - monotonic(), NAP_SECONDS_MAX)):
+            if monotonic() >= deadline:
+                raise DeadlineExceededError(f"the lock {name!r} was not acquired in time: earlier callers wait for it")
+        return await _contend(scope, keeper, name, ttl_seconds, deadline)
+
+
+async def _contend(scope: Scope, keeper: Keeper, name: bytes, ttl_seconds: float, deadline: float) -> Lock:
+    """However long it may wait, each step has only the client's timeout, so that a hung node is left soon."""
     try_until = max(deadline, monotonic() + FIRST_TRY_SECONDS_MIN)
     while True:
         try:
