@@ -31,7 +31,8 @@ constexpr std::string_view kRecoverUsage =
     "Makes one node a cluster of its own, with everything that its data directory holds. Use it\n"
     "when half of the nodes or more have lost their data for good. Writes that never reached this\n"
     "node are lost. Stop all nodes and copy the directory first: a recovery cannot be undone.\n"
-    "One that was cut short can be run again. See docs/operate/recovery.md.\n\n";
+    "Use it also on a single node that was restored from a copy. It drops the history of changes.\n"
+    "A recovery that was cut short can be run again. See docs/operate/recovery.md.\n\n";
 
 std::string shards_text(const server::RecoverySurvey& survey) {
     TextTable table({"SHARD", "KEYSPACE", "KEYS", "LAST ENTRY", "DATA"});
@@ -80,6 +81,21 @@ std::string plan_text(const server::RecoverySurvey& survey) {
            "Then copy the directory, and run the command again with --yes.\n";
 }
 
+async::Task<Result<ExitCode>> recover_single_node(env::Env* env,
+                                                  const server::DataDirectory* directory,
+                                                  const Arguments* flags) {
+    write_output("Node " + directory->node_id + " is a cluster of its own already.\n");
+    if (!flags->has("yes")) {
+        write_output(
+            "If this directory is an older copy, run the command again with --yes. That raises\n"
+            "the revisions above all that clients have seen, and drops the history.\n");
+        co_return ExitCode::kOk;
+    }
+    KVSTORE_CO_TRY_OK(co_await server::skip_used_revisions(env, directory));
+    write_output("Its revisions were raised and its history was dropped. All keys are kept.\n");
+    co_return ExitCode::kOk;
+}
+
 async::Task<Result<ExitCode>> recover_directory(DirectoryRuntime* files, const Arguments* flags) {
     KVSTORE_CO_TRY_OK(files->use_key({.key = encryption_key_of(*flags)}));
     env::Env* const env = &files->env();
@@ -93,8 +109,7 @@ async::Task<Result<ExitCode>> recover_directory(DirectoryRuntime* files, const A
         co_await server::unlock_directory(files->encryption(), &env->disk, &directory));
     KVSTORE_CO_TRY(const auto survey, co_await server::survey_recovery(env, &directory));
     if (!survey.is_needed) {
-        write_output("Node " + directory.node_id + " is a cluster of its own already.\n");
-        co_return ExitCode::kOk;
+        co_return co_await recover_single_node(env, &directory, flags);
     }
     for (const std::string& name : survey.refusing) {
         write_output("WARNING: another cluster runs at the address of " + name +

@@ -68,6 +68,8 @@ async::Task<Result<Erased>> erase_range(
             places.push_back({.shard = shard->id(), .revision = Revision()});
         }
     }
+    // Nodes of version 0.2.0 would treat the cluster's id as one more shard to erase.
+    taken->cluster = 0;
     co_return Erased{.key_count = count, .position = *std::move(taken)};
 }
 

@@ -217,8 +217,7 @@ async::Task<Result<Moment>> find_moment_at(Kv* kv,
         KVSTORE_CO_TRY(Crossing crossing,
                        co_await ask_for_crossing(&inner, wanted, all, inquiry, context.deadline));
         if (crossing.make_whole()) {
-            Position position{
-                .keyspace = keyspace->info().shard, .places = {}, .run = kv->options().run};
+            Position position = Position::in(*keyspace, kv->options());
             for (const ShardHandle& shard : wanted) {
                 position.places.push_back(crossing.place(shard->id()));
             }
@@ -240,7 +239,7 @@ async::Task<Result<EarlyWrites>> read_early_writes(Kv* kv,
     EarlyWrites writes;
     // A position comes from a client, so only the keyspace's own shards are asked.
     for (const ShardHandle& shard : std::vector(keyspace->shards())) {
-        const auto place = position->place_of(*keyspace, shard->id(), kv->options().run);
+        const auto place = position->place_of(*keyspace, shard->id(), kv->options());
         if (place.ok()) {
             std::set<Revision> early((*place)->early.begin(), (*place)->early.end());
             KVSTORE_CO_TRY_OK(

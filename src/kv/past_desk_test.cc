@@ -195,6 +195,47 @@ TEST_F(KvPast, AnUndoKeepsEndsAndLivingLeases) {
     EXPECT_EQ((*get("tied"))->record.lease, living);
 }
 
+// The parameter: whether the history is in files already, or still in the tables.
+class KvPastEnds : public KvPast, public ::testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(InFiles, KvPastEnds, ::testing::Bool());
+
+TEST_P(KvPastEnds, AnUndoBringsBackKeysThatExpiredAndLeavesThoseThatWereDeleted) {
+    if (GetParam()) {
+        let_settle();
+    }
+    for (const char* key : {"deleted", "expired", "renamed", "tied", "tied-deleted"}) {
+        put(key, "good");
+    }
+    const std::uint64_t before = pass_time();
+    const LeaseId lease = *run(grant_lease(kv_.get(), {}, keyspace_, 3000));
+    for (const char* key : {"deleted", "expired", "renamed"}) {
+        put_for(key, 3000);
+    }
+    put_for("tied", 0, lease);
+    put_for("tied-deleted", 0, lease);
+    const std::uint64_t after = pass_time();
+    erase("deleted");
+    erase("tied-deleted");
+    done({.kind = mvcc::OperationKind::kMove, .key = "renamed", .argument = "renamed2"});
+    let_settle();
+
+    undo({.prefix = "", .to_ms = before, .until_ms = after});
+
+    EXPECT_EQ(contents_at(pass_time()), (Contents{{"expired", "good"}, {"tied", "good"}}));
+}
+
+TEST_F(KvPast, AnUndoLeavesAKeyWithATtlThatWasFlushedAfterItsEnd) {
+    let_settle();
+    put("a", "good");
+    const std::uint64_t before = pass_time();
+    put_for("a", 3000);
+    const std::uint64_t after = pass_time();
+    delete_all();
+    let_settle();
+
+    EXPECT_EQ(undo({.prefix = "", .to_ms = before, .until_ms = after}), 0U);
+}
+
 TEST_F(KvPast, HistoryReachesBackToTheLastCompactedChangeAlsoAfterARestart) {
     let_settle();
     put("a", "1");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/planted_bug.h"
 #include "kv/internal/inner.h"
 #include "kv/past_desk.h"
 
@@ -82,7 +83,7 @@ public:
 
 private:
     [[nodiscard]] Result<const Position::Place*> place_in(const Moment& moment, ShardId shard) {
-        return moment.position.place_of(*keyspace_, shard, kv_.options().run);
+        return moment.position.place_of(*keyspace_, shard, kv_.options());
     }
 
     // Also of the shards that are done, for another run.
@@ -131,42 +132,63 @@ private:
         }
     }
 
+    // A TTL or lease that the mistake gave is part of it, also when it ends later. Only the history
+    // shows whether the key expired, or a client deleted it first.
+    [[nodiscard]] bool may_have_expired(const KeyStates& states) const {
+        if (states.now || !states.wrong) {
+            return false;
+        }
+        if (planted_bug(PlantedBug::kKvUndoInfersExpiry)) {
+            return states.wrong->record.has_expired(kv_.now_ms());
+        }
+        return states.wrong->record.expires_at_ms != 0 || lease_in(*states.wrong) != 0;
+    }
+
     bool stays(const Bytes& key, const KeyStates& states) {
         const bool was_spared =
             cursor_.until && revision_of(states.wanted) == revision_of(states.wrong);
         if (was_spared || looks_alike(states.wanted, states.now)) {
             return true;
         }
-        // A lifetime that the mistake gave is part of it, also when it ends later.
-        const bool has_run_out =
-            !states.now && states.wrong && states.wrong->record.has_expired(kv_.now_ms());
-        if (has_run_out || revision_of(states.now) == revision_of(states.wrong)) {
+        if (may_have_expired(states) || revision_of(states.now) == revision_of(states.wrong)) {
             return false;
         }
         note_left(key);
         return true;
     }
 
-    // A key that was written after the mistake and deleted again looks untouched.
+    [[nodiscard]] Inquiry inquiry_of_absent(const KeyspaceShard& shard) const {
+        Inquiry inquiry{.kind = Inquiry::Kind::kCameAndWent};
+        for (const auto& [key, states] : keys_) {
+            if (states.now || !shard.contains(key)) {
+                continue;
+            }
+            inquiry.keys.push_back(key);
+            if (states.wrong && !planted_bug(PlantedBug::kKvUndoInfersExpiry)) {
+                inquiry.ending.push_back(key);
+            }
+        }
+        return inquiry;
+    }
+
+    // Leaves the absent keys that a client has written or deleted after the mistake.
     async::Task<Status> leave_deleted_again() {
         for (const ShardHandle& shard : shards_) {
-            Inquiry inquiry{.kind = Inquiry::Kind::kCameAndWent};
-            for (const auto& [key, states] : keys_) {
-                if (cursor_.until && !states.now && shard->contains(key)) {
-                    inquiry.keys.push_back(key);
-                }
-            }
-            if (inquiry.keys.empty()) {
+            Inquiry inquiry = inquiry_of_absent(*shard);
+            if (!cursor_.until || inquiry.keys.empty()) {
                 continue;
             }
             KVSTORE_CO_TRY(const auto* const place, place_in(*cursor_.until, shard->id()));
             inquiry.revision = place->revision;
-            KVSTORE_CO_TRY(
-                const Finding found,
-                co_await Inner::of(kv_).inquire(shard, std::move(inquiry), context_.deadline));
+            KVSTORE_CO_TRY(Finding found,
+                           co_await Inner::of(kv_).inquire(shard, inquiry, context_.deadline));
+            if (!found.holds) {  // an older node cannot tell an expiry from a delete
+                found.keys.insert(found.keys.end(), inquiry.ending.begin(), inquiry.ending.end());
+            }
             for (const Bytes& key : found.keys) {
-                note_left(key);
-                keys_.erase(key);
+                if (keys_.erase(key) > 0) {
+                    note_left(key);
+                }
             }
         }
         co_return Status();

@@ -6,6 +6,8 @@
 #include "base/coding.h"
 #include "base/crc32c.h"
 #include "base/parse.h"
+#include "base/planted_bug.h"
+#include "kv/options.h"
 
 namespace kvstore::kv {
 namespace {
@@ -18,6 +20,13 @@ Status no_position() {
 }
 
 }  // namespace
+
+Position Position::in(const Keyspace& keyspace, const Options& options) {
+    return {.keyspace = keyspace.info().shard,
+            .places = {},
+            .run = options.run,
+            .cluster = options.cluster_id};
+}
 
 Result<Position> Position::parse(std::string_view text) {
     const Bytes bytes = base64_decode(text).value_or(Bytes());
@@ -41,6 +50,10 @@ Result<Position> Position::decode(ByteView body) {
         for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
             place.early.push_back(place.revision.plus(from.varint()));
         }
+        if (place.shard == ShardId()) {
+            position.cluster = place.revision.value();
+            position.places.pop_back();
+        }
     }
     return from.ok() && (format == kPositionFormat || run != 0)
                ? Result<Position>(std::move(position))
@@ -62,14 +75,25 @@ std::string Position::text() const {
             put_varint(bytes, early.value() - place.revision.value());
         }
     }
+    if (cluster != 0) {
+        put_varint(bytes, ShardId().value());
+        put_varint(bytes, cluster);
+        put_varint(bytes, 0);  // no early revisions
+    }
     put_fixed(bytes, crc32c(bytes));
     return base64url_encode(bytes);
 }
 
 Result<const Position::Place*> Position::place_of(const Keyspace& of,
                                                   ShardId shard,
-                                                  std::uint64_t run_now) const {
-    if (run != run_now) {
+                                                  const Options& options) const {
+    if (cluster != 0 && cluster != options.cluster_id &&
+        !planted_bug(PlantedBug::kKvPositionIgnoresCluster)) {
+        return Status(Code::kCompacted,
+                      "the position is from another cluster, or from before `kvstore recover`; "
+                      "read the keys again and continue from a new position");
+    }
+    if (run != options.run) {
         return Status(Code::kCompacted,
                       "the position is from before a restart, and with durability `memory` the "
                       "history may have gone back since; read anew");

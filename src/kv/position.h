@@ -9,6 +9,9 @@
 //     places     varint shard, varint revision, varint count, and so many early revisions, each as
 //                its distance from `revision`
 //     checksum   4 bytes, little-endian: CRC-32C of all before it
+//
+// The cluster's id is written as a last place, with shard 0 and the id as its revision. No shard has
+// that number, so nodes of version 0.2.0 accept the position and ignore the id.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +25,8 @@
 
 namespace kvstore::kv {
 
+struct Options;
+
 struct Position {
     struct Place {
         ShardId shard;
@@ -32,6 +37,9 @@ struct Position {
         friend bool operator==(const Place&, const Place&) = default;
     };
 
+    // A position without places in the history that a node with `options` has of `keyspace`.
+    [[nodiscard]] static Position in(const Keyspace& keyspace, const Options& options);
+
     // Errors: kInvalidArgument: not what text() gave.
     static Result<Position> parse(std::string_view text);
     // The same of the bytes before the checksum.
@@ -39,15 +47,16 @@ struct Position {
     // For headers and URLs as it is.
     [[nodiscard]] std::string text() const;
 
-    // Errors: kCompacted: it is of another keyspace, or of one that was dropped, or of another run.
+    // Errors: kCompacted: it is of another cluster, keyspace or run, or of a dropped keyspace.
     //         kInvalidArgument: it was taken for a range without this shard.
     [[nodiscard]] Result<const Place*> place_of(const Keyspace& of,
                                                 ShardId shard,
-                                                std::uint64_t run_now) const;
+                                                const Options& options) const;
 
     ShardId keyspace;  // KeyspaceInfo::shard
     std::vector<Place> places;
-    std::uint64_t run = 0;  // Options::run
+    std::uint64_t run = 0;      // Options::run
+    std::uint64_t cluster = 0;  // Options::cluster_id; 0: unknown, as in positions of 0.2.0
 
     friend bool operator==(const Position&, const Position&) = default;
 };

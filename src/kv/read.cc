@@ -28,8 +28,8 @@ void note_seen(const CallContext& context, ShardId shard, Revision revision) {
 Result<Revision> revision_at(const Position& at,
                              const Keyspace& keyspace,
                              const KeyspaceShard& shard,
-                             std::uint64_t run) {
-    KVSTORE_TRY(const Position::Place* const place, at.place_of(keyspace, shard.id(), run));
+                             const Options& options) {
+    KVSTORE_TRY(const Position::Place* const place, at.place_of(keyspace, shard.id(), options));
     if (!place->early.empty()) {
         return Status(Code::kInvalidArgument, "this position of a watch is no snapshot; take one");
     }
@@ -431,7 +431,7 @@ async::Task<Result<std::optional<OwnedRecord>>> Kv::get(CallContext context,
             ShardHandle shard = keyspace->shard_of(key);
             const ShardId id = shard->id();
             if (context.at != nullptr) {
-                KVSTORE_CO_TRY(as_of, revision_at(*context.at, *keyspace, *shard, options_.run));
+                KVSTORE_CO_TRY(as_of, revision_at(*context.at, *keyspace, *shard, options_));
                 if (as_of == Revision()) {
                     co_return MaybeRecord();  // the shard was empty
                 }
@@ -526,7 +526,7 @@ async::Task<Result<mvcc::ScanPage>> Kv::scan_all(const CallContext* context,
         mvcc::ScanRequest part = request;
         part.limit = limit;
         if (context->at != nullptr) {
-            KVSTORE_CO_TRY(part.as_of, revision_at(*context->at, *keyspace, *shard, options_.run));
+            KVSTORE_CO_TRY(part.as_of, revision_at(*context->at, *keyspace, *shard, options_));
             if (part.as_of == Revision()) {
                 continue;  // the shard was empty
             }

@@ -138,7 +138,7 @@ async::Task<Result<Position>> take_snapshot(
     }
     co_await round->done;
     KVSTORE_CO_TRY_OK(round->revisions.status());
-    Position position{.keyspace = keyspace->info().shard, .places = {}, .run = kv->options().run};
+    Position position = Position::in(*keyspace, kv->options());
     for (std::size_t i = 0; i < shards.size(); ++i) {
         position.places.push_back({.shard = shards[i]->id(), .revision = (*round->revisions)[i]});
         if (context.session != nullptr) {

@@ -68,8 +68,8 @@ struct Cursor {
 // keys. Whatever a cursor waits for was decided before its own transaction, so waits form no circle.
 class MergedWatch final : public Watch {
 public:
-    MergedWatch(const Position& start, Interest interest)
-        : keyspace_(start.keyspace), run_(start.run), interest_(std::move(interest)) {}
+    MergedWatch(Position blank, Interest interest)
+        : blank_(std::move(blank)), interest_(std::move(interest)) {}
 
     void add_cursor(std::shared_ptr<Tail> tail, const Position::Place& place) {
         cursors_.push_back(std::make_unique<Cursor>(std::move(tail), interest_, place));
@@ -103,7 +103,7 @@ public:
     }
 
     [[nodiscard]] Position position() const override {
-        Position position{.keyspace = keyspace_, .places = {}, .run = run_};
+        Position position = blank_;
         for (const auto& cursor : cursors_) {
             const Revision passed = cursor->reader.passed();
             position.places.push_back({.shard = cursor->shard().id(), .revision = passed});
@@ -301,8 +301,7 @@ private:
         return {};
     }
 
-    ShardId keyspace_;
-    std::uint64_t run_;
+    const Position blank_;  // without places
     Interest interest_;
     std::vector<std::unique_ptr<Cursor>> cursors_;
     std::vector<std::pair<Position, std::uint64_t>> goals_;
@@ -357,9 +356,8 @@ async::Task<Result<std::unique_ptr<Watch>>> Watch::open(Kv* kv,
     KVSTORE_CO_TRY(keyspace, co_await inner.begin(&context, keyspace));
     const std::vector<ShardHandle> shards = keyspace->overlapping(request.from, request.to);
     KVSTORE_CO_TRY_OK(check_watch(*keyspace, request, shards.size()));
-    const std::uint64_t run = kv->options().run;
-    Position start = request.position.value_or(
-        Position{.keyspace = keyspace->info().shard, .places = {}, .run = run});
+    const Position blank = Position::in(*keyspace, kv->options());
+    Position start = request.position.value_or(blank);
     if (request.after) {
         start.places.push_back({.shard = shards.front()->id(), .revision = *request.after});
     }
@@ -370,13 +368,13 @@ async::Task<Result<std::unique_ptr<Watch>>> Watch::open(Kv* kv,
         KVSTORE_CO_TRY(start,
                        co_await take_snapshot(kv, context, keyspace, request.from, request.to));
     }
-    auto watch = std::make_unique<MergedWatch>(start,
+    auto watch = std::make_unique<MergedWatch>(blank,
                                                Interest{.from = std::move(request.from),
                                                         .to = std::move(request.to),
                                                         .on_ready = std::move(on_ready)});
     for (std::size_t i = 0; i < shards.size(); ++i) {
         KVSTORE_CO_TRY(const Position::Place* const found,
-                       start.place_of(*keyspace, shards[i]->id(), run));
+                       start.place_of(*keyspace, shards[i]->id(), kv->options()));
         Position::Place place = *found;
         KVSTORE_CO_TRY_OK(now.empty() ? Status() : check_place(place, now[i]));
         if (request.position && planted_bug(PlantedBug::kWatchSkipsFirstAfterResume)) {

@@ -170,6 +170,14 @@ void Shard::begin_at(Revision first) {
     stored_ = false;
 }
 
+void Shard::skip_to(Revision revision) {
+    const std::uint64_t history_ms = state_.history_ms;
+    applier_->writer().keep_history(0);
+    applier_->writer().jump_to(revision);
+    applier_->writer().keep_history(history_ms);
+    stored_ = false;
+}
+
 void Shard::apply_nothing(Index index) {
     KVSTORE_ASSERT(index > applied_);
     applied_ = index;

@@ -183,6 +183,9 @@ public:
     // The revision of the first change to come.
     // Requires: nothing was ever applied.
     void begin_at(Revision first);
+    // Raises the revision to `revision` and drops the history. No log entry records this.
+    // Requires: it is higher than the current one, and this is the shard's only replica.
+    void skip_to(Revision revision);
     // An entry without a command (a leader's first entry).
     void apply_nothing(Index index);
 

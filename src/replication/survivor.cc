@@ -33,10 +33,16 @@ async::Task<Status> load_outer_keys(env::Env* env, RaftGroup* group, HeldReplica
 
 }  // namespace
 
+Revision revision_after_recovery(env::Clock& clock) {
+    return Revision((to_unix_ms(clock.wall_now()) * 1000) + 1);
+}
+
 async::Task<Status> NodeHost::recover_as_survivor() {
     shared_.is_survivor = true;
     Status recovered = co_await recover();
     shared_.is_survivor = false;
+    // Not earlier: a shard that only its log holds must replay it with the original revisions.
+    shared_.first_revision = revision_after_recovery(shared_.env.clock);
     co_return recovered;
 }
 

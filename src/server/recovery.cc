@@ -223,6 +223,7 @@ async::Task<Result<RecoverySurvey>> take_cluster_over(env::Env* env,
     }
     KVSTORE_CO_TRY_OK(co_await make_missing_shards(host, &survey));
     KVSTORE_CO_TRY_OK(co_await write_records(env, host, &survey.plan));
+    KVSTORE_CO_TRY_OK(co_await host->persist_all());  // no log has the new shards' first revision
     KVSTORE_CO_TRY(const auto after, read_records(*host));
     const auto noted = co_await read_members(&env->disk);
     const std::uint64_t generation = noted.ok() && noted->has_value() ? (*noted)->generation : 0;
@@ -275,6 +276,14 @@ async::Task<Result<RecoverySurvey>> recover_alone(env::Env* env, DataDirectory* 
     KVSTORE_CO_TRY_OK(stopped);
     KVSTORE_CO_TRY_OK(co_await lift_hold(&env->disk));
     co_return survey;
+}
+
+async::Task<Status> skip_used_revisions(env::Env* env, const DataDirectory* directory) {
+    replication::HostOptions options = offline_options(*directory);
+    options.has_others = false;
+    KVSTORE_CO_TRY(const auto host,
+                   co_await replication::open_as_survivor(env, std::move(options)));
+    co_return co_await host->stop();
 }
 
 }  // namespace kvstore::server

@@ -83,6 +83,30 @@ class Recovery(RecoveryTestCase):
         self.assertEqual(self.ask(two, "GET", "k"), b"last")
         self.write_everywhere([two, three], "k", b"new")
 
+    def test_a_restored_single_node_refuses_old_positions_and_raises_revisions(self):
+        def write_and_get_revision():
+            self.ask(node, "SET", "k", "v")
+            return int(node.http("GET", key_path("k")).json()["mod_revision"])
+
+        node = self.started()
+        copied_revision = write_and_get_revision()
+        node.kill()
+        shutil.copytree(node.data_dir, node.folder / "copy")
+        node.start()
+        lost_revision = write_and_get_revision()
+        position = node.http("POST", "/v1/snapshot", {}).json()["position"]
+        node.kill()
+        shutil.rmtree(node.data_dir)
+        shutil.move(node.folder / "copy", node.data_dir)
+
+        self.recover(node, "--yes")
+
+        node.start()
+        self.assertEqual(int(node.http("GET", key_path("k")).json()["mod_revision"]), copied_revision)
+        revision = write_and_get_revision()
+        self.assertEqual(node.http("GET", f"{key_path('k')}?position={position}").status, 410)
+        self.assertGreater(revision, lost_revision)
+
     def test_no_node_is_ready_when_a_majority_has_lost_its_log(self) -> None:
         nodes = self.cluster(3)
         self.write_everywhere(nodes, "k", b"v")
@@ -119,6 +143,8 @@ class Recovery(RecoveryTestCase):
         self.assertEqual(self.ask(one, "DBSIZE", database=1), 1)
         for key in "amz":
             self.write_everywhere([one], key, b"new", database=1)
+            record = one.http("GET", f"{key_path(key)}?keyspace=redis/1").json()
+            self.assertGreater(int(record["mod_revision"]), 10**15)
 
     def test_keyspaces_are_rebuilt_where_the_system_shard_is_lost(self):
         one, _ = nodes = self.cluster(2)

@@ -191,9 +191,11 @@ class Files(EncryptionCase):
             node.kill()
 
         self.assertEqual(files_that_tell(third.data_dir), [])
+        self.expect_filled(third.start(), "&consistency=eventual")
+        third.kill()
         self.assertIn("is encrypted", self.recover(third, "--yes", expect=ERROR))
         self.recover(third, "--yes", "--encryption-key", self.key)
-        self.expect_filled(third.start())
+        self.assertEqual(third.start().http("GET", "/v1/keys/telltale7").json()["value"], value_of(4).decode())
 
     def test_rotations_under_writes_lose_nothing_and_destroy_the_old_key(self) -> None:
         node = self.started(*FLAGS, "--encryption-key", self.key)

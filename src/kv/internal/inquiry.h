@@ -30,9 +30,11 @@ struct Inquiry {
         // Tells the revision at the date `time_ms`, and as changes the marks of `span_ms` around it.
         // They begin behind the finding's `compacted`.
         kMoment = 8,
-        kCameAndWent = 9,  // those of `keys` with a record behind `revision` that has ended
-        kKeepHere = 10,    // for some minutes, this replica does not compact `revision` for its age
-        kKeep = 11,        // the same, and it tells its leader
+        // Those of `keys` with a record behind `revision` that has ended, and those of `ending` that
+        // a client has deleted since. Version 0.2.0 ignores `ending`, and does not set `holds`.
+        kCameAndWent = 9,
+        kKeepHere = 10,  // for some minutes, this replica does not compact `revision` for its age
+        kKeep = 11,      // the same, and it tells its leader
     };
     struct Range {
         Bytes from;

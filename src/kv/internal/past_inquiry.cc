@@ -1,6 +1,7 @@
 #include "kv/internal/past_inquiry.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/parse.h"
@@ -61,7 +62,53 @@ public:
         co_return finding;
     }
 
+    // Answers Inquiry::Kind::kCameAndWent.
+    async::Task<Result<Finding>> find_touched(const Inquiry* inquiry) {
+        // The files learn of cleared records only from the sweep.
+        if (shard_.cleared_below() > inquiry->revision.next()) {
+            co_return Status(Code::kUnavailable,
+                             "a later delete of all keys is still being logged; try again");
+        }
+        const Revision in_tables = shard_.filed_after().value_or(shard_.state().revision);
+        std::set<Bytes> touched;
+        KVSTORE_CO_TRY_OK(co_await add_touched_in_tables(inquiry, in_tables, &touched));
+        if (shard_.filed_after()) {
+            const Revision since = std::max(inquiry->revision, in_tables);
+            const auto expiry = static_cast<std::uint8_t>(mvcc::Change::Kind::kExpire);
+            KVSTORE_CO_TRY(const auto written, co_await log_.find_passing(inquiry->keys, since));
+            KVSTORE_CO_TRY(const auto deleted,
+                           co_await log_.find_ended(inquiry->ending, since, expiry));
+            touched.insert(written.begin(), written.end());
+            touched.insert(deleted.begin(), deleted.end());
+        }
+        Finding finding;
+        finding.holds = true;
+        finding.keys.assign(touched.begin(), touched.end());
+        co_return finding;
+    }
+
 private:
+    // A new or upgraded shard has its changes up to `last` in the tables.
+    async::Task<Status> add_touched_in_tables(const Inquiry* inquiry,
+                                              Revision last,
+                                              std::set<Bytes>* touched) {
+        constexpr std::size_t kTablePageBytes = 256U << 10U;
+        const std::set<ByteView> keys(inquiry->keys.begin(), inquiry->keys.end());
+        const std::set<ByteView> ending(inquiry->ending.begin(), inquiry->ending.end());
+        for (Revision passed = inquiry->revision; passed < last;) {
+            KVSTORE_CO_TRY(const auto changes,
+                           co_await group_.changes(passed.next(), kTablePageBytes));
+            for (const mvcc::Change& change : changes) {
+                if ((change.kind == mvcc::Change::Kind::kPut && keys.contains(change.key)) ||
+                    (change.kind == mvcc::Change::Kind::kDelete && ending.contains(change.key))) {
+                    touched->insert(change.key);
+                }
+            }
+            passed = changes.empty() ? last : changes.back().revision;
+        }
+        co_return Status();
+    }
+
     // The last one made up to `time_ms`. Nullopt: it is not retained, or not known.
     async::Task<Result<std::optional<Revision>>> find_revision(std::uint64_t time_ms) {
         KVSTORE_CO_TRY(std::optional<Revision> found, co_await log_.revision_at(time_ms));
@@ -121,23 +168,14 @@ async::Task<Result<Finding>> answer_past_inquiry(env::Env* env,
     if (inquiry->kind == Inquiry::Kind::kMoment) {
         co_return co_await past.find_moment(inquiry->time_ms, inquiry->span_ms);
     }
-    Finding finding;
     if (inquiry->kind == Inquiry::Kind::kCameAndWent) {
-        // The files learn of cleared records only from the sweep.
-        if (group->shard().cleared_below() > inquiry->revision.next()) {
-            co_return Status(Code::kUnavailable,
-                             "a later delete of all keys is still being logged; try again");
-        }
-        const Revision since =
-            std::max(inquiry->revision, group->shard().filed_after().value_or(Revision()));
-        KVSTORE_CO_TRY(finding.keys, co_await past.log().find_passing(inquiry->keys, since));
-        co_return finding;
+        co_return co_await past.find_touched(inquiry);
     }
     past.log().ask_to_keep(inquiry->revision, kHistoryKept);
     if (inquiry->kind == Inquiry::Kind::kKeep) {
         co_await have_leader_keep(env, shard, inquiry->revision);
     }
-    co_return finding;
+    co_return Finding();
 }
 
 }  // namespace kvstore::kv

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "replication/strong/raft_group.h"
+#include "replication/survivor.h"
 
 namespace kvstore::replication {
 namespace {
@@ -227,9 +228,14 @@ async::Task<Status> RaftGroup::begin() {
 
 // Applies the whole log, since a lost leader may have acknowledged any entry of it. The new
 // configuration takes an index of its own and is durable before the log names it, like an installed
-// snapshot.
+// snapshot. The revision skips those that lost members may have given to clients.
 async::Task<Status> RaftGroup::take_over() {
+    constexpr std::uint64_t kRevisionSkipMin = 1'000'000'000;
     KVSTORE_CO_TRY_OK(co_await replay_all(log_.last_index()));
+    if (!planted_bug(PlantedBug::kKvPositionIgnoresCluster)) {
+        shard_->skip_to(std::max(shard_->state().revision.plus(kRevisionSkipMin),
+                                 revision_after_recovery(shared_.env.clock)));
+    }
     GroupMeta meta;
     meta.term = std::max(recovered_.term, apply_.meta().term).next();
     meta.conf.voters.push_back(shared_.self);

@@ -139,6 +139,10 @@ public:
                                                                  std::uint64_t span_ms);
     // Those of `keys` with a record that was written after `since` and has ended.
     async::Task<Result<std::vector<Bytes>>> find_passing(std::vector<Bytes> keys, Revision since);
+    // Those of `keys` whose record at `since` has ended, unless a change of `ignored_kind` ended it.
+    async::Task<Result<std::vector<Bytes>>> find_ended(std::vector<Bytes> keys,
+                                                       Revision since,
+                                                       std::uint8_t ignored_kind);
     // Reads every file. Errors: kCorruption with file and offset, kIoError.
     async::Task<Status> verify();
 

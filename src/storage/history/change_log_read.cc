@@ -167,6 +167,31 @@ public:
         co_return co_await visit(file, std::move(holds_one), std::move(take));
     }
 
+    // Removes the chosen records that a change of `kind` in `file` has ended.
+    async::Task<Status> drop_ended_by(ChangeFile* file, std::uint8_t kind, Selection::Map* chosen) {
+        std::vector<Revision> ends;
+        for (const auto& [key, each] : *chosen) {
+            if (each.file == file->number) {
+                ends.push_back(each.lifetime.ended);
+            }
+        }
+        if (ends.empty()) {
+            co_return Status();
+        }
+        std::ranges::sort(ends);
+        SpanFilter holds_one = [&](const Span& span) {
+            const auto end = std::ranges::lower_bound(ends, span.first);
+            return end != ends.end() && *end <= span.last;
+        };
+        history::EntryVisitor drop = [&](std::uint64_t /*offset*/, const history::Entry& entry) {
+            const auto found = entry.kind == kind ? chosen->find(entry.key) : chosen->end();
+            if (found != chosen->end() && found->second.lifetime.ended == entry.revision) {
+                chosen->erase(found);
+            }
+        };
+        co_return co_await visit(file, std::move(holds_one), std::move(drop));
+    }
+
     // A file that is damaged or cannot be read costs history, and nothing else.
     Status judge(const ChangeFile& file, const Status& read) {
         const bool is_out_of_descriptors = read.code() == Code::kDiskFull;
@@ -438,6 +463,36 @@ async::Task<Result<std::vector<Bytes>>> ChangeLog::find_passing(std::vector<Byte
         }
     }
     std::erase_if(keys, [&](const Bytes& key) { return !selection.chosen().contains(key); });
+    co_return keys;
+}
+
+async::Task<Result<std::vector<Bytes>>> ChangeLog::find_ended(std::vector<Bytes> keys,
+                                                              Revision since,
+                                                              std::uint8_t ignored_kind) {
+    Reader reader(*this, since);
+    KVSTORE_CO_TRY_OK(reader.check());
+    if (keys.empty()) {
+        co_return keys;
+    }
+    std::ranges::sort(keys);
+    const history::PastQuery query{.at = since,
+                                   .from = keys.front(),
+                                   .to = keys.back() + '\0',
+                                   .count_max = ~std::size_t{0},
+                                   .bytes_max = ~std::size_t{0}};
+    Selection selection(query);
+    for (const FilePtr& file : reader.files()) {
+        if (file->last > since) {
+            KVSTORE_CO_TRY_OK(co_await reader.search(file.get(), &selection));
+        }
+    }
+    Selection::Map& ended = selection.chosen();
+    std::erase_if(ended,
+                  [&](const auto& each) { return !std::ranges::binary_search(keys, each.first); });
+    for (const FilePtr& file : reader.files()) {
+        KVSTORE_CO_TRY_OK(co_await reader.drop_ended_by(file.get(), ignored_kind, &ended));
+    }
+    std::erase_if(keys, [&](const Bytes& key) { return !ended.contains(key); });
     co_return keys;
 }
 

@@ -16,8 +16,8 @@ constexpr Duration kAttemptPause = std::chrono::milliseconds(100);
 // About a millisecond. Then sockets are served, so that a long transaction does not pile up there.
 constexpr std::size_t kWorkPerTurn = 8192;
 
-kv::Position start_of(const kv::Keyspace& keyspace, std::uint64_t run) {
-    kv::Position start{.keyspace = keyspace.info().shard, .places = {}, .run = run};
+kv::Position start_of(const kv::Keyspace& keyspace, const kv::Options& options) {
+    kv::Position start = kv::Position::in(keyspace, options);
     for (const kv::ShardHandle& shard : keyspace.shards()) {
         start.places.push_back({.shard = shard->id(), .revision = Revision()});
     }
@@ -106,7 +106,7 @@ async::Task<Status> Feed::open() {
     const bool is_followed = position_ && position_->keyspace == id;
     if (!is_followed) {
         const bool is_new = has_begun_ && id != without_history_;
-        position_ = is_new ? std::optional(start_of(*keyspace_, kv_.options().run)) : std::nullopt;
+        position_ = is_new ? std::optional(start_of(*keyspace_, kv_.options())) : std::nullopt;
     }
     kv::WatchRequest request;
     request.position = position_;
