@@ -14,7 +14,7 @@
 namespace kvstore::kv {
 namespace {
 
-// Of more keys, a shard is first asked whether anything has changed at all.
+// With more keys, the changes since the last check are looked at first.
 constexpr std::size_t kConfirmedAtOnceMax = 64;
 // The commit walks them all without a pause.
 constexpr std::size_t kScannedRowsMax = 100'000;
@@ -29,21 +29,6 @@ ShardHandle shard_of_request(const Keyspace& keyspace, const CallContext& contex
     Bytes named;
     put_big_endian64(named, mix64(context.request.low));
     return keyspace.shard_of(named);
-}
-
-async::Task<Result<Finding>> confirm_in(Inner* inner,
-                                        ShardHandle shard,
-                                        Inquiry glance,
-                                        std::size_t count,
-                                        Callback<Inquiry()> make,
-                                        async::Deadline deadline) {
-    if (count > kConfirmedAtOnceMax) {
-        KVSTORE_CO_TRY(Finding look, co_await inner->inquire(shard, glance, deadline));
-        if (!look.holds || (look.revision == glance.revision && !look.has_write_locks)) {
-            co_return look;
-        }
-    }
-    co_return co_await inner->inquire(shard, make(), deadline);
 }
 
 }  // namespace
@@ -67,46 +52,91 @@ Interaction::Seen& Interaction::seen_in(const ShardHandle& shard, Revision revis
     return seen;
 }
 
+bool Interaction::Seen::is_affected_by(const mvcc::Change& change) const {
+    using enum mvcc::Change::Kind;
+    if (change.kind == kMark) {
+        return false;
+    }
+    const auto contains_key = [&change](const Range& range) {
+        return change.key >= range.from && (range.to.empty() || change.key < range.to);
+    };
+    return change.kind == kClear || change.kind == kTooMany || keys.contains(change.key) ||
+           std::ranges::any_of(ranges, contains_key);
+}
+
+// Whether the history shows that no change up to `last` affects what was read. False also where it
+// is missing, or is more work to read than checking every key.
+async::Task<bool> Interaction::is_untouched_until(const Seen* seen,
+                                                  Revision last,
+                                                  async::Deadline deadline) {
+    if (last == seen->revision) {
+        co_return true;
+    }
+    if (keyspace_->info().options.history == Duration() ||
+        last > seen->revision.plus(seen->keys.size() + seen->ranges.size())) {
+        co_return false;
+    }
+    const Inquiry since{.kind = Inquiry::Kind::kChanges, .revision = seen->revision};
+    const Result<Finding> found =
+        co_await Inner::of(kv_).inquire(seen->shard, since, deadline, Consistency::kEventual);
+    if (!found.ok() || found->changes.empty()) {
+        co_return false;
+    }
+    const std::vector<mvcc::Change>& changes = found->changes;
+    if (changes.front().revision != seen->revision.next() || changes.back().revision < last) {
+        co_return false;
+    }
+    co_return std::ranges::none_of(
+        changes, [seen](const mvcc::Change& change) { return seen->is_affected_by(change); });
+}
+
+// Returns: a revision at which all that was read in the shard still stood.
+async::Task<Result<Revision>> Interaction::confirm_in(const Seen* seen,
+                                                      Look look,
+                                                      async::Deadline deadline) {
+    Inner& inner = Inner::of(kv_);
+    Inquiry inquiry{.revision = seen->revision, .ending = seen->ending.keys()};
+    const std::size_t read_count = seen->keys.size() + seen->ranges.size();
+    if (read_count > kConfirmedAtOnceMax) {
+        KVSTORE_CO_TRY(const Finding now, co_await inner.inquire(seen->shard, inquiry, deadline));
+        KVSTORE_CO_TRY_OK(now.holds ? Status() : read_has_changed());
+        if (!now.has_write_locks) {
+            const bool is_untouched = co_await is_untouched_until(seen, now.revision, deadline);
+            if (is_untouched) {
+                co_return now.revision;
+            }
+        }
+    }
+    if (look == Look::kAfterRead && !seen->ranges.empty()) {
+        inquiry.kind = Inquiry::Kind::kUntouched;
+    }
+    for (const auto& [key, revision] : seen->keys) {
+        inquiry.keys.push_back(key);
+    }
+    for (const Range& range : seen->ranges) {
+        inquiry.ranges.push_back({.from = range.from, .to = range.to, .sum = range.sum});
+    }
+    recheck_count_ += read_count;
+    KVSTORE_CO_TRY(const Finding found,
+                   co_await inner.inquire(seen->shard, std::move(inquiry), deadline));
+    KVSTORE_CO_TRY_OK(found.holds ? Status() : read_has_changed());
+    co_return found.revision;
+}
+
 // What still stands now stood also when the newest read was made. For a range that holds only if it
 // has lost no key meanwhile. Shards know few deleted keys, so ranges are confirmed before a read too.
 async::Task<Status> Interaction::confirm(const CallContext* context, Look look) {
-    const auto is_left_out = [look](const Seen& seen) {
-        return look == Look::kBeforeRead && seen.ranges.empty();
-    };
-    Inner& inner = Inner::of(kv_);
-    std::vector<async::Task<Result<Finding>>> asked;
-    for (const auto& entry : seen_) {
-        const Seen& seen = entry.second;
-        if (is_left_out(seen)) {
-            continue;
-        }
-        Callback<Inquiry()> make = [&seen, look] {
-            Inquiry inquiry{.revision = seen.revision, .ending = seen.ending.keys()};
-            if (look == Look::kAfterRead && !seen.ranges.empty()) {
-                inquiry.kind = Inquiry::Kind::kUntouched;
-            }
-            for (const auto& [key, revision] : seen.keys) {
-                inquiry.keys.push_back(key);
-            }
-            for (const Range& range : seen.ranges) {
-                inquiry.ranges.push_back({.from = range.from, .to = range.to, .sum = range.sum});
-            }
-            return inquiry;
-        };
-        const std::size_t count = seen.keys.size() + seen.ranges.size();
-        Inquiry glance{.revision = seen.revision, .ending = seen.ending.keys()};
-        asked.push_back(confirm_in(
-            &inner, seen.shard, std::move(glance), count, std::move(make), context->deadline));
-    }
-    const auto findings = co_await all_of(&inner.env().scheduler, std::move(asked));
-    auto finding = findings.begin();
+    std::vector<Seen*> checked;
+    std::vector<async::Task<Result<Revision>>> asked;
     for (auto& [id, seen] : seen_) {
-        if (is_left_out(seen)) {
-            continue;
+        if (look == Look::kAfterRead || !seen.ranges.empty()) {
+            checked.push_back(&seen);
+            asked.push_back(confirm_in(&seen, look, context->deadline));
         }
-        KVSTORE_CO_TRY_OK(finding->status());
-        KVSTORE_CO_TRY_OK((*finding)->holds ? Status() : read_has_changed());
-        seen.revision = (*finding++)->revision;
+    }
+    auto revisions = co_await all_of(&kv_.env().scheduler, std::move(asked));
+    for (std::size_t i = 0; i < checked.size(); ++i) {
+        KVSTORE_CO_TRY(checked[i]->revision, std::move(revisions[i]));
     }
     co_return Status();
 }

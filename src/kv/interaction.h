@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "kv/ending_keys.h"
 #include "kv/kv.h"
+#include "mvcc/change.h"
 
 namespace kvstore::kv {
 
@@ -51,6 +52,8 @@ public:
     // What commit() would propose. It views this object.
     [[nodiscard]] mvcc::Command command() const;
     [[nodiscard]] std::size_t memory_bytes() const { return bytes_; }
+    // How often a shard was asked to check an earlier key or range again.
+    [[nodiscard]] std::size_t recheck_count() const { return recheck_count_; }
 
 private:
     struct Range {
@@ -65,6 +68,8 @@ private:
         std::map<Bytes, Revision> keys;
         std::vector<Range> ranges;
         EndingKeys ending;
+
+        [[nodiscard]] bool is_affected_by(const mvcc::Change& change) const;
     };
 
     Status count(std::size_t bytes);
@@ -72,6 +77,8 @@ private:
     Seen& seen_in(const ShardHandle& shard, Revision revision);
     enum class Look : std::uint8_t { kBeforeRead, kAfterRead };
     async::Task<Status> confirm(const CallContext* context, Look look);
+    async::Task<Result<Revision>> confirm_in(const Seen* seen, Look look, async::Deadline deadline);
+    async::Task<bool> is_untouched_until(const Seen* seen, Revision last, async::Deadline deadline);
     void show_own_writes(const Range& range, mvcc::ScanPage& page) const;
 
     Kv& kv_;
@@ -81,6 +88,7 @@ private:
     std::size_t count_ = 0;
     std::size_t bytes_ = 0;
     std::size_t scanned_bytes_ = 0;
+    std::size_t recheck_count_ = 0;
 };
 
 }  // namespace kvstore::kv

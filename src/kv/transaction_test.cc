@@ -6,7 +6,9 @@
 
 #include <gtest/gtest.h>
 
+#include "kv/interaction.h"
 #include "kv/internal/inner.h"
+#include "kv/internal/ticket.h"
 #include "kv/past_desk.h"
 #include "kv/snapshot.h"
 #include "kv/testing/kv_fixture.h"
@@ -292,6 +294,87 @@ TEST_F(KvAcross, ASnapshotHasAllOfACommittedTransaction) {
     context.at = &position;
     EXPECT_EQ(run(kv_->scan(context, keyspace_, {}))->rows.size(), 2U);
     EXPECT_EQ(*Position::parse(position.text()), position);
+}
+
+TEST_F(KvAcross, APositionNamesItsClusterInAWayThatOlderNodesIgnore) {
+    Position position = watch()->position();
+    Position as_older_nodes_read_it = position;
+    as_older_nodes_read_it.cluster = 0;
+    as_older_nodes_read_it.places.push_back(
+        {.shard = ShardId(), .revision = Revision(options_.cluster_id)});
+    EXPECT_EQ(position.text(), as_older_nodes_read_it.text());
+
+    position.cluster = 0;  // as version 0.2.0 made it
+    put("a", "1");
+
+    EXPECT_EQ(next(*watch({.position = *Position::parse(position.text())})), "a=1");
+}
+
+TEST_F(KvAcross, ATransactionThatMeetsALockIsRefusedBeforeItsDeadline) {
+    prepare(1, "z");
+    CallContext context;
+    context.deadline = async::Deadline::after(machine_.env().clock.now(), milliseconds(600));
+    const MonotonicTime began = world_.now();
+
+    const Status refused =
+        execute(mvcc::Command{.operations = {put_of("a", ""), put_of("z", "")}}, context).status();
+
+    EXPECT_EQ(refused.code(), Code::kLocked);
+    EXPECT_EQ(refused.effect(), Effect::kNone);
+    EXPECT_LT(since(began), milliseconds(500));
+}
+
+TEST_F(KvAcross, ARetriedRequestOutranksOneThatWasMadeLater) {
+    const txn::RequestId request{.high = now_ms() << 16U, .low = 1};
+    world_.run_for(milliseconds(10));
+    const std::uint32_t later = Tries(Inner::of(*kv_), {}).seniority();
+    world_.run_for(milliseconds(10));
+
+    EXPECT_GT(Tries(Inner::of(*kv_), {}, request).seniority(), later);
+}
+
+// An interaction that has read 200 keys and a range one by one, between unrelated writes.
+class KvLongInteraction : public KvAcross {
+protected:
+    KvLongInteraction() {
+        world_.run_for(milliseconds(3'000));  // until the history is in files
+        EXPECT_TRUE(run(interaction_.scan({}, "c", "d", 0)).ok());
+        for (int i = 0; i < 200; ++i) {
+            put("b", std::to_string(i));
+            EXPECT_EQ(read("a" + std::to_string(i)), Code::kOk);
+        }
+    }
+    Code read(Bytes key) {
+        std::vector<Bytes> keys{std::move(key)};
+        return run(interaction_.read({}, std::move(keys))).status().code();
+    }
+
+    Interaction interaction_{*kv_, keyspace_};
+};
+
+TEST_F(KvLongInteraction, ChecksNoKeyAgainAfterAnUnrelatedWrite) {
+    const std::size_t before = interaction_.recheck_count();
+    put("b", "");
+
+    EXPECT_EQ(read("e"), Code::kOk);
+
+    EXPECT_EQ(interaction_.recheck_count(), before);
+}
+
+TEST_F(KvLongInteraction, SeesAWriteOfAKeyThatItRead) {
+    put("a7", "");
+    put("b", "");
+    EXPECT_EQ(read("e"), Code::kConflict);
+}
+
+TEST_F(KvLongInteraction, SeesAWriteInARangeThatItRead) {
+    put("c1", "");
+    EXPECT_EQ(read("e"), Code::kConflict);
+}
+
+TEST_F(KvLongInteraction, SeesALockOnAKeyThatItRead) {
+    prepare(1, "a7");
+    EXPECT_EQ(read("e"), Code::kConflict);
 }
 
 TEST_F(KvAcross, ASecondLookSeesAKeyThatCameAndWent) {

@@ -301,7 +301,7 @@ public:
           keyspace_(keyspace),
           command_(command),
           sameness_(std::move(sameness)),
-          tries_(inner, context_.deadline) {}
+          tries_(inner, context_.deadline, context_.request) {}
 
     async::Task<Result<CommandOutcome>> run() {
         for (;;) {
@@ -320,7 +320,11 @@ public:
             }
             context_.loan = nullptr;  // the next outcomes take the place of these
             const Status why = end.ok() ? again("the conditions keep changing") : end.status();
-            KVSTORE_CO_TRY_OK(co_await tries_.pause(why));
+            const Status paused = co_await tries_.pause(why);
+            if (why.code() == Code::kLocked && tries_.is_late()) {
+                co_return why;
+            }
+            KVSTORE_CO_TRY_OK(paused);
         }
     }
 

@@ -41,17 +41,21 @@ class Tries {
 public:
     static constexpr Duration kPatience = std::chrono::seconds(10);
 
-    Tries(Inner& inner, async::Deadline deadline)
-        : inner_(inner), began_(inner.env().clock.now()), deadline_(deadline) {}
+    Tries(Inner& inner, async::Deadline deadline, txn::RequestId request = {})
+        : inner_(inner), began_(inner.env().clock.now()), deadline_(deadline), request_(request) {}
 
     [[nodiscard]] std::uint32_t count() const { return count_; }
-    // For txn::Rank: the same for all tries, and higher the earlier the first one was.
+    // For txn::Rank: the same for all tries, and higher the earlier the first one was. A request
+    // counts from the time in its id, so that it keeps its rank when the client retries it.
     [[nodiscard]] std::uint32_t seniority() {
         constexpr unsigned kTimeBits = 24;
         constexpr unsigned kTieBits = 8;
+        constexpr std::uint64_t kRequestAgeMsMax = 60'000;
         const std::uint64_t now_ms = inner_.kv().now_ms();
         if (first_ms_ == 0) {
-            first_ms_ = now_ms;
+            const std::uint64_t earliest_ms = now_ms - std::min(now_ms, kRequestAgeMsMax);
+            first_ms_ =
+                request_.is_set() ? std::clamp(request_.time_ms(), earliest_ms, now_ms) : now_ms;
             tie_ = inner_.last_number % (1U << kTieBits);
         }
         // Those that began before the time wrapped around stay in front.
@@ -75,6 +79,12 @@ public:
         }
         unavailable_since_ = std::min(unavailable_since_, try_began_);
         return inner_.env().clock.now() - unavailable_since_ < kChangeOfLeader;
+    }
+
+    // Whether the last third of the time has begun. A write that starts then may still be under way
+    // at the deadline, and its client would not learn the outcome.
+    [[nodiscard]] bool is_late() const {
+        return deadline_.at - inner_.env().clock.now() < (deadline_.at - began_) / 3;
     }
 
     // Waits a random moment before the next try. Errors: `why`, when there is to be none.
@@ -102,6 +112,7 @@ private:
     MonotonicTime try_began_ = began_;
     MonotonicTime unavailable_since_ = MonotonicTime::max();
     async::Deadline deadline_;
+    txn::RequestId request_;
     std::uint32_t count_ = 0;
     std::uint64_t first_ms_ = 0;
     std::uint64_t tie_ = 0;
