@@ -1,7 +1,9 @@
 #include "rpc/internal/link.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -22,6 +24,31 @@ constexpr std::size_t kBlockSize = 64U << 10U;
 // An empty output buffer above this size is given back.
 constexpr std::size_t kOutputKeepMax = 1U << 20U;
 constexpr ByteView kTlsHandshakeStart = "\x16\x03\x01";
+
+// Whether `input` waits for a frame that has arrived already, with one bit too many in its length.
+// The frames behind it would count as its payload, and as progress, until that length is reached.
+bool has_flipped_length(ByteView input, std::size_t payload_max) {
+    constexpr std::size_t kCheckedBytesMax = 256U << 10U;
+    const auto read = wire::read_frame_header(input, payload_max);
+    const wire::FrameHeader header =
+        (read.ok() ? *read : std::nullopt).value_or(wire::FrameHeader());
+    if (input.size() >= header.size()) {
+        return false;
+    }
+    for (std::uint32_t bit = 1; bit != 0; bit <<= 1U) {
+        const std::size_t length = header.length & ~bit;
+        if (length > kCheckedBytesMax || wire::kFrameHeaderSize + length > input.size()) {
+            continue;
+        }
+        const ByteView payload = input.substr(wire::kFrameHeaderSize, length);
+        Bytes frame;
+        wire::append_frame(frame, header.kind, header.topic, header.call, payload);
+        if (input.starts_with(ByteView(frame).substr(0, sizeof(header.checksum)))) {
+            return true;
+        }
+    }
+    return false;
+}
 
 }  // namespace
 
@@ -370,6 +397,10 @@ void Link::on_timer() {
     }
     if (!has_begun_) {
         watch();
+        return;
+    }
+    if (has_flipped_length(connection_->input(), payload_max_)) {
+        end_damaged("a wrong length");
         return;
     }
     note_progress(now);

@@ -236,6 +236,26 @@ TEST(LinkSilence, IsWhatADamagedLengthEndsIn) {
     EXPECT_TRUE(raw.has_ended());
 }
 
+TEST(LinkDamage, InALengthIsFoundWhileMoreFramesArrive) {
+    TestCluster cluster(kSeed);
+    cluster.add();
+    sim::Host& stranger = cluster.world.add_host("stranger");
+    RawConnection raw = connect_raw(cluster.world, stranger, address_of(1));
+    Bytes frame;
+    wire::append_frame(frame, wire::FrameKind::kMessages, kTopic, 0, Bytes(10'000, 'x'));
+    Bytes damaged = frame;
+    damaged[6] = 16;  // 1 MiB longer
+    raw.send(hello_frame(options_of(2).self, wire::ConnectionUse::kPeer) + damaged);
+
+    for (int second = 0; second < 6 && !raw.has_ended(); ++second) {
+        raw.send(frame);
+        cluster.world.run_for(seconds(1));
+    }
+
+    EXPECT_TRUE(raw.has_ended());
+    EXPECT_EQ(cluster.transport(1).statistics().frames_damaged, 1U);
+}
+
 // ---- pressure ----
 
 TEST(LinkPressure, OfAPeerThatDoesNotReadCostsBoundedMemory) {
