@@ -176,6 +176,17 @@ async::Task<Result<Bytes>> MeetingService::on_stream(
 
 // ---- asking ----
 
+async::Task<Result<std::uint64_t>> ask_for_store(rpc::Transport* stranger,
+                                                 env::Address address,
+                                                 async::Deadline deadline) {
+    KVSTORE_CO_TRY(const rpc::Received answer,
+                   co_await stranger->call_address(address, kMeetingTopic, Bytes(), deadline));
+    Decoder from(answer.bytes);
+    static_cast<void>(from.varint());  // the format
+    static_cast<void>(from.varint());  // the node's number
+    co_return from.fixed<std::uint64_t>();
+}
+
 namespace {
 
 // A node that refuses this founder may do so because its cluster runs already, begun with another

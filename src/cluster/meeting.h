@@ -72,6 +72,11 @@ private:
     Level level_ = kFirstLevel;
 };
 
+// The number of the data directory of the node at `address`. Errors: of the call.
+async::Task<Result<std::uint64_t>> ask_for_store(rpc::Transport* stranger,
+                                                 env::Address address,
+                                                 async::Deadline deadline);
+
 // Asks the others until all have answered, or one tells of those that have not. `transport` speaks
 // as this founder; `stranger` as a node of no cluster, to which those answer as well that belong to
 // another cluster than the list makes.

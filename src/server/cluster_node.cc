@@ -51,6 +51,13 @@ bool is_accepted_by(const std::vector<rpc::PeerStatus>& peers) {
            });
 }
 
+std::string runs_already_text(NodeId node, const std::string& name, const env::Address& address) {
+    return "node " + std::to_string(node.value()) + " (" + name + ") runs already, at " +
+           address.to_string() +
+           ", with this data directory or another copy of it; stop one of the two. To have "
+           "one node more, start it with an empty data directory, another --id, and --join";
+}
+
 cluster::Positions positions_of(replication::Host& host) {
     cluster::Positions positions;
     for (const replication::ShardStatistics& shard : host.statistics()) {
@@ -86,11 +93,12 @@ async::Task<Result<std::unique_ptr<ClusterNode>>> ClusterNode::open(env::Env* en
         KVSTORE_CO_TRY(node->founders_, cluster::decode_founding(data->founding));
     }
     KVSTORE_CO_TRY_OK(co_await node->load_members());
+    node->copy_check_ = co_await node->check_not_copy();
     const Status listening = node->listen(registry);
-    if (!listening.ok()) {
+    if (!listening.ok() || !node->copy_check_.ok()) {
         co_await node->stop_transport();
-        co_return listening;
     }
+    KVSTORE_CO_TRY_OK(listening);
     co_return std::move(node);
 }
 
@@ -150,15 +158,33 @@ Status ClusterNode::check_single(const wire::Hello& hello) {
     const std::vector<rpc::PeerStatus> peers = transport_->peers();
     const auto peer = std::ranges::find(peers, hello.node, &rpc::PeerStatus::id);
     if (peer != peers.end() && peer->is_connected && peer->address.to_string() != hello.address) {
-        return {
-            Code::kAlreadyExists,
-            "node " + std::to_string(hello.node.value()) + " (" + hello.name +
-                ") runs already, at " + peer->address.to_string() +
-                ", with this data directory or another copy of it; stop one of the two. To have "
-                "one node more, start it with an empty data directory, another --id, and --join"};
+        return {Code::kAlreadyExists, runs_already_text(hello.node, hello.name, peer->address)};
     }
     known->second = hello.incarnation;
     return {};
+}
+
+// Peers refuse a copy only while they are connected to the original, so they would let it in during
+// a restart of the original. A node with a new address therefore asks at its old one first.
+async::Task<Status> ClusterNode::check_not_copy() {
+    const auto view = directory_.view();
+    const NodeRecord* const record = view->metadata.find_node(self());
+    if (record == nullptr || !has_others() ||
+        record->peer_address == advertised_peer(config_, config_.peer_addr).to_string()) {
+        co_return Status();
+    }
+    const Result<env::Address> recorded = env::Address::parse(record->peer_address);
+    if (!recorded.ok()) {
+        co_return Status();
+    }
+    const auto stranger = make_transport(/*registry=*/nullptr, Identity::kAnonymous);
+    const async::Deadline deadline{.at = env_.clock.now() + kAskPatience};
+    const auto store = co_await cluster::ask_for_store(stranger.get(), *recorded, deadline);
+    co_await stranger->stop();
+    if (!store.ok() || *store != data_.store) {
+        co_return Status();
+    }
+    co_return Status(Code::kConflict, runs_already_text(self(), config_.id, *recorded));
 }
 
 // A node that moved may be refused for a moment, until its old connections are known to be dead.
@@ -166,14 +192,15 @@ void ClusterNode::look_for_twin(const std::vector<rpc::PeerStatus>& peers) {
     const auto refusing = std::ranges::find_if(peers, [](const rpc::PeerStatus& peer) {
         return !peer.is_connected && peer.last_failure.code() == Code::kAlreadyExists;
     });
-    if (refusing == peers.end() || !exclusion_.ok()) {
+    if ((refusing == peers.end() && copy_check_.ok()) || !exclusion_.ok()) {
         refused_as_twin_since_.reset();
         return;
     }
     const MonotonicTime now = env_.clock.now();
     refused_as_twin_since_ = refused_as_twin_since_.value_or(now);
-    if (now - *refused_as_twin_since_ > kTwinPatience) {
-        exclusion_ = Status(Code::kConflict, std::string(refusing->last_failure.message()));
+    if (!copy_check_.ok() || now - *refused_as_twin_since_ > kTwinPatience) {
+        const Status& why = copy_check_.ok() ? refusing->last_failure : copy_check_;
+        exclusion_ = Status(Code::kConflict, std::string(why.message()));
         log_error("this node takes no part: another process is the same node",
                   {{"why", exclusion_.message()}});
         kv_->exclude({Code::kUnavailable, std::string(exclusion_.message())});

@@ -100,11 +100,15 @@ private:
     async::Task<Status> found_with_others();
     async::Task<Status> join(std::vector<env::Address> addresses);
     Status listen(metrics::Registry* registry);
-    [[nodiscard]] std::unique_ptr<rpc::Transport> make_transport(metrics::Registry* registry);
+    enum class Identity : std::uint8_t { kOwn, kAnonymous };
+    [[nodiscard]] std::unique_ptr<rpc::Transport> make_transport(
+        metrics::Registry* registry, Identity identity = Identity::kOwn);
     [[nodiscard]] cluster::NodeFacts facts() const;
     Status judge(const wire::Hello& hello);
     // Errors: kAlreadyExists: another process is that node.
     Status check_single(const wire::Hello& hello);
+    // Errors: kConflict: a process with this data directory runs at the recorded address.
+    async::Task<Status> check_not_copy();
     void look_for_twin(const std::vector<rpc::PeerStatus>& peers);
     async::Task<void> look_for_other_history();
     [[nodiscard]] std::vector<env::Address> given_addresses() const;
@@ -139,7 +143,8 @@ private:
     PeerAddresses addresses_;
     std::map<NodeId, std::uint64_t> incarnations_;  // of peers, as they were let in last
     std::optional<MonotonicTime> refused_as_twin_since_;
-    Status exclusion_;  // this process has a twin, or another history than its cluster
+    Status copy_check_;  // the result of check_not_copy()
+    Status exclusion_;   // this process has a twin, or another history than its cluster
     replication::Host* host_ = nullptr;
     kv::Kv* kv_ = nullptr;
     cluster::ShardActor* actor_ = nullptr;

@@ -7,11 +7,14 @@
 
 namespace kvstore::server {
 
-std::unique_ptr<rpc::Transport> ClusterNode::make_transport(metrics::Registry* registry) {
+std::unique_ptr<rpc::Transport> ClusterNode::make_transport(metrics::Registry* registry,
+                                                            Identity identity) {
     rpc::Options options;
     options.self.cluster = cluster_id_of(data_.cluster_id);
-    options.self.node = data_.number;
-    options.self.store = data_.store;
+    if (identity == Identity::kOwn) {
+        options.self.node = data_.number;
+        options.self.store = data_.store;
+    }
     options.self.incarnation = to_unix_ms(env_.clock.wall_now());
     options.self.name = config_.id;
     options.self.address = advertised().to_string();
