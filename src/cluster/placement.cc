@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/planted_bug.h"
 #include "cluster/internal/placement_state.h"
 
 namespace kvstore::cluster {
@@ -55,6 +56,9 @@ public:
         }
         if (!step.has_value()) {
             step = remove_learner();
+        }
+        if (!step.has_value()) {
+            step = remove_replaced();
         }
         if (!step.has_value()) {
             step = promote();
@@ -171,6 +175,32 @@ private:
                std::ranges::find(caught_up, node(learner).id) != caught_up.end();
     }
 
+    // A dead voter goes before its replacement votes. The other order raises the majority while
+    // the dead one still counts: a fault of the replacement would then stop the shard for good.
+    [[nodiscard]] std::optional<Step> remove_replaced() const {
+        const auto dead = std::ranges::find_if(shard_.voters, [this](NodeIndex voter) {
+            return node(voter).is_dead && !shard_.is_wanted(voter);
+        });
+        const bool has_replacement =
+            shard_.voters.size() % 2 == 1 &&
+            std::ranges::any_of(shard_.learners, [this](NodeIndex at) { return is_ready(at); });
+        if (dead == shard_.voters.end() || !has_replacement ||
+            planted_bug(PlantedBug::kClusterCountsDeadVoter)) {
+            return std::nullopt;
+        }
+        return make(Urgency::kFinish, ActionKind::kRemoveVoter, *dead, removal_reason(*dead));
+    }
+
+    // Whether a promotion would end at an even number of voters, of which one is absent.
+    [[nodiscard]] bool would_only_raise_majority() const {
+        const std::size_t voters = shard_.voters.size();
+        const bool keeps_absent = std::ranges::any_of(shard_.voters, [this](NodeIndex voter) {
+            return !counts(voter) && shard_.is_wanted(voter);
+        });
+        return keeps_absent && voters % 2 == 1 && voters + 1 == shard_.target.size() &&
+               !planted_bug(PlantedBug::kClusterCountsDeadVoter);
+    }
+
     // An even number of voters bears no more failures than one less. On the way to more it is
     // passed through only when the step to the next odd one can follow at once.
     [[nodiscard]] std::optional<Step> promote() const {
@@ -181,7 +211,8 @@ private:
             shard_.voters, [this](NodeIndex voter) { return !shard_.is_wanted(voter); });
         const bool can_follow = ready >= 2 || voters + 1 == shard_.target.size() ||
                                 (has_too_many && voters >= shard_.target.size());
-        if (ready == 0 || voters > shard_.target.size() || (voters % 2 == 1 && !can_follow)) {
+        if (ready == 0 || voters > shard_.target.size() || (voters % 2 == 1 && !can_follow) ||
+            would_only_raise_majority()) {
             return std::nullopt;
         }
         const auto learner =

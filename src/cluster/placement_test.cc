@@ -281,6 +281,9 @@ TEST(Placement, ReplacesADeadNodeAfterReplaceAfterAndNotBefore) {
 
     PlacementShard& shard = world.shard(ShardId(1));
     shard.learners = shard.caught_up = {kFour};
+    EXPECT_EQ(texts(world.plan()), Lines{"shard 1: remove voter on node 3"});
+
+    shard.voters = {kOne, kTwo};
     EXPECT_EQ(texts(world.plan()), Lines{"shard 1: promote learner on node 4"});
 
     shard.voters = {kOne, kTwo, kThree, kFour};
@@ -289,6 +292,24 @@ TEST(Placement, ReplacesADeadNodeAfterReplaceAfterAndNotBefore) {
 
     shard.voters = {kOne, kTwo, kFour};
     EXPECT_EQ(texts(world.plan()), Lines{});
+}
+
+TEST(Placement, DoesNotGrowToFourVotersOfWhichOneIsDead) {
+    PlacementWorld world = three_of(4);
+    PlacementShard& shard = world.shard(ShardId(1));
+    shard.replication_factor = kSystemReplicationFactor;
+    world.kill(kThree);
+
+    ASSERT_NE(world.settle(Pace::kFirstActions), 0U);
+    EXPECT_EQ(shard.voters, (std::vector<NodeId>{kOne, kTwo, kThree}));
+
+    world.input.now += world.options.replace_after;
+    ASSERT_NE(world.settle(Pace::kFirstActions), 0U);
+    EXPECT_EQ(shard.voters, (std::vector<NodeId>{kOne, kTwo, kFour}));
+
+    world.revive(kThree);
+    ASSERT_NE(world.settle(Pace::kFirstActions), 0U);
+    EXPECT_EQ(shard.voters.size(), 4U);
 }
 
 TEST(Placement, GivesUpNobodyWhoIsOnlySuspected) {

@@ -63,7 +63,14 @@ private:
         }
         const std::uint32_t factor =
             effective_factor(shard.shard->replication_factor, state_.member_count);
-        return effective_factor(factor, available);
+        const std::size_t size = effective_factor(factor, available);
+        // A voter that has been dead for too long is not kept to reach an even number.
+        const auto lost =
+            static_cast<std::size_t>(std::ranges::count_if(shard.voters, [this](NodeIndex voter) {
+                return state_.nodes[voter].is_dead && !state_.nodes[voter].may_stay;
+            }));
+        const bool needs_lost = size > 2 && size % 2 == 0 && available - lost < size;
+        return needs_lost ? size - 1 : size;
     }
 
     // Where an operator wants the shard; nothing while that cannot be.

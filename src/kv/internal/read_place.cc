@@ -1,6 +1,7 @@
 #include "kv/internal/read_place.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "base/planted_bug.h"
 #include "base/reason.h"
@@ -26,6 +27,15 @@ bool is_elsewhere(Kv& kv, const KeyspaceShard& shard) {
         is_alone ? nullptr : kv.view()->map->find(shard.id());
     return record != nullptr && !lists(record->voters, kv.self()) &&
            !lists(record->learners, kv.self()) && !is_led_here(kv.own_host(), shard.id());
+}
+
+// A follower whose log takes no entries would wait in vain for those that the read must see.
+bool is_for_leader(Kv& kv, const CallContext& context, const KeyspaceShard& shard) {
+    // Keeps the look at the log, which visits every shard, away from ordinary reads.
+    constexpr Duration kLagMin = std::chrono::milliseconds(250);
+    return is_linearizable(context.consistency) && !shard.is_gone() &&
+           kv.options().cluster.directory != nullptr && shard.group().staleness() > kLagMin &&
+           !kv.own_host().log_health().ok() && !is_led_here(kv.own_host(), shard.id());
 }
 
 // A read that cannot be made sure of is told what it may do instead.
@@ -132,7 +142,7 @@ async::Task<Result<Place>> find_place(Kv* kv,
                          "a restore has replaced what this session has seen of keyspace '" +
                              shard->keyspace_name() + "'; begin a new session");
     }
-    if (!is_elsewhere(*kv, *shard)) {
+    if (!is_elsewhere(*kv, *shard) && !is_for_leader(*kv, *context, *shard)) {
         const Status ready = co_await begin_read(&kv->env(), context, shard, as_of);
         if (ready.ok()) {
             co_return Place::kHere;
