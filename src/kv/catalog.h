@@ -111,7 +111,6 @@ private:
     // ---- quorum keyspaces (catalog_rings.cc) ----
     void show_ring(KeyspaceInfo info, const cluster::ClusterView& newest);
     async::Task<void> admit_slices(KeyspaceInfo info, cluster::MapVersion version);
-    async::Task<void> persist_ring_records();
     void start_ring_loop();
     async::Task<void> ring_loop();
     async::Task<void> remove_dropped_slices();
@@ -168,7 +167,6 @@ private:
     // Keyspaces that a change found down, with the number of the last change that waited behind it.
     std::map<std::string, std::uint64_t> found_down_;
     RingKeeper rings_{kv_};
-    bool owes_ring_records_ = false;
     bool has_ring_loop_ = false;
     bool is_stopping_ = false;
     async::Gate gate_;

@@ -36,6 +36,7 @@ void Kv::Catalog::show_ring(KeyspaceInfo info, const cluster::ClusterView& newes
 // committed. So they go to the engine's files before this node takes a row or reports the ring.
 async::Task<void> Kv::Catalog::admit_slices(KeyspaceInfo info, cluster::MapVersion version) {
     constexpr Duration kPause = std::chrono::milliseconds(10);
+    constexpr Duration kRetryPause = std::chrono::seconds(2);
     // The view may have come from the leader. A replica that lags for longer is not waited for.
     const async::Deadline deadline = patience();
     const auto is_behind = [this, version] {
@@ -45,16 +46,23 @@ async::Task<void> Kv::Catalog::admit_slices(KeyspaceInfo info, cluster::MapVersi
     while (!is_stopping_ && is_behind() && !deadline.has_passed(kv_.env_.clock.now())) {
         co_await kv_.env_.clock.sleep(kPause);
     }
-    co_await persist_ring_records();
-    kv_.host_.slices().admit(info.shard, info.name);
-}
-
-// A failure must not cost the reads of what is here, so it is only noted for the ring's loop.
-async::Task<void> Kv::Catalog::persist_ring_records() {
-    owes_ring_records_ = false;
-    const Status persisted = co_await kv_.host_.persist_shard(kSystemShard);
-    if (!persisted.ok() && persisted.code() != Code::kNotFound) {
-        owes_ring_records_ = true;
+    // Slices that have a store already serve meanwhile.
+    MonotonicTime next_try;
+    while (!is_stopping_) {
+        if (kv_.env_.clock.now() < next_try) {
+            co_await kv_.env_.clock.sleep(kPause);
+            continue;
+        }
+        const Status persisted = co_await kv_.host_.persist_shard(kSystemShard);
+        // Without a working replica of the system shard, a start needs other nodes in any case.
+        if (persisted.ok() || persisted.code() == Code::kNotFound ||
+            !system_->group().health().ok()) {
+            kv_.host_.slices().admit(info.shard, info.name);
+            co_return;
+        }
+        log_warning("the records of a quorum keyspace could not be saved; retrying",
+                    {{"keyspace", info.name}, {"reason", persisted.to_string()}});
+        next_try = kv_.env_.clock.now() + kRetryPause;
     }
 }
 
@@ -67,12 +75,8 @@ void Kv::Catalog::start_ring_loop() {
 
 async::Task<void> Kv::Catalog::ring_loop() {
     constexpr Duration kPause = std::chrono::milliseconds(200);
-    constexpr std::uint64_t kTurnsBetweenPersists = 10;
-    for (std::uint64_t turn = 1; !is_stopping_; ++turn) {
+    while (!is_stopping_) {
         co_await kv_.env_.clock.sleep(kPause);
-        if (turn % kTurnsBetweenPersists == 0 && owes_ring_records_) {
-            co_await persist_ring_records();
-        }
         if (!is_stopping_ && kv_.exclusion_.ok()) {
             const std::uint64_t limit = kv_.memory_.bytes_max;
             kv_.host_.slices().set_lacks_memory(limit != 0 && kv_.memory_.bytes > limit / 4 * 3);

@@ -11,6 +11,7 @@
 #include "kv/guests.h"
 #include "kv/inside.h"
 #include "kv/internal/inner.h"
+#include "replication/quorum/slice_host.h"
 #include "replication/shown_end.h"
 
 namespace kvstore::kv {
@@ -363,6 +364,7 @@ void Kv::limit_memory(std::uint64_t bytes) {
     options_.limits.memory_bytes_max = bytes != 0 ? bytes : memory_bytes_at_start_;
     if (options_.limits.memory_bytes_max == 0) {
         memory_.is_full = false;
+        host_.slices().set_memory_full(/*is_full=*/false);
     } else {
         check_memory();
     }
@@ -375,6 +377,7 @@ void Kv::check_memory() {
     memory_.bytes_max = options_.limits.memory_bytes_max;
     if (is_full != memory_.is_full) {
         memory_.is_full = is_full;
+        host_.slices().set_memory_full(is_full);
         log_warning(
             is_full ? "memory is full: writes that add data are refused" : "memory has room again",
             {{"bytes", bytes}, {"limits.memory_bytes_max", options_.limits.memory_bytes_max}});

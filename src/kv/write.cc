@@ -11,6 +11,7 @@
 #include "kv/internal/lease_home.h"
 #include "kv/internal/request.h"
 #include "kv/kv.h"
+#include "mvcc/adds_data.h"
 #include "replication/cores/calls.h"
 
 namespace kvstore::kv {
@@ -89,18 +90,6 @@ bool deletes_whole(const KeyspaceShard& shard, const mvcc::Command& command) {
     return only.kind == mvcc::OperationKind::kDeleteRange &&
            only.condition.kind == mvcc::ConditionKind::kNone && only.key == shard.range_start() &&
            only.argument == shard.range_end();
-}
-
-bool adds_data(const mvcc::Operation& operation) {
-    switch (operation.kind) {
-        case mvcc::OperationKind::kPut:
-        case mvcc::OperationKind::kIncrement:
-        case mvcc::OperationKind::kIncrementFloat:
-        case mvcc::OperationKind::kAppend:
-        case mvcc::OperationKind::kSetRange:
-        case mvcc::OperationKind::kCopy: return true;
-        default: return false;
-    }
 }
 
 // Whether its result can be larger than its argument: it is then proposed with our limit.
@@ -288,7 +277,7 @@ Status Kv::submit_in(const Keyspace& keyspace,
                      const mvcc::Operation& operation,
                      replication::Proposal* proposal) {
     KVSTORE_TRY_OK(check_limits(operation));
-    if (home_.memory_.is_full && adds_data(operation)) {
+    if (home_.memory_.is_full && mvcc::adds_data(operation)) {
         KVSTORE_TRY_OK(check_room(keyspace));
     }
     if (!grows(operation)) {
@@ -311,8 +300,7 @@ Status Kv::submit_in(const Keyspace& keyspace,
                           .control = command.control},
             proposal);
     }
-    if (home_.memory_.is_full && (std::ranges::any_of(command.operations, adds_data) ||
-                                  std::ranges::any_of(command.else_operations, adds_data))) {
+    if (home_.memory_.is_full && mvcc::adds_data(command)) {
         KVSTORE_TRY_OK(check_room(keyspace));
     }
     if (!std::ranges::any_of(command.operations, grows) &&

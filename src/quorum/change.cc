@@ -2,27 +2,45 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdlib>
 #include <span>
 #include <string>
 
 #include "base/parse.h"
+#include "base/planted_bug.h"
 
 namespace kvstore::quorum {
 namespace {
 
-// One share may overflow while the total does not.
-std::int64_t wrapping_sum(std::int64_t left, std::int64_t right) {
-    return static_cast<std::int64_t>(static_cast<std::uint64_t>(left) +
-                                     static_cast<std::uint64_t>(right));
-}
+// Concurrent additions can take a total beyond 64 bits, though each of them fits.
+using Total = __int128_t;
 
 // Nullopt: the value is no integer. It then wins over additions that raced with it.
-std::optional<std::int64_t> total_of(const Row& row, const Latest& latest) {
-    std::optional<std::int64_t> total = latest.has_value ? parse_int64(row.value) : 0;
-    for (std::size_t i = latest.first_share; total && i < row.shares.size(); ++i) {
-        total = wrapping_sum(*total, row.shares[i].sum);
+std::optional<Total> total_of(const Row& row, const Latest& latest) {
+    const std::optional<std::int64_t> base = latest.has_value ? parse_int64(row.value) : 0;
+    if (!base) {
+        return std::nullopt;
+    }
+    Total total = *base;
+    for (const Share& share : std::span(row.shares).subspan(latest.first_share)) {
+        total += share.sum;
     }
     return total;
+}
+
+std::string total_text(Total total) {
+    if (const auto narrow = static_cast<std::int64_t>(total); narrow == total) {
+        return std::to_string(narrow);
+    }
+    const auto last_digit = static_cast<int>(total % 10);
+    return total_text(total / 10) + std::to_string(std::abs(last_digit));
+}
+
+// A reset removes every share that was born before it, with all later additions to that share.
+// So an addition after a reset that this replica missed survives only in a new share.
+bool may_have_been_reset(const Share& share, const Writer& writer) {
+    return writer.may_be_behind && share.born.milliseconds() < writer.missed_ms &&
+           !planted_bug(PlantedBug::kQuorumDropsShareByBirth);
 }
 
 // It depends on the row alone, so replicas that begin anew at once lose no addition.
@@ -58,22 +76,31 @@ Changed add(std::int64_t delta, const Writer& writer, Row& row) {
         }
         latest = {.first_share = row.shares.size()};
     }
-    const std::optional<std::int64_t> total = total_of(row, latest);
+    const std::optional<Total> total = total_of(row, latest);
     if (!total || __builtin_add_overflow(*total, delta, &changed.sum)) {
         changed.code = total ? Code::kOutOfRange : Code::kInvalidArgument;
         return changed;
     }
     const Version time = std::max(writer.stamp.time, Version(above.raw() + 1));
     const std::span<Share> shares = std::span(row.shares).subspan(latest.first_share);
-    if (const auto own = std::ranges::find(shares, writer.life, &Share::life);
-        own != shares.end()) {
-        own->last = time;
-        own->sum = wrapping_sum(own->sum, delta);
-    } else {
-        const End end = latest.end.has_passed(time.milliseconds()) ? latest.end : End();
-        row.shares.push_back(
-            {.born = time, .life = writer.life, .last = time, .sum = delta, .end = end});
+    const auto own = std::ranges::find(shares.rbegin(), shares.rend(), writer.life, &Share::life);
+    if (own != shares.rend()) {
+        const bool has_room = row.shares.size() < kSharesMax;
+        std::int64_t sum = 0;
+        const bool fits = !__builtin_add_overflow(own->sum, delta, &sum);
+        if (fits && (!has_room || !may_have_been_reset(*own, writer))) {
+            own->last = time;
+            own->sum = sum;
+            return changed;
+        }
+        if (!has_room) {
+            changed.code = Code::kOutOfRange;
+            return changed;
+        }
     }
+    const End end = latest.end.has_passed(time.milliseconds()) ? latest.end : End();
+    row.shares.push_back(
+        {.born = time, .life = writer.life, .last = time, .sum = delta, .end = end});
     return changed;
 }
 
@@ -115,7 +142,7 @@ std::optional<Shown> show(const Row& row, std::uint64_t now_ms) {
     }
     const Latest latest = latest_of(row);
     const auto total = row.shares.empty() ? std::nullopt : total_of(row, latest);
-    return Shown{.value = total ? std::to_string(*total) : Bytes(row.value),
+    return Shown{.value = total ? total_text(*total) : Bytes(row.value),
                  .version = row.version(),
                  .end_ms = latest.end.at_ms};
 }

@@ -1,6 +1,7 @@
 // How a client's write turns the newest row into the next one, and what clients see of a row.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 
@@ -31,8 +32,12 @@ struct Writer {
     Stamp stamp;  // above all that the row has
     std::uint64_t now_ms = 0;
     std::uint64_t life = 0;  // for kAdd: no replica has a newer sum of this life than the row has
-    bool may_be_behind = false;  // the row may lack acknowledged writes
+    bool may_be_behind = false;   // the row may lack acknowledged writes
+    std::uint64_t missed_ms = 0;  // the replica may have missed a reset up to this date
 };
+
+// A replica adds no second share to a row that has this many.
+inline constexpr std::size_t kSharesMax = 32;
 
 Changed apply(const Change& change, const Writer& writer, Row& row);
 

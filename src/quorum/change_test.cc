@@ -46,13 +46,15 @@ struct CounterReplica {
                      {.stamp = clock.next(now_ms, row.highest()),
                       .now_ms = now_ms,
                       .life = life,
-                      .may_be_behind = may_be_behind},
+                      .may_be_behind = may_be_behind,
+                      .missed_ms = missed_ms},
                      row);
     }
 
     StampClock clock;
     std::uint64_t life;
     bool may_be_behind = false;
+    std::uint64_t missed_ms = 0;
     Row row;
 };
 
@@ -75,6 +77,7 @@ void check_against_plain_counter(std::uint64_t seed, std::uint64_t lead_ms) {
         const std::size_t at = random.below(3);
         CounterReplica& own = replicas[at];
         own.may_be_behind = random.chance(seed % 3, 2);
+        own.missed_ms = seed % 2 == 0 ? now_ms : 0;
         own.life += random.chance(1, 10) ? 3U : 0U;
         own.clock.raise(Version(now_ms + random.below(lead_ms + 1), 0));
         merge(own.row, replicas[(at + random.between(1, 2)) % 3].row);
@@ -183,6 +186,41 @@ TEST(QuorumChange, ARefusedAdditionLeavesTheRow) {
         EXPECT_EQ(own.take({.kind = ChangeKind::kAdd, .delta = 1}, 1001).code, code);
         EXPECT_EQ(own.row, before);
     }
+}
+
+TEST(QuorumChange, AReplicaThatIsCutOffAddsABoundedNumberOfShares) {
+    CounterReplica own(1);
+    own.may_be_behind = true;
+    for (own.missed_ms = 1000; own.missed_ms < 1100; ++own.missed_ms) {
+        own.take({.kind = ChangeKind::kAdd, .delta = 1}, own.missed_ms);
+    }
+
+    EXPECT_EQ(own.row.shares.size(), kSharesMax);
+    EXPECT_EQ(show(own.row, 1100).value().value, "100");
+}
+
+TEST(QuorumChange, ConcurrentAdditionsDoNotWrapAround) {
+    for (const auto& [delta, sum] : {std::pair(INT64_MAX, "18446744073709551614"),
+                                     std::pair(-INT64_MAX, "-18446744073709551614")}) {
+        CounterReplica one(1);
+        CounterReplica two(2);
+        one.take({.kind = ChangeKind::kAdd, .delta = delta}, 1000);
+        two.take({.kind = ChangeKind::kAdd, .delta = delta}, 1000);
+        merge(one.row, two.row);
+
+        EXPECT_EQ(show(one.row, 1001).value().value, sum);
+        EXPECT_EQ(one.take({.kind = ChangeKind::kAdd, .delta = 1}, 1001).code, Code::kOutOfRange);
+        EXPECT_EQ(one.take({.kind = ChangeKind::kAdd, .delta = -delta}, 1002).sum, delta);
+    }
+}
+
+TEST(QuorumChange, OneReplicaCanCountThroughTheWholeRange) {
+    CounterReplica own(1);
+    own.take({.value = "-9223372036854775807"}, 1000);
+    own.take({.kind = ChangeKind::kAdd, .delta = INT64_MAX}, 1001);
+    own.take({.kind = ChangeKind::kAdd, .delta = INT64_MAX}, 1002);
+
+    EXPECT_EQ(show(own.row, 1003).value().value, "9223372036854775807");
 }
 
 TEST(QuorumChange, ASpanCountsFromTheDateAndNotFromTheStamp) {

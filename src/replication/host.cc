@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/records.h"
 #include "replication/node_host.h"
 #include "replication/shard_folder.h"
 #include "wire/raft_messages.h"
@@ -47,6 +48,7 @@ NodeHost::NodeHost(env::Env& env, HostOptions options, HostTies ties)
                           .transport = options_.transport,
                           .self = options_.self,
                           .locate = std::move(options_.locate),
+                          .is_memory_full = [this](ShardId shard) { return is_memory_full(shard); },
                           .bytes_max = options_.proposal_bytes_max,
                           .tracer = options_.tracer}),
       fenced_(env.disk),
@@ -456,6 +458,15 @@ std::uint64_t NodeHost::memory_bytes() const {
         }
     }
     return bytes;
+}
+
+// The system shard is exempt, since freeing memory can need writes to it.
+bool NodeHost::is_memory_full(ShardId shard) const {
+    if (!slices_.is_memory_full() || shard == cluster::kSystemShardId) {
+        return false;
+    }
+    const auto found = replicas_.find(shard);
+    return found != replicas_.end() && found->second.description.engine == EngineKind::kMemory;
 }
 
 ShardStatistics NodeHost::statistics_of(const Replica& replica) {

@@ -146,6 +146,7 @@ public:
 
     [[nodiscard]] const std::map<ShardId, Replica>& replicas() const { return replicas_; }
     [[nodiscard]] static ShardStatistics statistics_of(const Replica& replica);
+    [[nodiscard]] bool is_memory_full(ShardId shard) const;
     // As of the last tick.
     [[nodiscard]] const Sleepers& sleepers() const { return sleepers_; }
     void on_node_silent(NodeId peer) override;

@@ -535,6 +535,9 @@ std::vector<rest::ReadyCheck> Node::ready_checks() {
         {.name = "log", .status = host_->log_health()},
         {.name = "replicas", .status = fenced_replicas(), .is_warning = true},
         {.name = "clock", .status = clock_status(), .is_warning = true}};
+    if (!host_->slices().keyspaces().empty()) {
+        checks.push_back({.name = "quorum", .status = host_->slices().readiness()});
+    }
     if (warden_->stage() != security::Stage::kOpen) {
         checks.push_back({.name = "rules", .status = warden_->readiness()});
         checks.push_back({.name = "audit", .status = warden_->audit_health(), .is_warning = true});

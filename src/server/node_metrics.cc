@@ -6,6 +6,7 @@
 #include "base/build_info.h"
 #include "base/log.h"
 #include "kv/ring.h"
+#include "replication/quorum/slice_host.h"
 #include "server/node.h"
 
 namespace kvstore::server {
@@ -121,11 +122,15 @@ void Node::add_engine_metrics() {
         .add_gauge("kvstore_storage_memory_budget_bytes",
                    "The memory above which rows are evicted.")
         .set(static_cast<std::int64_t>(engine_memory_bytes(config_)));
-    registrations_.push_back(
-        registry_.add_gauge_callback("kvstore_storage_memory_bytes",
-                                     "The memory that the engines hold now.",
-                                     {},
-                                     sum_of(&storage::EngineStatistics::memory_bytes)));
+    const auto memory_bytes = [this, of_shards = sum_of(&storage::EngineStatistics::memory_bytes)] {
+        double sum = of_shards();
+        for (const ShardId keyspace : host_->slices().keyspaces()) {
+            sum += static_cast<double>(host_->slices().usage(keyspace).memory_bytes);
+        }
+        return sum;
+    };
+    registrations_.push_back(registry_.add_gauge_callback(
+        "kvstore_storage_memory_bytes", "The memory that the engines hold now.", {}, memory_bytes));
     registrations_.push_back(
         registry_.add_gauge_callback("kvstore_storage_history_bytes",
                                      "The size of the files of history.",
@@ -140,7 +145,7 @@ void Node::add_engine_metrics() {
             total += now >= before ? now - before : now;
         }
         seen = std::move(counts);
-        return static_cast<double>(total);
+        return static_cast<double>(total + host_->slices().cold_read_count());
     };
     registrations_.push_back(registry_.add_counter_callback("kvstore_storage_cold_reads_total",
                                                             "Keys that were looked up on the disk.",

@@ -60,6 +60,14 @@ std::optional<Look> decode_look(ByteView bytes) {
 }
 
 void put_message(Bytes& to, const Message& message) {
+    if (message.verdict == Verdict::kMemoryFull) [[unlikely]] {
+        const Bytes absent = quorum::encode_row(Row());
+        Message compatible = message;
+        compatible.verdict = Verdict::kDiskFull;
+        compatible.body = absent;
+        put_message(to, compatible);
+        return;
+    }
     std::array<char, 2 + sizeof(message.request) + (2 * kVarintBytesMax)> head{};
     char* at = store_varint(head.data(), message.slice.value());
     store_fixed(at++, message.kind);
@@ -71,13 +79,17 @@ void put_message(Bytes& to, const Message& message) {
 }
 
 std::optional<Message> take_message(Decoder& from) {
-    const Message message{.slice = ShardId(from.varint()),
-                          .kind = from.fixed<Message::Kind>(),
-                          .verdict = from.fixed<Verdict>(),
-                          .request = from.fixed<std::uint64_t>(),
-                          .body = from.length_prefixed()};
+    Message message{.slice = ShardId(from.varint()),
+                    .kind = from.fixed<Message::Kind>(),
+                    .verdict = from.fixed<Verdict>(),
+                    .request = from.fixed<std::uint64_t>(),
+                    .body = from.length_prefixed()};
     if (!from.ok() || message.kind > Message::Kind::kRing || message.verdict > Verdict::kUnknown) {
         return std::nullopt;
+    }
+    if (message.verdict == Verdict::kDiskFull && !message.body.empty()) {
+        message.verdict = Verdict::kMemoryFull;
+        message.body = {};
     }
     return message;
 }

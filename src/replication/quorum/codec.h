@@ -30,7 +30,8 @@ enum class Verdict : std::uint8_t {
     kNewerRing,
     kNotReady,  // it is busy, or lacks the part
     kDiskFull,
-    kUnknown,  // the write may be in its log
+    kUnknown,     // the write may be in its log
+    kMemoryFull,  // sent as kDiskFull with an absent row as the body, which 0.2.0 understands
 };
 
 // One change of a slice. A write travels to the replicas in this form too.

@@ -68,6 +68,20 @@ TEST(SliceCodec, MessagesAreReadUpToOneThatIsCut) {
     EXPECT_FALSE(take_message(from));
 }
 
+TEST(SliceCodec, FullMemoryIsSentInAFormThatOlderNodesReadAsAFullDisk) {
+    Bytes sent;
+    put_message(sent, {.kind = Message::Kind::kAnswer, .verdict = Verdict::kMemoryFull});
+    Bytes older;
+    const Bytes absent = quorum::encode_row(Row());
+    put_message(older,
+                {.kind = Message::Kind::kAnswer, .verdict = Verdict::kDiskFull, .body = absent});
+    Decoder from(sent);
+
+    EXPECT_EQ(sent, older);
+    EXPECT_EQ(quorum::decode_row(absent), Row());
+    EXPECT_EQ(take_message(from).value().verdict, Verdict::kMemoryFull);
+}
+
 TEST(SliceCodec, AParcelIsReadAsWrittenAndRefusedWhenCut) {
     Parcel parcel{.slice = ShardId(9),
                   .kind = Parcel::Kind::kRows,

@@ -1,6 +1,7 @@
 #include "replication/quorum/coordinator.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -57,6 +58,31 @@ bool wait_for_sessions(Round& round, std::span<KeyCall* const> batch, const Shar
         }
     }
     return asks_all;
+}
+
+// The date up to which a write quorum may have acted without this replica; 0: not recently.
+std::uint64_t missed_ms(Slice& slice, Token token, std::uint64_t now_ms) {
+    // While it is cut off, a counter gets one new share in this time at most.
+    constexpr Duration kSharePause = std::chrono::seconds(1);
+    // After this time, hints and comparisons have brought the missed writes.
+    constexpr Duration kCatchUp = std::chrono::seconds(30);
+    const quorum::Holders& readers = slice.ring()->part_of(token).readers();
+    Peers& peers = slice.shared.peers;
+    std::array<Duration, quorum::kHoldersMax> ages{};
+    std::size_t count = 0;
+    for (const NodeId node : readers.nodes) {
+        if (node != slice.shared.self()) {
+            const Duration age = slice.now() - peers.away_until(node, Rounds::kAway);
+            ages.at(count++) = age != Duration() ? age : kSharePause;
+        }
+    }
+    if (count == 0) {
+        return 0;
+    }
+    std::ranges::sort(std::span(ages).first(count));
+    const Duration age = ages.at(std::clamp<std::size_t>(readers.w, 1, count) - 1);
+    const auto age_ms = static_cast<std::uint64_t>(age / std::chrono::milliseconds(1));
+    return age < kCatchUp ? now_ms - std::min(now_ms, age_ms) : 0;
 }
 
 }  // namespace
@@ -203,6 +229,9 @@ async::Task<Status> Coordinator::write(ByteView place, Batch batch) {
             }
             continue;
         }
+        if (slice_.is_memory_full() && std::ranges::all_of(batch, &KeyCall::was_forwarded)) {
+            co_return replica_memory_full_status(slice_.shared.self());
+        }
         Round round(place, batch[0]->level, deadline);
         round.needs_self = adds;
         const Status status = co_await write_once(&round, batch);
@@ -244,7 +273,8 @@ async::Task<Status> Coordinator::write_once(Round* round, Batch batch) {
     const bool is_holder = quorum::takes_rows(slice_.store.holding(batch[0]->token));
     wait_at_most(may_stand_in && !is_holder ? 2 * Rounds::kAway : kRequestPatience);
     status = co_await slice_.rounds.run(*round, Round::Kind::kWrite);
-    if (status.ok() || !may_stand_in || round->is_outdated) {
+    // A stand-in would deliver the row later, past the replicas' memory limit.
+    if (status.ok() || !may_stand_in || round->is_outdated || status.code() == Code::kMemoryFull) {
         co_return status;
     }
     round->deadline = deadline;
@@ -263,6 +293,8 @@ void Coordinator::apply_changes(Round& round, Batch batch) {
     const std::uint64_t now_ms = slice_.shared.now_ms();
     round.seen = round.row.highest();
     const bool may_be_behind = is_weak(*batch[0], *slice_.ring());
+    const std::uint64_t missed =
+        may_be_behind && round.needs_self ? missed_ms(slice_, batch[0]->token, now_ms) : 0;
     // Each level has a line of its own, and only one line may write a share.
     const std::uint64_t life = round.life + life_salt_ + static_cast<std::uint64_t>(round.level);
     for (KeyCall* const call : batch) {
@@ -276,7 +308,8 @@ void Coordinator::apply_changes(Round& round, Batch batch) {
         const quorum::Writer writer{.stamp = stamp_above(above, now_ms),
                                     .now_ms = now_ms,
                                     .life = life,
-                                    .may_be_behind = may_be_behind};
+                                    .may_be_behind = may_be_behind,
+                                    .missed_ms = missed};
         KVSTORE_ASSERT(call->change.has_value());
         quorum::Change change = *call->change;
         if (change.is_span) {

@@ -102,4 +102,8 @@ bool Peers::is_silent(NodeId node, Duration span) {
     return !peer.is_connected || peer.asked_since < env_.clock.now() - span;
 }
 
+MonotonicTime Peers::away_until(NodeId node, Duration span) {
+    return is_silent(node, span) ? env_.clock.now() : std::max(started_at_, changed_at(node));
+}
+
 }  // namespace kvstore::replication::slices

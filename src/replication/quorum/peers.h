@@ -17,7 +17,8 @@ namespace kvstore::replication::slices {
 class Peers {
 public:
     // `transport` is null for a node that is alone.
-    Peers(env::Env& env, rpc::Messenger* transport) : env_(env), transport_(transport) {}
+    Peers(env::Env& env, rpc::Messenger* transport)
+        : env_(env), transport_(transport), started_at_(env.clock.now()) {}
 
     // Returns: false: it was certainly not sent.
     bool send(NodeId node, const Message& message);
@@ -36,6 +37,8 @@ public:
     [[nodiscard]] MonotonicTime changed_at(NodeId node) { return of(node).changed_at; }
     // Whether it is not connected, or has left all requests unanswered for `span`.
     [[nodiscard]] bool is_silent(NodeId node, Duration span);
+    // The last time at which it may have been out of reach; now, while it is silent.
+    [[nodiscard]] MonotonicTime away_until(NodeId node, Duration span);
     // Rises when a node is connected.
     [[nodiscard]] std::uint64_t return_count() const { return return_count_; }
 
@@ -51,6 +54,7 @@ private:
 
     env::Env& env_;
     rpc::Messenger* transport_;
+    MonotonicTime started_at_;
     std::map<NodeId, Peer> peers_;
     std::map<std::uint64_t, Call*> calls_;
     std::uint64_t call_count_ = 0;

@@ -16,6 +16,11 @@ Verdict judge_epoch(Epoch own, Epoch asked) {
     return own > asked ? Verdict::kOlderRing : Verdict::kNewerRing;
 }
 
+// A put or an addition does. A delete, a new expiry time and a read repair do not.
+bool brings_new_value(const Entry& entry, const Row& row) {
+    return (row.has_value || !row.shares.empty()) && row.version() > Version(entry.number);
+}
+
 }  // namespace
 
 void Replica::on_request(NodeId from, const Message& message) {
@@ -36,6 +41,9 @@ void Replica::on_request(NodeId from, const Message& message) {
     // This spares the log. The verdict that counts is that of the state, in the log's order.
     Verdict verdict =
         judge_epoch(slice_.ring()->part_of(quorum::token_in(entry->place)).epoch, entry->epoch);
+    if (verdict == Verdict::kDone && slice_.is_memory_full() && brings_new_value(*entry, *row)) {
+        verdict = Verdict::kMemoryFull;
+    }
     verdict = verdict == Verdict::kDone ? write(from, message) : verdict;
     if (verdict != Verdict::kDone) {
         answer(from, message.request, verdict);

@@ -403,9 +403,11 @@ bool Rounds::may_answer(const Round& round, const Slot& slot) const {
     if (slot.state == Slot::State::kAnswered) {
         return true;
     }
-    if (slot.node == slice_.shared.self() || slot.verdict == Verdict::kDiskFull) {
-        const Store& store = slice_.store;
-        return slot.verdict != Verdict::kDiskFull && (store.health().ok() || store.is_unmade());
+    if (slot.verdict == Verdict::kDiskFull || slot.verdict == Verdict::kMemoryFull) {
+        return false;
+    }
+    if (slot.node == slice_.shared.self()) {
+        return slice_.store.health().ok() || slice_.store.is_unmade();
     }
     if (round.level == Wanted::kOne && round.kind_ == Round::Kind::kWrite) {
         return !peers.is_silent(slot.node, kAway);
@@ -442,6 +444,10 @@ Status Rounds::failure_of(Round& round) const {
     }
     const std::string text = too_few_text(got, round.level);
     const auto slots = round.slots();
+    if (const auto full = std::ranges::find(slots, Verdict::kMemoryFull, &Slot::verdict);
+        full != slots.end()) {
+        return replica_memory_full_status(full->node);
+    }
     if (std::ranges::find(slots, Verdict::kDiskFull, &Slot::verdict) != slots.end()) {
         return {Code::kDiskFull, "the disk of a replica is full: " + text};
     }

@@ -45,7 +45,8 @@ struct Shared {
     SliceOwner& owner;
     Instruments instruments;
     Peers peers;
-    bool lacks_memory = false;  // the node does
+    bool lacks_memory = false;    // the node does
+    bool is_memory_full = false;  // the node has reached limits.memory_bytes_max
 
     [[nodiscard]] NodeId self() const { return groups.self; }
     [[nodiscard]] async::Deadline in(Duration span) const {

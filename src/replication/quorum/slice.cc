@@ -22,6 +22,9 @@ constexpr Duration kSharingPause = std::chrono::milliseconds(100);
 constexpr Duration kReportPatience = std::chrono::seconds(1);
 // Of other nodes, at a time.
 constexpr std::size_t kCallsMax = 4096;
+// In rounds of upkeep rather than time, since one round may copy a large part for minutes.
+constexpr std::uint64_t kRoundsToHearPeer = 8;
+constexpr std::uint64_t kRoundsToStall = 60;
 
 }  // namespace
 
@@ -38,6 +41,8 @@ void Slice::start() {
     if (const State* const state = store.state()) {
         coordinator.begin_above(state->facts().ceiling);
         follow(state->ring());
+    } else {
+        note_peer_ring(Epoch());  // it has no rows that could be outdated
     }
     gate.spawn(keep_up());
 }
@@ -121,6 +126,9 @@ async::Task<Result<Parcel>> Slice::ask(NodeId node, Parcel question, async::Dead
     question.newest = ring_->epoch;
     KVSTORE_CO_TRY(Parcel reply,
                    co_await shared.peers.call(node, encode_parcel(question), deadline));
+    if (reply.newest != Epoch()) {
+        note_peer_ring(reply.newest);
+    }
     if (reply.newest < ring_->epoch) {
         share_ring(node);
     }
@@ -135,6 +143,7 @@ void Slice::on_call(NodeId from, Parcel question, rpc::Responder responder) {
         responder.fail(not_ready_status());
         return;
     }
+    note_peer_ring(question.newest);
     if (question.newest < ring_->epoch) {
         share_ring(from);
     }
@@ -262,7 +271,40 @@ async::Task<void> Slice::ask_for_report(NodeId node, Survey what, quorum::Report
     }
 }
 
+std::size_t Slice::unfilled_count() {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(ring_->ranges_in(range_), [this](TokenRange range) {
+            return ring_->part_of(range.first).readers().contains(shared.self()) &&
+                   store.holding(range.first) != Holding::kFull;
+        }));
+}
+
+bool Slice::is_refilling() {
+    const quorum::Member* const self = ring_->find_member(shared.self());
+    const std::size_t unfilled = unfilled_count();
+    const bool is_stalled = unfilled == last_unfilled_count_ && idle_round_count_ >= kRoundsToStall;
+    if (self == nullptr || ring_->members.size() == 1 || is_stalled ||
+        planted_bug(PlantedBug::kQuorumReadyWhileUnfilled)) {
+        return false;
+    }
+    const State* const state = store.state();
+    if (state == nullptr) {
+        // The creation of a keyspace must not make all nodes unready at once.
+        return unfilled > 0 && self->has_slices && store.should_make(*ring_);
+    }
+    // Only a newer ring tells a returning node that it has missed a mark.
+    const bool may_lack_ring = first_peer_ring_ ? state->ring()->epoch < *first_peer_ring_
+                                                : idle_round_count_ < kRoundsToHearPeer;
+    return unfilled > 0 || may_lack_ring;
+}
+
 // ---- upkeep ----
+
+void Slice::note_progress() {
+    const std::size_t unfilled = ring_ != nullptr ? unfilled_count() : 0;
+    const bool has_changed = std::exchange(last_unfilled_count_, unfilled) != unfilled;
+    idle_round_count_ = has_changed ? 0 : idle_round_count_ + 1;
+}
 
 void Slice::send_back(KeyCall& call) {
     host_.send_back(call);
@@ -308,6 +350,7 @@ async::Task<void> Slice::keep_up() {
             co_await store.give_up_log();
         }
         co_await do_upkeep();
+        note_progress();
         co_await rest_until(now() + (store.health().ok() ? kUpkeepPause : kMakingPause));
     }
 }

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,6 +22,12 @@ class SliceHost;
 
 [[nodiscard]] inline Status not_ready_status() {
     return {Code::kUnavailable, "the quorum keyspace is not ready on this node; try again"};
+}
+[[nodiscard]] inline Status replica_memory_full_status(NodeId node) {
+    return {Code::kMemoryFull,
+            "memory is full on node " + std::to_string(node.value()) +
+                ", which has a replica of the key (limits.memory_bytes_max); delete keys or raise "
+                "the limit"};
 }
 [[nodiscard]] inline Status malformed_question() {
     return {Code::kInvalidArgument, "a call between slices lacks what it needs"};
@@ -71,8 +78,16 @@ public:
     async::Task<Surveyed> survey(std::vector<NodeId> nodes, Survey what);
     [[nodiscard]] quorum::Report report(Survey what);
 
+    // Parts that reads expect here, and that cannot answer them.
+    [[nodiscard]] std::size_t unfilled_count();
+    // Whether it has such parts, or may yet learn of some after a start. A refill that makes no
+    // progress stops counting: it waits for an operator or an absent node.
+    [[nodiscard]] bool is_refilling();
+
     // ---- for its pieces ----
 
+    // Whether it must refuse writes that add data.
+    [[nodiscard]] bool is_memory_full() const { return shared.is_memory_full && !ring_->evicts; }
     [[nodiscard]] MonotonicTime now() const { return shared.env.clock.now(); }
     void send_back(KeyCall& call);
     // Does nothing if the part is not at `epoch` any more.
@@ -98,6 +113,8 @@ public:
 private:
     async::Task<void> keep_up();
     async::Task<void> do_upkeep();
+    void note_progress();
+    void note_peer_ring(Epoch epoch) { first_peer_ring_ = first_peer_ring_.value_or(epoch); }
     async::Task<void> rest_until(MonotonicTime end);
     async::Task<void> persist();
     async::Task<Result<Parcel>> answer(const Parcel* question);
@@ -116,6 +133,10 @@ private:
     async::Event wake_;
     MonotonicTime persisted_at_;
     std::size_t call_count_ = 0;
+    // The epoch of the first ring that a peer named after the start. Empty until one does.
+    std::optional<Epoch> first_peer_ring_;
+    std::size_t last_unfilled_count_ = 0;
+    std::uint64_t idle_round_count_ = 0;  // rounds of upkeep since that count changed
     bool is_persisting_ = false;
     bool should_give_up_log_ = false;
 };

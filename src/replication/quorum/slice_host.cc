@@ -364,6 +364,7 @@ async::Task<void> SliceHost::begin(std::vector<SliceHost*> all) {
         };
         co_await env::call_on_core(&shared_.env, env::kHomeCore, note);
     }
+    report_state();
 }
 
 // ---- upkeep ----
@@ -374,46 +375,65 @@ void SliceHost::set_lacks_memory(bool lacks_memory) {
     }
 }
 
+void SliceHost::set_memory_full(bool is_full) {
+    tell_all([is_full](SliceHost& host) { host.shared_.is_memory_full = is_full; });
+}
+
 void SliceHost::tick() {
     if (!slices_.empty()) {
         shared_.peers.refresh();
+    }
+    if (state_.is_refilling) {
+        report_state();
     }
 }
 
 void SliceHost::tend() {
     tell_usages();
-    Status health;
     std::uint64_t hints = 0;
-    std::int64_t unfilled = 0;
     for (const auto& [id, slice] : slices_) {
         if (!slice->check_serves().ok()) {
             continue;
         }
         slice->tend();
-        health = health.ok() && !slice->store.is_unmade() ? slice->store.health() : health;
         const quorum::Report report = slice->report(Survey::kPlain);
         hints += report.stand_in_rows;
         for (const auto& [node, count] : report.hints) {
             hints += count;
         }
-        unfilled +=
-            std::ranges::count_if(slice->ring()->ranges_in(slice->range()), [&](TokenRange range) {
-                return slice->ring()->part_of(range.first).readers().contains(shared_.self()) &&
-                       slice->store.holding(range.first) != Holding::kFull;
-            });
     }
     shared_.instruments.hints.set(static_cast<std::int64_t>(hints));
-    shared_.instruments.unfilled_parts.set(unfilled);
-    if (health.ok() && unfilled > 0) {
-        health = {Code::kUnavailable,
-                  "parts of a quorum keyspace wait to be filled from other nodes"};
+    report_state();
+}
+
+void SliceHost::report_state() {
+    CoreState next{.health = {}, .cold_read_count = state_.cold_read_count};
+    std::size_t unfilled = 0;
+    for (const auto& [id, slice] : slices_) {
+        next.cold_read_count += slice->store.take_cold_read_count();
+        if (!slice->check_serves().ok()) {
+            continue;
+        }
+        if (next.health.ok() && !slice->store.is_unmade()) {
+            next.health = slice->store.health();
+        }
+        next.is_refilling = next.is_refilling || slice->is_refilling();
+        unfilled += slice->unfilled_count();
     }
+    shared_.instruments.unfilled_parts.set(static_cast<std::int64_t>(unfilled));
+    if (next.health.ok() && unfilled > 0) {
+        next.health = {Code::kUnavailable,
+                       "parts of a quorum keyspace wait to be filled from other nodes"};
+    }
+    const bool has_changed = next.health.message() != state_.health.message() ||
+                             next.is_refilling != state_.is_refilling ||
+                             next.cold_read_count != state_.cold_read_count;
+    state_ = next;
     if (core() == env::kHomeCore) {
-        healths_[core()] = health;
-    } else if (health.message() != told_health_.message() && refusal_.ok()) {
-        told_health_ = health;
-        shared_.env.cores.post(env::kHomeCore, [home = all_.front(), from = core(), health] {
-            home->healths_[from] = health;
+        core_states_[core()] = std::move(next);
+    } else if (has_changed && refusal_.ok()) {
+        shared_.env.cores.post(env::kHomeCore, [home = all_.front(), from = core(), next] {
+            home->core_states_[from] = next;
         });
     }
 }
@@ -466,10 +486,28 @@ void SliceHost::tell_usages() {
 }
 
 Status SliceHost::health() const {
-    for (const auto& [from, health] : healths_) {
-        KVSTORE_TRY_OK(health);
+    for (const auto& [from, state] : core_states_) {
+        KVSTORE_TRY_OK(state.health);
     }
     return {};
+}
+
+Status SliceHost::readiness() const {
+    for (const auto& [from, state] : core_states_) {
+        if (state.is_refilling) {
+            return {Code::kUnavailable,
+                    "replicas of a quorum keyspace are catching up; stop no other node meanwhile"};
+        }
+    }
+    return {};
+}
+
+std::uint64_t SliceHost::cold_read_count() const {
+    std::uint64_t count = 0;
+    for (const auto& [from, state] : core_states_) {
+        count += state.cold_read_count;
+    }
+    return count;
 }
 
 void SliceHost::shorten_log(ShardId slice, bool is_very_long) {

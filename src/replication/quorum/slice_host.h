@@ -45,6 +45,8 @@ public:
     void admit(ShardId keyspace, const std::string& name);
     // While it is set, the slices ask for early marks.
     void set_lacks_memory(bool lacks_memory);
+    // While it is set, every core refuses other nodes' writes that add data to the memory engine.
+    void set_memory_full(bool is_full);
     // Those that have slices here.
     [[nodiscard]] std::vector<ShardId> keyspaces() const;
     // Their names and the rings of this core's slices, for a recovery.
@@ -52,6 +54,10 @@ public:
     async::Task<Status> drop(ShardId keyspace);
     // Why a slice of this node does not serve; up to a second old.
     [[nodiscard]] Status health() const;
+    // Fails while a slice of this node is refilling; see Slice::is_refilling().
+    [[nodiscard]] Status readiness() const;
+    // Rows that slices of this node have read from the disk; up to a second old.
+    [[nodiscard]] std::uint64_t cold_read_count() const;
 
     // ---- for the host: the start, in this order ----
 
@@ -68,6 +74,7 @@ public:
     // ---- for the host: while it runs ----
 
     [[nodiscard]] bool empty() const { return slices_.empty(); }
+    [[nodiscard]] bool is_memory_full() const { return shared_.is_memory_full; }
     void tick();
     void tend();
     void shorten_log(ShardId slice, bool is_very_long);
@@ -87,6 +94,13 @@ public:
 private:
     using Usages = std::map<ShardId, Usage>;  // by keyspace
 
+    // The state of one core's slices, as the home core knows it.
+    struct CoreState {
+        Status health;
+        bool is_refilling = false;
+        std::uint64_t cold_read_count = 0;
+    };
+
     struct Outbox {
         std::vector<KeyCall*> calls;
         std::vector<KeyCall*> answers;
@@ -104,6 +118,7 @@ private:
     Slice& add(ShardId id);
     [[nodiscard]] Usages own_usages();
     void tell_usages();
+    void report_state();
     void show_here(const RingHandle& ring);
     // Calls `work` with the host of each core, on that core; with this one at once.
     template <typename Work>
@@ -124,11 +139,11 @@ private:
     std::vector<Outbox> outboxes_;  // by core
     std::map<env::CoreId, Usages> usages_;
     Status refusal_;
-    Status told_health_;
+    CoreState state_;
     bool may_compact_ = true;
     // On the home core.
     std::map<ShardId, Epoch> shown_;
-    std::map<env::CoreId, Status> healths_;
+    std::map<env::CoreId, CoreState> core_states_;
 };
 
 // Finds the core for what other nodes send to a slice.

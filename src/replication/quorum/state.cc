@@ -28,6 +28,13 @@ State::Counts counts_of(const Row& row) {
             .expiring = quorum::latest_of(row).end.at_ms != 0 ? 1U : 0U};
 }
 
+// Whether a reset at `time` removes additions that were made after it.
+bool has_additions_across(const Row& row, Version time) {
+    return std::ranges::any_of(row.shares, [time](const quorum::Share& share) {
+        return share.born <= time && time < share.last;
+    });
+}
+
 }  // namespace
 
 std::size_t State::index_of(Token token) const {
@@ -247,7 +254,7 @@ Result<Verdict> State::take_row(const Entry& entry) {
         parts_.instruments.repaired_rows.add(has_changed ? 1 : 0);
         return Verdict::kDone;
     }
-    note_hints(entry);
+    KVSTORE_TRY_OK(note_hints(entry));
     return quorum::counts_for_writes(part, parts_.self, holding) ? Verdict::kDone
                                                                  : Verdict::kUncounted;
 }
@@ -279,6 +286,9 @@ Result<bool> State::merge(const Entry& entry, Row copy) {
 
 void State::replace(ByteView place, const Stored& before, const Row& row) {
     const Token token = quorum::token_in(place);
+    if (has_additions_across(before.row, std::max(row.stamp.time, ring_->floor.flush))) {
+        parts_.instruments.unseen_overwrites.add();
+    }
     if (!before.bytes.empty()) {
         tree_.remove(token, quorum::row_digest(place, before.bytes));
         --facts_.rows;
@@ -344,15 +354,18 @@ Status State::trim(ByteView place) {
 
 // ---- hints ----
 
-void State::note_hints(const Entry& entry) {
+Status State::note_hints(const Entry& entry) {
     const std::uint64_t most = parts_.hints_max / ring_->settings.slices;
     for (Decoder nodes(entry.nodes); nodes.ok() && !nodes.at_end();) {
         const NodeId node(nodes.varint());
         const quorum::Member* const member = ring_->find_member(node);
+        if (member == nullptr || member->is_stale || node == parts_.self) {
+            continue;
+        }
         const Bytes key = note_key(node.value(), entry.place);
         ByteView nothing;
-        if (member == nullptr || member->is_stale || node == parts_.self ||
-            parts_.engine.find(Table::kLog, key, &nothing) == storage::Lookup::kFound) {
+        KVSTORE_TRY(const bool has_hint, parts_.engine.find_blocking(Table::kLog, key, &nothing));
+        if (has_hint) {
             continue;
         }
         if ((hints_.contains(node) ? hints_[node] : 0) >= most) {
@@ -362,6 +375,7 @@ void State::note_hints(const Entry& entry) {
         parts_.engine.put(Table::kLog, key, {});
         ++hints_[node];
     }
+    return {};
 }
 
 // A row that has changed since it was sent keeps its note.

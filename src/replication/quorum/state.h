@@ -86,7 +86,6 @@ public:
     [[nodiscard]] const RingHandle& ring() const { return ring_; }
     [[nodiscard]] const Facts& facts() const { return facts_; }
     [[nodiscard]] const Counts& counts() const { return counts_; }
-    // Too high where the engine has evicted rows.
     [[nodiscard]] const std::map<NodeId, std::uint64_t>& hints() const { return hints_; }
     [[nodiscard]] const Held& held(Token token) const { return held_[index_of(token)]; }
     [[nodiscard]] std::uint64_t repaired_rows() const { return repaired_rows_; }
@@ -113,7 +112,7 @@ private:
     void replace(ByteView place, const Stored& before, const Row& row);
     Status keep_for_others(ByteView place, const Row& row);
     Status trim(ByteView place);
-    void note_hints(const Entry& entry);
+    Status note_hints(const Entry& entry);
     Status forget(const Entry& entry);
     void uncount_hints(NodeId node, std::uint64_t count);
 

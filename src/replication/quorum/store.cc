@@ -253,6 +253,14 @@ std::uint64_t Store::memory_bytes() const {
     return counts ? engine_->statistics().memory_bytes : 0;
 }
 
+std::uint64_t Store::take_cold_read_count() {
+    if (state() == nullptr) {
+        return 0;
+    }
+    const std::uint64_t count = engine_->statistics().load_count;
+    return count - std::exchange(taken_cold_read_count_, count);
+}
+
 Usage Store::usage() {
     const State* const now = state();
     if (now == nullptr) {

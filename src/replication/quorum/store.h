@@ -98,6 +98,8 @@ public:
     // Of the kind `memory`; else 0.
     [[nodiscard]] std::uint64_t memory_bytes() const;
     [[nodiscard]] Usage usage();
+    // Rows that were read from the disk since the last call.
+    std::uint64_t take_cold_read_count();
 
 private:
     struct Pending {
@@ -129,6 +131,7 @@ private:
     std::unique_ptr<async::Gate> users_;  // of the engine
     std::deque<Pending> pending_;         // the entries behind applied_
     std::size_t pending_bytes_ = 0;
+    std::uint64_t taken_cold_read_count_ = 0;  // of this engine
     Index applied_;
     Index durable_;
     Index replayed_;  // the last entry that the log has shown

@@ -56,6 +56,7 @@ async::Task<Status> Store::open_engine(ShardDescription description) {
                                 .self = shared_.self(),
                                 .hints_max = shared_.settings.quorum.hints_max});
     applied_ = engine_->applied_index();
+    taken_cold_read_count_ = 0;
     co_return Status();
 }
 

@@ -30,6 +30,8 @@ struct RouteShared {
     rpc::Messenger* transport = nullptr;  // null: there are no other nodes
     NodeId self{1};
     Callback<std::vector<NodeId>(ShardId)> locate{};
+    // Whether the replica here must refuse commands that add data. May be empty.
+    Callback<bool(ShardId)> is_memory_full{};
     NodeCount bytes{};  // of what is on its way to other nodes, or waits for it
     std::size_t bytes_max = 0;
     trace::Tracer* tracer = nullptr;  // null: tracing is off

@@ -1,10 +1,12 @@
 #include "replication/strong/routes.h"
 
+#include <string>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
+#include "mvcc/adds_data.h"
 #include "mvcc/outcome_codec.h"
 #include "replication/strong/digest_checks.h"
 #include "replication/strong/expiry_times.h"
@@ -82,7 +84,10 @@ void serve_comparison(RaftGroup* group,
 
 }  // namespace
 
-void serve_proposal(RaftGroup* group, const ForwardRequest& request, rpc::Responder responder) {
+void serve_proposal(RouteShared& shared,
+                    RaftGroup* group,
+                    const ForwardRequest& request,
+                    rpc::Responder responder) {
     if (group == nullptr) {
         responder.fail(no_replica());
         return;
@@ -99,6 +104,13 @@ void serve_proposal(RaftGroup* group, const ForwardRequest& request, rpc::Respon
     const Status decoded = mvcc::decode_command(request.body, command);
     if (!decoded.ok()) {
         responder.fail(decoded);
+        return;
+    }
+    if (shared.is_memory_full && shared.is_memory_full(request.shard) && mvcc::adds_data(command)) {
+        responder.fail({Code::kMemoryFull,
+                        "memory is full on node " + std::to_string(shared.self.value()) +
+                            ", which leads the shard (limits.memory_bytes_max); delete keys or "
+                            "raise the limit"});
         return;
     }
     unpack_ends(command, group->clock().wall_ms());
@@ -252,7 +264,9 @@ void Routes::on_call(NodeId from, rpc::Received received, rpc::Responder respond
     RoutedGroup* const route = find_with_replica(request->shard);
     RaftGroup* const group = route != nullptr ? route->replica() : nullptr;
     switch (request->kind) {
-        case ForwardKind::kPropose: serve_proposal(group, *request, std::move(responder)); break;
+        case ForwardKind::kPropose:
+            serve_proposal(shared_, group, *request, std::move(responder));
+            break;
         case ForwardKind::kWhoLeads: serve_who_leads(group, std::move(responder)); break;
         case ForwardKind::kAsk:
             if (group == nullptr || (request->whom == AskWhom::kLeader && !group->is_leader())) {

@@ -78,6 +78,9 @@ private:
 };
 
 // Proposes a peer's command and answers with its outcome. Null `group`: there is none here.
-void serve_proposal(RaftGroup* group, const ForwardRequest& request, rpc::Responder responder);
+void serve_proposal(RouteShared& shared,
+                    RaftGroup* group,
+                    const ForwardRequest& request,
+                    rpc::Responder responder);
 
 }  // namespace kvstore::replication

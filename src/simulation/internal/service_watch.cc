@@ -127,6 +127,7 @@ async::Task<void> ServiceWatch::ask_readiness(std::string name, std::uint64_t li
         ward.answers_since = world_.now();
     }
     ward.is_ready = is_ready;
+    ward.was_refilling = answer.ok() && answer->body.find("[-]quorum") != std::string::npos;
     ward.why_not = answer.ok() ? answer->body : std::string();
 }
 
@@ -219,7 +220,8 @@ std::string ServiceWatch::judge(const Member& member, const Ward& ward) const {
         return {};
     }
     const MonotonicTime calm = disturbances_.calm_since();
-    if (!ward.is_ready && calm <= now && now - calm > 2 * kReadyMax) {
+    // A refill takes as long as its data need. QuorumClients checks that it ends.
+    if (!ward.is_ready && !ward.was_refilling && calm <= now && now - calm > 2 * kReadyMax) {
         return member.name + " is not ready, and no fault explains it: " + ward.why_not;
     }
     // A node can know its leader and still get no write through a slow or lossy link. So it is

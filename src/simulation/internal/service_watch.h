@@ -51,6 +51,7 @@ private:
         // Since when every answer of /readyz was the same.
         std::optional<MonotonicTime> answers_since;
         bool is_ready = false;
+        bool was_refilling = false;  // the last answer named the check `quorum`
         std::string why_not;
     };
 
