@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "base/random.h"
 #include "http/client.h"
 #include "kv/keyspace_record.h"
+#include "kv/readable.h"
 #include "kv/remote_read.h"
 #include "replication/strong/raft_group.h"
 #include "sim/world.h"
@@ -151,6 +153,21 @@ protected:
         }
     }
     Status read_after_removal_and_crash();
+    Status write(std::size_t number,
+                 std::string_view keyspace,
+                 mvcc::OperationKind kind,
+                 kv::Consistency level = kv::Consistency::kLinearizable) {
+        kv::CallContext context;
+        context.consistency = level;
+        context.deadline = async::Deadline::after(world().now(), seconds(10));
+        const mvcc::Command command{.operations = {{.kind = kind, .key = "k", .delta = 1}}};
+        return run(number,
+                   kv(number).execute(context, kv(number).find_keyspace(keyspace), &command))
+            .status();
+    }
+    // Whether the replacement of node 3 takes its name, or joins beside its record.
+    enum class Name : std::uint8_t { kSame, kNew };
+    Status change_after_replacement_fills_its_disk(Name name);
 
 private:
     int desk_count_ = 0;
@@ -457,6 +474,171 @@ TEST_F(WholeMembers, ARemovalThatIsNotSettledIsCaught) {
     EXPECT_FALSE(read_after_removal_and_crash().ok());
 }
 #endif
+
+Status system_shard_stopped() {
+    return {Code::kInternal, "the system shard takes no writes"};
+}
+
+// The disk of the new node fills at the worst moment: when it gets a vote in the system shard.
+Status WholeMembers::change_after_replacement_fills_its_disk(Name name) {
+    fleet().emplace(world(), stage().random, 3, 1);
+    for (const std::size_t number : {1U, 2U, 3U}) {
+        fleet()->start(member(number));
+    }
+    until([&] { return fleet()->all_up(); }, "the founders did not start");
+    world().run_for(seconds(3));
+    fleet()->crash(member(3), sim::CrashKind::kKill);
+    world().run_for(seconds(10));
+    const std::size_t fresh = name == Name::kSame ? 3 : 4;
+    if (name == Name::kSame) {
+        fleet()->begin_anew(member(3));
+    } else {
+        fleet()->grow();
+    }
+    const auto has_vote = [&] {
+        return std::ranges::any_of(kv(1).host().statistics(), [](const auto& shard) {
+            return shard.description.id == kv::kSystemShard &&
+                   std::ranges::count(shard.voters, NodeId(4)) > 0;
+        });
+    };
+    for (int ms = 0; ms < 3000 && !has_vote(); ++ms) {
+        world().run_for(std::chrono::milliseconds(1));
+    }
+    member(fresh).host->disk_faults().capacity = 0;
+    // The dead voter is removed within milliseconds, sooner than a full disk would stop the log.
+    member(fresh).host->disk_faults().on(sim::DiskCall::kWrite).chance =
+        name == Name::kSame ? 1'000'000 : 0;
+    const std::string large(100'000, 'x');
+    for (int i = 0; i < 25; ++i) {  // uses up the log space that was allocated before
+        std::vector<cluster::MetadataChange> changes{
+            {.key = "filler" + std::to_string(i), .value = large, .expected = std::nullopt}};
+        const auto deadline = async::Deadline::after(world().now(), seconds(10));
+        if (!run(1, kv(1).metadata().write(std::move(changes), deadline)).ok()) {
+            return system_shard_stopped();
+        }
+    }
+    EXPECT_FALSE(kv(fresh).host().log_health().ok());
+    for (const std::size_t number : {1U, 2U}) {
+        restart(number);
+        world().run_for(seconds(5));
+    }
+    KVSTORE_TRY_OK(write(fresh, "default", mvcc::OperationKind::kPut));
+    kv::CallContext context;
+    context.deadline = async::Deadline::after(world().now(), seconds(10));
+    KVSTORE_TRY_OK(
+        run(fresh, kv(fresh).get(context, kv(fresh).default_keyspace(), "k", Revision())).status());
+    kv::KeyspaceOptions options;
+    options.engine = replication::EngineKind::kMemory;
+    return run(1, kv(1).create_keyspace(context, "later", options)).status();
+}
+
+TEST_F(WholeMembers, TwoHealthyNodesOutlastAFullReplacementOfTheThird) {
+    const Status changed = change_after_replacement_fills_its_disk(Name::kSame);
+
+    EXPECT_TRUE(changed.ok()) << changed.to_string();
+}
+
+TEST_F(WholeMembers, TwoHealthyNodesOutlastAFullNodeThatJoinedBesideADeadOne) {
+    const Status changed = change_after_replacement_fills_its_disk(Name::kNew);
+
+    EXPECT_TRUE(changed.ok()) << changed.to_string();
+}
+
+#if defined(KVSTORE_PLANTED_BUGS)
+TEST_F(WholeMembers, AReplacementThatVotesBeforeTheDeadVoterGoesIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kClusterCountsDeadVoter);
+
+    EXPECT_EQ(change_after_replacement_fills_its_disk(Name::kSame).code(),
+              system_shard_stopped().code());
+}
+
+TEST_F(WholeMembers, AFourthVoterBesideADeadOneIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kClusterCountsDeadVoter);
+
+    EXPECT_EQ(change_after_replacement_fills_its_disk(Name::kNew).code(),
+              system_shard_stopped().code());
+}
+#endif
+
+TEST_F(WholeMembers, ANodeWithAFullDiskSendsReadsToTheLeader) {
+    begin(3, 0);
+    world().run_for(seconds(3));
+    const ShardId shard = kv(1).default_keyspace()->info().shard;
+    const std::size_t full = kv::is_led_here(kv(3).host(), shard) ? 2 : 3;
+    member(full).host->disk_faults().capacity = 0;
+    const std::string large(100'000, 'x');
+    const mvcc::Command put{
+        .operations = {{.kind = mvcc::OperationKind::kPut, .key = "k", .argument = large}}};
+    for (int i = 0; i < 25; ++i) {
+        ASSERT_TRUE(run(1, kv(1).execute({}, kv(1).default_keyspace(), &put)).ok());
+    }
+    world().run_for(seconds(1));
+
+    const auto read = run(full, kv(full).get({}, kv(full).default_keyspace(), "k", Revision()));
+
+    EXPECT_TRUE(read.ok()) << read.status().to_string();
+    EXPECT_EQ(kv(full).host().log_health().code(), Code::kDiskFull);
+}
+
+async::Task<void> limit_memory(kv::Kv* kv, std::uint64_t bytes) {
+    kv->limit_memory(bytes);
+    co_return;
+}
+
+TEST_F(WholeMembers, ReplicasEnforceTheirMemoryLimitOnWritesThroughOtherNodes) {
+    using enum mvcc::OperationKind;
+    fleet().emplace(world(), stage().random, 3, 1);
+    member(4).config.learner = true;
+    for (const std::size_t number : {1U, 2U, 3U}) {
+        fleet()->start(member(number));
+    }
+    until([&] { return fleet()->all_up(); }, "the founders did not start");
+    fleet()->grow();
+    until([&] { return fleet()->all_up() && all_are_active(); }, "a node did not join");
+    const kv::KeyspaceOptions options{.replication = kv::Replication::kQuorum,
+                                      .replication_factor = 3,
+                                      .engine = replication::EngineKind::kMemory,
+                                      .quorum = {.virtual_nodes = 2, .slices = 1}};
+    ASSERT_TRUE(run(4, kv(4).create_keyspace({}, "q", options)).ok());
+    ASSERT_TRUE(write(4, "q", kPut).ok() && write(4, "default", kPut).ok());
+    const auto limit_replicas = [&](std::uint64_t bytes) {
+        for (const std::size_t number : {1U, 2U, 3U}) {
+            run(number, limit_memory(&kv(number), bytes));
+        }
+    };
+
+    limit_replicas(1);
+
+    EXPECT_EQ(write(4, "q", kPut, kv::Consistency::kEventual).code(), Code::kMemoryFull);
+    for (const char* const keyspace : {"default", "q"}) {
+        for (const mvcc::OperationKind kind : {kPut, kIncrement}) {
+            const Status refused = write(4, keyspace, kind);
+            EXPECT_EQ(refused.code(), Code::kMemoryFull) << keyspace;
+            EXPECT_EQ(refused.effect(), Effect::kNone) << keyspace;
+        }
+        EXPECT_TRUE(write(4, keyspace, kDelete).ok()) << keyspace;
+    }
+    limit_replicas(0);
+    EXPECT_TRUE(write(4, "q", kPut).ok() && write(4, "default", kPut).ok());
+}
+
+TEST_F(WholeMembers, ACopyDoesNotTakeOverWhileItsOriginalRestarts) {
+    begin(3, 0);
+    world().run_for(seconds(3));
+    fleet()->crash(member(3), sim::CrashKind::kKill);
+    const sim::DiskImage copy = member(3).host->disk_image();
+    restart(3);
+    world().run_for(seconds(3));
+    fleet()->start_twin(member(3), copy, seconds(60));
+    world().run_for(seconds(2));
+
+    fleet()->crash(member(3), sim::CrashKind::kKill);
+    world().run_for(seconds(7));
+
+    const auto view = kv(1).options().cluster.directory->view();
+    EXPECT_EQ(view->metadata.find_node(NodeId(3))->peer_address,
+              member(3).config.peer_addr.to_string());
+}
 
 // Whatever number the nodes' configuration says.
 TEST_F(WholeMembers, TheJudgeAsksForAsManyCopiesAsAKeyspaceIsToHaveNow) {

@@ -15,6 +15,7 @@
 
 #include "base/planted_bug.h"
 #include "base/random.h"
+#include "http/client.h"
 #include "kv/ring.h"
 #include "replication/quorum/slice_host.h"
 #include "replication/quorum/slice_id.h"
@@ -76,14 +77,26 @@ public:
         }
         world.run_for(seconds(7));
     }
-    void start(std::initializer_list<std::size_t> nodes) {
+    void start(std::initializer_list<std::size_t> nodes, Duration then = seconds(3)) {
         for (const std::size_t node : nodes) {
             fleet_.start(fleet_.at(node - 1));
         }
         for (const std::size_t node : nodes) {
             EXPECT_TRUE(world.run_until([&] { return fleet_.at(node - 1).is_up(); }, seconds(30)));
         }
-        world.run_for(seconds(3));
+        world.run_for(then);
+    }
+
+    bool is_ready(std::size_t node) {
+        desk_ = desk_ != nullptr ? desk_ : &world.add_host("desk");
+        http::Client client(desk_->env(), {.host = host(node).name(), .port = 8080});
+        const http::ClientRequest request{.target = "/readyz"};
+        const auto answer = world.block_on(*desk_, client.request(request, async::Deadline()));
+        return answer.ok() && answer->status == 200;
+    }
+    double metric(std::size_t node, const std::string& name) {
+        const std::string text = run(node, expose(&host(node), fleet_.at(node - 1).node));
+        return std::stod(text.substr(text.find("\n" + name + " ") + name.size() + 2));
     }
 
     Result<kv::CommandOutcome> write(std::size_t node,
@@ -143,6 +156,10 @@ public:
     replication::EngineKind engine = kv::KeyspaceOptions().engine;
 
 private:
+    static async::Task<std::string> expose(sim::Host* on, server::Node* node) {
+        co_return node->registry().expose(on->env().clock.now());
+    }
+
     [[nodiscard]] kv::CallContext at(Consistency level) const {
         kv::CallContext context;
         context.consistency = level;
@@ -152,6 +169,7 @@ private:
 
     Random random_{16};
     internal::Fleet fleet_;
+    sim::Host* desk_ = nullptr;  // the host of is_ready(), made at its first call
 };
 
 constexpr mvcc::Operation kDeleteK{.kind = mvcc::OperationKind::kDelete, .key = "k"};
@@ -264,13 +282,17 @@ bool a_counter_survives_a_lost_log(RingCluster& cluster) {
     cluster.begin(5);
     EXPECT_TRUE(cluster.write(1, add, kOne).ok());
     EXPECT_TRUE(cluster.settles());
-    cluster.kill({3, 4, 5});
+    // Node 1 must not notice, or it takes a new share.
+    for (const std::size_t node : {3U, 4U, 5U}) {
+        cluster.world.isolate(cluster.host(node));
+    }
     EXPECT_TRUE(cluster.write(1, add, kOne).ok());
     cluster.world.run_for(seconds(1));
-    cluster.kill({1, 2});
+    cluster.kill({1, 2, 3, 4, 5});
+    cluster.world.heal_all();
     EXPECT_TRUE(cluster.host(1).remove_path("wal").ok());
     cluster.start({1, 3, 4, 5});
-    cluster.world.run_for(seconds(6));
+    cluster.world.run_for(seconds(45));  // soon after a start, it takes a new share anyway
     EXPECT_TRUE(cluster.write(1, add, kOne).ok());
     cluster.start({2});
     return cluster.settles() && cluster.get(3, "n") == "3";
@@ -572,6 +594,132 @@ bool a_far_stamp_outlives_no_put_of_its_session_and_no_flush(RingCluster& cluste
            cluster.put(1, "new", "v")->stamp.milliseconds() < kv.now_ms() + 1000;
 }
 
+// Node 3 has a share in the counter, misses its reset, and then adds alone.
+template <typename Reset>
+Bytes sum_after_missed(RingCluster& cluster, Reset reset) {
+    cluster.grace_ms = 3'600'000;
+    cluster.begin();
+    EXPECT_TRUE(cluster.write(3, kAddToK, kOne).ok());
+    cluster.kill({3});
+    EXPECT_TRUE(reset());
+    cluster.kill({1, 2});
+    cluster.start({3});
+    for (int i = 0; i < 10; ++i) {
+        EXPECT_TRUE(cluster.write(3, kAddToK, kOne).ok());
+    }
+    cluster.start({1, 2});
+    EXPECT_TRUE(cluster.settles());
+    Bytes sum = cluster.get(1, "k", Consistency::kAll);
+    const bool is_lost = sum == "0" || sum == "absent";
+    EXPECT_EQ(cluster.metric(3, "kvstore_quorum_unseen_overwrites_total"), is_lost ? 1 : 0);
+    return sum;
+}
+
+bool additions_outlive_a_missed_put(RingCluster& cluster) {
+    return sum_after_missed(cluster, [&] { return cluster.put(1, "k", "0").ok(); }) == "10";
+}
+
+bool additions_outlive_a_missed_flush(RingCluster& cluster) {
+    const auto flush = [&cluster] {
+        kv::Kv& kv = cluster.kv(1);
+        return cluster.run(1, kv.delete_range({}, kv.find_keyspace("q"), "", "")).ok();
+    };
+    return sum_after_missed(cluster, flush) == "10";
+}
+
+bool additions_outlive_a_delete_beyond_a_partition(RingCluster& cluster) {
+    cluster.grace_ms = 3'600'000;
+    cluster.begin();
+    cluster.world.isolate(cluster.host(3));
+    EXPECT_TRUE(cluster.write(3, kAddToK, kOne).ok());
+    cluster.world.run_for(seconds(3));
+    EXPECT_TRUE(cluster.write(1, kDeleteK).ok());
+    cluster.world.run_for(seconds(2));
+    EXPECT_TRUE(cluster.write(3, kAddToK, kOne).ok());
+    cluster.world.heal_all();
+    return cluster.settles() && cluster.get(1, "k", Consistency::kAll) == "1";
+}
+
+// As in a rolling restart: node 2 stops as soon as the stale node 3 says that it is ready.
+bool a_returned_node_is_ready_only_when_it_is_filled(RingCluster& cluster) {
+    cluster.configure([](server::Config& config) {
+        config.quorum.stale_after = seconds(2);
+        config.quorum.repair_bytes_per_second = 20'000;
+    });
+    cluster.begin();
+    for (int i = 0; i < 20; ++i) {
+        EXPECT_TRUE(cluster.put(1, std::to_string(i), Bytes(5000, 'v')).ok());
+    }
+    cluster.kill({3});
+    EXPECT_TRUE(cluster.write(1, kDeleteK).ok());
+    cluster.world.run_for(seconds(15));
+    cluster.start({3}, Duration());
+    for (int i = 0; i < 2000 && !cluster.is_ready(3); ++i) {
+        cluster.world.run_for(std::chrono::milliseconds(20));
+    }
+    cluster.kill({2});
+    for (int i = 0; i < 20; ++i) {
+        if (cluster.get(1, std::to_string(i)) == "refused") {
+            return false;
+        }
+    }
+    return cluster.is_ready(3);
+}
+
+// Otherwise a loss in one keyspace would take the nodes out of service for all keyspaces.
+bool a_refill_that_needs_an_operator_leaves_the_node_ready(RingCluster& cluster) {
+    cluster.begin();
+    cluster.wipe({1, 2});
+    EXPECT_FALSE(cluster.is_ready(1));
+    cluster.world.run_for(seconds(20));
+    return cluster.is_ready(1) && cluster.metric(1, "kvstore_quorum_unfilled_parts") > 0;
+}
+
+bool hints_and_metrics_count_right_beyond_memory(RingCluster& cluster) {
+    constexpr int kKeys = 100;
+    cluster.configure([](server::Config& config) { config.lsm_memory_bytes = 1U << 20U; });
+    cluster.engine = replication::EngineKind::kLsm;
+    cluster.begin();
+    for (int i = 0; i < kKeys; ++i) {
+        EXPECT_TRUE(cluster.put(1, std::to_string(i), Bytes(30'000, 'v')).ok());
+    }
+    EXPECT_TRUE(cluster.settles());
+    cluster.kill({3});
+    for (int round = 0; round < 3; ++round) {
+        EXPECT_TRUE(cluster.put(1, "k", "v").ok());
+        EXPECT_TRUE(cluster.run(1, cluster.kv(1).host().persist_all()).ok());
+        for (int i = 0; i < kKeys; ++i) {
+            EXPECT_EQ(cluster.get(1, std::to_string(i), kOne).size(), 30'000U);
+        }
+        cluster.world.run_for(seconds(2));
+    }
+    const ShardId keyspace = cluster.kv(1).find_keyspace("q")->info().shard;
+    const std::uint64_t held = cluster.kv(1).host().slices().usage(keyspace).memory_bytes;
+    double of_shards = 0;
+    for (const replication::ShardStatistics& shard : cluster.kv(1).host().statistics()) {
+        of_shards += static_cast<double>(shard.engine.memory_bytes);
+    }
+    EXPECT_EQ(cluster.metric(1, "kvstore_storage_memory_bytes"),
+              of_shards + static_cast<double>(held));
+    EXPECT_GT(cluster.metric(1, "kvstore_storage_cold_reads_total"), 0);
+    EXPECT_EQ(cluster.metric(1, "kvstore_quorum_hints"), 1);
+    return held > 0;
+}
+
+bool a_node_takes_no_rows_before_it_has_saved_the_keyspace(RingCluster& cluster) {
+    cluster.begin();
+    EXPECT_TRUE(cluster.run(1, cluster.kv(1).drop_keyspace({}, "q")).ok());
+    sim::DiskFaults& faults = cluster.host(3).disk_faults();
+    faults.path_prefix = replication::shard_folder(kvstore::cluster::kSystemShardId) + "/";
+    faults.on(sim::DiskCall::kOpen).chance = 1'000'000;
+    cluster.create(3);
+    const bool has_slice = std::ranges::any_of(
+        cluster.host(3).files(),
+        [&cluster](const std::string& path) { return path.starts_with(cluster.folder); });
+    faults = {};
+    return !has_slice && cluster.settles() && cluster.put(3, "k", "v", Consistency::kAll).ok();
+}
+
 struct Story {
     const char* name;
     bool (*holds)(RingCluster&);
@@ -600,35 +748,43 @@ TEST_P(QuorumStory, HoldsAndCatchesItsBugs) {
 
 std::vector<Story> quorum_stories() {
     using enum PlantedBug;
-    return {{"KeyOfNextYear", a_key_of_next_year_can_be_written, {kQuorumSkipsFirstRound}},
-            {"OneReplica", one_replica_is_no_quorum, {kQuorumCountsStandIns}},
-            {"WipedReplica", a_wiped_replica_answers_no_read, {kQuorumCountsUnfilled}},
-            {"StaleReplica", a_stale_replica_brings_nothing_back, {kQuorumMergesStaleReplica}},
-            {"Tombstone", a_tombstone_waits_for_every_replica, {kQuorumMarksByTime}},
-            {"Hint",
-             a_hint_stays_until_it_is_confirmed,
-             {kQuorumHintOutsideBatch, kQuorumForgetsHintEarly}},
-            {"Restart", stamps_rise_over_a_restart, {kQuorumStampsFall}},
-            {"FarClock", a_far_clock_gives_no_stamp, {kQuorumTrustsFarClock}},
-            {"LostLog", a_counter_survives_a_lost_log, {kQuorumReusesCounterLife}, 5},
-            {"Partition", both_sides_of_a_partition_keep_their_writes, {}, 5},
-            {"OtherFactor", the_factor_changes_without_a_failed_request, {}, 5},
-            {"SessionAdds", a_session_sees_its_additions_on_every_node, {}, 5},
-            {"SessionWaits", a_session_waits_for_its_additions_and_ends},
-            {"MissedPersist", a_counter_outlives_a_missed_persist},
-            {"FullMemory", full_memory_is_freed_before_the_grace_ends},
-            {"Loss", each_loss_waits_until_it_is_accepted},
-            {"LossOfOnlyCopy", the_loss_of_an_only_copy_can_be_accepted},
-            {"LossBesideStale", an_accepted_loss_falls_back_on_a_stale_replica},
-            {"YoungKeyspace", every_node_knows_a_keyspace_that_was_just_made},
-            {"WriteDuringFill", a_filling_replica_confirms_no_write_that_it_dropped},
-            {"RoomOfReads", reads_bring_no_values_beyond_their_room},
-            {"MixedBatch", a_batch_reads_the_writes_before_it},
-            {"PowerCut", an_unsynced_replica_compares_before_it_answers},
-            {"ForgottenKey", a_forgotten_key_is_not_learned_from_a_replica_that_is_behind},
-            {"SlowClock", the_slower_of_two_clocks_shortens_no_lifetime},
-            {"FarStamp", a_far_stamp_outlives_no_put_of_its_session_and_no_flush},
-            {"FlushAndDrop", a_flush_and_a_drop_reach_an_absent_node}};
+    return {
+        {"KeyOfNextYear", a_key_of_next_year_can_be_written, {kQuorumSkipsFirstRound}},
+        {"OneReplica", one_replica_is_no_quorum, {kQuorumCountsStandIns}},
+        {"WipedReplica", a_wiped_replica_answers_no_read, {kQuorumCountsUnfilled}},
+        {"StaleReplica", a_stale_replica_brings_nothing_back, {kQuorumMergesStaleReplica}},
+        {"Tombstone", a_tombstone_waits_for_every_replica, {kQuorumMarksByTime}},
+        {"Hint",
+         a_hint_stays_until_it_is_confirmed,
+         {kQuorumHintOutsideBatch, kQuorumForgetsHintEarly}},
+        {"Restart", stamps_rise_over_a_restart, {kQuorumStampsFall}},
+        {"FarClock", a_far_clock_gives_no_stamp, {kQuorumTrustsFarClock}},
+        {"LostLog", a_counter_survives_a_lost_log, {kQuorumReusesCounterLife}, 5},
+        {"Partition", both_sides_of_a_partition_keep_their_writes, {}, 5},
+        {"OtherFactor", the_factor_changes_without_a_failed_request, {}, 5},
+        {"SessionAdds", a_session_sees_its_additions_on_every_node, {}, 5},
+        {"SessionWaits", a_session_waits_for_its_additions_and_ends},
+        {"MissedPersist", a_counter_outlives_a_missed_persist},
+        {"FullMemory", full_memory_is_freed_before_the_grace_ends},
+        {"Loss", each_loss_waits_until_it_is_accepted},
+        {"LossOfOnlyCopy", the_loss_of_an_only_copy_can_be_accepted},
+        {"LossBesideStale", an_accepted_loss_falls_back_on_a_stale_replica},
+        {"YoungKeyspace", every_node_knows_a_keyspace_that_was_just_made},
+        {"WriteDuringFill", a_filling_replica_confirms_no_write_that_it_dropped},
+        {"RoomOfReads", reads_bring_no_values_beyond_their_room},
+        {"MixedBatch", a_batch_reads_the_writes_before_it},
+        {"PowerCut", an_unsynced_replica_compares_before_it_answers},
+        {"ForgottenKey", a_forgotten_key_is_not_learned_from_a_replica_that_is_behind},
+        {"SlowClock", the_slower_of_two_clocks_shortens_no_lifetime},
+        {"FarStamp", a_far_stamp_outlives_no_put_of_its_session_and_no_flush},
+        {"MissedPut", additions_outlive_a_missed_put, {kQuorumDropsShareByBirth}},
+        {"MissedFlush", additions_outlive_a_missed_flush, {kQuorumDropsShareByBirth}},
+        {"MissedDelete", additions_outlive_a_delete_beyond_a_partition, {kQuorumDropsShareByBirth}},
+        {"Readiness", a_returned_node_is_ready_only_when_it_is_filled, {kQuorumReadyWhileUnfilled}},
+        {"StalledRefill", a_refill_that_needs_an_operator_leaves_the_node_ready},
+        {"BeyondMemory", hints_and_metrics_count_right_beyond_memory},
+        {"UnsavedKeyspace", a_node_takes_no_rows_before_it_has_saved_the_keyspace},
+        {"FlushAndDrop", a_flush_and_a_drop_reach_an_absent_node}};
 }
 
 INSTANTIATE_TEST_SUITE_P(Rules,
