@@ -112,7 +112,7 @@ private:
 
     // An alias may have moved since `wrapped` was made. Without a KeyId, KMS uses the key that the
     // ciphertext names. That key must be in the alias's account: otherwise write access to the
-    // files would be enough to plant a key from any account. See docs/adr/0040-kms-aliases.md.
+    // files would be enough to plant a key from any account. See docs/adr/0036-kms-aliases.md.
     async::Task<Result<Reply>> decrypt_with_former_key(Bytes wrapped) {
         Result<Reply> former = co_await call(kDecrypt, std::string(), std::move(wrapped));
         const Code code = former.status().code();
