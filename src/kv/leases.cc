@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <charconv>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "async/all_of.h"
 #include "base/hash.h"
+#include "kv/internal/lease_batch.h"
 #include "kv/internal/lease_home.h"
 #include "kv/internal/request.h"
 #include "kv/internal/ticket.h"
@@ -58,7 +60,9 @@ async::Task<Status> delete_leased(Inner* inner,
                                   const CallContext* context,
                                   ShardHandle shard,
                                   LeaseId lease) {
-    const Inquiry asked{.kind = Inquiry::Kind::kLeasedKeys, .lease = lease};
+    const Inquiry asked{
+        .kind = Inquiry::Kind::kLeasedKeys, .revision = kPageToDelete, .lease = lease};
+    std::optional<Bytes> last_first;
     for (Tries tries(*inner, context->deadline);;) {
         KVSTORE_CO_TRY(const Finding found,
                        co_await find_leased_keys(inner, shard, asked, context->deadline));
@@ -76,7 +80,10 @@ async::Task<Status> delete_leased(Inner* inner,
         }
         const Pending pending = inner->propose_own(shard->id(), command, context->deadline);
         KVSTORE_CO_TRY(const CommandOutcome outcome, co_await pending->done());
-        if (!outcome.changed) {
+        // The shard's leader deletes these keys too, and may have been faster.
+        const bool is_same_page =
+            std::exchange(last_first, found.keys.front()) == found.keys.front();
+        if (!outcome.changed && is_same_page) {
             KVSTORE_CO_TRY_OK(co_await tries.pause(mvcc::locked_status()));
         }
     }

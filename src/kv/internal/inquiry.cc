@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/internal/lease_batch.h"
 #include "kv/internal/past_inquiry.h"
 #include "kv/internal/read_place.h"
 #include "mvcc/claims.h"
@@ -230,6 +231,10 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env,
         const LeaseTime time{.logged_ms = group.facts().last_stamp.milliseconds(),
                              .now_ms = group.now_ms()};
         look_in_ledger(*group.ledger(), *inquiry, time, finding);
+    }
+    if (inquiry->kind == Inquiry::Kind::kLeasedKeys && inquiry->revision == kPageToDelete) {
+        KVSTORE_CO_TRY(const std::size_t count, co_await count_deletable(shard, &finding.keys));
+        finding.keys.resize(count);
     }
     co_return finding;
 }

@@ -1,10 +1,10 @@
 // The ends of leases.
 #include <algorithm>
-#include <deque>
 #include <set>
 #include <vector>
 
 #include "base/planted_bug.h"
+#include "kv/internal/lease_batch.h"
 #include "kv/internal/lease_home.h"
 #include "kv/internal/upkeep.h"
 
@@ -52,7 +52,10 @@ async::Task<bool> carry_out(Tended tended, const mvcc::Command* command) {
 }
 
 // The keys of one lease go in one command, unless they are too many or some are locked.
-mvcc::Command plan_ends(const Tended& tended, const mvcc::Ledger& ledger, std::deque<Bytes>& keys) {
+mvcc::Command plan_ends(const Tended& tended,
+                        const mvcc::Ledger& ledger,
+                        std::vector<Bytes>& keys) {
+    keys.reserve(kLeasedKeysAtOnce);  // the command views them, so they must not move
     const std::uint64_t now_ms = tended.shard->group().now_ms();
     mvcc::Command command;
     std::size_t bytes = 0;
@@ -83,10 +86,31 @@ mvcc::Command plan_ends(const Tended& tended, const mvcc::Ledger& ledger, std::d
     return command;
 }
 
+// Leaves at most `count` deletes. Only the first lease with keys is ever split by that.
+void keep_deletes(mvcc::Command& command, std::size_t count) {
+    std::vector<mvcc::Operation>& operations = command.operations;
+    std::size_t seen = 0;
+    const auto end = std::ranges::find_if(operations, [&](const mvcc::Operation& operation) {
+        return operation.kind == OperationKind::kDeleteLeased && ++seen > count;
+    });
+    if (end == operations.end()) {
+        return;
+    }
+    const auto first =
+        std::ranges::find(operations, OperationKind::kDeleteLeased, &mvcc::Operation::kind);
+    const auto lease_start = std::ranges::find(operations, end->lease, &mvcc::Operation::lease);
+    operations.erase(lease_start == first ? end : lease_start, operations.end());
+}
+
 async::Task<void> end_leases(Tended tended) {
     for (bool goes_on = true; goes_on && tended.ledger() != nullptr;) {
-        std::deque<Bytes> keys;
-        const mvcc::Command command = plan_ends(tended, *tended.ledger(), keys);
+        std::vector<Bytes> keys;
+        mvcc::Command command = plan_ends(tended, *tended.ledger(), keys);
+        const Result<std::size_t> count = co_await count_deletable(tended.shard, &keys);
+        if (!count.ok() || tended.ledger() == nullptr) {
+            co_return;
+        }
+        keep_deletes(command, *count);
         goes_on = co_await carry_out(tended, &command);
     }
 }
