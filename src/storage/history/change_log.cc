@@ -194,9 +194,12 @@ void ChangeLog::limit_file_bytes(std::uint64_t bytes) {
 
 void ChangeLog::limit_memory(std::uint64_t bytes) {
     constexpr std::uint64_t kFlushesBehindMax = 16;
+    // A backlog above this size is kept in proportion to `bytes`, since no budget counts it.
+    constexpr std::uint64_t kSmallBacklogBytes = 16U << 20U;
     bytes = std::max(bytes, options_.span_bytes);
     flush_bytes_ = std::min(options_.flush_bytes, bytes);
-    backlog_bytes_max_ = std::min(options_.tail_bytes_max, kFlushesBehindMax * bytes);
+    backlog_bytes_max_ = std::min(
+        {options_.tail_bytes_max, kFlushesBehindMax * bytes, std::max(bytes, kSmallBacklogBytes)});
 }
 
 void ChangeLog::give_up_oldest_file() {

@@ -1,6 +1,7 @@
 #include "storage/memory/arena.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <functional>
 #include <utility>
@@ -18,6 +19,16 @@ struct Indirect {
     std::uint64_t size;
 };
 static_assert(sizeof(Indirect) == Arena::kSlotSizeMin);
+
+// What such a blob takes on the heap. jemalloc has four size classes for each doubling, and adds a
+// page to those from 16 KiB on: a blob of 16,000 bytes takes 20,480.
+std::uint64_t heap_bytes_of(std::uint64_t size) {
+    constexpr std::uint64_t kPaddedMin = 16U << 10U;
+    constexpr std::uint64_t kPadding = 4U << 10U;
+    const std::uint64_t step = std::bit_floor(size) / 4;
+    const std::uint64_t rounded = (size + step - 1) / step * step;
+    return rounded + (rounded >= kPaddedMin ? kPadding : 0);
+}
 
 }  // namespace
 
@@ -70,7 +81,7 @@ Arena::Blob Arena::allocate(std::size_t size) {
     const Indirect indirect{.data = data.release(), .size = size};
     store_fixed(slot.data, indirect);
     memory_bytes_ += size;
-    used_bytes_ += size;
+    used_bytes_ += heap_bytes_of(size);
     return {.ref = slot.ref, .data = indirect.data};
 }
 
@@ -104,6 +115,13 @@ Arena::Blob Arena::allocate_in(std::size_t size_class) {
         ++page.mark;
     }
     ++page.used;
+    if (size_class < kBlobClassCount) {
+        if (remainders_[size_class] == 0) {
+            remainders_[size_class] = page.capacity;
+            --surplus_count_;
+        }
+        --remainders_[size_class];
+    }
     if (page.used == page.capacity) {
         unlink_page(list, number);
     }
@@ -120,7 +138,7 @@ void Arena::free(Ref ref) {
             address.base + static_cast<std::size_t>(ref & kSlotMask) * address.slot_size);
         const std::unique_ptr<char[]> data(indirect.data);
         memory_bytes_ -= indirect.size;
-        used_bytes_ -= indirect.size;
+        used_bytes_ -= heap_bytes_of(indirect.size);
     }
     free_slot(ref);
 }
@@ -143,6 +161,10 @@ void Arena::free_slot(Ref ref) {
     used_bytes_ -= address.slot_size;
     const bool was_full = page.used == page.capacity;
     --page.used;
+    if (page.size_class < kBlobClassCount && ++remainders_[page.size_class] == page.capacity) {
+        remainders_[page.size_class] = 0;
+        ++surplus_count_;
+    }
     if (page.used == 0) {
         if (!was_full && !page.is_evacuating) {
             unlink_page(with_room_[page.size_class], number);
@@ -162,10 +184,15 @@ void Arena::assign_page(std::uint32_t number, std::size_t size_class) {
     }
     --block.free_count;
     ++assigned_count_;
+    surplus_count_ += size_class < kBlobClassCount ? 1U : 0U;
     if (page.is_dropped) {
         page.is_dropped = false;
-        --block.dropped_count;
         memory_bytes_ += kPageSize;
+        if (--block.dropped_count == 0) {
+            block.memory.allow_huge_pages();
+        }
+    } else {
+        --resident_free_count_;
     }
     const std::size_t slot_size = slot_size_of(size_class);
     page.capacity =
@@ -191,6 +218,8 @@ void Arena::release_page(std::uint32_t number) {
     Block& block = blocks_[page.block];
     ++block.free_count;
     --assigned_count_;
+    ++resident_free_count_;
+    surplus_count_ -= page.size_class < kBlobClassCount ? 1U : 0U;
     if (block.memory.size() != kHugePageSize || block.free_count != kPagesPerHugeBlock) {
         return;
     }
@@ -227,6 +256,7 @@ void Arena::add_block() {
     block.memory = MappedBlock(is_small ? kPageSize : kHugePageSize, MappedBlock::Huge::kAtOnce);
     block.page_first = page_first;
     block.free_count = page_count;
+    resident_free_count_ += page_count;
     memory_bytes_ += block.memory.size();
     unused_block_count_ += is_small ? 0 : 1;
     for (std::uint32_t i = page_count; i-- > 0;) {
@@ -241,6 +271,7 @@ void Arena::add_block() {
 void Arena::release_block(std::uint32_t number) {
     Block& block = blocks_[number];
     memory_bytes_ -= block.memory_bytes();
+    resident_free_count_ -= block.free_count - block.dropped_count;
     block.memory = MappedBlock();
     block.dropped_count = 0;
     vacant_blocks_.push_back(number);
@@ -330,9 +361,13 @@ void Arena::drop_free_pages() {
         Page& page = pages_[at];
         if (!page.is_dropped) {
             Block& block = blocks_[page.block];
+            if (block.dropped_count == 0) {
+                block.memory.forbid_huge_pages();
+            }
             block.memory.drop_content((at - block.page_first) * kPageSize, kPageSize);
             page.is_dropped = true;
             ++block.dropped_count;
+            --resident_free_count_;
             memory_bytes_ -= kPageSize;
         }
     }
@@ -372,6 +407,7 @@ bool Arena::dismantle_step() {
 
 void Arena::check() const {
     std::uint64_t used_bytes = 0;
+    std::array<std::uint64_t, kClassCount> free_slots{};
     for (std::uint32_t number = 1; number < pages_.size(); ++number) {
         const Page& page = pages_[number];
         if (!page.is_assigned) {
@@ -388,8 +424,19 @@ void Arena::check() const {
         }
         KVSTORE_ASSERT(page.used + free_count == page.mark);
         used_bytes += static_cast<std::uint64_t>(page.used) * address.slot_size;
+        free_slots[page.size_class] += std::uint64_t{page.capacity} - page.used;
     }
     KVSTORE_ASSERT(used_bytes <= used_bytes_);
+    std::uint64_t surplus_count = 0;
+    for (std::size_t size_class = 0; size_class < kBlobClassCount; ++size_class) {
+        surplus_count += free_slots[size_class] / (kPageSize / slot_size_of(size_class));
+    }
+    KVSTORE_ASSERT(surplus_count == surplus_count_);
+    std::uint32_t resident_free_count = 0;
+    for (std::uint32_t at = free_pages_.head; at != kNone; at = pages_[at].next) {
+        resident_free_count += pages_[at].is_dropped ? 0U : 1U;
+    }
+    KVSTORE_ASSERT(resident_free_count == resident_free_count_);
 }
 
 }  // namespace kvstore::storage::memory

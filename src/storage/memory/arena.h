@@ -90,8 +90,14 @@ public:
 
     // What the system has given us.
     [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }
-    // Of that, what blobs and nodes were asked for.
+    // What blobs and nodes take: their slots, and for large blobs what the heap gives them.
     [[nodiscard]] std::uint64_t used_bytes() const { return used_bytes_; }
+    // What an evacuation would give back, apart from the free pages of one block.
+    [[nodiscard]] std::uint64_t reclaimable_bytes() const {
+        constexpr std::uint32_t kKeptCount = kHugePageSize / kPageSize;
+        return (surplus_count_ + std::max(resident_free_count_, kKeptCount) - kKeptCount) *
+               kPageSize;
+    }
     // The share of all page numbers that is in use. At 1 the next page ends the process.
     [[nodiscard]] double fill() const {
         return static_cast<double>(assigned_count_) / kPageCountMax;
@@ -181,8 +187,12 @@ private:
     std::vector<std::uint32_t> vacant_pages_;   // first page numbers of released huge blocks
     PageList free_pages_;
     std::array<PageList, kClassCount> with_room_;
-    std::uint32_t unused_block_count_ = 0;  // huge blocks whose pages are all free
-    std::uint32_t assigned_count_ = 0;      // pages
+    std::uint32_t unused_block_count_ = 0;   // huge blocks whose pages are all free
+    std::uint32_t assigned_count_ = 0;       // pages
+    std::uint32_t resident_free_count_ = 0;  // free pages that were not dropped
+    // The free slots of each blob class add up to some whole pages, summed here, and a remainder.
+    std::uint32_t surplus_count_ = 0;
+    std::array<std::uint16_t, kBlobClassCount> remainders_{};
     std::uint64_t memory_bytes_ = 0;
     std::uint64_t used_bytes_ = 0;
 };

@@ -58,9 +58,21 @@ void hide_from_leak_checker([[maybe_unused]] const char* data, [[maybe_unused]] 
 MappedBlock::MappedBlock(std::size_t size, Huge huge)
     : data_(size < kHugePageSize ? map_pages(size) : map_huge_pages(size)), size_(size) {
     show_to_leak_checker(data_, size_);
-    if (size >= kHugePageSize && huge == Huge::kAtOnce) {
-        // Only advice: without huge pages everything works, at the cost of more TLB misses.
-        static_cast<void>(madvise(data_, size, MADV_HUGEPAGE));
+    if (huge == Huge::kAtOnce) {
+        allow_huge_pages();
+    }
+}
+
+// Only advice: without huge pages everything works, at the cost of more TLB misses.
+void MappedBlock::allow_huge_pages() {
+    if (size_ >= kHugePageSize) {
+        static_cast<void>(madvise(data_, size_, MADV_HUGEPAGE));
+    }
+}
+
+void MappedBlock::forbid_huge_pages() {
+    if (size_ >= kHugePageSize) {
+        static_cast<void>(madvise(data_, size_, MADV_NOHUGEPAGE));
     }
 }
 

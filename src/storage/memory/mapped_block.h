@@ -35,6 +35,9 @@ public:
 
     // Gives part of the memory back while its addresses stay readable: they read as zero.
     void drop_content(std::size_t offset, std::size_t size);
+    // While huge pages are allowed, the kernel may make dropped parts resident again.
+    void forbid_huge_pages();
+    void allow_huge_pages();
 
 private:
     void unmap() noexcept;

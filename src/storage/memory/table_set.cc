@@ -211,18 +211,19 @@ bool TableSet::dismantle(std::uint64_t safe_epoch) {
 }
 
 bool TableSet::compact_step() {
-    if (!compact_from_.has_value()) {
-        slot(static_cast<Table>(compact_table_))->arena().begin_evacuation();
+    MemoryTable& table = *slot(static_cast<Table>(compact_table_));
+    if (!compact_from_.has_value() && table.arena().begin_evacuation() > 0) {
         compact_from_.emplace();
     }
-    MemoryTable& table = *slot(static_cast<Table>(compact_table_));
     ++generation_;
-    compact_from_ = table.move_entries(*compact_from_, kCompactEntriesPerStep);
+    if (compact_from_.has_value()) {
+        compact_from_ = table.move_entries(*compact_from_, kCompactEntriesPerStep);
+    }
+    collect();
     if (!compact_from_.has_value()) {
         table.arena().end_evacuation();
         compact_table_ = (compact_table_ + 1) % kTableCount;
     }
-    collect();
     return compact_from_.has_value() || compact_table_ != 0;
 }
 
@@ -239,6 +240,14 @@ std::uint64_t TableSet::memory_bytes() const {
     }
     for (const Dying& dying : dying_) {
         bytes += dying.table->memory_bytes();
+    }
+    return bytes;
+}
+
+std::uint64_t TableSet::reclaimable_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& table : tables_) {
+        bytes += table->arena().reclaimable_bytes();
     }
     return bytes;
 }

@@ -103,6 +103,8 @@ public:
     [[nodiscard]] bool batch_is_open() const { return batch_is_open_; }
     [[nodiscard]] std::uint64_t generation() const { return generation_; }
     [[nodiscard]] std::uint64_t memory_bytes() const;
+    // The part of that which a round of compact_step() would give back.
+    [[nodiscard]] std::uint64_t reclaimable_bytes() const;
 
     [[nodiscard]] std::unique_ptr<RowReader> add_reader();
 

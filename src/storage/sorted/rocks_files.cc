@@ -32,11 +32,13 @@ constexpr int kPausesMax = 250;
 constexpr Duration kPause = std::chrono::milliseconds(20);
 constexpr Duration kReadersPatience = std::chrono::seconds(30);
 
-// A database of one level is merged before RocksDB would, where that takes about a tenth of the
-// time: each file keeps a descriptor, and an idle shard would never free what was deleted.
+// A database is merged before RocksDB would, where that takes about a tenth of the time. One of a
+// single level is merged to keep few files open, and when many rows were erased. Any is merged when
+// its records have shrunk by much, since the small files that delete or replace them cause no merge.
 constexpr std::uint64_t kFilesOfOneLevel = 4;
 constexpr std::uint64_t kEarlyUnmergedMin = 4;
 constexpr std::uint64_t kEarlyErasedMin = 256;
+constexpr std::uint64_t kEarlyShrunkDivisor = 3;
 constexpr std::uint64_t kEarlySpareBytes = 16U << 20U;
 constexpr std::uint64_t kMergedRowsPerTend = 100'000;
 constexpr std::uint64_t kMergedBytesPerTend = 32U << 20U;
@@ -153,6 +155,7 @@ private:
     async::Task<void> wait_for_merges();
     void merge_if_due(std::uint64_t tends);
     async::Task<void> merge(std::uint64_t room_min);
+    async::Task<void> merge_next_level();
     void look_for_merged_files();
     async::Task<void> remove_merged_files();
     [[nodiscard]] std::optional<StoredState> state_after(const Cut& cut) const;
@@ -174,7 +177,10 @@ private:
     std::vector<Retired> retired_;
     std::uint64_t run_count_ = 0;
     std::uint64_t erased_count_ = 0;  // by cuts, since the last early merge
+    std::uint64_t shrunk_bytes_ = 0;  // the same
     std::uint64_t merge_wait_ = 0;    // in calls of tend()
+    std::uint64_t levels_left_ = 0;   // through which the early merge has yet to go
+    bool is_starting_merge_ = false;
     std::uint64_t cancel_count_ = 0;
     std::uint64_t merge_count_ = 0;  // as of the last tend()
     int looks_left_ = 0;
@@ -302,6 +308,7 @@ async::Task<Status> RocksFiles::write(const Cut* cut, const StoredState* state) 
     }
     if (written.ok()) {
         erased_count_ += walk.erased_count();
+        shrunk_bytes_ += cut->shrunk_bytes;
     } else {
         Callback<void()> discard = [&writer] {
             writer.discard();
@@ -324,33 +331,57 @@ async::Task<void> RocksFiles::wait_for_merges() {
 }
 
 void RocksFiles::merge_if_due(std::uint64_t tends) {
-    if (database_ == nullptr || is_closing_ || !check().ok()) {
+    if (database_ == nullptr || is_closing_ || is_starting_merge_ || !check().ok()) {
         return;
     }
     const DatabaseEvents& events = database_->events();
     const std::uint64_t rows = events.key_count;
     const std::uint64_t bytes = events.file_bytes;
-    const bool has_erased_much = erased_count_ >= std::max(kEarlyErasedMin, rows / 2);
-    const bool is_wanted = events.unmerged_count >= (has_erased_much ? 1 : kEarlyUnmergedMin) &&
-                           bytes <= kFilesOfOneLevel * options_.file_bytes;
+    const bool is_small = bytes <= kFilesOfOneLevel * options_.file_bytes;
+    const bool frees_much = (is_small && erased_count_ >= std::max(kEarlyErasedMin, rows / 2)) ||
+                            shrunk_bytes_ >= std::max(kMergedBytesMin, bytes / kEarlyShrunkDivisor);
+    const bool is_wanted = frees_much || (is_small && events.unmerged_count >= kEarlyUnmergedMin);
     merge_wait_ = is_wanted ? merge_wait_ + tends : 0;
-    if (is_wanted && merge_wait_ >= (rows / kMergedRowsPerTend) + (bytes / kMergedBytesPerTend)) {
-        merge_wait_ = erased_count_ = 0;
-        // After deletes it is worth a try on any disk, since it frees room.
-        gate_.spawn(merge(has_erased_much ? 0 : (2 * bytes) + kEarlySpareBytes));
+    if (!is_wanted || merge_wait_ < (rows / kMergedRowsPerTend) + (bytes / kMergedBytesPerTend)) {
+        if (levels_left_ > 0) {
+            gate_.spawn(merge_next_level());
+        }
+        return;
     }
+    merge_wait_ = 0;
+    // A small merge that frees space is tried on any disk. A large one needs space for its output.
+    const std::uint64_t output_bytes = is_small ? 0 : bytes - std::min(bytes, shrunk_bytes_);
+    gate_.spawn(merge(frees_much ? output_bytes : (2 * bytes) + kEarlySpareBytes));
 }
 
 // A failure that matters is remembered by the database.
 async::Task<void> RocksFiles::merge(std::uint64_t room_min) {
+    is_starting_merge_ = true;
     const auto space = co_await env_.disk.space();
-    if (space.ok() && space->available < room_min) {
-        co_return;
+    if (!space.ok() || space->available >= room_min) {
+        erased_count_ = shrunk_bytes_ = 0;
+        std::uint64_t depth = 1;
+        Callback<Status()> work = [this, &depth] {
+            depth = database_->depth();
+            return database_->merge_soon();
+        };
+        static_cast<void>(co_await run_off_core(&env_.disk, std::move(work)));
+        levels_left_ = depth - 1;
     }
-    Callback<Status()> work = [this] {
-        return database_->merge_soon();
+    is_starting_merge_ = false;
+}
+
+// A merge takes rows down by one level, and what they replace may be in the last one.
+async::Task<void> RocksFiles::merge_next_level() {
+    is_starting_merge_ = true;
+    bool has_started = false;
+    Callback<Status()> work = [this, &has_started] {
+        has_started = !database_->is_merging();
+        return has_started ? database_->merge_soon() : Status();
     };
     static_cast<void>(co_await run_off_core(&env_.disk, std::move(work)));
+    levels_left_ -= has_started ? 1U : 0U;
+    is_starting_merge_ = false;
 }
 
 // Where a read or an ingestion had the inputs of a merge at its end, RocksDB leaves them until its

@@ -26,6 +26,8 @@ struct Cut {
 
     Index applied;
     std::array<OfTable, kTableCount> tables;
+    // By about how much the records have become smaller. The files keep that until they are merged.
+    std::uint64_t shrunk_bytes = 0;
 };
 
 // What a view is for.

@@ -1,10 +1,13 @@
 // What the engine keeps in memory, and what it costs to read the rest.
 #include <cstdint>
+#include <fstream>
 #include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
 
+#include "base/coding.h"
+#include "base/random.h"
 #include "storage/history/change_log.h"
 #include "storage/tiered/testing/engine_fixture.h"
 
@@ -16,6 +19,23 @@ constexpr std::uint64_t kMebibyte = 1U << 20U;
 Bytes key_of(std::uint64_t number) {
     const Bytes key = std::to_string(number);
     return Bytes(8 - key.size(), '0') + key;
+}
+
+Bytes incompressible_value(std::size_t size) {
+    Random random(size);
+    Bytes value;
+    while (value.size() < size) {
+        put_big_endian64(value, random.next());
+    }
+    return value;
+}
+
+// By this thread, through system calls.
+std::uint64_t bytes_read_so_far() {
+    std::string name;
+    std::uint64_t bytes = 0;
+    std::ifstream("/proc/thread-self/io") >> name >> bytes;
+    return bytes;
 }
 
 class EngineMemory : public EngineFixture {
@@ -44,6 +64,54 @@ protected:
             count += reader->find(key_of(from), &value) == Lookup::kFound ? 1U : 0U;
         }
         return count;
+    }
+
+    void commit_next() { commit(engine().applied_index().value() + 1); }
+
+    // Returns: the statistic, once it is below `bound` or has had plenty of time.
+    std::uint64_t tend_until_below(std::uint64_t EngineStatistics::* statistic,
+                                   std::uint64_t bound) {
+        for (int i = 0; i < 10'000 && engine().statistics().*statistic >= bound; ++i) {
+            engine().tend();
+            pause();
+        }
+        return engine().statistics().*statistic;
+    }
+
+    // Writes about 8 MiB of values of one size, and erases 19 of 20.
+    void write_and_thin_out(std::size_t size) {
+        const Bytes prefix = std::to_string(size);
+        const std::uint64_t count = 8 * kMebibyte / size;
+        for (std::uint64_t number = 0; number < count; ++number) {
+            engine().put(Table::kCurrent, prefix + key_of(number), Bytes(size, 'v'));
+        }
+        commit_next();
+        for (std::uint64_t number = 0; number < count; ++number) {
+            if (number % 20 != 0) {
+                engine().erase(Table::kCurrent, prefix + key_of(number));
+            }
+        }
+        commit_next();
+    }
+
+    // 8 MiB in the last of several levels, beside many small rows.
+    void store_large_values() {
+        open(with_budget(64 * kMebibyte));
+        const Bytes value = incompressible_value(128U << 10U);
+        for (std::uint64_t number = 0; number < 2'048; ++number) {
+            engine().put(Table::kCurrent, key_of(number), number % 32 == 0 ? value : "small");
+        }
+        commit_next();
+        persist();
+        ASSERT_TRUE(run(engine().compact()).ok());
+        ASSERT_GT(engine().statistics().disk_bytes, 8 * kMebibyte);
+    }
+
+    Bytes first_expiry() {
+        const std::unique_ptr<View> view = engine().view();
+        const std::unique_ptr<Cursor> cursor = view->cursor(Table::kExpiry);
+        cursor->seek({});
+        return cursor->valid() ? Bytes(cursor->key()) : "none";
     }
 
     void tend_until_resident() {
@@ -269,6 +337,131 @@ TEST_F(EngineMemory, AKeyThatIsWrittenOftenGoesToTheFilesOnce) {
     persist();
 
     EXPECT_LT(engine().statistics().disk_bytes, 120'000U);
+}
+
+TEST_F(EngineMemory, ScatteredDeletesGiveMemoryBackInTheKindMemory) {
+    EngineOptions options;
+    options.evicts = false;
+    open(options);
+
+    write_and_thin_out(1000);
+
+    EXPECT_LT(tend_until_below(&EngineStatistics::memory_bytes, 2 * kMebibyte), 2 * kMebibyte);
+    EXPECT_EQ(find(Table::kCurrent, "1000" + key_of(8000)), Bytes(1000, 'v'));
+}
+
+TEST_F(EngineMemory, ChangingValueSizesStayWithinTheBudgetWithoutEviction) {
+    EngineOptions options;
+    options.memory = make_shared_memory(32 * kMebibyte);
+    open(options);
+
+    for (std::size_t size = 2000; size <= 6000; size += 1000) {
+        write_and_thin_out(size);
+    }
+
+    EXPECT_LT(tend_until_below(&EngineStatistics::memory_bytes, 6 * kMebibyte), 6 * kMebibyte);
+    EXPECT_TRUE(run(engine().verify()).ok());
+}
+
+TEST_F(EngineMemory, TheBudgetCountsWhatTheAllocatorAddsToLargeValues) {
+    open(with_budget(4 * kMebibyte));
+
+    // Their bytes fit into the budget, and their allocations do not.
+    for (std::uint64_t number = 0; number < 190; ++number) {
+        engine().put(Table::kCurrent, key_of(number), Bytes(16'000, 'v'));
+        if (number % 10 == 9) {
+            commit_next();
+            persist();
+        }
+    }
+
+    EXPECT_FALSE(engine().is_resident());
+}
+
+TEST_F(EngineMemory, SeeksPassErasedExpiryRowsOnlyOnce) {
+    EngineOptions options = with_budget(kMebibyte);
+    options.compression = Compression::kNone;
+    open(options);
+    write(engine(), 2'000);
+    for (std::uint64_t number = 0; number <= 2'000; ++number) {
+        engine().put(Table::kExpiry, key_of(number), Bytes(200, 'v'));
+    }
+    commit_next();
+    persist();
+    ASSERT_TRUE(engine().view_blocks());
+    for (std::uint64_t number = 0; number < 2'000; ++number) {
+        engine().erase(Table::kExpiry, key_of(number));
+    }
+    ASSERT_EQ(first_expiry(), key_of(2'000));
+
+    const std::uint64_t before = bytes_read_so_far();
+    EXPECT_EQ(first_expiry(), key_of(2'000));
+
+    EXPECT_LT(bytes_read_so_far() - before, 50'000U);
+}
+
+TEST_F(EngineMemory, AnExpiryRowIsFoundThatWasPutWhileAnOlderViewWasRead) {
+    open(with_budget(kMebibyte));
+    write(engine(), 2'000);
+    persist();
+    ASSERT_EQ(first_expiry(), "none");
+    engine().put(Table::kExpiry, "7", "");
+    ASSERT_EQ(first_expiry(), "7");
+    const std::unique_ptr<View> older = engine().view();
+
+    engine().put(Table::kExpiry, "5", "");
+    older->cursor(Table::kExpiry)->seek({});
+
+    EXPECT_EQ(first_expiry(), "5");
+}
+
+TEST_F(EngineMemory, ShrunkValuesGiveDiskSpaceBack) {
+    store_large_values();
+
+    for (std::uint64_t number = 0; number < 2'048; number += 32) {
+        engine().put(Table::kCurrent, key_of(number), "1");
+    }
+    commit_next();
+    persist();
+
+    EXPECT_LT(tend_until_below(&EngineStatistics::disk_bytes, kMebibyte), kMebibyte);
+}
+
+TEST_F(EngineMemory, AFewLargeDeletedValuesGiveDiskSpaceBack) {
+    store_large_values();
+    // These cuts fill the levels above the last one, so the deletes start at the top.
+    for (int round = 0; round < 3; ++round) {
+        engine().put(Table::kCurrent, key_of(2'047), "changed");
+        commit_next();
+        persist();
+    }
+
+    for (std::uint64_t number = 0; number < 2'048; number += 32) {
+        engine().erase(Table::kCurrent, key_of(number));
+    }
+    commit_next();
+    persist();
+
+    EXPECT_LT(tend_until_below(&EngineStatistics::disk_bytes, kMebibyte), kMebibyte);
+}
+
+TEST_F(EngineMemory, ASmallValueBeforeALargeOneCostsASmallRead) {
+    EngineOptions options;  // with files so large that none ends between two of these rows
+    options.memory = make_shared_memory(kMebibyte);
+    open(options);
+    for (const Bytes document : {"doc:1:", "doc:2:", "doc:3:", "doc:4:"}) {
+        engine().put(Table::kCurrent, document + "attributes", "1");
+        engine().put(Table::kCurrent, document + "body", incompressible_value(kMebibyte));
+    }
+    commit_next();
+    persist();
+    reopen(options);
+
+    const std::uint64_t before = bytes_read_so_far();
+    EXPECT_EQ(find(Table::kCurrent, "doc:4:attributes"), "1");
+
+    EXPECT_EQ(engine().statistics().blocking_read_count, 1U);
+    EXPECT_LT(bytes_read_so_far() - before, 20'000U);
 }
 
 }  // namespace

@@ -313,6 +313,22 @@ Status Database::merge_soon() {
     return report(rocksdb::experimental::SuggestCompactRange(db_.get(), nullptr, nullptr));
 }
 
+bool Database::is_merging() const {
+    std::uint64_t pending = 0;
+    std::uint64_t running = 0;
+    return db_->GetIntProperty(rocksdb::DB::Properties::kCompactionPending, &pending) &&
+           db_->GetIntProperty(rocksdb::DB::Properties::kNumRunningCompactions, &running) &&
+           pending + running > 0;
+}
+
+// Level 0 is merged into the base level. The levels between them are not used.
+std::uint64_t Database::depth() const {
+    const auto level_count = static_cast<std::uint64_t>(options_.num_levels);
+    std::uint64_t base = 0;
+    const bool is_known = db_->GetIntProperty(rocksdb::DB::Properties::kBaseLevel, &base);
+    return is_known && base < level_count ? level_count - base : 1;
+}
+
 // RocksDB counts a record of its manifest once that is synced.
 void Database::note_manifest() {
     std::vector<std::string> files;

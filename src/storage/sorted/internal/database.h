@@ -122,6 +122,10 @@ public:
     Status merge_soon(std::uint8_t prefix);
     // The same for all files.
     Status merge_soon();
+    // Whether a merge is running or about to run.
+    [[nodiscard]] bool is_merging() const;
+    // How many rounds of merge_soon() take a row of level 0 to the last level.
+    [[nodiscard]] std::uint64_t depth() const;
 
     // Errors: kCorruption, kIoError, kDiskFull.
     Status verify();

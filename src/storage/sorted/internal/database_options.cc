@@ -1,11 +1,13 @@
 #include "storage/sorted/internal/database_options.h"
 
 #include <limits>
+#include <memory>
 #include <utility>
 
 #include <rocksdb/cache.h>
 #include <rocksdb/file_checksum.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/flush_block_policy.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 
@@ -36,6 +38,37 @@ rocksdb::CompressionType to_compression(Compression compression) {
     return rocksdb::kNoCompression;
 }
 
+// Gives a large value a block of its own. By size alone, it would join the small rows before it,
+// and reading one of those would read it too.
+class LargeValuePolicy final : public rocksdb::FlushBlockPolicy {
+public:
+    explicit LargeValuePolicy(std::unique_ptr<rocksdb::FlushBlockPolicy> by_size)
+        : by_size_(std::move(by_size)) {}
+
+    // Returns: whether the block ends before this row.
+    bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
+        constexpr std::size_t kLargeValueBytes = 16U << 10U;
+        const bool has_rows = std::exchange(has_rows_, true);
+        return by_size_->Update(key, value) || (has_rows && value.size() >= kLargeValueBytes);
+    }
+
+private:
+    std::unique_ptr<rocksdb::FlushBlockPolicy> by_size_;
+    bool has_rows_ = false;
+};
+
+// It keeps the name of its base, so the OPTIONS file names only what RocksDB knows.
+class LargeValuePolicyFactory final : public rocksdb::FlushBlockBySizePolicyFactory {
+public:
+    [[nodiscard]] rocksdb::FlushBlockPolicy* NewFlushBlockPolicy(
+        const rocksdb::BlockBasedTableOptions& options,
+        const rocksdb::BlockBuilder& block) const override {
+        std::unique_ptr<rocksdb::FlushBlockPolicy> by_size(
+            FlushBlockBySizePolicyFactory::NewFlushBlockPolicy(options, block));
+        return std::make_unique<LargeValuePolicy>(std::move(by_size)).release();
+    }
+};
+
 void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     rocksdb::BlockBasedTableOptions table;
     table.block_cache = options.cache->blocks;
@@ -45,6 +78,7 @@ void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     // are counted in EngineStatistics::memory_bytes.
     table.cache_index_and_filter_blocks = false;
     table.format_version = 5;
+    table.flush_block_policy_factory = std::make_shared<LargeValuePolicyFactory>();
     // A third of the memory, and so fewer cache misses for a cold key.
     table.index_block_restart_interval = 8;
     to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));

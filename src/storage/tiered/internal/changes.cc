@@ -50,6 +50,7 @@ void Changes::open_period() {
 
 // The entry has been replaced or erased. A cut that has not copied it yet gets it now.
 void Changes::leave_list(Table table, const Entry& entry) {
+    open_->of(table).removed_bytes += entry.size();
     const std::uint8_t marks = entry.marks();
     if ((marks & open_->listed_mark) != 0) {
         open_->of(table).listed_row_bytes -= entry.size();
@@ -63,6 +64,7 @@ void Changes::leave_list(Table table, const Entry& entry) {
 
 void Changes::note_put(Table table, const MemoryTable::Written& written, Noting noting) {
     const Entry& entry = written.entry;
+    open_->of(table).added_bytes += entry.size();
     if (written.replaced) {
         leave_list(table, *written.replaced);
     }
@@ -102,6 +104,8 @@ void Changes::note_erase(Table table, ByteView key, std::optional<Entry> erased,
         leave_list(table, *erased);
     } else if (noting == Noting::kListed) {
         return;  // memory holds every row
+    } else if (table == Table::kCurrent) {
+        open_->of(table).removed_bytes += find_passing(key).value_or(ByteView()).size();
     }
     const std::uint8_t unfiled = kUnfiledMark | open_->listed_mark;
     if (!erased || (erased->marks() & unfiled) != unfiled) {
@@ -219,6 +223,8 @@ bool Changes::try_put_passing(ByteView key, ByteView head, ByteView tail) {
         return false;
     }
     OfTable& changes = open_->of(Table::kCurrent);
+    changes.removed_bytes += memory::read_entry(row).value.size();
+    changes.added_bytes += head.size() + tail.size();
     changes.passing.put(hash, changes.journal.put(key, head, tail));
     return true;
 }
@@ -290,6 +296,8 @@ sorted::Cut Changes::frozen_cut() {
         changes.journal.share(runs);
         cut.tables[table] = {.is_cleared = changes.is_cleared, .rows = merge_runs(runs)};
     }
+    const OfTable& records = frozen_->of(Table::kCurrent);
+    cut.shrunk_bytes = records.removed_bytes - std::min(records.removed_bytes, records.added_bytes);
     return cut;
 }
 

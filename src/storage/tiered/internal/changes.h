@@ -112,6 +112,8 @@ private:
         std::size_t gathered = 0;  // bytes of the first chunk
         std::uint64_t list_bytes = 0;
         std::uint64_t listed_row_bytes = 0;
+        std::uint64_t added_bytes = 0;    // of rows that were put
+        std::uint64_t removed_bytes = 0;  // of rows that were replaced or erased, where known
         std::shared_ptr<memory::MemoryTable> listed_in;  // once frozen, since it may be cleared
         std::unique_ptr<memory::MemoryTable> absent;
         Journal fetched;

@@ -30,6 +30,13 @@ constexpr std::size_t kLooksPerTurn = 2048;
 // Of keys that the files are known to lack; more than the commands that are read ahead name.
 constexpr std::uint64_t kNotFoundBytesMax = 2U << 20U;
 
+// Tables are defragmented when that frees this part of their memory. An engine that evicts refills
+// its free slots all the time. One that does not may be refusing writes until they are freed.
+constexpr std::uint64_t kEvictingWasteDivisor = 16;
+constexpr std::uint64_t kKeepingWasteDivisor = 32;
+constexpr std::uint64_t kWasteBytesMin = 1U << 20U;
+constexpr int kDefragmentStepsPerTurn = 4;
+
 constexpr std::array kColdTables{Table::kLog, Table::kIndex, Table::kExpiry};
 
 }  // namespace
@@ -124,6 +131,28 @@ void Residence::adjust() {
         is_collecting_ = true;
         gate_.spawn(collect());
     }
+    if (!is_defragmenting_ && is_fragmented() && !gate_.is_closing()) {
+        is_defragmenting_ = true;
+        gate_.spawn(defragment());
+    }
+}
+
+bool Residence::is_fragmented() const {
+    const std::uint64_t waste = tables_.reclaimable_bytes();
+    const std::uint64_t divisor = share_.evicts() ? kEvictingWasteDivisor : kKeepingWasteDivisor;
+    return waste > kWasteBytesMin && waste > tables_.memory_bytes() / divisor;
+}
+
+// Moves rows out of sparse pages, and gives those pages back to the system.
+async::Task<void> Residence::defragment() {
+    for (bool has_more = true; has_more && !gate_.is_closing();) {
+        // First, since the caller may still use a row that it has found.
+        co_await async::next_turn(env_.scheduler);
+        for (int step = 0; has_more && step < kDefragmentStepsPerTurn; ++step) {
+            has_more = tables_.compact_step();
+        }
+    }
+    is_defragmenting_ = false;
 }
 
 void Residence::adjust_later() {
@@ -164,7 +193,7 @@ void Residence::tend() {
     }
 }
 
-// Leaves room for the engines that are busy, and gives emptied pages back.
+// Leaves room for the engines that are busy.
 async::Task<void> Residence::trim() {
     std::uint64_t wanted = share_.part_of_excess(kTrimmedTo);
     // Twice round, since the first look at a used row only takes its mark.
@@ -173,13 +202,6 @@ async::Task<void> Residence::trim() {
          looks -= std::min<std::uint64_t>(looks, kLooksPerTurn)) {
         wanted -= std::min(wanted, evict(wanted, kLooksPerTurn));
         co_await async::next_turn(env_.scheduler);
-    }
-    constexpr std::uint64_t kSlackBytes = 16U << 20U;
-    const MemoryTable& rows = tables_.rows(Table::kCurrent);
-    if (rows.memory_bytes() > rows.used_bytes() + (rows.used_bytes() / 4) + kSlackBytes) {
-        while (!gate_.is_closing() && tables_.compact_step()) {
-            co_await async::next_turn(env_.scheduler);
-        }
     }
     is_trimming_ = false;
 }

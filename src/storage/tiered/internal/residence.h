@@ -105,6 +105,8 @@ private:
     async::Task<void> trim();
     async::Task<void> adjust_soon();
     async::Task<void> collect();
+    [[nodiscard]] bool is_fragmented() const;
+    async::Task<void> defragment();
 
     void stop_filling();
     [[nodiscard]] FillStep next_step() const;
@@ -141,6 +143,7 @@ private:
     bool is_trimming_ = false;
     bool is_adjust_due_ = false;
     bool is_collecting_ = false;
+    bool is_defragmenting_ = false;
     async::Gate gate_;
 };
 

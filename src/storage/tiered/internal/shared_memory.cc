@@ -20,11 +20,19 @@ std::uint64_t value_of(const std::atomic<std::uint64_t>& count) {
     return count.load(std::memory_order_relaxed);
 }
 
+// For memory that no engine reports: history that waits to be written, free slots, and the copies
+// of a running cut. It grows with the budget, and is negligible in a small one.
+std::uint64_t reserve_of(std::uint64_t bytes) {
+    constexpr std::uint64_t kUnreservedBytes = 64U << 20U;
+    constexpr std::uint64_t kReserveBytesMax = 64U << 20U;
+    return std::min((bytes - std::min(bytes, kUnreservedBytes)) / 4, kReserveBytesMax);
+}
+
 }  // namespace
 
 SharedMemory::SharedMemory(std::uint64_t bytes)
     : cache_bytes(std::min(bytes / kCacheDivisor, kCacheBytesMax)),
-      row_bytes_max(bytes - cache_bytes),
+      row_bytes_max(bytes - cache_bytes - reserve_of(bytes)),
       cache(sorted::make_block_cache(cache_bytes)) {}
 
 std::shared_ptr<SharedMemory> make_shared_memory(std::uint64_t bytes) {

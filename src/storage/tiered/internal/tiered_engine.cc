@@ -39,6 +39,9 @@ TieredEngine::~TieredEngine() = default;
 // ---- writes ----
 
 void TieredEngine::put(Table table, ByteView key, ByteView head, ByteView tail) {
+    if (table == Table::kExpiry) {
+        expiry_floor_.note_put(key);
+    }
     if (is_cold(table)) {
         tables_.open_batch();
         changes_.copy_put(table, key, head, tail);
@@ -161,8 +164,11 @@ async::Task<Status> TieredEngine::persist() {
 
 void TieredEngine::tend() {
     history_.limit_memory(share_.buffer_bytes());
-    if (cutter_ != nullptr && !gate_.is_closing()) {
-        residence_.tend();
+    if (gate_.is_closing()) {
+        return;
+    }
+    residence_.tend();
+    if (cutter_ != nullptr) {
         cut_to_leave();
         cutter_->tend();
         files_->tend();

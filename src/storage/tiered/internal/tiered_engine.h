@@ -17,6 +17,7 @@
 #include "storage/sorted/sorted_files.h"
 #include "storage/tiered/internal/changes.h"
 #include "storage/tiered/internal/cutter.h"
+#include "storage/tiered/internal/expiry_floor.h"
 #include "storage/tiered/internal/residence.h"
 #include "storage/tiered/internal/shared_memory.h"
 
@@ -118,6 +119,7 @@ private:
     Changes changes_;
     MemoryShare share_;
     Residence residence_;
+    ExpiryFloor expiry_floor_;
     std::unique_ptr<sorted::SortedFiles> files_;  // null: it keeps snapshots
     std::unique_ptr<Keeper> keeper_;
     Cutter* cutter_ = nullptr;  // the keeper, where there are files

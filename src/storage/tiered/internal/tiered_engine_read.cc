@@ -238,7 +238,8 @@ std::unique_ptr<View> TieredEngine::view() {
     if (tables_.is_whole()) {
         return std::make_unique<memory::MemoryView>(&tables_);
     }
-    return residence_.view(sorted::Use::kUsual, Residence::Pieces::kLeftOut);
+    return expiry_floor_.apply_to(
+        residence_.view(sorted::Use::kUsual, Residence::Pieces::kLeftOut));
 }
 
 }  // namespace kvstore::storage::tiered
