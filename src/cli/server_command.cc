@@ -26,6 +26,7 @@
 #include "cli/slots.h"
 #include "cli/tls_files.h"
 #include "metrics/registry.h"
+#include "posix/allocator.h"
 #include "posix/diagnostics.h"
 #include "posix/host_names.h"
 #include "posix/log_writer.h"
@@ -197,6 +198,15 @@ void warn_of_otel_variables(const server::Config& config) {
     if (!config.observe.trace_endpoint.empty() && !ignored.empty()) {
         log_warning("some OTEL_* variables are not supported, or have an unsupported value",
                     {{"ignored", ignored}});
+    }
+}
+
+// No budget counts freed memory that the allocator still holds, which can exceed 100 MiB. Returning
+// it sooner slows writes of large values, so only a node with little memory to spare does that.
+void limit_free_memory(const server::Config& config) {
+    constexpr std::uint64_t kSmallBudgetBytes = 1U << 30U;
+    if (server::engine_memory_bytes(config) <= kSmallBudgetBytes) {
+        posix::set_free_memory_delay(std::chrono::milliseconds(100));
     }
 }
 
@@ -432,6 +442,7 @@ ExitCode run_server(const std::vector<std::string>& arguments) {
         ::isatty(STDERR_FILENO) == 1 ? LogFormat::kText : LogFormat::kJson));
     posix::keep_recent_log();
     warn_of_otel_variables(*config);
+    limit_free_memory(*config);
 
     // Process 1 of a container ignores signals for which it has no handler.
     for (const int signal : {SIGTERM, SIGINT}) {

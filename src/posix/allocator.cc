@@ -1,0 +1,32 @@
+#include "posix/allocator.h"
+
+#include <cstddef>
+#include <string>
+
+#include <sys/types.h>
+
+// Null unless jemalloc is linked; sanitizer builds and most tests do not link it.
+extern "C" [[gnu::weak]] int mallctl(
+    const char* name, void* old_value, std::size_t* old_size, void* value, std::size_t size);
+
+namespace kvstore::posix {
+
+void set_free_memory_delay(std::chrono::milliseconds delay) {
+    unsigned arena_count = 0;
+    std::size_t count_size = sizeof(arena_count);
+    if (mallctl == nullptr ||
+        mallctl("arenas.narenas", &arena_count, &count_size, nullptr, 0) != 0) {
+        return;
+    }
+    ssize_t delay_ms = delay.count();
+    const auto set = [&delay_ms](const std::string& name) {
+        static_cast<void>(mallctl(name.c_str(), nullptr, nullptr, &delay_ms, sizeof(delay_ms)));
+    };
+    // The first is for arenas that do not exist yet. Setting those one by one fails harmlessly.
+    set("arenas.dirty_decay_ms");
+    for (unsigned arena = 0; arena < arena_count; ++arena) {
+        set("arena." + std::to_string(arena) + ".dirty_decay_ms");
+    }
+}
+
+}  // namespace kvstore::posix
