@@ -114,6 +114,21 @@ struct Piece {
     bool is_end = false;
 };
 
+// With --keyspace the user has chosen the target, as when keys are copied to another keyspace.
+Status check_keyspace(const ClientSession& session, const ImportRecord& record) {
+    if (record.keyspace.empty() || session.arguments.has("keyspace")) {
+        return {};
+    }
+    const std::string& given = session.api.options().keyspace;
+    const std::string target = given.empty() ? "default" : given;
+    if (record.keyspace == target) {
+        return {};
+    }
+    return {Code::kInvalidArgument,
+            "the record names the keyspace '" + record.keyspace.substr(0, 100) +
+                "', but all records go to '" + target + "'; choose the target with --keyspace"};
+}
+
 Status read_record(Import& import, Piece& piece) {
     if (import.format == nullptr) {
         KVSTORE_TRY(import.format, find_record_format(import.reader));
@@ -125,6 +140,10 @@ Status read_record(Import& import, Piece& piece) {
     }
     if (!next->record.ok()) {
         piece.bad.emplace_back(next->line, next->record.status());
+        return {};
+    }
+    if (const Status meant = check_keyspace(import.session, *next->record); !meant.ok()) {
+        piece.bad.emplace_back(next->line, meant);
         return {};
     }
     Piece::Keyed& keyed = piece.items.emplace_back();

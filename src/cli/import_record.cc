@@ -170,6 +170,13 @@ Result<ImportRecord> import_record_of(const json::object& from) {
             "this looks like a record of etcd, whose keys and values are base64: rename 'key' and "
             "'value' to 'key_base64' and 'value_base64'");
     }
+    for (const std::string_view name : {"expected", "expected_base64"}) {
+        if (const json::value* const given = from.if_contains(name);
+            given != nullptr && !given->is_null()) {
+            return invalid("import checks no condition; remove '" + std::string(name) +
+                           "', or use `kvstore txn`");
+        }
+    }
     ImportRecordBuilder builder;
     for (const json::key_value_pair& member : from) {
         auto named = import_field(member.key());
@@ -197,7 +204,12 @@ Result<ImportRecord> import_record_of(const json::object& from) {
             KVSTORE_TRY_OK(builder.set(*field, {text.data(), text.size()}));
         }
     }
-    return builder.finish();
+    KVSTORE_TRY(ImportRecord record, builder.finish());
+    if (const json::value* const keyspace = from.if_contains("keyspace");
+        keyspace != nullptr && keyspace->is_string()) {
+        record.keyspace = keyspace->as_string();
+    }
+    return record;
 }
 
 void append_item(std::string& to, const ImportRecord& record) {

@@ -17,6 +17,7 @@ struct ImportRecord {
     Bytes key;
     Bytes value;
     std::optional<std::uint64_t> ttl_seconds;
+    std::string keyspace{};  // that the record names; empty: none
 };
 
 enum class ImportField : std::uint8_t { kKey, kKeyBase64, kValue, kValueBase64, kTtlSeconds };

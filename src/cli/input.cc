@@ -56,23 +56,23 @@ Status LineReader::skip_line() {
     }
 }
 
-Result<std::optional<std::string_view>> LineReader::peek_line() {
-    std::size_t seen = 0;
-    for (;;) {
-        const std::size_t end = buffer_.find('\n', begin_ + seen);
-        if (end != std::string::npos) {
-            return std::optional(std::string_view(buffer_).substr(begin_, end - begin_));
+Result<std::optional<std::string_view>> LineReader::peek_line(std::size_t offset) {
+    const auto ahead = [this, offset] {
+        return std::string_view(buffer_).substr(std::min(begin_ + offset, buffer_.size()));
+    };
+    for (std::size_t seen = 0;;) {
+        if (const std::size_t end = ahead().find('\n', seen); end != std::string_view::npos) {
+            return std::optional(ahead().substr(0, end));
         }
-        seen = buffer_.size() - begin_;
-        if (seen > kLineBytesMax) {
+        seen = ahead().size();
+        if (offset + seen > kLineBytesMax) {
             return Status(Code::kTooLarge,
                           "the line is longer than " + format_size(kLineBytesMax) +
                               "; check that the file is text with line breaks");
         }
         KVSTORE_TRY(const bool has_more, read_more());
         if (!has_more) {
-            return seen == 0 ? std::nullopt
-                             : std::optional(std::string_view(buffer_).substr(begin_));
+            return seen == 0 ? std::nullopt : std::optional(ahead());
         }
     }
 }

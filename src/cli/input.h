@@ -34,8 +34,8 @@ public:
     // Passes the rest of the line without keeping it. Errors: those of TextSource::read().
     Status skip_line();
 
-    // The line that next() would give, until the next call. Errors: as next().
-    Result<std::optional<std::string_view>> peek_line();
+    // The line that begins `offset` bytes ahead, until the next call. Errors: as next().
+    Result<std::optional<std::string_view>> peek_line(std::size_t offset = 0);
     // The text that has arrived behind the last line, until the next call; at least a byte, unless
     // it is at its end. Errors: as next().
     Result<std::string_view> peek();

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdint>
 #include <new>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <boost/json/memory_resource.hpp>
 #include <boost/json/monotonic_resource.hpp>
@@ -132,6 +132,16 @@ Result<ImportRecord> record_of(const json::value& value) {
     return import_record_of(value.as_object());
 }
 
+// Without the blanks around it, and the comma that lines of an array end with.
+std::string_view trimmed(std::string_view line) {
+    const std::size_t begin = line.find_first_not_of(kBlanks);
+    if (begin == std::string_view::npos) {
+        return {};
+    }
+    line = line.substr(begin, line.find_last_not_of(kBlanks) + 1 - begin);
+    return line.ends_with("},") ? line.substr(0, line.size() - 1) : line;
+}
+
 // One JSON object a line: a bad line costs itself alone. As long as there was no object, a line may
 // be the header of a table; what stands above it, as a title does, is bad lines.
 class Lines : public RecordFormat {
@@ -165,16 +175,6 @@ public:
     }
 
 private:
-    // Without the blanks around it, and the comma that lines of an array end with.
-    static std::string_view trimmed(std::string_view line) {
-        const std::size_t begin = line.find_first_not_of(kBlanks);
-        if (begin == std::string_view::npos) {
-            return {};
-        }
-        line = line.substr(begin, line.find_last_not_of(kBlanks) + 1 - begin);
-        return line.ends_with("},") ? line.substr(0, line.size() - 1) : line;
-    }
-
     [[nodiscard]] Result<ImportRecord> parse(std::string_view line) const {
         RecordParser parser;
         parser.write_line(line);
@@ -195,9 +195,7 @@ private:
 };
 
 // JSON objects one after another, in arrays or bare, over as many lines as they like.
-//
-// After a syntax error, reading resumes at the next line with '{' in its first column. An indented
-// '{' may begin a nested object, which must not be imported as a record.
+// A syntax error ends the reading: what follows it may be a nested object instead of a record.
 class JsonValues : public RecordFormat {
 public:
     Result<std::optional<ReadRecord>> next(LineReader& reader) override {
@@ -207,58 +205,22 @@ public:
         }
         const std::size_t line = reader.line_number() + 1;
         RecordParser parser;
-        bool is_line_start = false;
         while (parser.is_open()) {
-            KVSTORE_TRY(std::string_view text, reader.peek());
+            KVSTORE_TRY(const std::string_view text, reader.peek());
             if (text.empty()) {
                 return cut_off(line);
             }
-            if (is_line_start && text.front() == '{') {
-                return resume(
-                    reader, line, no_json("", json::error::incomplete), LinePlace::kStart);
-            }
-            text = text.substr(0, kPieceBytes);
-            text = text.substr(0, std::min(text.find('\n'), text.size() - 1) + 1);
             const std::size_t taken = parser.write(text);
-            if (parser.error()) {
-                const Status why = no_json(text.substr(0, taken), parser.error());
-                return resume(reader, line, why, LinePlace::kInside);
-            }
-            is_line_start = text.back() == '\n';
             reader.skip(taken);
+            if (parser.error()) {
+                return no_json(text.substr(0, taken), parser.error())
+                    .with_context("line " + std::to_string(reader.line_number() + 1));
+            }
         }
         return std::optional(ReadRecord{.line = line, .record = record_of(parser.release())});
     }
 
 private:
-    enum class LinePlace : std::uint8_t { kStart, kInside };
-
-    // Bounds the search for a line's end: a whole array may be one line.
-    static constexpr std::size_t kPieceBytes = 4096;
-
-    // Skips the bad value that begins in `line`. Errors: `why`, if no record follows it.
-    Result<std::optional<ReadRecord>> resume(LineReader& reader,
-                                             std::size_t line,
-                                             const Status& why,
-                                             LinePlace place) {
-        const std::size_t error_line = reader.line_number() + 1;
-        for (bool is_found = place == LinePlace::kStart; !is_found;) {
-            KVSTORE_TRY_OK(reader.skip_line());
-            KVSTORE_TRY(const std::string_view text, reader.peek());
-            if (text.empty()) {
-                return why.with_context("line " + std::to_string(error_line));
-            }
-            is_found = text.front() == '{';
-        }
-        has_resumed_ = true;
-        std::string message(why.message());
-        if (reader.line_number() > line) {
-            message +=
-                "; nothing up to line " + std::to_string(reader.line_number()) + " was taken";
-        }
-        return std::optional(ReadRecord{.line = line, .record = invalid(std::move(message))});
-    }
-
     static Status cut_off(std::size_t line) {
         return invalid("what begins in line " + std::to_string(line) +
                        " does not end: the file is cut off");
@@ -269,8 +231,7 @@ private:
         for (;;) {
             KVSTORE_TRY(const std::string_view text, reader.peek());
             if (text.empty()) {
-                const bool is_cut_off = array_line_ != 0 && !has_resumed_;
-                return is_cut_off ? cut_off(array_line_) : Result<bool>(/*value=*/false);
+                return array_line_ != 0 ? cut_off(array_line_) : Result<bool>(/*value=*/false);
             }
             const char c = text.front();
             if (c == '[' && array_line_ == 0) {
@@ -285,25 +246,45 @@ private:
     }
 
     std::size_t array_line_ = 0;  // where the array began in which the reader stands; 0: none
-    bool has_resumed_ = false;    // the skipped lines may have closed that array
 };
 
-// Whether a JSON value begins with this line and goes on behind it.
-bool goes_on(std::string_view line) {
+// Whether a text that begins with '{' has one object a line. Its first line may be unfinished, so
+// up to two more lines are read to tell that from an object over several lines.
+Result<bool> has_object_lines(LineReader& reader) {
+    constexpr std::size_t kLinesMax = 3;
     RecordParser parser;
-    parser.write(line);
-    if (parser.is_open()) {
-        // No text goes over the end of a line.
-        parser.write("\n");
+    std::vector<std::string> starts;  // two characters of each line that is not blank
+    for (std::size_t offset = 0; parser.is_open() && starts.size() < kLinesMax;) {
+        const auto line = reader.peek_line(offset);
+        if (!line.ok()) {
+            return line.status().code() == Code::kTooLarge ? Result<bool>(starts.empty())
+                                                           : line.status();
+        }
+        if (!line->has_value()) {
+            return starts.size() == 2 && starts[1].starts_with('{');
+        }
+        const std::string_view text = line->value_or("");
+        offset += text.size() + 1;
+        if (const std::string_view content = trimmed(text); !content.empty()) {
+            starts.emplace_back(content.substr(0, 2));
+        }
+        parser.write(text);
+        if (parser.is_open()) {
+            parser.write("\n");
+        }
     }
-    return parser.is_open();
+    if (starts.size() == 1 || !parser.error()) {
+        return starts.size() == 1;
+    }
+    // A brace on a line of its own begins an object over several lines, unless a record follows.
+    return starts[0] != "{" || starts[1].starts_with('{');
 }
 
 // Whether a text that begins with '[' is an array of records, and not a line such as "[INFO] start".
 bool is_array(std::string_view text) {
-    const std::string_view line = text.substr(0, text.find('\n'));
-    return line.find('{') != std::string_view::npos ||
-           line.find_first_not_of("[] \t\r") == std::string_view::npos;
+    const std::size_t next = text.find_first_not_of(kBlanks, 1);
+    return text.substr(0, next).find('\n') != std::string_view::npos ||
+           next == std::string_view::npos || text[next] == '{' || text[next] == ']';
 }
 
 }  // namespace
@@ -325,11 +306,7 @@ Result<std::unique_ptr<RecordFormat>> find_record_format(LineReader& reader) {
     // An array may be a single line of any length, so it is not looked at as one.
     bool is_by_lines = !text.starts_with('[') || !is_array(text);
     if (text.starts_with('{')) {
-        const auto line = reader.peek_line();
-        if (!line.ok() && line.status().code() != Code::kTooLarge) {
-            return line.status();
-        }
-        is_by_lines = !line.ok() || !goes_on(line->value_or(""));
+        KVSTORE_TRY(is_by_lines, has_object_lines(reader));
     }
     return is_by_lines ? std::unique_ptr<RecordFormat>(std::make_unique<Lines>())
                        : std::make_unique<JsonValues>();

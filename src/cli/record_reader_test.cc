@@ -155,11 +155,25 @@ TEST(ImportFile, MayHoldObjectsOverSeveralLines) {
                 ElementsAre(HasSubstr("1! "), "2: b=2"));
 }
 
-TEST(ImportFile, ResumesAfterABadObjectButNotInsideIt) {
+TEST(ImportFile, HasObjectLinesAlsoAfterAnUnfinishedFirstLine) {
     const std::string good = "{\"key\":\"b\",\"value\":\"2\"}\n";
-    EXPECT_THAT(read_all("{\"key\":\"a\"\n" + good), ElementsAre(HasSubstr("1! "), "2: b=2"));
-    EXPECT_THAT(read_all("{\n  \"key\" 1,\n  \"old\":\n  " + good + "}\n" + good),
-                ElementsAre(HasSubstr("up to line 5"), "6: b=2"));
+    for (const std::string first : {R"({"key":"a")", R"({"key":"a","value":)", R"([1] {"a":1})"}) {
+        EXPECT_THAT(read_all(std::string(first).append("\n  ").append(good)),
+                    ElementsAre(HasSubstr("1! "), "2: b=2"))
+            << first;
+        EXPECT_THAT(read_all(std::string(first).append("\nnoise\n").append(good)),
+                    ElementsAre(HasSubstr("1! "), HasSubstr("2! "), "3: b=2"))
+            << first;
+    }
+}
+
+TEST(ImportFile, NeverTakesANestedObjectForARecord) {
+    const std::string nested = "{\"key\":\"b\",\"value\":\"2\"}\n";
+    const std::string outer = "{\"key\":\"a\",\"value\":\"1\",\"old\":\n" + nested + "}\n";
+    EXPECT_THAT(read_all(outer), ElementsAre("1: a=1"));
+    EXPECT_THAT(read_all("[\n" + outer + "]"), ElementsAre("2: a=1"));
+    EXPECT_THAT(read_all("{\n\"key\" 1,\n\"old\":\n" + nested + "}\n"),
+                ElementsAre(HasSubstr("line 2")));
 }
 
 TEST(ImportFile, MayBeATable) {

@@ -122,6 +122,15 @@ class Import(ServerTestCase):
                 self.assertEqual(self.cli("scan")[0], b"j\t1\n")
                 self.cli("delete", "j")
 
+    def test_a_records_keyspace_and_condition_are_not_ignored(self):
+        for member in (b'"keyspace":"shop"', b'"expected":"0"'):
+            record = b'{"key":"a","value":"1",%b}\n' % member
+            self.assertIn("line 1:", self.cli("import", "-", stdin=record, code=1)[1])
+        self.assertEqual(self.cli("scan")[0], b"")
+        self.cli("import", "-", "--keyspace", "default", stdin=b'{"key":"a","value":"1","keyspace":"shop"}\n')
+        self.cli("import", "-", stdin=b'{"key":"b","value":"2","keyspace":"default"}\n')
+        self.assertEqual(self.cli("scan")[0], b"a\t1\nb\t2\n")
+
     def test_get_of_an_oversized_key_fails(self):
         for words in (["get"], ["get", "-o", "json"], ["ttl"]):
             self.assertIn("the limit is", self.cli(*words, "k" * 70_000, code=1)[1])
