@@ -212,6 +212,32 @@ async::Task<Status> write_records(env::Env* env, LocalHost* host, const Recovery
     co_return co_await write_rows(env, host, std::move(shards));
 }
 
+// Positions and entity tags name a shard, so a new shard must not get the id of one that was lost.
+// The step is random, because one copy may be recovered twice.
+void skip_shard_ids(env::Env& env, cluster::ClusterRecord& record) {
+    constexpr std::uint64_t kStep = 10'000;
+    record.next_shard_id = record.next_shard_id.plus(kStep * (1 + (env.entropy.next() % 100)));
+}
+
+async::Task<Status> finish_single_node(env::Env* env, LocalHost* host) {
+    KVSTORE_CO_TRY(const auto records, read_records(*host));
+    for (const replication::DamagedReplica& replica : host->damaged()) {
+        if (replica.shard == kv::kSystemShard || records->map->find(replica.shard) != nullptr) {
+            co_return Status(Code::kCorruption,
+                             std::string(replica.why.message()) +
+                                 "; put the folder back, and run the command again");
+        }
+    }
+    std::optional<cluster::ClusterRecord> record = records->metadata.cluster;
+    if (!record) {
+        co_return Status();
+    }
+    skip_shard_ids(*env, *record);
+    RowChanges rows;
+    rows.emplace_back(cluster::kClusterKey, cluster::encode_cluster(*record));
+    co_return co_await write_rows(env, host, std::move(rows));
+}
+
 async::Task<Result<RecoverySurvey>> take_cluster_over(env::Env* env,
                                                       const DataDirectory* directory,
                                                       LocalHost* host) {
@@ -222,6 +248,7 @@ async::Task<Result<RecoverySurvey>> take_cluster_over(env::Env* env,
         KVSTORE_CO_TRY_OK(co_await host->drop_shard(damaged.shard));
     }
     KVSTORE_CO_TRY_OK(co_await make_missing_shards(host, &survey));
+    skip_shard_ids(*env, survey.plan.cluster);
     KVSTORE_CO_TRY_OK(co_await write_records(env, host, &survey.plan));
     KVSTORE_CO_TRY_OK(co_await host->persist_all());  // no log has the new shards' first revision
     KVSTORE_CO_TRY(const auto after, read_records(*host));
@@ -283,7 +310,9 @@ async::Task<Status> skip_used_revisions(env::Env* env, const DataDirectory* dire
     options.has_others = false;
     KVSTORE_CO_TRY(const auto host,
                    co_await replication::open_as_survivor(env, std::move(options)));
-    co_return co_await host->stop();
+    const Status finished = co_await finish_single_node(env, host.get());
+    const Status stopped = co_await host->stop();
+    co_return finished.ok() ? stopped : finished;
 }
 
 }  // namespace kvstore::server

@@ -4,7 +4,7 @@
 //   1. The directory is put on hold, so that no server starts on a half-recovered one.
 //   2. It gets a new cluster id. Handshakes with the former members fail from here on.
 //   3. Each replica becomes the only member of its group. Shards without one are made empty.
-//      All revisions skip ahead, so that none is used twice.
+//      Revisions and shard ids skip ahead, so that none is used twice.
 //   4. The system shard and the file `members` list this node alone.
 //   5. The hold is lifted.
 //
@@ -49,9 +49,9 @@ async::Task<Result<RecoverySurvey>> survey_recovery(env::Env* env, const DataDir
 // Errors:   kDiskFull, kIoError, kCorruption; the directory may be left on hold.
 async::Task<Result<RecoverySurvey>> recover_alone(env::Env* env, DataDirectory* directory);
 
-// Only makes the revisions skip ahead. It is for a node that is a cluster of its own already, whose
-// directory may be an older copy. The call can be repeated.
-// Errors: those of Host::open(). No replica is marked as damaged.
+// Only makes revisions and shard ids skip ahead. It is for a node that is a cluster of its own
+// already, whose directory may be an older copy. The call can be repeated.
+// Errors: those of Host::open(); kCorruption: a shard is missing. No replica is marked as damaged.
 async::Task<Status> skip_used_revisions(env::Env* env, const DataDirectory* directory);
 
 }  // namespace kvstore::server

@@ -107,6 +107,42 @@ class Recovery(RecoveryTestCase):
         self.assertEqual(node.http("GET", f"{key_path('k')}?position={position}").status, 410)
         self.assertGreater(revision, lost_revision)
 
+    def test_a_keyspace_that_is_created_again_after_a_recovery_refuses_old_tags_and_positions(self):
+        def create_and_write():
+            self.assertEqual(node.http("POST", "/v1/keyspaces", {"name": "jobs"}).status, 201)
+            return node.http("PUT", target, {"value": "v"}).headers["ETag"]
+
+        target = f"{key_path('k')}?keyspace=jobs"
+        node = self.started()
+        node.kill()
+        shutil.copytree(node.data_dir, node.folder / "copy")
+        node.start()
+        tag = create_and_write()
+        position = node.http("POST", "/v1/snapshot?keyspace=jobs", {}).json()["position"]
+        node.kill()
+        shutil.rmtree(node.data_dir)
+        shutil.move(node.folder / "copy", node.data_dir)
+
+        self.recover(node, "--yes")
+
+        node.start()
+        create_and_write()
+        self.assertEqual(node.http("PUT", target, {"value": "w"}, {"If-Match": tag}).status, 412)
+        self.assertEqual(node.http("GET", f"{target}&position={position}").status, 410)
+
+    def test_a_single_node_with_a_missing_shard_is_not_recovered(self):
+        node = self.started()
+        self.ask(node, "SET", "k", "v")
+        node.kill()
+        shutil.move(node.data_dir / "shards/16", node.folder / "away")
+
+        self.assertIn("put the folder back", self.recover(node, "--yes", expect=12))
+
+        shutil.move(node.folder / "away", node.data_dir / "shards/16")
+        self.recover(node, "--yes")
+        node.start()
+        self.assertEqual(self.ask(node, "GET", "k"), b"v")
+
     def test_no_node_is_ready_when_a_majority_has_lost_its_log(self) -> None:
         nodes = self.cluster(3)
         self.write_everywhere(nodes, "k", b"v")
