@@ -71,7 +71,8 @@ def main() -> int:
         server = Server(folder, "--cores", "1").start()
         try:
             print(f"| client | {FEW} waiters, ms | {MANY} waiters, ms | ratio |\n|---|---|---|---|")
-            worst = max(asyncio.run(compare(server, *each, options.handovers)) for each in options.runners.items())
+            worst = max(asyncio.run(compare(server, name, command, options.handovers))
+                        for name, command in options.runners.items())  # fmt: skip
         finally:
             server.kill()
     print(f"the highest ratio is {worst:.2f}, and the target is at most {RATIO_MAX}")

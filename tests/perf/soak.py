@@ -5,6 +5,7 @@ ends a large lease. At the end the node is killed and started, and every value i
 It fails if the peak of resident memory exceeds the budget by more than 100 MiB.
 """
 
+# mypy: allow-untyped-calls
 import argparse
 import base64
 import contextlib
@@ -24,8 +25,8 @@ from typing import Any
 from servers import Installed
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from support import Http, Redis  # type: ignore[import]  # noqa: E402
-from waiting import assert_eventually  # type: ignore[import]  # noqa: E402
+from support import Http, Redis  # noqa: E402
+from waiting import assert_eventually  # noqa: E402
 
 MIB = 1 << 20
 ALLOWANCE_MIB = 100
@@ -125,7 +126,7 @@ class Soak:
 
     def wait_for_only_kept_keys(self) -> None:
         count = sum(len(series.numbers) for series in self.kept)
-        assert_eventually(lambda: self.client("DBSIZE") == count, f"exactly {count} keys", TIMEOUT_SECONDS)
+        assert_eventually(lambda: bool(self.client("DBSIZE") == count), f"exactly {count} keys", TIMEOUT_SECONDS)
 
     def add_data(self, number: int, total_bytes: int) -> None:
         size = BULK_SIZES[number % len(BULK_SIZES)]
