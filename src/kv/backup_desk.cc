@@ -37,7 +37,8 @@ std::string part(const std::string& flag, const std::string& value) {
 
 std::string action_of(const BackupOrder& order) {
     return "backup " + std::string(order_name(order.kind)) + part("", order.name) +
-           part(" --from", shown_place(order.from)) + part(" --keyspace", order.keyspace) +
+           part(" --from", shown_place(order.from)) +
+           (order.is_users_only() ? " --users-only" : part(" --keyspace", order.keyspace)) +
            part(" --as", order.as) + (order.prefix.empty() ? "" : " --prefix") +
            (order.replaces ? " --replace" : "") + (order.has_users ? " --with-users" : "") +
            (order.time_ms == 0 ? "" : " at " + format_time(order.time_ms));

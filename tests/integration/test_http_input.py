@@ -95,6 +95,29 @@ class HttpInput(ServerTestCase):
                 answer = self.node.http("PUT", f"/v1/keys/k{query}", {"value": "1", **more}, headers)
                 self.assertEqual(answer.status, 200)
 
+    def test_labels_and_unused_members_of_released_programs_are_accepted(self) -> None:
+        scanned = {"keys": [{"key": "k", "value": "1"}]}
+        for method, target, body, headers in (
+            ("GET", "/v1/keys/k?r=0.123&id=7&user=bob&key=k", None, {"If-Match": "*"}),
+            ("GET", "/Get?key=k&type=json", {"key": "k"}, {}),
+            ("GET", "/v1/status?keyspace=default&consistency=eventual", None, {}),
+            ("GET", "/metrics?name=x", None, {}),
+            ("PUT", "/v1/keys/k", {"value": "1", "role": "a"}, {"If-Modified-Since": "0"}),
+            ("POST", "/v1/batch/get", scanned, {}),
+            ("POST", "/v1/batch/delete", scanned, {}),
+            ("DELETE", "/Delete", {"key": "k", "value": "1"}, {}),
+        ):
+            with self.subTest(target):
+                self.put("k")
+                self.assertEqual(self.node.http(method, target, body, headers).status, 200)
+
+    def test_a_second_key_and_a_read_quorum_are_refused(self) -> None:
+        self.put("a")
+        self.put("b")
+        self.assertEqual(self.node.http("DELETE", "/Delete?key=b", {"key": "a"}).status, 400)
+        self.assertEqual(self.node.http("GET", "/v1/keys/b?r=2").status, 400)
+        self.assertEqual([self.node.http("GET", f"/v1/keys/{key}").status for key in "ab"], [200, 200])
+
     def test_a_lifetime_and_a_step_may_stand_in_the_query(self) -> None:
         self.put("k?ttl_seconds=3600", "1")
         self.assertEqual(self.node.http("POST", "/v1/keys/k/increment?by=5").status, 200)

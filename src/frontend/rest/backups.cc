@@ -69,7 +69,7 @@ json::object job_object(const kv::BackupJob& job) {
                         {"kind", kv::order_name(job.order.kind)},
                         {"state", state_name(job.state)},
                         {"name", job.order.name},
-                        {"keyspace", job.order.keyspace},
+                        {"keyspace", job.order.is_users_only() ? "" : job.order.keyspace},
                         {"as", job.order.as},
                         {"bytes_done", job.bytes_done},
                         {"bytes_total", job.bytes_total},

@@ -16,6 +16,12 @@ namespace json = boost::json;
 Result<Bytes> read_key(const http::Request& request, const json::object& body) {
     const auto parameter = request.parameter("key");
     if (parameter && !parameter->empty()) {
+        const auto in_body = bytes_member(body, "key");
+        const Bytes other = in_body.ok() ? in_body->value_or(Bytes()) : Bytes();
+        if (!other.empty() && other != *parameter) {
+            return Status(Code::kInvalidArgument,
+                          "the query and the body name different keys; leave one out");
+        }
         return Bytes(*parameter);
     }
     KVSTORE_TRY(auto key, bytes_member(body, "key"));

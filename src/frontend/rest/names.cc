@@ -56,7 +56,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 32> kSynonym
     {"key64", "key_base64"},
 }};
 
-// A record that was read may be sent back whole. It is recognized by `create_revision`.
+// A record that was read may be sent back whole. It is recognized by its last three names.
 constexpr std::array<std::string_view, 9> kOfRecords{"key",
                                                      "key_base64",
                                                      "value",
@@ -68,7 +68,8 @@ constexpr std::array<std::string_view, 9> kOfRecords{"key",
                                                      "version_count"};
 
 // Names of conditions in other stores, in plain letters: whole names, and their beginnings.
-constexpr std::array<std::string_view, 11> kConditionWords{"if",
+constexpr std::array<std::string_view, 12> kConditionWords{"if",
+                                                           "options",
                                                            "cas",
                                                            "nx",
                                                            "xx",
@@ -109,6 +110,10 @@ constexpr std::array<std::string_view, 12> kWordsAfterIf{"value",
                                                          "mod",
                                                          "un",
                                                          "eq"};
+
+// Administrative routes know these, but programs also use them to label reads and data requests.
+constexpr std::array<std::string_view, 10> kEverydayWords{
+    "id", "name", "type", "url", "user", "role", "roles", "level", "node", "password"};
 
 constexpr std::size_t kQuotedBytesMax = 100;
 constexpr std::size_t kWarningBytesMax = 200;
@@ -233,6 +238,22 @@ private:
         return is_strict_ || route_.unknown == UnknownNames::kRefused;
     }
 
+    [[nodiscard]] bool is_read() const { return route_.route.starts_with("GET "); }
+
+    // Whether ignoring the name cannot change what the request does.
+    [[nodiscard]] bool is_harmless(std::string_view name) const {
+        const bool is_on_data = is_among("keyspace", route_.parameters);
+        if (is_among(name, kEverydayWords)) {
+            return is_on_data || is_read();
+        }
+        // A random number defeats caches. A small one would be meant as a read quorum.
+        const bool is_random = name == "r" && request_.parameter("r").value_or("").size() > 2;
+        const bool is_of_every_call =
+            name == "consistency" ||
+            (name == "keyspace" && request_.parameter("keyspace") == "default");
+        return is_read() && (is_random || (!is_on_data && is_of_every_call));
+    }
+
     void warn(std::string_view name) {
         if (warning_.size() >= kWarningBytesMax) {
             return;
@@ -259,10 +280,10 @@ private:
             return check_single(*known, value);
         }
         // A full response is always right for a cache that revalidates.
-        const bool revalidates =
-            route_.route.starts_with("GET ") &&
-            (is_name("If-None-Match") || is_name("If-Modified-Since") || is_name("If-Range"));
-        if (revalidates || is_name("Kvstore-Client")) {
+        const bool revalidates = is_read() && (is_name("If-None-Match") || is_name("If-Range") ||
+                                               (is_name("If-Match") && value == "*"));
+        // HTTP defines If-Modified-Since for reads only, and requires others to ignore it.
+        if (revalidates || is_name("If-Modified-Since") || is_name("Kvstore-Client")) {
             return {};
         }
         if (is_condition) {
@@ -344,13 +365,13 @@ private:
         std::erase_if(missing, is_given);
         const bool is_body = &known != &route_.parameters;
         const NameList& labels = is_body ? route_.member_labels : route_.parameter_labels;
-        const bool is_record = is_body && is_given("create_revision");
+        const bool is_record = is_body && std::ranges::all_of(Names(kOfRecords).last(3), is_given);
         for (const GivenName& each : given) {
             if (is_known(each) || is_keyspace_of_url(each)) {
                 continue;
             }
-            const bool is_label =
-                is_among(each.name, labels) || (is_record && is_among(each.name, kOfRecords));
+            const bool is_label = is_among(each.name, labels) || is_harmless(each.name) ||
+                                  (is_record && is_among(each.name, kOfRecords));
             if (!is_label || refuses_unknown()) {
                 KVSTORE_TRY_OK(check_other_name(each, known, missing));
             }

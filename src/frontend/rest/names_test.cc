@@ -41,28 +41,32 @@ std::string treatment_of_put(std::string body) {
     return treatment_of_body(std::move(body), names_of_route("PUT /v1/keys/{name}"));
 }
 
-std::string due_treatment(const NameList& known, const NameList& labels, std::string_view name) {
-    if (has_name(known, name)) {
-        return "accepted";
-    }
-    return has_name(labels, name) ? "ignored" : "refused";
+bool is_everyday_label(const RouteNames& route, std::string_view name) {
+    const NameList words{
+        "id", "name", "type", "url", "user", "role", "roles", "level", "node", "password"};
+    const bool is_read = route.route.starts_with("GET ");
+    const bool is_on_data = has_name(route.parameters, "keyspace");
+    return has_name(words, name) ? is_read || is_on_data
+                                 : is_read && name == "consistency" && !is_on_data;
 }
 
 void expect_no_silence(const RouteNames& route, const std::string& name) {
+    const auto due = [&](const NameList& known, const NameList& labels) {
+        if (has_name(known, name)) {
+            return "accepted";
+        }
+        const bool is_label = has_name(labels, name) || is_everyday_label(route, name);
+        return is_label && route.unknown == UnknownNames::kWarned ? "ignored" : "refused";
+    };
     http::Request request;
     request.query = {{name, "1"}};
-    EXPECT_EQ(treatment(request, route),
-              due_treatment(route.parameters, route.parameter_labels, name))
-        << name;
+    EXPECT_EQ(treatment(request, route), due(route.parameters, route.parameter_labels)) << name;
     const std::string object = R"({")" + name + R"(":"1"})";
-    EXPECT_EQ(treatment_of_body(object, route),
-              due_treatment(route.members, route.member_labels, name))
-        << name;
+    EXPECT_EQ(treatment_of_body(object, route), due(route.members, route.member_labels)) << name;
     if (!route.item_members.empty()) {
         const std::string list =
             R"({")" + std::string(route.members.back()) + R"(":[)" + object + "]}";
-        EXPECT_EQ(treatment_of_body(list, route),
-                  due_treatment(route.item_members, route.member_labels, name))
+        EXPECT_EQ(treatment_of_body(list, route), due(route.item_members, route.member_labels))
             << name;
     }
 }
@@ -117,6 +121,8 @@ TEST(Names, ThatLookLikeConditionsAreRefused) {
                                    "only_if",
                                    "dryRun",
                                    "mod_revision",
+                                   "create_revision",
+                                   "options",
                                    R"(\u0069fValue)"}) {
         EXPECT_EQ(treatment_of_put(R"({"value":"1",")" + name + R"(":"1"})"), "refused") << name;
     }

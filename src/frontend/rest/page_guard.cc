@@ -71,6 +71,21 @@ bool has_browser_login(const http::Request& request) {
            (request.tls != nullptr && !request.tls->fingerprint.empty());
 }
 
+// Whether a page on another port of the called host can cause this request without the browser
+// asking first (no CORS preflight). Allowing that name for the node must not allow such a page.
+bool is_unasked_neighbour(const std::string& page_name, const http::Request& request) {
+    const std::string_view type = request.header("Content-Type").value_or("");
+    const bool is_form = request.method == http::Method::kPost &&
+                         !http::is_media_type(type, "application/json") &&
+                         !http::is_media_type(type, "application/octet-stream");
+    const auto is_called = [&](std::string_view header) {
+        const std::string_view host = request.header(header).value_or("");
+        return name_of(http::trim_blanks(host.substr(0, host.find(',')))) == page_name;
+    };
+    return (is_form || request.is_websocket) &&
+           (is_called("Host") || is_called("X-Forwarded-Host"));
+}
+
 }  // namespace
 
 Result<HostNames> parse_host_names(std::string_view text) {
@@ -117,7 +132,10 @@ bool PageGuard::is_foreign(std::string_view origin, const http::Request& request
     }
     const std::string name = name_of(origin);
     const bool needs_same_port = has_browser_login(request);
-    if (is_allowed(name) || (!needs_same_port && (is_this_machine(name) || own_.contains(name)))) {
+    const bool is_trusted = needs_same_port
+                                ? is_allowed(name) && !is_unasked_neighbour(name, request)
+                                : is_allowed(name) || is_this_machine(name) || own_.contains(name);
+    if (is_trusted) {
         return false;
     }
     const std::string_view usual_port = origin.starts_with("https:") ? "443" : "80";
@@ -144,6 +162,11 @@ Status PageGuard::check(const http::Request& request) const {
     }
     const auto origin = request.header("Origin");
     if (origin && is_foreign(*origin, request)) {
+        if (is_allowed(name_of(*origin))) {
+            return {Code::kPermissionDenied,
+                    "a page on another port may not use the browser's login; send the body as "
+                    "application/json, or log in with a bearer token"};
+        }
         return {Code::kPermissionDenied,
                 "pages of " + std::string(*origin) +
                     " may not use this node; if they should, start it with --http-allowed-hosts " +

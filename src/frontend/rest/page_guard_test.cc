@@ -102,6 +102,21 @@ TEST_F(PageGuards, LetPagesPassThatAreAsGoodAsPrograms) {
                         {"Origin", "https://www.example.com"}}));
 }
 
+TEST_F(PageGuards, DoNotLetAnotherPortOfAnAllowedHostUseTheBrowsersLogin) {
+    const auto posts = [this](const char* origin, const char* type) {
+        http::Request request = request_from("192.0.2.1",
+                                             {{"Host", "app.example.com:8080"},
+                                              {"Origin", origin},
+                                              {"Authorization", "Basic YTpi"},
+                                              {"Content-Type", type}});
+        request.method = http::Method::kPost;
+        return guard_.check(request).ok();
+    };
+    EXPECT_FALSE(posts("http://app.example.com:3000", "text/plain"));
+    EXPECT_TRUE(posts("http://app.example.com:8080", "text/plain"));
+    EXPECT_TRUE(posts("http://app.example.com:3000", "application/json"));
+}
+
 TEST_F(PageGuards, RequireTheSamePortForALoginThatTheBrowserAdds) {
     const auto passes_with = [this](const char* login, const char* origin, const char* host) {
         return passes("127.0.0.1", {{"Host", host}, {"Origin", origin}, {"Authorization", login}});

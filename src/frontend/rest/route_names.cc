@@ -21,11 +21,12 @@ constexpr std::string_view kCall = "Kvstore-Session: Kvstore-Timeout:";
 constexpr std::string_view kData =
     "Kvstore-Session: Kvstore-Timeout: Idempotency-Key: ?keyspace ?consistency ?max_staleness";
 constexpr std::string_view kConditional = "If-Match: If-None-Match: expected expected_base64";
-constexpr std::string_view kValue =
-    "value value_base64 ttl_seconds lease ?ttl_seconds ?lease ~id ~name ~type ~url ~user";
+constexpr std::string_view kValue = "value value_base64 ttl_seconds lease ?ttl_seconds ?lease";
 // Programs read a key at the URL to which they wrote it.
 constexpr std::string_view kUrlOfPut = "~?ttl_seconds ~?lease ~?prev";
-constexpr std::string_view kKeyInPath = "~key ~key_base64";
+constexpr std::string_view kKeyInPath = "~key ~key_base64 ~?key";
+// Programs send records that they have read, or share one struct among their requests.
+constexpr std::string_view kUnusedValue = "~value ~value_base64";
 constexpr std::string_view kLegacyWrite = "?key key key_base64 expected expected_base64";
 constexpr std::string_view kKeyList = "keys []key []key_base64";
 constexpr std::string_view kRepository = "from key recovery_key";
@@ -73,7 +74,9 @@ RouteNames row(std::string_view route,
 const std::vector<RouteNames>& all_route_names() {
     using enum UnknownNames;
     static const std::vector<RouteNames> kRows{
-        row("GET /v1/keys/{name}", kWarned, {kData, kUrlOfPut, "?revision ?position ?at"}),
+        row("GET /v1/keys/{name}",
+            kWarned,
+            {kData, kUrlOfPut, kKeyInPath, "?revision ?position ?at"}),
         row("PUT /v1/keys/{name}", kWarned, {kData, kValue, kConditional, kKeyInPath, "?prev *"}),
         row("DELETE /v1/keys/{name}", kWarned, {kData, kConditional, kKeyInPath, "?prev"}),
         row("POST /v1/keys/{name}/increment",
@@ -88,9 +91,9 @@ const std::vector<RouteNames>& all_route_names() {
             kWarned,
             {kData,
              "?lease items []key []key_base64 []value []value_base64 []ttl_seconds []lease",
-             "[]expected []expected_base64 ~id ~name ~type ~url ~user"}),
-        row("POST /v1/batch/get", kWarned, {kData, kKeyList}),
-        row("POST /v1/batch/delete", kWarned, {kData, kKeyList}),
+             "[]expected []expected_base64"}),
+        row("POST /v1/batch/get", kWarned, {kData, kKeyList, kUnusedValue}),
+        row("POST /v1/batch/delete", kWarned, {kData, kKeyList, kUnusedValue}),
         row("POST /v1/transaction", kRefused, {kData, "conditions operations otherwise"}),
         row("POST /v1/snapshot", kRefused, {kData, "?prefix"}),
         row("POST /v1/undo", kRefused, {kData, "prefix prefix_base64 all to until dry_run cursor"}),
@@ -116,7 +119,7 @@ const std::vector<RouteNames>& all_route_names() {
         row("GET /v1/rings/{name}", kWarned, {kCall}),
         row("POST /v1/rings/{name}/repair", kRefused, {kCall, "?accept_loss"}),
         row("GET /v1/cluster/members", kWarned),
-        row("POST /v1/cluster/members", kWarned, {"name learner"}),
+        row("POST /v1/cluster/members", kWarned, {"name learner ~?wait"}),
         row("GET /v1/cluster/members/{name}/stoppable", kWarned),
         row("POST /v1/cluster/members/{name}/drain", kWarned, {"?wait"}),
         row("POST /v1/cluster/members/{name}/undrain", kWarned, {"?wait"}),
@@ -162,12 +165,12 @@ const std::vector<RouteNames>& all_route_names() {
         row("GET /startupz", kUnchecked),
         row("GET /openapi.yaml", kWarned),
         row("POST /Set", kWarned, {kData, kLegacyWrite, kValue}),
-        row("GET /Get", kWarned, {kData, "?key ?revision"}),
-        row("DELETE /Delete", kWarned, {kData, kLegacyWrite}),
-        row("GET /kvstore", kWarned, {kData, kUrlOfPut, "?key ?revision"}),
+        row("GET /Get", kWarned, {kData, "?key ?revision ~key"}),
+        row("DELETE /Delete", kWarned, {kData, kLegacyWrite, kUnusedValue}),
+        row("GET /kvstore", kWarned, {kData, kUrlOfPut, "?key ?revision ~key"}),
         row("POST /kvstore", kWarned, {kData, kLegacyWrite, kValue}),
         row("PUT /kvstore", kWarned, {kData, kLegacyWrite, kValue}),
-        row("DELETE /kvstore", kWarned, {kData, kLegacyWrite}),
+        row("DELETE /kvstore", kWarned, {kData, kLegacyWrite, kUnusedValue}),
         row("GET /v1/security", kWarned),
         row("GET /v1/security/whoami", kWarned),
         row("POST /v1/security/enable", kRefused),
