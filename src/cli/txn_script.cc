@@ -171,7 +171,7 @@ Result<json::object> read_json_script(std::string_view text, std::string_view ob
     // Line by line, because the count that write() returns is invalid after a malformed comment.
     for (; !error && !object.empty(); ++line) {
         const std::size_t size = std::min(object.find('\n'), object.size() - 1) + 1;
-        parser.write(object.data(), size, error);
+        parser.write(object.substr(0, size), error);
         object.remove_prefix(size);
     }
     if (!error) {

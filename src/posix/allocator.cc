@@ -15,12 +15,16 @@ void set_free_memory_delay(std::chrono::milliseconds delay) {
     unsigned arena_count = 0;
     std::size_t count_size = sizeof(arena_count);
     if (mallctl == nullptr ||
-        mallctl("arenas.narenas", &arena_count, &count_size, nullptr, 0) != 0) {
+        mallctl("arenas.narenas", &arena_count, &count_size, /*value=*/nullptr, 0) != 0) {
         return;
     }
     ssize_t delay_ms = delay.count();
     const auto set = [&delay_ms](const std::string& name) {
-        static_cast<void>(mallctl(name.c_str(), nullptr, nullptr, &delay_ms, sizeof(delay_ms)));
+        static_cast<void>(mallctl(name.c_str(),
+                                  /*old_value=*/nullptr,
+                                  /*old_size=*/nullptr,
+                                  &delay_ms,
+                                  sizeof(delay_ms)));
     };
     // The first is for arenas that do not exist yet. Setting those one by one fails harmlessly.
     set("arenas.dirty_decay_ms");

@@ -110,7 +110,7 @@ class Recovery(RecoveryTestCase):
     def test_a_keyspace_that_is_created_again_after_a_recovery_refuses_old_tags_and_positions(self):
         def create_and_write():
             self.assertEqual(node.http("POST", "/v1/keyspaces", {"name": "jobs"}).status, 201)
-            return node.http("PUT", target, {"value": "v"}).headers["ETag"]
+            return node.http("PUT", target, {"value": "v"}).headers["etag"]
 
         target = f"{key_path('k')}?keyspace=jobs"
         node = self.started()

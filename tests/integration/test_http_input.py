@@ -108,7 +108,7 @@ class HttpInput(ServerTestCase):
             ("DELETE", "/Delete", {"key": "k", "value": "1"}, {}),
         ):
             with self.subTest(target):
-                self.put("k")
+                self.node.http("PUT", "/v1/keys/k", {"value": "1"})
                 self.assertEqual(self.node.http(method, target, body, headers).status, 200)
 
     def test_a_second_key_and_a_read_quorum_are_refused(self) -> None:

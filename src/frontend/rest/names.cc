@@ -68,7 +68,8 @@ constexpr std::array<std::string_view, 9> kOfRecords{"key",
                                                      "version_count"};
 
 // Names of conditions in other stores, in plain letters: whole names, and their beginnings.
-constexpr std::array<std::string_view, 12> kConditionWords{"if",
+constexpr std::array<std::string_view, 13> kConditionWords{"if",
+                                                           "createrevision",
                                                            "options",
                                                            "cas",
                                                            "nx",

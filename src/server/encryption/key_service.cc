@@ -162,9 +162,9 @@ std::optional<std::string> find_vault_datum(const Bytes& answer, const std::stri
 
 // Vault has no error codes. It reports all of these with status 400, and only the text differs.
 struct VaultReason {
-    const char* phrase;
+    const char* phrase = "";
     std::optional<Code> code;  // nullopt: as for any other refusal
-    const char* advice;
+    const char* advice = "";
 };
 constexpr std::array<VaultReason, 6> kVaultReasons{{
     {.phrase = "(too old)",
