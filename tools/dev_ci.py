@@ -34,9 +34,9 @@ FAULT_TESTS = (
 FAULT_SETTINGS = {"KVSTORE_CHAOS_SECONDS": "300", "KVSTORE_LONG": "1"}
 # Those that the suite `process` leaves out, because they need KVSTORE_LONG.
 LONG_TESTS = {"test_redis_suite": "on_a_cluster_through_the_leader"}
-# The modules whose unit tests start threads. Those of all others run on the simulator's one thread,
-# so the thread sanitizer sees them through real servers on several cores.
-TSAN_MODULES = ("async", "metrics", "posix")
+# The modules whose unit tests start threads, with a pattern where only some do. All other tests run on the
+# simulator's one thread, so the thread sanitizer sees their code through real servers on several cores.
+TSAN_MODULES = {"async": None, "metrics": None, "posix": None, "storage": "RowReader.*"}
 TSAN_SCRIPT = "test_cores"
 TEST_SUITES = ("proofs", "unit", "tools", "process", "clients", "examples")
 # These check the files that changed since tools/last_passed.toml, and a share of the others.
@@ -81,7 +81,11 @@ def sanitizer_jobs() -> list[Job]:
     scripts = [path for path in dev_test.test_scripts() if path.stem == TSAN_SCRIPT]
     return [
         *dev_test.binary_jobs("asan", dev_test.test_modules(), dev_test.Run("fuzz")),
-        *dev_test.binary_jobs("tsan", TSAN_MODULES, dev_test.Run("tsan")),
+        *(
+            job
+            for module, pattern in TSAN_MODULES.items()
+            for job in dev_test.binary_jobs("tsan", [module], dev_test.Run("tsan", pattern))
+        ),
         *dev_test.script_jobs("tsan", scripts, dev_test.Run("tsan")),
     ]
 

@@ -46,6 +46,7 @@ enum class PlantedBug : std::uint8_t {
     kEngineHidesPassingWrites,      // a write passes by an older row or erasure in memory
     kEngineTakesEvictedForAbsent,   // by a reader on another core
     kMemorySnapshotMissesPreimage,  // writes during a snapshot show up in it
+    kMemoryReadsTornRow,            // another core keeps a copy of a half overwritten value
     kMemoryForgetsAppliedIndex,     // opens a snapshot and applies the whole log again
     // ---- the state machine of a shard ----
     kMvccDigestNotRolled,      // an overwritten record's hash stays in the digest
@@ -81,6 +82,7 @@ enum class PlantedBug : std::uint8_t {
     kKvReadManyMixesShards,      // answers stand in the order of the shards
     kKvNotesFirstShard,          // what a session wrote is noted of the keyspace's first shard
     kRespWritesOvertakeReads,    // a read in a pipeline may see a write behind it
+    kRespReusesReadBarrier,      // a read barrier also serves requests that arrived after it
     kMvccForgetsClosing,         // a shard whose keyspace was dropped goes on
     kKvShowsExpired,             // what has run out is seen until its deletion is logged
     kKvExpiresByLaterClock,      // a read hides what ran out while it waited

@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,6 +42,9 @@ inline constexpr std::size_t kTableCount = 5;
 
 // Rows of kMeta with this prefix may be many. A view need not show them: see visit_ledger().
 inline constexpr ByteView kLedgerPrefix = "~";
+
+// A run is a few keys that are looked up together, so that their cache misses overlap.
+inline constexpr std::size_t kRunKeysMax = 16;
 
 enum class Lookup : std::uint8_t {
     kFound,
@@ -184,6 +188,14 @@ public:
     // Says that `key` will soon be looked up or written, so that memory can fetch it meanwhile. For
     // a batch: hint at all keys, then touch the first.
     virtual void hint(Table /*table*/, ByteView /*key*/) {}
+    // The same, faster, for a run of keys of kCurrent that find() will be asked for in this order.
+    virtual void hint_all(std::span<const ByteView> /*keys*/) {}
+    // As find() for a run of keys of kCurrent, from memory alone. An absent key gets a null view.
+    // Returns: for how many of the first keys it has an answer.
+    virtual std::size_t find_all(std::span<const ByteView> /*keys*/,
+                                 std::span<ByteView> /*values*/) {
+        return 0;
+    }
 
     // Reads from the disk off the core. Sees what was committed before the call.
     // Errors: kCorruption, kIoError.
@@ -234,6 +246,11 @@ public:
     // The value is `head` followed by `tail`.
     virtual void put(Table table, ByteView key, ByteView head, ByteView tail) = 0;
     void put(Table table, ByteView key, ByteView value) { put(table, key, value, {}); }
+    // As put() into kCurrent. Right after a find() of `key` it may overwrite the old value in place.
+    // Requires: `head` and `tail` are not bytes of the engine.
+    virtual void replace(ByteView key, ByteView head, ByteView tail) {
+        put(Table::kCurrent, key, head, tail);
+    }
     virtual void erase(Table table, ByteView key) = 0;
     // Everything from `from` (inclusive) to `to` (exclusive; empty: to the end). Takes time in
     // proportion to what it removes, but for a whole table, which is let go at once.

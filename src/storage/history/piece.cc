@@ -1,5 +1,6 @@
 #include "storage/history/piece.h"
 
+#include <algorithm>
 #include <array>
 #include <limits>
 #include <string>
@@ -44,6 +45,35 @@ bool take_entry(Decoder& from, PieceBase base, Entry& entry) {
     return from.ok() && flags < 2 * kHoldsRecord && age < entry.revision.value();
 }
 
+char* store_bytes(char* to, ByteView bytes) {
+    return std::copy_n(bytes.data(), bytes.size(), to);
+}
+
+// Returns: the end of the entry.
+char* store_entry(char* to, PieceBase base, const Entry& entry) {
+    const bool ends_record = entry.born != Revision();
+    *to++ = static_cast<char>(entry.kind | (ends_record ? kEndsRecord : 0) |
+                              (ends_record && entry.holds_replaced ? kHoldsRecord : 0));
+    const auto ahead = static_cast<std::int64_t>(entry.revision.value() - base.revision.value());
+    to = store_varint(to, zigzag_encode(ahead));
+    if (entry.kind != 0) {
+        to = store_varint(to, entry.time_ms - base.time_ms);
+    }
+    to = store_bytes(store_varint(to, entry.key.size()), entry.key);
+    if (entry.kind != 0) {
+        to = store_varint(to, entry.head.size() + entry.tail.size());
+        to = store_bytes(store_bytes(to, entry.head), entry.tail);
+    }
+    if (ends_record) {
+        to = store_varint(to, entry.revision.value() - entry.born.value());
+        to = store_varint(to, entry.replaced.size());
+        if (entry.holds_replaced) {
+            to = store_bytes(to, entry.replaced);
+        }
+    }
+    return to;
+}
+
 Status damaged_piece(const char* what, std::uint64_t offset) {
     return {Code::kCorruption, "the block at offset " + std::to_string(offset) + " " + what};
 }
@@ -66,31 +96,19 @@ void begin_piece(Bytes& to, PieceBase base) {
 void put_entry(Bytes& to, PieceBase base, const Entry& entry) {
     KVSTORE_DEBUG_ASSERT(entry.kind <= kChangeKindMax && entry.born <= entry.revision);
     KVSTORE_DEBUG_ASSERT(entry.kind == 0 || entry.time_ms >= base.time_ms);
-    const bool ends_record = entry.born != Revision();
-    std::array<char, 1 + (3 * kVarintBytesMax)> raw;  // NOLINT(*-member-init): written below
-    const auto append_raw = [&](const char* end) {
-        to.append(raw.data(), static_cast<std::size_t>(end - raw.data()));
-    };
-    raw[0] = static_cast<char>(entry.kind | (ends_record ? kEndsRecord : 0) |
-                               (ends_record && entry.holds_replaced ? kHoldsRecord : 0));
-    const auto ahead = static_cast<std::int64_t>(entry.revision.value() - base.revision.value());
-    char* end = store_varint(raw.data() + 1, zigzag_encode(ahead));
-    if (entry.kind != 0) {
-        end = store_varint(end, entry.time_ms - base.time_ms);
+    const std::size_t size_max = 1 + (6 * kVarintBytesMax) + entry.key.size() + entry.head.size() +
+                                 entry.tail.size() +
+                                 (entry.holds_replaced ? entry.replaced.size() : 0);
+    // One append costs less than several, and less than zeroing the room first.
+    std::array<char, 4096> small;  // NOLINT(*-member-init): written below
+    if (size_max <= small.size()) {
+        const char* const end = store_entry(small.data(), base, entry);
+        to.append(small.data(), static_cast<std::size_t>(end - small.data()));
+        return;
     }
-    append_raw(store_varint(end, entry.key.size()));
-    to.append(entry.key);
-    if (entry.kind != 0) {
-        put_varint(to, entry.head.size() + entry.tail.size());
-        to.append(entry.head).append(entry.tail);
-    }
-    if (ends_record) {
-        end = store_varint(raw.data(), entry.revision.value() - entry.born.value());
-        append_raw(store_varint(end, entry.replaced.size()));
-        if (entry.holds_replaced) {
-            to.append(entry.replaced);
-        }
-    }
+    const std::size_t begin = to.size();
+    to.resize(begin + size_max);
+    to.resize(static_cast<std::size_t>(store_entry(&to[begin], base, entry) - to.data()));
 }
 
 void seal_piece(Bytes& bytes, std::size_t begin, PiecePlace place) {

@@ -66,6 +66,12 @@ public:
         }
         return at;
     }
+    // Whether the slot of `ref` can hold `size` bytes, and would waste at most an eighth.
+    [[nodiscard]] bool suits(Ref ref, std::size_t size) const noexcept {
+        const PageAddress& page = directory()[ref >> kSlotBits];
+        return !page.is_indirect && size <= page.slot_size &&
+               page.slot_size - size <= page.slot_size / 8;
+    }
     void prefetch(Ref ref) const noexcept {
         const PageAddress& page = directory_.load(std::memory_order_acquire)[ref >> kSlotBits];
         const char* at = page.base + static_cast<std::size_t>(ref & kSlotMask) * page.slot_size;

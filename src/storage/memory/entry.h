@@ -1,5 +1,6 @@
 // What lies in the arena for one key: varint key size, varint value size, a byte of marks, key,
-// value. Only the marks change once it can be found.
+// value. The key never changes or moves. The value and its size may be overwritten while another
+// core reads them (overwrite_counters.h).
 #pragma once
 
 #include <atomic>
@@ -74,15 +75,72 @@ inline void write_entry(
     append_bytes(to, tail);
 }
 
+// ---- bytes that one core may overwrite while another reads them ----
+//
+// C++ has no atomic memcpy yet (P1478). A plain one between the fences of a sequence lock is right
+// on every supported processor. The thread sanitizer gets the slow form that the language defines.
+
+#if defined(__SANITIZE_THREAD__)
+inline constexpr bool kCopiesByteByByte = true;
+#elif defined(__has_feature)
+inline constexpr bool kCopiesByteByByte = __has_feature(thread_sanitizer);
+#else
+inline constexpr bool kCopiesByteByByte = false;
+#endif
+
+[[nodiscard]] inline unsigned char load_shared(const char* at) noexcept {
+    return static_cast<unsigned char>(__atomic_load_n(at, __ATOMIC_RELAXED));
+}
+
+inline void copy_shared(ByteView shared, Bytes* to) {
+    if constexpr (kCopiesByteByByte) {
+        to->clear();
+        for (const char& byte : shared) {
+            to->push_back(static_cast<char>(load_shared(&byte)));
+        }
+    } else {
+        to->assign(shared);
+    }
+}
+
+inline char* store_shared(char* to, ByteView bytes) noexcept {
+    if constexpr (kCopiesByteByByte) {
+        for (const char byte : bytes) {
+            std::atomic_ref(*to++).store(byte, std::memory_order_relaxed);
+        }
+        return to;
+    }
+    return append_bytes(to, bytes);
+}
+
+// An entry can be overwritten if its value's size has a varint of this length before and after.
+inline constexpr std::size_t kOneByteSizeMax = 0x7f;
+inline constexpr std::size_t kTwoByteSizeMax = 0x3fff;
+
+// Gives the entry of `key` the value `head` followed by `tail`.
+// Requires: `key` lies in an entry with room for that, and the varint keeps its length.
+inline void overwrite_value(ByteView key, ByteView head, ByteView tail) noexcept {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): the arena is writable
+    char* const marks = const_cast<char*>(key.data()) - 1;
+    std::size_t size = head.size() + tail.size();
+    if (size > kOneByteSizeMax) {
+        std::atomic_ref(marks[-2]).store(static_cast<char>(size | 0x80U),
+                                         std::memory_order_relaxed);
+        size >>= 7U;
+    }
+    std::atomic_ref(marks[-1]).store(static_cast<char>(size), std::memory_order_relaxed);
+    store_shared(store_shared(marks + 1 + key.size(), head), tail);
+}
+
 // Reads a varint that we wrote ourselves, and moves `at` behind it.
 [[nodiscard]] inline std::size_t read_own_varint(const char*& at) noexcept {
-    std::size_t value = static_cast<unsigned char>(*at++);
+    std::size_t value = load_shared(at++);
     if (value < 0x80) [[likely]] {
         return value;
     }
     value &= 0x7fU;
     for (unsigned shift = 7;; shift += 7) {
-        const auto byte = static_cast<unsigned char>(*at++);
+        const unsigned char byte = load_shared(at++);
         value |= static_cast<std::size_t>(byte & 0x7fU) << shift;
         if (byte < 0x80) {
             return value;

@@ -1,14 +1,18 @@
 #include "storage/memory/hash_index.h"
 
 #include <array>
+#include <utility>
+
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 #include "base/assert.h"
+#include "storage/engine.h"
 #include "storage/memory/entry.h"
 
 namespace kvstore::storage::memory {
 namespace {
-
-constexpr std::uint64_t kEveryByte = 0x0101010101010101ULL;
 
 template <typename Integer>
 [[nodiscard]] Integer load_acquire(const Integer& from) noexcept {
@@ -20,6 +24,27 @@ void store_release(Integer& to, Integer value) noexcept {
     std::atomic_ref<Integer>(to).store(value, std::memory_order_release);
 }
 
+// The slots of a bucket whose tag is `tag`, as a bit set.
+#ifdef __SSE2__
+class MatchingSlots {
+public:
+    MatchingSlots(std::uint64_t tags_low, std::uint32_t tags_high, std::uint8_t tag) noexcept {
+        const __m128i tags = _mm_set_epi64x(tags_high, static_cast<std::int64_t>(tags_low));
+        const __m128i equal = _mm_cmpeq_epi8(tags, _mm_set1_epi8(static_cast<char>(tag)));
+        slots_ = static_cast<unsigned>(_mm_movemask_epi8(equal)) & ((1U << Bucket::kSlotCount) - 1);
+    }
+
+    [[nodiscard]] bool empty() const noexcept { return slots_ == 0; }
+    unsigned take_first() noexcept {
+        return static_cast<unsigned>(__builtin_ctz(std::exchange(slots_, slots_ & (slots_ - 1))));
+    }
+
+private:
+    unsigned slots_ = 0;
+};
+#else
+constexpr std::uint64_t kEveryByte = 0x0101010101010101ULL;
+
 // Bit 7 of each byte of the result tells whether that byte of `word` is zero. Exact in every byte,
 // unlike the shorter subtraction trick, whose borrows run upwards.
 [[nodiscard]] constexpr std::uint64_t zero_bytes(std::uint64_t word) noexcept {
@@ -27,7 +52,6 @@ void store_release(Integer& to, Integer value) noexcept {
     return ~(((word & kLow) + kLow) | word | kLow);
 }
 
-// The slots of a bucket whose tag is `tag`, as a bit set.
 class MatchingSlots {
 public:
     MatchingSlots(std::uint64_t tags_low, std::uint32_t tags_high, std::uint8_t tag) noexcept
@@ -50,6 +74,7 @@ private:
     std::uint64_t low_;
     std::uint64_t high_;
 };
+#endif
 
 [[nodiscard]] std::uint8_t tag_at(const Bucket& bucket, unsigned slot) noexcept {
     return slot < 8 ? static_cast<std::uint8_t>(bucket.tags_low >> (slot * 8))
@@ -111,6 +136,27 @@ HashIndex::Place HashIndex::find(std::uint64_t hash, ByteView key) const {
             return {};
         }
         place.bucket = overflow_.at(place.overflow_number - 1);
+    }
+}
+
+void HashIndex::guess_all(std::span<const ByteView> keys, Guess* guesses) const {
+    KVSTORE_ASSERT(keys.size() <= kRunKeysMax);
+    std::array<const Bucket*, kRunKeysMax> homes;  // NOLINT(*-member-init): written below
+    const std::uint32_t bucket_count = bucket_count_;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        guesses[i].hash = hash(keys[i]);
+        homes[i] = buckets_.at(bucket_of(guesses[i].hash, bucket_count));
+        __builtin_prefetch(homes[i]);
+    }
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        const Bucket& home = *homes[i];
+        MatchingSlots slots(home.tags_low, home.tags_high, tag_of(guesses[i].hash));
+        guesses[i].ref = slots.empty() ? kNullRef : home.refs[slots.take_first()];
+        if (guesses[i].ref != kNullRef) {
+            arena_->prefetch(guesses[i].ref);
+        } else if (home.overflow != 0) {
+            __builtin_prefetch(overflow_.at(home.overflow - 1));
+        }
     }
 }
 

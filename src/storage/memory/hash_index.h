@@ -17,6 +17,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -49,6 +50,14 @@ public:
 
     [[nodiscard]] Place find(std::uint64_t hash, ByteView key) const;
     [[nodiscard]] static Ref ref_at(const Place& place) { return place.bucket->refs[place.slot]; }
+
+    // The likely entry of a key, before the key is compared.
+    struct Guess {
+        std::uint64_t hash;
+        Ref ref;  // kNullRef: none in the first bucket
+    };
+    // Fetches the buckets of a run of keys, and then their likely entries.
+    void guess_all(std::span<const ByteView> keys, Guess* guesses) const;
 
     // Returns: kNullRef when the key is not there.
     [[nodiscard]] Ref find_from_any_core(std::uint64_t hash, ByteView key) const;

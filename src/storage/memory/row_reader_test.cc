@@ -1,6 +1,7 @@
 // Readers on other cores against a writer that puts, erases, grows, shrinks, clears and compacts:
 // what they see must be whole, of the right key, and never older than what they saw before. Run
 // under -fsanitize=thread this also proves that the memory order is right.
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -162,6 +163,91 @@ TEST(RowReader, NeverMissesAKeyThatMovesBetweenBuckets) {
     EXPECT_EQ(state.missed, 0U);
     EXPECT_GT(state.looks, 0U);
     state.reader.reset();
+}
+
+// The sizes of each row's values. The second row needs a new entry whenever it crosses 127.
+struct SizeRange {
+    std::size_t min;
+    std::size_t count;
+};
+constexpr std::array<SizeRange, 4> kOverwrittenSizes = {
+    {{60, 7}, {118, 17}, {1000, 97}, {7200, 797}}};
+
+// Its size and all its bytes follow from the round, with which it begins.
+Bytes overwritten_value(std::size_t row, std::uint64_t round) {
+    Bytes value;
+    put_fixed(value, round);
+    value.resize(kOverwrittenSizes[row].min + (round * 5 % kOverwrittenSizes[row].count),
+                 static_cast<char>('a' + (round % 26)));
+    return value;
+}
+
+struct OverwriteWatch {
+    std::unique_ptr<RowReader> reader;
+    std::atomic<bool> stop{false};
+    std::atomic<std::uint64_t> change_count{0};
+    std::uint64_t wrong_count = 0;
+};
+
+void* watch_overwrites(void* argument) {
+    auto* watch = static_cast<OverwriteWatch*>(argument);
+    std::array<std::uint64_t, kOverwrittenSizes.size()> newest{};
+    Bytes value;
+    for (std::size_t row = 0; !watch->stop.load(std::memory_order_relaxed);
+         row = (row + 1) % newest.size()) {
+        const Lookup found = watch->reader->find(key_of(row), &value);
+        if (found == Lookup::kMustWait) {
+            continue;
+        }
+        const std::uint64_t round = value.size() >= 8 ? load_fixed<std::uint64_t>(value.data()) : 0;
+        if (found != Lookup::kFound || value != overwritten_value(row, round) ||
+            round < newest[row]) {
+            ++watch->wrong_count;
+        }
+        // Relaxed, so that it does not order the two threads for the thread sanitizer.
+        watch->change_count.fetch_add(round != newest[row] ? 1 : 0, std::memory_order_relaxed);
+        newest[row] = round;
+    }
+    return nullptr;
+}
+
+// The writer goes on until the reader has seen many changes, however the two share the CPUs.
+TEST(RowReader, NeverSeesATornValueWhileTheWriterOverwritesInPlace) {
+    TableSet tables;
+    MemoryTable& rows = tables.unobserved(Table::kCurrent);
+    for (std::size_t row = 0; row < kOverwrittenSizes.size(); ++row) {
+        tables.put(Table::kCurrent, key_of(row), overwritten_value(row, 0), {});
+    }
+    OverwriteWatch watch;
+    watch.reader = tables.add_reader();
+    pthread_t thread{};
+    ASSERT_EQ(pthread_create(&thread, nullptr, watch_overwrites, &watch), 0);
+
+    // The thread sanitizer copies byte by byte, and needs no real overlap to find a race.
+    const std::uint64_t rounds_min = kCopiesByteByByte ? 200 : 10'000;
+    std::uint64_t round = 0;
+    std::uint64_t overwrite_count = 0;
+    while (++round <= rounds_min || watch.change_count.load(std::memory_order_relaxed) < 100) {
+        for (std::size_t row = 0; row < kOverwrittenSizes.size(); ++row) {
+            const Bytes key = key_of(row);
+            const Bytes value = overwritten_value(row, round);
+            static_cast<void>(rows.find_entry(key));
+            if (const auto planned = rows.plan_overwrite(key, value.size())) {
+                tables.begin_write(Table::kCurrent, key);
+                rows.overwrite(*planned, ByteView(value).substr(0, 8), ByteView(value).substr(8));
+                ++overwrite_count;
+            } else {
+                tables.put(Table::kCurrent, key, value, {});
+            }
+        }
+        tables.commit(Index(round));
+    }
+    watch.stop.store(true);
+    ASSERT_EQ(pthread_join(thread, nullptr), 0);
+
+    EXPECT_EQ(watch.wrong_count, 0U);
+    EXPECT_GT(overwrite_count, 2 * round);
+    tables.check();
 }
 
 TEST(RowReader, GivesItsPlaceToTheNext) {

@@ -15,6 +15,9 @@ constexpr unsigned kPrefetchDistance = 8;
 // So many appended entries wait for their bucket to come.
 constexpr std::size_t kAppendedMax = 16;
 
+// A writer that has lost its CPU in the middle of an overwrite is not waited for.
+constexpr int kSharedReadTriesMax = 64;
+
 }  // namespace
 
 // ---- cursor ----
@@ -90,21 +93,52 @@ Ref MemoryTable::find_ref(ByteView key) const {
     return place.bucket != nullptr ? HashIndex::ref_at(place) : kNullRef;
 }
 
-std::optional<Entry> MemoryTable::find_entry(ByteView key) {
+bool MemoryTable::look_up(ByteView key) {
+    found_ = next_guess_ < kRunKeysMax ? guesses_[next_guess_++] : kNullRef;
+    if (found_ != kNullRef) {
+        found_entry_ = read_entry(arena_.address(found_));
+        if (found_entry_.key == key) {
+            return true;
+        }
+    }
     if (!hinted_.empty()) {
         hash_->prefetch_entries(hinted_.take());
     }
-    const Ref ref = find_ref(key);
-    return ref != kNullRef ? std::optional(read_entry(arena_.address(ref))) : std::nullopt;
+    found_ = find_ref(key);
+    if (found_ != kNullRef) {
+        found_entry_ = read_entry(arena_.address(found_));
+    }
+    return found_ != kNullRef;
 }
 
-bool MemoryTable::find(ByteView key, ByteView* value) {
-    const std::optional<Entry> entry = find_entry(key);
-    if (entry) {
-        entry->note_use();
-        *value = entry->value;
+void MemoryTable::hint_all(std::span<const ByteView> keys) {
+    KVSTORE_ASSERT(hash_.has_value());
+    std::array<HashIndex::Guess, kRunKeysMax> guesses;  // NOLINT(*-member-init): written below
+    hash_->guess_all(keys, guesses.data());
+    next_guess_ = kRunKeysMax - keys.size();
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        guesses_[next_guess_ + i] = guesses[i].ref;
     }
-    return entry.has_value();
+}
+
+void MemoryTable::find_all(std::span<const ByteView> keys, std::span<ByteView> values) {
+    KVSTORE_ASSERT(hash_.has_value() && values.size() >= keys.size());
+    std::array<HashIndex::Guess, kRunKeysMax> guesses;  // NOLINT(*-member-init): written below
+    hash_->guess_all(keys, guesses.data());
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+        const HashIndex::Guess guess = guesses[i];
+        Entry entry = guess.ref != kNullRef ? read_entry(arena_.address(guess.ref)) : Entry();
+        if (guess.ref == kNullRef || entry.key != keys[i]) {
+            const HashIndex::Place place = hash_->find(guess.hash, keys[i]);
+            if (place.bucket == nullptr) {
+                values[i] = {};
+                continue;
+            }
+            entry = read_entry(arena_.address(HashIndex::ref_at(place)));
+        }
+        entry.note_use();
+        values[i] = entry.value;
+    }
 }
 
 bool MemoryTable::find(ByteView key, ByteView* value) const {
@@ -115,16 +149,25 @@ bool MemoryTable::find(ByteView key, ByteView* value) const {
     return ref != kNullRef;
 }
 
-bool MemoryTable::find_from_any_core(ByteView key, Bytes* value) const {
+Lookup MemoryTable::find_from_any_core(ByteView key, Bytes* value) const {
     KVSTORE_ASSERT(hash_.has_value());
     const Ref ref = hash_->find_from_any_core(hash_->hash(key), key);
     if (ref == kNullRef) {
-        return false;
+        return Lookup::kAbsent;
     }
-    const Entry entry = read_entry(arena_.address(ref));
-    entry.note_use();
-    value->assign(entry.value);
-    return true;
+    for (int tries = 0; tries < kSharedReadTriesMax; ++tries) {
+        const std::uint32_t began = overwrites_.begin_read(ref);
+        const Entry entry = read_entry(arena_.address(ref));
+        // Before the copy too: a torn size could reach beyond the entry's page.
+        if (overwrites_.is_intact(ref, began)) {
+            entry.note_use();
+            copy_shared(entry.value, value);
+            if (overwrites_.is_intact(ref, began)) {
+                return Lookup::kFound;
+            }
+        }
+    }
+    return Lookup::kMustWait;
 }
 
 void MemoryTable::hint_from_any_core(ByteView key, HintRing& hinted) const {
@@ -275,6 +318,10 @@ void MemoryTable::erase_range(ByteView from, ByteView to) {
 }
 
 Entry MemoryTable::retire(Ref ref) {
+    found_ = kNullRef;
+    for (Ref& guess : guesses_) {
+        guess = guess == ref ? kNullRef : guess;
+    }
     const Entry entry = read_entry(arena_.address(ref));
     const std::size_t bytes = entry.key.size() + entry.value.size();
     retired_bytes_ += bytes;

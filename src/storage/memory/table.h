@@ -1,10 +1,11 @@
 // One table in memory: entries in an arena, refs to them in key order and, where point
 // reads go, in a hash.
 //
-// An entry never changes. A new value is a new entry whose ref takes the old one's place in hash
-// and tree; the old entry is freed when the epoch in which it was unlinked is over.
+// A new value is a new entry whose ref takes the old one's place in hash and tree; the old entry is
+// freed when the epoch in which it was unlinked is over. Only overwrite() changes an entry in place.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -13,14 +14,17 @@
 #include <span>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/status.h"
+#include "storage/engine.h"
 #include "storage/hint_ring.h"
 #include "storage/memory/arena.h"
 #include "storage/memory/entry.h"
 #include "storage/memory/epoch.h"
 #include "storage/memory/hash_index.h"
 #include "storage/memory/ordered_index.h"
+#include "storage/memory/overwrite_counters.h"
 
 namespace kvstore::storage::memory {
 
@@ -28,6 +32,7 @@ namespace kvstore::storage::memory {
 //             EpochDomain, and after the last reader inside it has left.
 // Runs on     One core, but for the functions "from any core".
 // Invariants  tree and hash hold the same refs
+//             found_ and guesses_ name no retired entry
 class MemoryTable {
 public:
     // A place in the table. Any write to the table ends it.
@@ -72,14 +77,27 @@ public:
     MemoryTable& operator=(const MemoryTable&) = delete;
     ~MemoryTable();
 
-    // `*value` stays until the entry is replaced or erased, and then until the next reclaim().
+    // `*value` stays until it is overwritten, or until the reclaim() after its entry has gone.
     bool find(ByteView key, ByteView* value) const;
     // The same; notes the use, and goes on with hints.
-    bool find(ByteView key, ByteView* value);
+    bool find(ByteView key, ByteView* value) {
+        if (!look_up(key)) {
+            return false;
+        }
+        found_entry_.note_use();
+        *value = found_entry_.value;
+        return true;
+    }
     // Goes on with hints too.
-    [[nodiscard]] std::optional<Entry> find_entry(ByteView key);
+    [[nodiscard]] std::optional<Entry> find_entry(ByteView key) {
+        return look_up(key) ? std::optional(found_entry_) : std::nullopt;
+    }
+    // As Engine::find_all() and hint_all(). Both require a hashed table.
+    void find_all(std::span<const ByteView> keys, std::span<ByteView> values);
+    void hint_all(std::span<const ByteView> keys);
     // Copies the value out. Requires: the core's EpochDomain::Reader is inside; a hashed table.
-    bool find_from_any_core(ByteView key, Bytes* value) const;
+    // Returns: kMustWait if overwrites got in the way several times.
+    Lookup find_from_any_core(ByteView key, Bytes* value) const;
     // As hint(), with the reader's own ring, and its step for each find. Both require the same.
     void hint_from_any_core(ByteView key, HintRing& hinted) const;
     void advance_hints_from_any_core(HintRing& hinted) const;
@@ -92,6 +110,29 @@ public:
         return !write(key, head, tail).replaced.has_value();
     }
     Written write(ByteView key, ByteView head, ByteView tail);
+    // What overwrite() would do: both entries lie in one place, and the value is still the old one.
+    // Returns: nullopt unless the entry that was found last is that of `key`, and suits `size`.
+    [[nodiscard]] std::optional<Written> plan_overwrite(ByteView key, std::size_t size) const {
+        static_assert(Arena::kSlotSizeMax <= kTwoByteSizeMax);
+        const Entry& old = found_entry_;
+        if (found_ == kNullRef || old.key != key ||
+            (old.value.size() > kOneByteSizeMax) != (size > kOneByteSizeMax) ||
+            !arena_.suits(found_, entry_bytes(key.size(), size))) {
+            return std::nullopt;
+        }
+        return Written{.entry = {.key = old.key, .value = {old.key.data() + old.key.size(), size}},
+                       .replaced = old};
+    }
+    // Changes that entry in place. Requires: plan_overwrite() has just allowed it.
+    void overwrite(const Written& planned, ByteView head, ByteView tail) {
+        KVSTORE_ASSERT(found_ != kNullRef);
+        KVSTORE_ASSERT(planned.entry.value.size() == head.size() + tail.size());
+        const Ref ref = found_;
+        found_entry_ = planned.entry;
+        overwrites_.begin_write(ref);
+        overwrite_value(planned.entry.key, head, tail);
+        overwrites_.end_write(ref);
+    }
     // As put(), faster, for keys in rising order into a table that has none after them. Point reads
     // see them after end_append(). They do not count as used.
     void append(ByteView key, ByteView value);
@@ -152,6 +193,8 @@ private:
         Ref ref;
     };
 
+    // Sets found_ and found_entry_. Returns: whether the key is there.
+    bool look_up(ByteView key);
     [[nodiscard]] Ref find_ref(ByteView key) const;
     Written write_hashed(ByteView key, ByteView head, ByteView tail);
     Arena::Blob new_entry(ByteView key, ByteView head, ByteView tail, std::uint8_t marks);
@@ -167,6 +210,11 @@ private:
     // In tree and arena, not yet in the hash.
     std::deque<Appended> appended_;
     HintRing hinted_;
+    Ref found_ = kNullRef;  // by the last look_up()
+    Entry found_entry_;
+    std::array<Ref, kRunKeysMax> guesses_{};  // of the last hint_all(); they end at the array's end
+    std::size_t next_guess_ = kRunKeysMax;
+    OverwriteCounters overwrites_;
 };
 
 }  // namespace kvstore::storage::memory

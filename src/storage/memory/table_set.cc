@@ -35,10 +35,10 @@ Lookup RowReader::find(ByteView key, Bytes* value) {
     const std::uint64_t wholeness = rows_->wholeness.load(std::memory_order_acquire);
     const MemoryTable* const table = rows_->current.load(std::memory_order_acquire);
     table->advance_hints_from_any_core(hinted_);
-    const bool found = table->find_from_any_core(key, value);
+    const Lookup found = table->find_from_any_core(key, value);
     reader_->leave();
-    if (found) {
-        return Lookup::kFound;
+    if (found != Lookup::kAbsent) {
+        return found;
     }
     // The search acquires, so one that missed an evicted row sees the change here.
     const bool was_whole =
@@ -70,15 +70,6 @@ std::unique_ptr<RowReader> TableSet::add_reader() {
 }
 
 // ---- writes ----
-
-void TableSet::begin_write(Table table, ByteView key) {
-    ++generation_;
-    ++writes_since_collect_;
-    batch_is_open_ = true;
-    for (WriteObserver* observer : observers_) {
-        observer->before_write(table, key, *slot(table));
-    }
-}
 
 MemoryTable::Written TableSet::put(Table table, ByteView key, ByteView head, ByteView tail) {
     if (should_collect(kBatchWritesMax, kBatchBytesMax)) {

@@ -81,6 +81,15 @@ public:
     void append(Table table, ByteView key, ByteView value);
     void end_append();
     void erase_range(Table table, ByteView from, ByteView to);
+    // Announces a write that the caller then makes in unobserved().
+    void begin_write(Table table, ByteView key) {
+        ++generation_;
+        ++writes_since_collect_;
+        batch_is_open_ = true;
+        for (WriteObserver* observer : observers_) {
+            observer->before_write(table, key, *slot(table));
+        }
+    }
     // For a write that goes past the tables.
     void open_batch() { batch_is_open_ = true; }
     void commit(Index applied);
@@ -124,7 +133,6 @@ private:
     [[nodiscard]] const std::shared_ptr<MemoryTable>& slot(Table table) const {
         return tables_[static_cast<std::size_t>(table)];
     }
-    void begin_write(Table table, ByteView key);
     void clear(Table table);
 
     // A table that was cleared. Taken apart once no snapshot and no reader is in it.

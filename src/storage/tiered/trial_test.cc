@@ -81,6 +81,7 @@ using EngineTrialOnDisk = EngineFixture;
 TEST_F(EngineTrialOnDisk, AgreesWithTheModelOverRocksDb) {
     const std::uint64_t first = number_from("KVSTORE_SEED", 0);
     std::uint64_t loads = 0;
+    std::uint64_t overwrites = 0;
     for (std::uint64_t seed = 0; seed < number_from("KVSTORE_ENGINE_TRIALS", 100) / 12; ++seed) {
         std::filesystem::remove_all(directory());
         EngineTrial trial = make_trial(first + seed + 8);
@@ -89,9 +90,11 @@ TEST_F(EngineTrialOnDisk, AgreesWithTheModelOverRocksDb) {
                 << "seed " << first + seed << ": " << trial.fault();
         }
         loads += trial.load_count();
+        overwrites += trial.overwrite_count();
     }
 
     EXPECT_GT(loads, 0U);
+    EXPECT_GT(overwrites, 0U);
 }
 
 }  // namespace

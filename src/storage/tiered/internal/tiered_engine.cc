@@ -60,6 +60,23 @@ void TieredEngine::put(Table table, ByteView key, ByteView head, ByteView tail) 
     }
 }
 
+void TieredEngine::replace(ByteView key, ByteView head, ByteView tail) {
+    memory::MemoryTable& rows = tables_.unobserved(Table::kCurrent);
+    const auto planned =
+        is_resident() ? rows.plan_overwrite(key, head.size() + tail.size()) : std::nullopt;
+    if (!planned) {
+        put(Table::kCurrent, key, head, tail);
+        return;
+    }
+    // Snapshots and a cut under way copy the old value here, before it is gone.
+    tables_.begin_write(Table::kCurrent, key);
+    if (cutter_ != nullptr) {
+        changes_.note_put(Table::kCurrent, *planned, Noting::kListed);
+        residence_.note_put();
+    }
+    rows.overwrite(*planned, head, tail);
+}
+
 void TieredEngine::erase(Table table, ByteView key) {
     if (is_cold(table)) {
         tables_.open_batch();

@@ -38,6 +38,10 @@ public:
 
     Lookup find(Table table, ByteView key, ByteView* value) override;
     void hint(Table table, ByteView key) override { tables_.hint(table, key); }
+    void hint_all(std::span<const ByteView> keys) override {
+        tables_.unobserved(Table::kCurrent).hint_all(keys);
+    }
+    std::size_t find_all(std::span<const ByteView> keys, std::span<ByteView> values) override;
     async::Task<Result<std::optional<Bytes>>> load(Table table, Bytes key) override;
     [[nodiscard]] bool is_resident() const override { return residence_.stage() == Stage::kWhole; }
     void hold_rows(bool are_held) override;
@@ -58,6 +62,7 @@ public:
 
     using Engine::put;
     void put(Table table, ByteView key, ByteView head, ByteView tail) override;
+    void replace(ByteView key, ByteView head, ByteView tail) override;
     void erase(Table table, ByteView key) override;
     void erase_range(Table table, ByteView from, ByteView to) override;
     Status commit(Index applied) override;

@@ -41,6 +41,9 @@ Lookup TieredEngine::find_in_memory(Table table, ByteView key, ByteView* value) 
 }
 
 Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
+    if (tables_.is_whole()) {
+        return tables_.find(table, key, value) ? Lookup::kFound : Lookup::kAbsent;
+    }
     Lookup found = find_in_memory(table, key, value);
     if (found == Lookup::kMustWait && table == Table::kCurrent) [[unlikely]] {
         if (holds_rows()) {
@@ -54,6 +57,16 @@ Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
         }
     }
     return found;
+}
+
+std::size_t TieredEngine::find_all(std::span<const ByteView> keys, std::span<ByteView> values) {
+    tables_.unobserved(Table::kCurrent).find_all(keys, values);
+    if (tables_.is_whole()) {
+        return keys.size();
+    }
+    const auto found = values.first(keys.size());
+    return static_cast<std::size_t>(std::ranges::find(found, nullptr, &ByteView::data) -
+                                    found.begin());
 }
 
 // After a cut, a row that was read before it may have been changed, written and evicted again.

@@ -1,5 +1,6 @@
 #include "storage/tiered/testing/engine_trial.h"
 
+#include <algorithm>
 #include <chrono>
 
 namespace kvstore::storage::tiered {
@@ -113,8 +114,10 @@ async::Task<void> EngineTrial::step(Life* life) {
         co_await replace_fetched(life);
     } else if (kind < 60) {
         co_await commit(life);
-    } else if (kind < 78) {
+    } else if (kind < 76) {
         find(*life, any_table(), any_key());
+    } else if (kind < 78) {
+        find_run(*life);
     } else if (kind < 90) {
         start_probe(*life);
     } else if (kind < 91) {
@@ -136,6 +139,7 @@ async::Task<void> EngineTrial::replace_fetched(Life* life) {
     }
     const Status fetched = co_await life->engine->prefetch_to_write(keys, SIZE_MAX);
     expect(fetched.ok(), fetched.to_string());
+    life->engine->hint_all(std::vector<ByteView>(keys.begin(), keys.end()));
     for (std::size_t i = 0; i < keys.size(); ++i) {
         write(*life, Table::kCurrent, keys[random_.below(keys.size())]);
         find(*life, Table::kCurrent, keys[random_.below(keys.size())]);
@@ -145,7 +149,10 @@ async::Task<void> EngineTrial::replace_fetched(Life* life) {
 void EngineTrial::write(Life& life, Table table, Bytes key) {
     Write write{.table = table, .key = std::move(key), .to = {}, .value = {}};
     const std::uint64_t kind = random_.below(1000);
-    if (kind < 800) {
+    const Value old = value_in(tables_, table, write.key);
+    if (kind >= 500 && kind < 800 && table == Table::kCurrent && old) {
+        write.value = find_and_replace(life, write.key, old->size());
+    } else if (kind < 800) {
         const std::string head = std::to_string(++value_count_);
         const Bytes tail(random_.below(kValueBytesMax), 'v');
         write.value = kind < 20 ? Bytes() : head + tail;
@@ -160,6 +167,25 @@ void EngineTrial::write(Life& life, Table table, Bytes key) {
     }
     life.is_in_batch = true;
     note(writes_.emplace_back(std::move(write)));
+}
+
+// Returns: the new value. Its size is near the old one, so it often suits the old row's slot.
+Bytes EngineTrial::find_and_replace(Life& life, const Bytes& key, std::size_t old_size) {
+    const std::string head = std::to_string(++value_count_);
+    const std::size_t size = old_size + random_.below(17);
+    const Bytes tail(size - std::min(size, head.size() + 8),
+                     static_cast<char>('a' + (value_count_ % 26)));
+    Engine& engine = *life.engine;
+    ByteView before;
+    const bool is_found = engine.find(Table::kCurrent, key, &before) == Lookup::kFound;
+    engine.replace(key, head, tail);
+    ByteView after;
+    if (is_found && engine.is_resident() &&
+        engine.find(Table::kCurrent, key, &after) == Lookup::kFound &&
+        after.data() == before.data()) {
+        ++overwrite_count_;
+    }
+    return head + tail;
 }
 
 async::Task<void> EngineTrial::commit(Life* life) {
@@ -190,6 +216,22 @@ void EngineTrial::find(Life& life, Table table, const Bytes& key) {
     expect(!life.engine->is_resident(), "a resident engine has to wait");
     const Result<bool> exists = life.engine->find_blocking(table, key, &value);
     expect(exists.ok() && found_if(*exists, value) == expected, "find_blocking is wrong of " + key);
+}
+
+void EngineTrial::find_run(Life& life) {
+    std::vector<Bytes> keys(random_.below(kRunKeysMax + 1));
+    for (Bytes& key : keys) {
+        key = any_key();
+    }
+    std::array<ByteView, kRunKeysMax> values;
+    const std::size_t count =
+        life.engine->find_all(std::vector<ByteView>(keys.begin(), keys.end()), values);
+    expect(count == keys.size() || !life.engine->is_resident(), "a resident engine ends a run");
+    for (std::size_t i = 0; i < count; ++i) {
+        expect(found_if(values[i].data() != nullptr, values[i]) ==
+                   value_in(tables_, Table::kCurrent, keys[i]),
+               "find_all is wrong of " + keys[i]);
+    }
 }
 
 async::Task<void> EngineTrial::prefetch_range(Life* life) {

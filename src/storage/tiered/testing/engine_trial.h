@@ -33,6 +33,8 @@ public:
     // The first thing that was wrong; empty: nothing.
     [[nodiscard]] const std::string& fault() const { return fault_; }
     [[nodiscard]] std::uint64_t load_count() const { return load_count_; }
+    // Of rows that were overwritten in place.
+    [[nodiscard]] std::uint64_t overwrite_count() const { return overwrite_count_; }
 
 private:
     [[nodiscard]] bool is_sound() const { return fault_.empty(); }
@@ -71,8 +73,10 @@ private:
     async::Task<void> step(Life* life);
     async::Task<void> replace_fetched(Life* life);
     void write(Life& life, Table table, Bytes key);
+    Bytes find_and_replace(Life& life, const Bytes& key, std::size_t old_size);
     async::Task<void> commit(Life* life);
     void find(Life& life, Table table, const Bytes& key);
+    void find_run(Life& life);
     async::Task<void> prefetch_range(Life* life);
     void start_probe(Life& life);
     async::Task<void> load(Life* life, Bytes key);
@@ -92,6 +96,7 @@ private:
     std::vector<std::weak_ptr<Watch>> watches_;
     std::uint64_t value_count_ = 0;
     std::uint64_t load_count_ = 0;
+    std::uint64_t overwrite_count_ = 0;
     std::string fault_;
 };
 
