@@ -58,14 +58,14 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
 
 // Before anything is decoded: where the level is above that of this program, nobody here could, and
 // all replicas must come to the same.
-Status Applier::apply(ByteView encoded, ApplySink* sink, std::optional<LongDelete>& unfinished) {
+Status Applier::apply(ByteView encoded, ApplySink* sink, std::optional<LongDelete>* unfinished) {
     if (const Level needed = encoded_level(encoded); needed > state_.level) {
         refuse_above(needed, sink);
         return {};
     }
     KVSTORE_TRY_OK(decode_command(encoded, command_));
     writer_.begin_command(command_.stamp);
-    unfinished_ = has_long_deletes_ ? &unfinished : nullptr;
+    unfinished_ = has_slices_ ? unfinished : nullptr;
     if (command_.control) [[unlikely]] {
         return apply_controlled(*command_.control, sink);
     }
@@ -155,12 +155,36 @@ Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink
         KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
         return hold ? run_operations(*hold, sink) : Status();
     }
+    if (operation.kind == OperationKind::kPut && operation.expiry_mode == ExpiryMode::kClear &&
+        operation.condition.kind == ConditionKind::kNone && !operation.wants_previous &&
+        operation.lease == 0 && operation.delta == 0) {
+        return apply_plain_put(operation, sink);
+    }
     result_ = OperationResult();
     KVSTORE_TRY_OK(apply_operation(operation));
     if (sink != nullptr) {
         sink->on_operation(0, result_);
     }
     end_command(/*conditions_held=*/true, sink);
+    return {};
+}
+
+// What apply_operation() and end_command() come to for the commonest write.
+Status Applier::apply_plain_put(const Operation& put, ApplySink* sink) {
+    KVSTORE_TRY_OK(writer_.look_up(put.key, found_));
+    Record record;
+    record.value = put.argument;
+    writer_.put(put.key, found_, record);
+    if (sink != nullptr) {
+        OperationResult result;
+        result.changed = true;
+        result.had_previous = found_.present;
+        sink->on_operation(0, result);
+    }
+    writer_.publish();
+    if (sink != nullptr) {
+        sink->on_command(result_of_command(/*conditions_held=*/true));
+    }
     return {};
 }
 

@@ -477,7 +477,7 @@ TEST(BoundaryConditions, AValueGrowsToItsLimitAndNoFurther) {
         encode_command(Version(), operation, encoded);
         Outcome outcome;
         std::optional<LongDelete> unfinished;
-        EXPECT_TRUE(applier.apply(encoded, &outcome, unfinished).ok());
+        EXPECT_TRUE(applier.apply(encoded, &outcome, &unfinished).ok());
         return outcome.only().result;
     };
     EXPECT_EQ(run(OperationKind::kAppend, 0, "eleven byte").code, Code::kTooLarge);

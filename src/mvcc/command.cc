@@ -30,21 +30,14 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "mvcc/bundle.h"
+#include "mvcc/internal/operation_codec.h"
 
 namespace kvstore::mvcc {
 namespace {
 
-constexpr unsigned kExpiryConditionShift = 2;
-constexpr unsigned kExpiryModeMask = 0x3;
-constexpr unsigned kExpiryConditionMask = 0x7;
-constexpr unsigned kWantsPrevious = 1U << 5U;
-constexpr unsigned kHasArgument = 1U << 6U;
-constexpr unsigned kHasCondition = 1U << 7U;
-constexpr unsigned kHasDelta = 1U << 8U;
-constexpr unsigned kHasExpiry = 1U << 9U;
-constexpr unsigned kHasLease = 1U << 10U;
-constexpr unsigned kHasValueLimit = 1U << 11U;
-constexpr unsigned kKnownFlags = (1U << 12U) - 1U;
+using internal::take_operation;
+using internal::take_test;
 
 // The least that one of them takes, so that a corrupt count cannot ask for more memory than the
 // command has bytes.
@@ -70,127 +63,21 @@ void put_header(Level level,
     put_varint(to, else_operations);
 }
 
-void put_test(const Condition& condition, Bytes& to) {
-    put_byte(to, static_cast<unsigned>(condition.kind));
-    put_varint(to, condition.revision.value());
-    put_length_prefixed(to, condition.value);
-}
-
-bool is_none(const Condition& condition) {
-    return condition.kind == ConditionKind::kNone && condition.revision == Revision() &&
-           condition.value.empty();
-}
-
-unsigned flags_of(const Operation& operation) {
-    unsigned flags = static_cast<unsigned>(operation.expiry_mode);
-    flags |= static_cast<unsigned>(operation.expiry_condition) << kExpiryConditionShift;
-    flags |= operation.wants_previous ? kWantsPrevious : 0U;
-    flags |= !operation.argument.empty() ? kHasArgument : 0U;
-    flags |= !is_none(operation.condition) ? kHasCondition : 0U;
-    flags |= operation.delta != 0 ? kHasDelta : 0U;
-    flags |= operation.expires_at_ms != 0 ? kHasExpiry : 0U;
-    flags |= operation.lease != 0 ? kHasLease : 0U;
-    flags |= operation.value_bytes_max != 0 ? kHasValueLimit : 0U;
-    return flags;
+void put_condition(const KeyCondition& test, Bytes& to) {
+    const std::size_t begin = to.size();
+    to.resize(begin + 1 + (3 * kVarintBytesMax) + test.key.size() + test.condition.value.size());
+    char* const end = internal::store_length_prefixed(&to[begin], test.key);
+    to.resize(static_cast<std::size_t>(internal::store_test(end, test.condition) - to.data()));
 }
 
 void put_operation(const Operation& operation, Bytes& to) {
-    KVSTORE_ASSERT(operation.expiry_mode != ExpiryMode::kAfter);
-    const unsigned flags = flags_of(operation);
-    put_byte(to, static_cast<unsigned>(operation.kind));
-    put_fixed(to, static_cast<std::uint16_t>(flags));
-    put_length_prefixed(to, operation.key);
-    if ((flags & kHasArgument) != 0) {
-        put_length_prefixed(to, operation.argument);
-    }
-    if ((flags & kHasCondition) != 0) {
-        put_test(operation.condition, to);
-    }
-    if ((flags & kHasDelta) != 0) {
-        put_varint(to, zigzag_encode(operation.delta));
-    }
-    if ((flags & kHasExpiry) != 0) {
-        put_varint(to, operation.expires_at_ms);
-    }
-    if ((flags & kHasLease) != 0) {
-        put_varint(to, operation.lease);
-    }
-    if ((flags & kHasValueLimit) != 0) {
-        put_varint(to, operation.value_bytes_max);
-    }
+    const std::size_t begin = to.size();
+    to.resize(begin + encoded_bytes_max(operation));
+    const char* const end = internal::store_operation(&to[begin], operation);
+    to.resize(static_cast<std::size_t>(end - to.data()));
 }
 
 // ---- decode ----
-
-bool take_test(Decoder& decoder, Condition& condition) {
-    const auto kind = decoder.fixed<std::uint8_t>();
-    condition.kind = static_cast<ConditionKind>(kind);
-    condition.revision = Revision(decoder.varint());
-    condition.value = decoder.length_prefixed();
-    return decoder.ok() && kind <= static_cast<std::uint8_t>(ConditionKind::kRange) &&
-           condition.value.size() <= kValueBytesMax;
-}
-
-// The bounds of a range may be the first key after one of the longest.
-bool sizes_are_allowed(const Operation& operation) {
-    const std::size_t key = operation.key.size();
-    const std::size_t argument = operation.argument.size();
-    switch (traits_of(operation.kind).target) {
-        case Target::kRange: return key <= kKeyBytesMax + 1 && argument <= kKeyBytesMax + 1;
-        case Target::kTwoKeys: return key <= kKeyBytesMax && argument <= kKeyBytesMax;
-        default: {
-            const bool is_record = operation.kind == OperationKind::kLoad;
-            return key <= kKeyBytesMax &&
-                   argument <= kValueBytesMax + (is_record ? sizeof(RecordHead) : 0);
-        }
-    }
-}
-
-bool take_enums(unsigned kind, unsigned flags, Operation& operation) {
-    const unsigned mode = flags & kExpiryModeMask;
-    const unsigned condition = (flags >> kExpiryConditionShift) & kExpiryConditionMask;
-    operation.kind = static_cast<OperationKind>(kind);
-    operation.expiry_mode = static_cast<ExpiryMode>(mode);
-    operation.expiry_condition = static_cast<ExpiryCondition>(condition);
-    return traits_of(operation.kind).kind != OperationKind() &&
-           mode <= static_cast<unsigned>(ExpiryMode::kAt) &&
-           condition <= static_cast<unsigned>(ExpiryCondition::kOnlyIfSomeAndLess) &&
-           (flags & ~kKnownFlags) == 0;
-}
-
-bool take_operation(Decoder& decoder, Operation& operation) {
-    const auto kind = decoder.fixed<std::uint8_t>();
-    const unsigned flags = decoder.fixed<std::uint16_t>();
-    if (!take_enums(kind, flags, operation)) {
-        return false;
-    }
-    operation.wants_previous = (flags & kWantsPrevious) != 0;
-    operation.key = decoder.length_prefixed();
-    if ((flags & kHasArgument) != 0) {
-        operation.argument = decoder.length_prefixed();
-    }
-    if ((flags & kHasCondition) != 0 && !take_test(decoder, operation.condition)) {
-        return false;
-    }
-    if ((flags & kHasDelta) != 0) {
-        operation.delta = zigzag_decode(decoder.varint());
-    }
-    if ((flags & kHasExpiry) != 0) {
-        operation.expires_at_ms = decoder.varint();
-    }
-    if ((flags & kHasLease) != 0) {
-        operation.lease = decoder.varint();
-    }
-    if ((flags & kHasValueLimit) != 0) {
-        const std::uint64_t value_bytes_max = decoder.varint();
-        if (value_bytes_max > kValueBytesMax) {
-            return false;
-        }
-        operation.value_bytes_max = static_cast<std::uint32_t>(value_bytes_max);
-    }
-    return decoder.ok() && sizes_are_allowed(operation) &&
-           operation.condition.kind != ConditionKind::kRange;
-}
 
 bool take_condition(Decoder& decoder, KeyCondition& condition) {
     condition.key = decoder.length_prefixed();
@@ -297,8 +184,7 @@ void encode_command(const Command& command, Bytes& to) {
                command.else_operations.size(),
                to);
     for (const KeyCondition& condition : command.conditions) {
-        put_length_prefixed(to, condition.key);
-        put_test(condition.condition, to);
+        put_condition(condition, to);
     }
     for (const Operation& operation : command.operations) {
         put_operation(operation, to);
@@ -347,6 +233,9 @@ bool is_reopening(ByteView encoded) {
 }
 
 ByteView first_key(ByteView encoded) noexcept {
+    if (is_bundle(encoded)) {
+        return {};  // Shard::apply() hints at its keys
+    }
     Decoder decoder(encoded);
     (void)decoder.fixed<std::uint8_t>();
     (void)decoder.fixed<std::uint64_t>();

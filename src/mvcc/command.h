@@ -141,6 +141,13 @@ inline constexpr std::size_t kKeyBytesMax = 64U << 10U;
 // With its key and headers below what one log record and one snapshot row hold.
 inline constexpr std::size_t kValueBytesMax = 24U << 20U;
 
+// The most that an operation takes in an encoded command.
+[[nodiscard]] constexpr std::size_t encoded_bytes_max(const Operation& operation) noexcept {
+    constexpr std::size_t kFieldBytesMax = 4 + (8 * kVarintBytesMax);
+    return kFieldBytesMax + operation.key.size() + operation.argument.size() +
+           operation.condition.value.size();
+}
+
 // Appends the command's bytes.
 void encode_command(const Command& command, Bytes& to);
 // The same for one operation without command conditions, without building a Command: the hot path.

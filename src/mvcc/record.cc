@@ -5,10 +5,29 @@
 namespace kvstore::mvcc {
 namespace {
 
-constexpr std::uint8_t kKindMask = 0x0f;
 constexpr std::uint8_t kExpiresFlag = 0x10;
 constexpr std::uint8_t kLeaseFlag = 0x20;
 constexpr std::uint8_t kKnownFlags = kExpiresFlag | kLeaseFlag;
+
+// As Decoder::varint(), without a call: every read and write decodes a record.
+[[gnu::always_inline]] inline bool take_varint(const char*& at,
+                                               const char* end,
+                                               std::uint64_t& to) {
+    std::uint64_t value = 0;
+#pragma GCC unroll 10
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+        if (at == end) {
+            return false;
+        }
+        const auto byte = static_cast<unsigned char>(*at++);
+        value |= static_cast<std::uint64_t>(byte & 0x7fU) << shift;
+        if (byte < 0x80) {
+            to = value;
+            return shift < 63 || byte <= 1;
+        }
+    }
+    return false;
+}
 
 }  // namespace
 
@@ -34,31 +53,43 @@ RecordHead::RecordHead(const Record& record) {
     size_ = static_cast<std::size_t>(at - raw_.data());
 }
 
-std::optional<Record> decode_record(ByteView stored) noexcept {
-    Decoder decoder(stored);
-    const auto first = decoder.fixed<std::uint8_t>();
-    if ((first & kKindMask) != static_cast<std::uint8_t>(ValueKind::kString) ||
-        (first & ~(kKindMask | kKnownFlags)) != 0) {
-        return std::nullopt;
+bool decode_record(ByteView stored, Record& record) noexcept {
+    constexpr std::size_t kFixedBytes = 1 + sizeof(std::uint64_t);
+    if (stored.size() < kFixedBytes) {
+        return false;
     }
-    const bool expires = (first & kExpiresFlag) != 0;
-    const bool leased = (first & kLeaseFlag) != 0;
-
-    Record record;
-    record.version = Version(decoder.fixed<std::uint64_t>());
-    const std::uint64_t mod_revision = decoder.varint();
-    const std::uint64_t age = decoder.varint();
-    record.version_count = decoder.varint();
-    record.expires_at_ms = expires ? decoder.varint() : 0;
-    record.lease = leased ? decoder.varint() : 0;
-    if (!decoder.ok() || age > mod_revision || expires != (record.expires_at_ms != 0) ||
-        leased != (record.lease != 0)) {
-        return std::nullopt;
+    const auto first = static_cast<std::uint8_t>(stored.front());
+    if ((first & ~kKnownFlags) != static_cast<std::uint8_t>(ValueKind::kString)) {
+        return false;
     }
+    const char* at = stored.data() + kFixedBytes;
+    const char* const end = stored.data() + stored.size();
+    std::uint64_t mod_revision = 0;
+    std::uint64_t age = 0;
+    if (!take_varint(at, end, mod_revision) || !take_varint(at, end, age) ||
+        !take_varint(at, end, record.version_count) || age > mod_revision) {
+        return false;
+    }
+    record.expires_at_ms = 0;
+    record.lease = 0;
+    if ((first & kExpiresFlag) != 0 &&
+        (!take_varint(at, end, record.expires_at_ms) || record.expires_at_ms == 0)) {
+        return false;
+    }
+    if ((first & kLeaseFlag) != 0 && (!take_varint(at, end, record.lease) || record.lease == 0)) {
+        return false;
+    }
+    record.kind = ValueKind::kString;
+    record.version = Version(load_fixed<std::uint64_t>(&stored[1]));
     record.mod_revision = Revision(mod_revision);
     record.create_revision = Revision(mod_revision - age);
-    record.value = decoder.rest();
-    return record;
+    record.value = {at, static_cast<std::size_t>(end - at)};
+    return true;
+}
+
+std::optional<Record> decode_record(ByteView stored) noexcept {
+    Record record;
+    return decode_record(stored, record) ? std::optional(record) : std::nullopt;
 }
 
 }  // namespace kvstore::mvcc

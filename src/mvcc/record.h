@@ -75,5 +75,7 @@ private:
 
 // The value is a view into `stored`. Nullopt when `stored` is not a record.
 [[nodiscard]] std::optional<Record> decode_record(ByteView stored) noexcept;
+// The same without a copy. After false, `record` is unspecified.
+[[nodiscard]] bool decode_record(ByteView stored, Record& record) noexcept;
 
 }  // namespace kvstore::mvcc

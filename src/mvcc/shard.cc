@@ -1,6 +1,7 @@
 #include "mvcc/shard.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/assert.h"
@@ -84,12 +85,21 @@ Status Shard::apply(Index index, ByteView encoded, ApplySink* sink) {
     }
     stored_ = false;  // at once: `sink` may take a view
     KVSTORE_ASSERT(!is_in_command());
-    const Status applied = applier_->apply(encoded, sink, long_delete_);
-    if (is_in_command()) [[unlikely]] {
+    if (is_bundle(encoded)) {
+        return apply_bundle(index, encoded, sink, SIZE_MAX);
+    }
+    const Status applied = applier_->apply(encoded, sink, &long_delete_);
+    if (long_delete_) [[unlikely]] {
         long_delete_->index = index;
         return {};
     }
     return note_applied(index, applied);
+}
+
+Status Shard::begin_bundle(Index index, ByteView encoded, ApplySink* sink) {
+    KVSTORE_TRY_OK(failure_);
+    KVSTORE_ASSERT(index > applied_ && is_bundle(encoded) && !is_in_command());
+    return apply_bundle(index, encoded, sink, /*count_max=*/0);
 }
 
 void Shard::delete_in_slices(storage::SliceBounds bounds) {
@@ -98,9 +108,13 @@ void Shard::delete_in_slices(storage::SliceBounds bounds) {
 
 async::Task<Status> Shard::apply_slice() {
     KVSTORE_ASSERT(is_in_command());
+    KVSTORE_CO_TRY_OK(failure_);
     if (filed_after()) {
         engine_.changes()->end_piece();
         co_await engine_.changes()->wait_for_room();
+    }
+    if (paused_bundle_) {
+        co_return co_await apply_bundle_slice();
     }
     const Index index = long_delete_->index;
     const Result<storage::KeySlice> slice = co_await engine_.prefetch_range(
@@ -134,7 +148,7 @@ Status Shard::apply(Index index, Version stamp, const Operation& operation, Appl
 
 void Shard::publish_to(PublishedState* published) {
     applier_->writer().publish_to(published);
-    if (failure_.ok() && !is_in_command()) {
+    if (failure_.ok() && !long_delete_) {
         applier_->writer().publish();
     }
 }
@@ -263,6 +277,35 @@ Lookup Shard::find(ByteView key, std::uint64_t now_ms, Record* record) {
     }
     *record = *decoded;
     return Lookup::kFound;
+}
+
+std::size_t Shard::find_all(std::span<const ByteView> keys,
+                            std::span<std::optional<Record>> records) {
+    if (long_delete_) {
+        return 0;
+    }
+    std::array<ByteView, storage::kRunKeysMax> stored;
+    const std::size_t count = engine_.find_all(keys, stored);
+    KVSTORE_ASSERT(count <= stored.size() && count <= records.size());
+    const Revision cleared = cleared_below();
+    const bool has_locks = !ledger_->parts.locks().empty();
+    for (std::size_t i = 0; i < count; ++i) {
+        if (has_locks && ledger_->parts.is_written(keys[i])) [[unlikely]] {
+            return i;
+        }
+        if (stored[i].data() == nullptr) {
+            records[i].reset();
+            continue;
+        }
+        Record& record = records[i] ? *records[i] : records[i].emplace();
+        if (!decode_record(stored[i], record)) {
+            return i;
+        }
+        if (record.mod_revision < cleared) {
+            records[i].reset();
+        }
+    }
+    return count;
 }
 
 async::Task<Result<std::optional<Record>>> Shard::load(Bytes key,

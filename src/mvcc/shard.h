@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "async/task.h"
@@ -30,6 +31,7 @@
 #include "base/level.h"
 #include "base/planted_bug.h"
 #include "base/status.h"
+#include "mvcc/bundle.h"
 #include "mvcc/change.h"
 #include "mvcc/command.h"
 #include "mvcc/record.h"
@@ -159,7 +161,7 @@ public:
 
     // ---- apply: in log order, each index once ----
 
-    // Applies one command. Its effects are seen at once; they are durable as the engine says, with
+    // Applies one command or bundle. Its effects are seen at once; they are durable as the engine says, with
     // the next finish_batch(). One that needs a higher level than the shard has does nothing, on
     // any replica, whether or not the program there could read it; `sink` is told so.
     // `sink` may be null.
@@ -168,15 +170,20 @@ public:
     //         quarantined; `sink` may have been told a part. Every later call that writes gives the
     //         same error, so that nothing of the open batch becomes durable.
     Status apply(Index index, ByteView encoded, ApplySink* sink);
-    // The same for one operation that was never encoded, since no log has to hold it.
+    // The same for a bundle whose records are too large to be prefetched together. All its commands
+    // are left to apply_slice().
+    Status begin_bundle(Index index, ByteView encoded, ApplySink* sink);
+    // As apply() for one operation that was never encoded, since no log has to hold it.
     // Requires: its views are not bytes of the engine, and within the limits of a command.
     Status apply(Index index, Version stamp, const Operation& operation, ApplySink* sink);
 
     // From now on, an encoded command that only deletes a range is left unfinished by apply() where
     // that is longer than a slice or needs the disk. Its sink is told when it ends. Meanwhile point
     // reads go on; nothing may be applied or committed, and no view taken.
+    // A bundle pauses in the same way between two of its commands, once it has written a slice's
+    // bytes or the history files are behind.
     void delete_in_slices(storage::SliceBounds bounds);
-    [[nodiscard]] bool is_in_command() const { return long_delete_.has_value(); }
+    [[nodiscard]] bool is_in_command() const { return long_delete_ || paused_bundle_; }
     // Requires: is_in_command(). Errors: as apply(); the command is never finished then.
     async::Task<Status> apply_slice();
 
@@ -208,7 +215,10 @@ public:
     // shard or the end of the turn. kMustWait also where the record is unreadable, which load()
     // names, or locked for writing, which load() ignores.
     storage::Lookup find(ByteView key, std::uint64_t now_ms, Record* record);
-    // The same when find() answers kMustWait. `*stored` holds the bytes that the record views.
+    // As find() for a run of keys, but it also shows expired records. Nullopt: absent.
+    // Returns: for how many of the first keys it has an answer.
+    std::size_t find_all(std::span<const ByteView> keys, std::span<std::optional<Record>> records);
+    // For a key of which find() answers kMustWait. `*stored` holds the bytes that the record views.
     async::Task<Result<std::optional<Record>>> load(Bytes key, std::uint64_t now_ms, Bytes* stored);
     // Rows of kCurrent with a lower mod_revision are deleted and wait for the sweep. Code that
     // reads the table itself must skip them.
@@ -218,6 +228,10 @@ public:
     // As of the last whole command.
     [[nodiscard]] const ShardState& state() const {
         return long_delete_ ? long_delete_->before : state_;
+    }
+    // As of applied_index(), for comparing replicas. It lacks the commands of a paused bundle.
+    [[nodiscard]] const ShardState& applied_state() const {
+        return paused_bundle_ ? paused_bundle_->before : state();
     }
     // That point reads show. They see all of a long delete from its first change on.
     [[nodiscard]] Revision shown_revision() const { return state_.revision; }
@@ -322,6 +336,20 @@ public:
     Shard(OnlyByOpen, storage::Engine& engine, const ShardState& state, Index applied);
 
 private:
+    struct PausedBundle {
+        ShardState before;
+        Index index;
+        ApplySink* sink = nullptr;
+        BundleReader reader;        // views `bytes`
+        std::size_t count_max = 0;  // of commands in the next slice
+        Bytes bytes{};
+    };
+
+    // ---- apply_bundle.cc ----
+    Status apply_bundle(Index index, ByteView encoded, ApplySink* sink, std::size_t count_max);
+    Status apply_commands(BundleReader& reader, ApplySink* sink, std::size_t count_max);
+    async::Task<Status> apply_bundle_slice();
+
     // Puts the state beside the records of the open batch.
     void store_state();
     Status write_sweep();
@@ -341,6 +369,7 @@ private:
     std::unique_ptr<Ledger> ledger_;
     std::unique_ptr<internal::Applier> applier_;
     std::optional<LongDelete> long_delete_;
+    std::unique_ptr<PausedBundle> paused_bundle_;
     std::uint64_t committed_bytes_ = 0;  // of the values written before the open batch
     std::shared_ptr<SweepSlice> unwritten_;
     Bytes clear_from_;  // the key at which the next slice of cleared records begins

@@ -30,16 +30,19 @@ public:
 
     // Applies one encoded command and tells `sink` (may be null) what came of it.
     // Errors: kCorruption, kIoError; the command may be half done then.
-    // A long delete is left in `unfinished`, which is empty.
-    Status apply(ByteView encoded, ApplySink* sink, std::optional<LongDelete>& unfinished);
+    // A long delete is left in `*unfinished`, which is empty; null: it is done at once.
+    Status apply(ByteView encoded, ApplySink* sink, std::optional<LongDelete>* unfinished);
     // The same for a command of one operation without conditions, not encoded.
     Status apply(Version stamp, const Operation& operation, ApplySink* sink);
+    // Tells that the shard does not take what needs `level`.
+    void refuse_above(Level level, ApplySink* sink) const;
 
     // See Shard::delete_in_slices().
     void delete_in_slices(storage::SliceBounds bounds) {
         slice_bounds_ = bounds;
-        has_long_deletes_ = true;
+        has_slices_ = true;
     }
+    [[nodiscard]] bool has_slices() const { return has_slices_; }
     [[nodiscard]] storage::SliceBounds slice_bounds() const { return slice_bounds_; }
     // The next keys of the range that is being deleted. Errors: kCorruption, kIoError.
     Status erase_keys(const std::vector<Bytes>& keys);
@@ -85,13 +88,12 @@ private:
     [[nodiscard]] CommandResult result_of_command(bool conditions_held) const;
     void end_command(const CommandResult& result, ApplySink* sink);
     Result<bool> range_holds(const KeyCondition& range);
-    // Tells that the shard does not take what needs `level`.
-    void refuse_above(Level level, ApplySink* sink) const;
     void end_command(bool conditions_held, ApplySink* sink);
     Result<bool> all_hold(const std::vector<KeyCondition>& conditions);
     [[nodiscard]] bool stops_command() const;
     Status apply_operations(const std::vector<Operation>& operations, ApplySink* sink);
     Status apply_operation(const Operation& operation);
+    Status apply_plain_put(const Operation& put, ApplySink* sink);
     // Looks up the key. Returns: whether the operation's condition holds; the result is told if
     // not.
     Result<bool> admit(const Operation& operation, ByteView key);
@@ -172,7 +174,7 @@ private:
     Bytes previous_;  // the stored record before, while its value is shown
     Bytes value_;     // the value to write, where it is made from parts
     storage::SliceBounds slice_bounds_;
-    bool has_long_deletes_ = false;
+    bool has_slices_ = false;
     std::optional<LongDelete>* unfinished_ = nullptr;  // null: the command must be done at once
     LogPosition erased_until_;  // erase_own_writes() has dealt with the changes before it
     // Five kilobytes that few shards need.

@@ -86,13 +86,11 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
         found.record = Record();
         return {};
     }
-    const auto record = decode_record(found.stored);
-    if (!record) {
+    if (!decode_record(found.stored, found.record)) {
         return corruption("unreadable record of key", key);
     }
-    found.record = *record;
-    if (record->mod_revision < clearings_.cleared_below()) [[unlikely]] {
-        Clearing& clearing = clearings_.deleter_of(record->mod_revision);
+    if (found.record.mod_revision < clearings_.cleared_below()) [[unlikely]] {
+        Clearing& clearing = clearings_.deleter_of(found.record.mod_revision);
         track(key, found);
         KVSTORE_TRY_OK(remove_cleared(key, found, clearing));
         Clearings::store(engine_, clearing);
@@ -100,7 +98,7 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
         found = {.stored = {}, .record = {}, .key_hash = found.key_hash, .was_cleared = true};
         return {};
     }
-    found.present = !record->has_expired(now_ms_);
+    found.present = !found.record.has_expired(now_ms_);
     return {};
 }
 
@@ -167,7 +165,7 @@ void RecordWriter::put(ByteView key, const Found& old, Record record, Change::Ca
     }
     move_expiry(key, old.exists ? old.record.expires_at_ms : 0, record.expires_at_ms);
     state_.digest += entry_hash(old.key_hash, head.bytes(), record.value);
-    engine_.put(Table::kCurrent, key, head.bytes(), record.value);
+    engine_.replace(key, head.bytes(), record.value);
     written_bytes_ += record.value.size();
     if (old.record.lease != record.lease) [[unlikely]] {
         move_lease(key, old.record.lease, record.lease);
