@@ -161,5 +161,83 @@ TEST_P(BeyondMemory, NoRowIsEvictedBeforeTheOutcomesThatWerePromisedOne) {
 
 INSTANTIATE_TEST_SUITE_P(Budgets, BeyondMemory, ::testing::Values(60'000, 100'000'000));
 
+// Evicted records that are together larger than one prefetch, and one bundle that replaces them.
+class BundleOverLargeRecords : public BeyondMemory {
+protected:
+    static constexpr std::uint64_t kCount = 20;
+    static constexpr std::size_t kValueBytes = 1U << 20U;
+
+    // Returns when some of the records are replaced.
+    void begin_bundle() {
+        options_.wal.segment_bytes = 4U << 20U;
+        open_empty();
+        const Bytes large(kValueBytes, 'v');
+        for (std::uint64_t number = 0; number < kCount; ++number) {
+            ASSERT_TRUE(put(kShard, key_of(number), large).is_done());
+        }
+        ASSERT_TRUE(run(host_->persist_all()).ok());
+        world_.run_for(std::chrono::seconds(2));
+        ASSERT_FALSE(replica().shard().engine().is_resident());
+        before_ = replica().facts();
+        blocking_reads_before_ = blocking_reads();
+        on_core([&] {
+            for (std::uint64_t number = 0; number < kCount; ++number) {
+                Told& told = told_.emplace_back();
+                told.refusal = replica().propose(put_of(key_of(number), "small"), &told);
+            }
+        });
+        ASSERT_TRUE(world_.run_until([&] { return replica().revision() > before_.revision; },
+                                     std::chrono::seconds(10)));
+        ASSERT_TRUE(replica().shard().is_in_command());
+    }
+
+    std::uint64_t blocking_reads() {
+        return replica().shard().engine().statistics().blocking_read_count;
+    }
+
+    void expect_all_replaced() {
+        EXPECT_EQ(replica().revision(), before_.revision.plus(kCount));
+        for (std::uint64_t number = 0; number < kCount; ++number) {
+            Bytes stored;
+            const auto loaded = run(replica().load(key_of(number), /*now_ms=*/0, &stored));
+            ASSERT_TRUE(loaded.ok() && loaded->record.has_value());
+            EXPECT_TRUE(loaded->record->value == "small") << number;
+            EXPECT_EQ(loaded->record->mod_revision, before_.revision.plus(number + 1));
+        }
+        const mvcc::ScanRequest past{.limit = 1, .as_of = before_.revision};
+        const auto page = run(replica().scan_past(past, async::Deadline::never()));
+        ASSERT_TRUE(page.ok() && !page->rows.empty());
+        EXPECT_EQ(page->rows.front().value.size(), kValueBytes);
+    }
+
+    ReplicaFacts before_;
+    std::uint64_t blocking_reads_before_ = 0;
+};
+
+TEST_P(BundleOverLargeRecords, IsAppliedInSlicesThatDoNotBlockTheCore) {
+    ASSERT_NO_FATAL_FAILURE(begin_bundle());
+
+    EXPECT_EQ(replica().facts().applied, before_.applied);
+    wait(told_.back());
+    world_.run_until([&] { return !replica().shard().is_in_command(); });
+
+    EXPECT_TRUE(told_.back().is_done());
+    EXPECT_EQ(replica().facts().applied, before_.applied.next());
+    EXPECT_EQ(blocking_reads(), blocking_reads_before_);
+    expect_all_replaced();
+}
+
+TEST_P(BundleOverLargeRecords, IsReplayedInSlicesAfterACrashInItsMiddle) {
+    ASSERT_NO_FATAL_FAILURE(begin_bundle());
+
+    crash();
+    must_open();
+
+    EXPECT_LT(blocking_reads(), kCount / 2) << "only the first slice is not prefetched";
+    expect_all_replaced();
+}
+
+INSTANTIATE_TEST_SUITE_P(Budgets, BundleOverLargeRecords, ::testing::Values(60'000));
+
 }  // namespace
 }  // namespace kvstore::replication

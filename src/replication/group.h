@@ -36,7 +36,7 @@ public:
     // The command was not applied as far as is known: see the effect of `why`. With kUnknown it may
     // yet be applied; on_operation() may then have been called for some operations.
     virtual void on_failed(const Status& why) = 0;
-    void on_refused(const Status& why) final { on_failed(why); }
+    void on_refused(const Status& why) override { on_failed(why); }
 
     // A command that waits for a lock holds up the later ones of its lane. A connection whose
     // commands must keep their order gives them one lane; connections may share it. 0: none.
@@ -120,6 +120,13 @@ public:
     //          cluster has): refused, effect none, and `proposal` is not called.
     virtual Status propose(const mvcc::Operation& operation, Proposal* proposal) = 0;
     virtual Status propose(const mvcc::Command& command, Proposal* proposal) = 0;
+    // Proposes the first few operations in one log entry, each as a command of its own. `proposal`
+    // gets one outcome for each, in their order, and none from inside this call.
+    // Returns: how many. With 0, use propose(), which also reports errors.
+    virtual std::size_t propose_run(std::span<const mvcc::Operation> /*operations*/,
+                                    Proposal* /*proposal*/) {
+        return 0;
+    }
 
     // Hands opaque bytes to the node that leads the shard, or to one that has a replica of it, and
     // returns what it answers (Host::set_ask_server()). Never to this node itself. For questions
@@ -169,6 +176,11 @@ public:
     virtual void hint(ByteView key) = 0;
     // As mvcc::Shard::find(). Answers kMustWait also when the replica is closing or gone.
     virtual storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) = 0;
+    // As mvcc::Shard::find_all(). It answers for no key on another core than the shard's.
+    virtual std::size_t find_all(std::span<const ByteView> /*keys*/,
+                                 std::span<std::optional<mvcc::Record>> /*records*/) {
+        return 0;
+    }
 
     // Brings the records of these keys into memory, if the replica has evicted rows and they are
     // not too large. Returns: whether find() is likely to answer for all of them in this turn.

@@ -67,6 +67,11 @@ storage::Lookup LocalGroup::find(ByteView key, std::uint64_t now_ms, mvcc::Recor
     return gate().is_closing() ? storage::Lookup::kMustWait : shard().find(key, now_ms, record);
 }
 
+std::size_t LocalGroup::find_all(std::span<const ByteView> keys,
+                                 std::span<std::optional<mvcc::Record>> records) {
+    return gate().is_closing() ? 0 : shard().find_all(keys, records);
+}
+
 async::Task<Result<LoadedRecord>> LocalGroup::load(Bytes key, std::uint64_t now_ms, Bytes* stored) {
     const async::GateGuard guard(gate());
     if (!guard.is_inside()) {

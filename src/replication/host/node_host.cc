@@ -473,7 +473,7 @@ bool NodeHost::is_memory_full(ShardId shard) const {
 ShardStatistics NodeHost::statistics_of(const Replica& replica) {
     RaftGroup& group = *replica.group;
     const std::optional<raft::NodeStatus> raft = group.raft_status();
-    mvcc::ShardState state = group.shard().state();
+    mvcc::ShardState state = group.shard().applied_state();
     state.compacted_revision = group.shard().retained_from();
     return {.description = replica.description,
             .state = state,

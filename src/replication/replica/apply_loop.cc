@@ -11,6 +11,14 @@
 #include "replication/replica/entry_payload.h"
 
 namespace kvstore::replication {
+namespace {
+
+// Empty for an entry of another kind.
+ByteView command_in(const raft::Entry& entry) {
+    return entry.kind == raft::EntryKind::kCommand ? peek_command(entry.data.view()) : ByteView();
+}
+
+}  // namespace
 
 ApplyLoop::ApplyLoop(env::Env& env, ApplyOwner& owner)
     : env_(env),
@@ -81,10 +89,24 @@ void ApplyLoop::apply_resident() {
     note_idle();
 }
 
+ApplyLoop::Front ApplyLoop::front_within(std::size_t commands_max) const {
+    Front front;
+    for (const raft::Entry& entry : queue_) {
+        const std::size_t commands = front.commands + mvcc::command_count(command_in(entry));
+        if (commands > commands_max && front.entries > 0) {
+            break;
+        }
+        front = {.entries = front.entries + 1, .commands = commands};
+    }
+    return front;
+}
+
 void ApplyLoop::collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys) {
     // A command that cannot be read is told when it is applied.
-    if (entry.kind == raft::EntryKind::kCommand &&
-        mvcc::decode_command(peek_command(entry.data.view()), command_).ok()) {
+    const ByteView encoded = command_in(entry);
+    if (mvcc::is_bundle(encoded)) {
+        mvcc::collect_keys(mvcc::BundleReader(encoded), SIZE_MAX, keys);
+    } else if (!encoded.empty() && mvcc::decode_command(encoded, command_).ok()) {
         mvcc::collect_keys(command_, keys);
         const bool settles = command_.control && command_.control->step == mvcc::Step::kSettle;
         if (const auto* part =
@@ -101,7 +123,8 @@ void ApplyLoop::collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys)
 
 void ApplyLoop::read_ahead(const RaftLog& log, Index after) {
     // Rows that are read long before their turn would be evicted again.
-    if (engine_->is_resident() || is_halted_ || is_paused_ || queue_.size() > kBatchCommandsMax) {
+    if (engine_->is_resident() || is_halted_ || is_paused_ ||
+        front_within(kBatchCommandsMax).entries < queue_.size()) {
         return;
     }
     after = std::max(after, applied_);  // a state that arrived may lie far ahead
@@ -134,29 +157,31 @@ async::Task<void> ApplyLoop::wait_for_reads(Index last) {
 
 // Applies up to `*count_max` commands, and adapts that number to the sizes of their records.
 async::Task<Status> ApplyLoop::prefetch_and_apply(std::size_t* count_max) {
-    std::size_t count = std::min(queue_.size(), *count_max);
-    co_await wait_for_reads(Index(applied_.value() + count));
-    count = std::min(queue_.size(), count);
+    Front front = front_within(*count_max);
+    co_await wait_for_reads(Index(applied_.value() + front.entries));
+    front = front_within(front.commands);
     std::vector<Bytes> keys;
-    for (std::size_t i = 0; i < count; ++i) {
+    for (std::size_t i = 0; i < front.entries; ++i) {
         collect_keys(queue_[i], keys);
     }
     // One command is applied whole, whatever it reads.
-    const std::size_t bytes_max = count > 1 ? kPrefetchBytesMax : SIZE_MAX;
+    const std::size_t bytes_max = front.commands > 1 ? kPrefetchBytesMax : SIZE_MAX;
     const Status fetched = co_await engine_->prefetch_to_write(std::move(keys), bytes_max);
-    if (fetched.code() == Code::kTooLarge && count > 1) {
-        *count_max = std::max<std::size_t>(count / 4, 1);
+    const bool is_too_large = fetched.code() == Code::kTooLarge && front.commands > 1;
+    if (is_too_large && front.entries > 1) {
+        *count_max = std::max<std::size_t>(front.commands / 4, 1);
         co_return Status();
     }
-    KVSTORE_CO_TRY_OK(fetched);
-    const Index before = applied_;
-    while (count > 0 && !queue_.empty() && !is_halted_ && apply_front()) {
-        count = shard_->is_batch_full() || is_in_command() ? 0 : count - 1;
+    KVSTORE_CO_TRY_OK(is_too_large ? Status() : fetched);
+    std::size_t applied_count = 0;
+    for (std::size_t left = front.entries; left > 0 && !queue_.empty() && !is_halted_;) {
+        applied_count += mvcc::command_count(command_in(queue_.front()));
+        const bool is_applied = apply_front(is_too_large ? Records::kTooLarge : Records::kAtHand);
+        left = !is_applied || shard_->is_batch_full() || is_in_command() ? 0 : left - 1;
     }
     // Records that were fetched for the commands behind a full batch are fetched again.
-    *count_max = shard_->is_batch_full() || is_in_command()
-                     ? applied_.value() - before.value() + 1
-                     : std::min(2 * *count_max, kBatchCommandsMax);
+    const bool is_cut_short = shard_->is_batch_full() || is_in_command();
+    *count_max = std::min(is_cut_short ? applied_count + 1 : 2 * *count_max, kBatchCommandsMax);
     co_return Status();
 }
 
@@ -226,17 +251,18 @@ async::Task<void> ApplyLoop::apply_with_prefetch() {
 }
 
 void ApplyLoop::hint_at(std::size_t position) {
-    if (position < queue_.size()) {
-        engine_->hint(storage::Table::kCurrent,
-                      mvcc::first_key(peek_command(queue_[position].data.view())));
+    const ByteView key =
+        position < queue_.size() ? mvcc::first_key(command_in(queue_[position])) : ByteView();
+    if (!key.empty()) {
+        engine_->hint(storage::Table::kCurrent, key);
     }
 }
 
 // Returns: false when it failed.
-bool ApplyLoop::apply_front() {
+bool ApplyLoop::apply_front(Records records) {
     const raft::Entry entry = std::move(queue_.front());
     queue_.pop_front();
-    const Status applied = apply(entry);
+    const Status applied = apply(entry, records);
     if (!applied.ok()) {
         fail(applied.with_context("index " + std::to_string(entry.index.value())));
         return false;
@@ -251,7 +277,7 @@ void ApplyLoop::note_digest() {
     }
 }
 
-Status ApplyLoop::apply(const raft::Entry& entry) {
+Status ApplyLoop::apply(const raft::Entry& entry, Records records) {
     KVSTORE_ASSERT(entry.index == applied_.next());
     // First: an outcome may push what follows.
     applied_ = entry.index;
@@ -271,13 +297,15 @@ Status ApplyLoop::apply(const raft::Entry& entry) {
         static_cast<void>(owner_.take_proposal(entry.index, entry.term));
         return {};
     }
-    return apply_command(entry);
+    return apply_command(entry, records);
 }
 
 Status ApplyLoop::replay(const raft::Entry& entry) {
     KVSTORE_TRY_OK(apply(entry).with_context("index " + std::to_string(entry.index.value())));
     note_digest();
-    if (!is_in_command() && (++replayed_ % kBatchCommandsMax == 0 || shard_->is_batch_full())) {
+    replayed_ += mvcc::command_count(command_in(entry));
+    if (!is_in_command() && (replayed_ >= kBatchCommandsMax || shard_->is_batch_full())) {
+        replayed_ = 0;
         Status committed = shard_->finish_batch();
         // An engine that is behind or has no room is asked again.
         if (!storage::lacks_room(committed)) {
@@ -287,14 +315,21 @@ Status ApplyLoop::replay(const raft::Entry& entry) {
     return {};
 }
 
-Status ApplyLoop::apply_command(const raft::Entry& entry) {
+Status ApplyLoop::apply_command(const raft::Entry& entry, Records records) {
     // Also of an entry that cannot be applied: the group answers only those behind it.
     Proposal* const proposal = owner_.take_proposal(entry.index, entry.term);
     const std::optional<ByteView> command = open_command(entry.data.view());
     // Nobody reads what is written to a closed shard, so nobody may be told that it was done.
     const bool is_closed = shard_->state().is_closed();
-    Status applied = command ? shard_->apply(entry.index, *command, is_closed ? nullptr : proposal)
-                             : Status(Code::kCorruption, "the entry's checksum does not match");
+    Proposal* const sink = is_closed ? nullptr : proposal;
+    Status applied;
+    if (!command) {
+        applied = Status(Code::kCorruption, "the entry's checksum does not match");
+    } else if (records == Records::kTooLarge) {
+        applied = shard_->begin_bundle(entry.index, *command, sink);
+    } else {
+        applied = shard_->apply(entry.index, *command, sink);
+    }
     if (proposal != nullptr && !applied.ok()) {
         proposal->on_failed(applied.with_unknown_effect());
     } else if (proposal != nullptr && is_closed) {

@@ -2,10 +2,12 @@
 //
 // An engine that holds everything in memory is applied to at once. One that may have to go to the
 // disk gets the records which a batch reads brought in first, so that applying never blocks the
-// core. A long delete of a range takes a turn for each slice, and the entries behind it wait.
+// core. A long delete of a range takes a turn for each slice, and the entries behind it wait. So
+// does a bundle that replaces large records.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <set>
 #include <vector>
@@ -140,6 +142,15 @@ private:
     [[nodiscard]] bool can_apply_next() const {
         return !queue_.empty() && !is_halted_ && !is_in_command() && !shard_->is_batch_full();
     }
+    // The first entries of the queue that hold at most `commands_max` commands; at least one.
+    struct Front {
+        std::size_t entries = 0;
+        std::size_t commands = 0;
+    };
+    [[nodiscard]] Front front_within(std::size_t commands_max) const;
+    // kTooLarge: the entry is a bundle, and its records could not be prefetched together.
+    enum class Records : std::uint8_t { kAtHand, kTooLarge };
+
     void collect_keys(const raft::Entry& entry, std::vector<Bytes>& keys);
     async::Task<void> fetch_ahead(Index first, std::vector<Bytes> keys);
     async::Task<void> wait_for_reads(Index last);
@@ -149,9 +160,9 @@ private:
     void apply_resident();
     async::Task<void> apply_with_prefetch();
     void hint_at(std::size_t position);
-    bool apply_front();
-    Status apply(const raft::Entry& entry);
-    Status apply_command(const raft::Entry& entry);
+    bool apply_front(Records records = Records::kAtHand);
+    Status apply(const raft::Entry& entry, Records records = Records::kAtHand);
+    Status apply_command(const raft::Entry& entry, Records records);
     void note_digest();
     void store_meta();
     async::Task<void> commit_when_ready();
@@ -170,7 +181,7 @@ private:
     std::multiset<Index> read_ahead_;  // the first entry of each batch that is being read
     mvcc::Command command_;
     DigestTrail digests_;
-    std::size_t replayed_ = 0;
+    std::size_t replayed_ = 0;  // commands since the last commit of a replay
     std::size_t gap_waiters_ = 0;
     bool is_applying_ = false;
     bool is_committing_ = false;  // commit_when_ready() is under way: nothing may be applied

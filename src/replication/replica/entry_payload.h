@@ -2,7 +2,7 @@
 //
 //     offset  size  field
 //          0     4  checksum   CRC-32C of the command
-//          4     n  command    mvcc::encode_command()
+//          4     n  command    mvcc::encode_command(), or a bundle (mvcc/bundle.h)
 //
 // Whoever holds an entry checks it before it relies on it: on receipt, when it is read back from
 // the log, and when it is applied. An empty payload is the entry without a command that opens a
@@ -14,7 +14,10 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
+#include <utility>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/coding.h"
 #include "base/crc32c.h"
@@ -48,10 +51,22 @@ class PayloadArena {
 public:
     // A payload that holds a copy of `command`.
     [[nodiscard]] raft::Payload seal(ByteView command) {
+        char* const at = reserve(command.size()).data();
+        return seal_reserved({at, command.copy(at, command.size())});
+    }
+
+    // Room in which to write a command of at least `size` bytes. It lasts until the next call.
+    [[nodiscard]] std::span<char> reserve(std::size_t size) {
+        make_room(kEntryChecksumSize + size);
+        return std::span(chunk_.get(), capacity_).subspan(used_ + kEntryChecksumSize);
+    }
+    // The payload of a command at the start of that room.
+    [[nodiscard]] raft::Payload seal_reserved(ByteView command) {
+        char* const at = chunk_.get() + used_;
         const std::size_t size = kEntryChecksumSize + command.size();
-        char* at = allocate(size);
+        KVSTORE_ASSERT(command.data() == at + kEntryChecksumSize && used_ + size <= capacity_);
         store_fixed(at, crc32c(command));
-        command.copy(at + kEntryChecksumSize, command.size());
+        used_ += size;
         return {chunk_, ByteView(at, size)};
     }
 
@@ -60,7 +75,8 @@ public:
         if (payload.empty()) {
             return {};
         }
-        char* at = allocate(payload.size());
+        make_room(payload.size());
+        char* const at = chunk_.get() + std::exchange(used_, used_ + payload.size());
         payload.copy(at, payload.size());
         return {chunk_, ByteView(at, payload.size())};
     }
@@ -68,15 +84,12 @@ public:
 private:
     static constexpr std::size_t kChunkSize = 256U << 10U;
 
-    char* allocate(std::size_t size) {
+    void make_room(std::size_t size) {
         if (chunk_ == nullptr || used_ + size > capacity_) {
             capacity_ = std::max(kChunkSize, size);
             used_ = 0;
             chunk_ = std::shared_ptr<char[]>(new char[capacity_]);  // uninitialised storage
         }
-        char* at = chunk_.get() + used_;
-        used_ += size;
-        return at;
     }
 
     std::shared_ptr<char[]> chunk_;  // NOLINT(modernize-avoid-c-arrays)

@@ -553,7 +553,7 @@ std::vector<DigestPoint> RaftGroup::digests() const {
     const std::deque<DigestPoint>& trail = apply_.digests().points();
     std::vector<DigestPoint> points(trail.begin(), trail.end());
     const DigestPoint newest{.index = shard_->applied_index(),
-                             .digest = shard_->state().whole_digest()};
+                             .digest = shard_->applied_state().whole_digest()};
     if (points.empty() || points.back().index < newest.index) {
         points.push_back(newest);
     }

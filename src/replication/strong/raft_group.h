@@ -22,7 +22,6 @@
 #include "base/level.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "metrics/histogram.h"
 #include "mvcc/shard.h"
 #include "raft/node.h"
 #include "replication/local_group.h"
@@ -48,6 +47,7 @@
 #include "replication/replica/window.h"
 #include "replication/strong/hand_over.h"
 #include "replication/strong/history_check.h"
+#include "replication/strong/open_bundle.h"
 #include "storage/engine.h"
 #include "storage/wal/wal.h"
 
@@ -92,6 +92,7 @@ public:
     async::Task<Result<Bytes>> ask(Bytes request, AskWhom whom, async::Deadline deadline) override;
     Status propose(const mvcc::Operation& operation, Proposal* proposal) override;
     Status propose(const mvcc::Command& command, Proposal* proposal) override;
+    std::size_t propose_run(std::span<const mvcc::Operation> run, Proposal* proposal) override;
     [[nodiscard]] bool can_read_now() const override;
     [[nodiscard]] bool can_read_in_outcomes() const override;
     async::Task<Status> read_barrier(async::Deadline deadline) override;
@@ -275,13 +276,14 @@ private:
     Status propose_now(const mvcc::Command& command, Proposal* proposal) override;
     [[nodiscard]] const mvcc::Parts& parts() const override { return shard_->ledger().parts; }
     [[nodiscard]] bool may_run_out(const txn::Claim& claim) override;
-    [[nodiscard]] bool may_meet_locks() const {
-        return !queue_.is_idle() || !parts().locks().empty();
-    }
+    [[nodiscard]] bool may_meet_locks() const;
     void expect_earlier_locks();
-    Status admit(ByteView command);
+    Status admit(std::size_t command_size, bool is_reopening = false);
     [[nodiscard]] Status not_leader() const;
     Status gather(ByteView command, Proposal* proposal);
+    Status admit_to_bundle(std::size_t bytes, std::size_t count);
+    void note_bundled(Proposal* proposal);
+    void close_bundle();
     void propose_gathered();
     void refuse_gathered(const Status& why);
     void fail_pending(const Status& why);
@@ -337,7 +339,7 @@ private:
     void note_idle();
     [[nodiscard]] bool is_idle() const;
     [[nodiscard]] bool has_waiting_callers() const {
-        return !pending_.empty() || !changes_.empty();
+        return !pending_.empty() || !changes_.empty() || bundle_.is_open();
     }
 
     GroupShared& shared_;
@@ -354,6 +356,7 @@ private:
     ReadyWriter writer_;
 
     PayloadArena arena_;
+    OpenBundle bundle_{arena_};  // follows all of gathered_
     Bytes scratch_;
     std::vector<raft::Payload> gathered_;
     PendingProposals pending_;  // the last gathered_.size() are not in the log

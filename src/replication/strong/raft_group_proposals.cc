@@ -21,15 +21,24 @@ bool deletes_range(const mvcc::Operation& operation) {
     return operation.kind == mvcc::OperationKind::kDeleteRange;
 }
 
+// A group without a consensus core has no log whose entries it could save.
+bool uses_bundles(const std::optional<raft::Node>& node, const mvcc::Shard& shard) {
+    return node.has_value() && shard.allows(mvcc::kBundleLevel);
+}
+
+// Also after its end is settled, which adds no more than encoded_bytes_max() allows for.
+std::size_t bundled_bytes(const mvcc::Operation& operation) {
+    return mvcc::BundleWriter::kItemOverhead + mvcc::encoded_bytes_max(operation);
+}
+
 }  // namespace
 
-Status RaftGroup::admit(ByteView command) {
-    const std::size_t command_size = command.size();
+Status RaftGroup::admit(std::size_t command_size, bool is_reopening) {
     KVSTORE_ASSERT(life_ != Life::kRecovering);
     if (!health_.ok()) {
         return Status(health_.code(), Effect::kNone, std::string(health_.message()));
     }
-    if (shard_->state().is_closed() && !mvcc::is_reopening(command)) {
+    if (shard_->state().is_closed() && !is_reopening) {
         return closed_status();
     }
     if (life_ >= Life::kEnding) {
@@ -60,6 +69,10 @@ Status RaftGroup::admit(ByteView command) {
     return check_commits();
 }
 
+bool RaftGroup::may_meet_locks() const {
+    return !queue_.is_idle() || !parts().locks().empty();
+}
+
 Status RaftGroup::stuck_status(Code code) {
     return {code,
             "no majority of the shard's nodes stores writes; their disks may be full or hung; "
@@ -84,9 +97,16 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
     const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
     const mvcc::Operation& proposed = settled ? *settled : operation;
     if (!node_ && apply_.can_apply_at_once() && !deletes_range(operation)) {
-        KVSTORE_TRY_OK(admit({}));
+        KVSTORE_TRY_OK(admit(0));
         const trace::Span span = meter_.span_of(proposal);
         apply_.apply_at_once(stamp, proposed, proposal);
+        return {};
+    }
+    if (uses_bundles(node_, *shard_) && mvcc::may_be_bundled(proposed) &&
+        bundled_bytes(proposed) <= OpenBundle::kAddedBytesMax) {
+        KVSTORE_TRY_OK(admit_to_bundle(bundled_bytes(proposed), 1));
+        bundle_.writer().add(stamp, proposed);
+        note_bundled(proposal);
         return {};
     }
     Bytes encoded = std::move(scratch_);
@@ -97,12 +117,42 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
     return status;
 }
 
+std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposal* proposal) {
+    if (!uses_bundles(node_, *shard_) || may_meet_locks()) {
+        return 0;
+    }
+    const storage::TableFill fill = engine_->fill();
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+    for (const mvcc::Operation& operation :
+         run.first(std::min(run.size(), OpenBundle::kCommandsMax))) {
+        if (bytes + bundled_bytes(operation) > OpenBundle::kAddedBytesMax ||
+            !mvcc::may_be_bundled(operation) || !shard_->allows(mvcc::level_of(operation)) ||
+            !check_table_room(fill, shard_->state().history_ms != 0, operation).ok()) {
+            break;
+        }
+        bytes += bundled_bytes(operation);
+        ++count;
+    }
+    if (count == 0 || !admit_to_bundle(bytes, count).ok()) {
+        return 0;
+    }
+    const Version stamp = clock_.stamp();
+    mvcc::BundleWriter& writer = bundle_.writer();
+    for (const mvcc::Operation& operation : run.first(count)) {
+        const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
+        writer.add(stamp, settled ? *settled : operation);
+    }
+    note_bundled(proposal);
+    return count;
+}
+
 Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     const bool has_step = command.control && command.control->step != mvcc::Step::kNone;
     if ((!has_step && !may_meet_locks()) || mvcc::is_reopening(command)) {
         return propose_now(command, proposal);
     }
-    KVSTORE_TRY_OK(admit({}));
+    KVSTORE_TRY_OK(admit(0));
     return queue_.propose(command, proposal);
 }
 
@@ -144,7 +194,15 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
     if (is_long(command, encoded.size())) {
         status = is_alone_ ? rise_to(Level(2)) : long_command_status(command, encoded.size());
     }
-    if (status.ok()) {
+    const std::size_t bytes = mvcc::BundleWriter::kItemOverhead + encoded.size();
+    if (uses_bundles(node_, *shard_) && bytes <= OpenBundle::kAddedBytesMax &&
+        mvcc::may_be_bundled(command)) {
+        status = admit_to_bundle(bytes, 1);
+        if (status.ok()) {
+            bundle_.writer().add(encoded);
+            note_bundled(proposal);
+        }
+    } else if (status.ok()) {
         status = gather(encoded, proposal);
     }
     if (encoded.capacity() <= kKeptScratchMax) {
@@ -154,7 +212,9 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
 }
 
 Status RaftGroup::gather(ByteView command, Proposal* proposal) {
-    KVSTORE_TRY_OK(admit(command));
+    KVSTORE_TRY_OK(
+        admit(command.size(), shard_->state().is_closed() && mvcc::is_reopening(command)));
+    close_bundle();
     pending_.gather(proposal, command.size());
     if (!node_) {
         const trace::Span span = meter_.span_of(proposal);
@@ -178,7 +238,37 @@ Status RaftGroup::gather(ByteView command, Proposal* proposal) {
     return {};
 }
 
+// Leaves a bundle open that has room for `count` commands of `bytes` together.
+Status RaftGroup::admit_to_bundle(std::size_t bytes, std::size_t count) {
+    KVSTORE_TRY_OK(admit(bytes));
+    if (!bundle_.has_room(bytes, count)) {
+        close_bundle();
+        bundle_.open(bytes);
+        run_soon();
+    }
+    return {};
+}
+
+void RaftGroup::note_bundled(Proposal* proposal) {
+    if (is_traced(proposal)) [[unlikely]] {
+        meter_.on_gathered(*proposal, gathered_.size());
+    }
+    const std::size_t bytes = bundle_.assign(proposal);
+    shared_.proposal_bytes += bytes;
+    reserve_room(bytes);
+}
+
+void RaftGroup::close_bundle() {
+    if (bundle_.is_open()) {
+        OpenBundle::Closed closed = bundle_.close();
+        shared_.proposal_bytes -= closed.bytes;  // pending_ counts them from now on
+        pending_.gather(closed.proposal, closed.bytes);
+        gathered_.push_back(std::move(closed.payload));
+    }
+}
+
 void RaftGroup::propose_gathered() {
+    close_bundle();
     if (gathered_.empty()) {
         return;
     }
@@ -193,6 +283,7 @@ void RaftGroup::propose_gathered() {
 }
 
 void RaftGroup::refuse_gathered(const Status& why) {
+    close_bundle();
     gathered_.clear();
     meter_.on_refused();
     pending_.refuse_gathered(why);

@@ -48,6 +48,10 @@ public:
     [[nodiscard]] bool has_replica() const override { return replica_ != nullptr; }
     Status propose(const mvcc::Operation& operation, Proposal* proposal) override;
     Status propose(const mvcc::Command& command, Proposal* proposal) override;
+    std::size_t propose_run(std::span<const mvcc::Operation> operations,
+                            Proposal* proposal) override {
+        return leads_here() ? replica_->propose_run(operations, proposal) : 0;
+    }
     async::Task<Result<Bytes>> ask(Bytes request, AskWhom whom, async::Deadline deadline) override;
     [[nodiscard]] bool can_read_now() const override {
         return replica_ != nullptr && replica_->can_read_now();

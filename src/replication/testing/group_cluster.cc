@@ -212,15 +212,11 @@ std::uint64_t GroupCluster::wait_for_leader(Duration limit) {
     return leader();
 }
 
-template <typename Work>
-void GroupCluster::on_core(std::uint64_t member, Work work) {
-    Callback<void()> callback = [&work] {
-        work();
-    };
+void GroupCluster::on_core(std::uint64_t member, Callback<void()> work) {
     world_.block_on(*at(member).machine, [](Callback<void()>* call) -> async::Task<bool> {
         (*call)();
         co_return true;
-    }(&callback));
+    }(&work));
 }
 
 Told& GroupCluster::propose(std::uint64_t member, const mvcc::Operation& operation) {

@@ -43,6 +43,7 @@ public:
     void crash(std::uint64_t member, sim::CrashKind kind = sim::CrashKind::kPowerLoss);
     [[nodiscard]] bool is_up(std::uint64_t member) const { return at(member).group != nullptr; }
     [[nodiscard]] RaftGroup& group(std::uint64_t member) { return *at(member).group; }
+    [[nodiscard]] GroupShared& shared(std::uint64_t member) { return *at(member).shared; }
     [[nodiscard]] storage::HomeWal& log(std::uint64_t member) { return *at(member).wal; }
     [[nodiscard]] sim::Host& machine(std::uint64_t member) { return *at(member).machine; }
     [[nodiscard]] sim::World& world() { return world_; }
@@ -75,6 +76,8 @@ public:
     T run(std::uint64_t member, async::Task<T> task) {
         return world_.block_on(*at(member).machine, std::move(task));
     }
+    // Runs `work` in a turn of the member.
+    void on_core(std::uint64_t member, Callback<void()> work);
 
 private:
     class Bus;
@@ -93,8 +96,6 @@ private:
     [[nodiscard]] const Member& at(std::uint64_t member) const { return *members_.at(member - 1); }
     async::Task<Status> open(Member* member);
     void deliver(const raft::Message& message);
-    template <typename Work>
-    void on_core(std::uint64_t member, Work work);
 
     sim::World world_;
     std::vector<std::unique_ptr<Member>> members_;

@@ -52,6 +52,41 @@ public:
     Callback<void()> then;  // from inside the outcome
 };
 
+// Remembers the outcomes of several commands of one operation each, in their order.
+class ToldRun final : public Proposal {
+public:
+    struct Outcome {
+        Status failure;  // ok: it was applied
+        Code code = Code::kOk;
+        std::int64_t number = 0;
+        Revision revision;
+    };
+
+    ToldRun() = default;
+    ToldRun(const ToldRun&) = delete;
+    ToldRun& operator=(const ToldRun&) = delete;
+    virtual ~ToldRun() = default;
+
+    void on_operation(std::size_t at, const mvcc::OperationResult& result) override {
+        KVSTORE_ASSERT(at == 0);
+        next_.code = result.code;
+        next_.number = result.number;
+    }
+    void on_command(const mvcc::CommandResult& result) override {
+        next_.revision = result.revision;
+        outcomes.push_back(std::exchange(next_, Outcome()));
+    }
+    void on_failed(const Status& why) override {
+        next_.failure = why;
+        outcomes.push_back(std::exchange(next_, Outcome()));
+    }
+
+    std::vector<Outcome> outcomes;
+
+private:
+    Outcome next_;
+};
+
 inline mvcc::Operation put_of(ByteView key, ByteView value) {
     mvcc::Operation operation;
     operation.kind = mvcc::OperationKind::kPut;
