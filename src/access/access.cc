@@ -140,6 +140,22 @@ async::Task<Result<KeyspaceHandle>> Access::ensure_keyspace(CallContext context,
 
 // ---- plain calls ----
 
+std::size_t Access::find_all(const CallContext& context,
+                             const Keyspace& keyspace,
+                             kv::ReadRun run,
+                             Verb verb) {
+    if (is_guarded()) {
+        run.keys = run.keys.first(authorizer_.count_unaudited(context, verb, keyspace, run.keys));
+    }
+    const std::size_t count = reads_.find_all(context, keyspace, run);
+    for (std::size_t i = 0; verb == Verb::kList && i < count; ++i) {
+        if (std::optional<mvcc::Record>& record = run.records[i]) {
+            record->value = {};
+        }
+    }
+    return count;
+}
+
 bool Access::send_read(const CallContext& context,
                        const Keyspace& keyspace,
                        std::span<const ByteView> keys,

@@ -119,6 +119,10 @@ public:
         }
         return hide_value(reads_.find(keyspace, key, record), verb, record);
     }
+    std::size_t find_all(const kv::CallContext& context,
+                         const kv::Keyspace& keyspace,
+                         kv::ReadRun run,
+                         Verb verb = Verb::kRead);
     bool send_read(const kv::CallContext& context,
                    const kv::Keyspace& keyspace,
                    std::span<const ByteView> keys,
@@ -129,7 +133,7 @@ public:
                                                               Counter counter);
 
     // `Write` is mvcc::Operation or mvcc::Command.
-    // Requires of these two: no put names a lease, and `proposal` shows its client a previous
+    // Requires of these three: no put names a lease, and `proposal` shows its client a previous
     // record only where the operation asked for it.
     template <typename Write>
     Status submit(const kv::CallContext& context,
@@ -142,6 +146,16 @@ public:
         }
         return writes_.submit(context, keyspace, write, proposal, shard);
     }
+    std::size_t submit_run(const kv::CallContext& context,
+                           const kv::Keyspace& keyspace,
+                           std::span<const mvcc::Operation> run,
+                           replication::Proposal* proposal,
+                           ShardId* shard) {
+        if (is_guarded()) {
+            run = run.first(authorizer_.count_unaudited(context, keyspace, run));
+        }
+        return writes_.submit_run(keyspace, run, proposal, shard);
+    }
     void submit_slowly(kv::CallContext context,
                        kv::KeyspaceHandle keyspace,
                        const mvcc::Command& command,
@@ -149,6 +163,11 @@ public:
 
     // ---- coroutines ----
 
+    // It shows no key and no value, so it needs no permission.
+    async::Task<std::vector<kv::Confirmation>> confirm(kv::CallContext context,
+                                                       std::vector<kv::ShardHandle> shards) {
+        return reads_.confirm(std::move(context), std::move(shards));
+    }
     async::Task<Result<std::optional<kv::OwnedRecord>>> get(kv::CallContext context,
                                                             kv::KeyspaceHandle keyspace,
                                                             Bytes key,

@@ -1,6 +1,8 @@
 #include "access/access.h"
 
+#include <array>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,6 +11,7 @@
 #include "access/interaction.h"
 #include "access/policy_sync.h"
 #include "kv/testing/kv_fixture.h"
+#include "replication/testing/told.h"
 
 namespace kvstore::access {
 namespace {
@@ -35,6 +38,7 @@ protected:
         policy->roles["some"] = {{.verbs = verbs & security::kKeyVerbs, .scope = {.prefix = "a"}},
                                  {.verbs = verbs & ~security::kKeyVerbs}};
         policy->users["ada"].roles = {{.role = "some"}};
+        policy->audited = audited_;
         auto rules = std::make_shared<security::Rules>();
         rules->serial = ++serial_;
         rules->policy = std::move(policy);
@@ -53,6 +57,31 @@ protected:
         return sync_->auditor().recent_refusals(/*clears=*/false);
     }
 
+    // Returns: the values of as many of the first keys as a run of `ada` is shown.
+    std::vector<Bytes> read_run(const std::vector<ByteView>& keys, Verb verb = Verb::kRead) {
+        std::vector<Bytes> values;
+        on_core([&] {
+            std::array<std::optional<mvcc::Record>, storage::kRunKeysMax> records;
+            const std::size_t count =
+                access().find_all(ada_, *keyspace(), {.keys = keys, .records = records}, verb);
+            for (std::size_t i = 0; i < count; ++i) {
+                values.emplace_back(records[i] ? records[i]->value : ByteView("(absent)"));
+            }
+        });
+        return values;
+    }
+    // Returns: how many of the first operations a run of `ada` has taken and finished.
+    std::size_t write_run(const std::vector<mvcc::Operation>& operations) {
+        wait_for_shard_levels();
+        replication::testing::ToldRun told;
+        std::size_t count = 0;
+        ShardId shard;
+        on_core([&] { count = access().submit_run(ada_, *keyspace(), operations, &told, &shard); });
+        world_.run_until([&] { return told.outcomes.size() >= count; });
+        return told.outcomes.size();
+    }
+
+    security::Policy::Named<security::Audited> audited_;  // for the next grant()
     AccessByCore cores_;
     std::unique_ptr<PolicySync> sync_;
     kv::CallContext ada_;
@@ -108,6 +137,55 @@ TEST_F(AccessRules, ReadsShowOnlyGrantedKeys) {
     EXPECT_EQ(page.rows.front().key, "a1");
     EXPECT_EQ(run(access().get(ada_, keyspace(), "b1", Revision())).status().code(),
               Code::kPermissionDenied);
+}
+
+TEST_F(AccessRules, ARunOfReadsEndsBeforeTheFirstKeyThatIsNotGranted) {
+    EXPECT_EQ(read_run({"a1", "b1"}), (std::vector<Bytes>{"granted", "secret"}));
+
+    grant(security::verbs_of(Verb::kRead));
+
+    EXPECT_EQ(read_run({"a1", "a2", "b1", "a1"}), (std::vector<Bytes>{"granted", "(absent)"}));
+    EXPECT_TRUE(read_run({"b1", "a1"}).empty());
+    ada_.caller->proof.name = "stranger";
+    grant(security::verbs_of(Verb::kRead));
+    EXPECT_TRUE(read_run({"a1"}).empty());
+}
+
+TEST_F(AccessRules, ARunShowsNoValueToACallerThatMayOnlyList) {
+    grant(security::verbs_of(Verb::kList));
+
+    EXPECT_TRUE(read_run({"a1"}).empty());
+    EXPECT_EQ(read_run({"a1", "a2", "b1"}, Verb::kList), (std::vector<Bytes>{"", "(absent)"}));
+}
+
+TEST_F(AccessRules, ARunOfWritesEndsBeforeTheFirstOperationThatIsNotGranted) {
+    using kv::testing::put_of;
+    const mvcc::Operation increment =
+        kv::testing::operation_of(mvcc::OperationKind::kIncrement, "a3");
+    grant(security::verbs_of(Verb::kWrite));
+
+    EXPECT_EQ(write_run({put_of("a1", "new"), put_of("b1", "new"), put_of("a2", "new")}), 1U);
+    EXPECT_EQ(write_run({put_of("a1", "new"), increment}), 1U) << "it shows the sum";
+
+    EXPECT_EQ(value("a1"), "new");
+    EXPECT_EQ(value("b1"), "secret");
+    EXPECT_EQ(value("a2"), std::nullopt);
+    EXPECT_EQ(value("a3"), std::nullopt);
+}
+
+TEST_F(AccessRules, ARunTakesNothingThatNeedsAnAuditRecord) {
+    const std::vector<mvcc::Operation> writes{kv::testing::put_of("a2", "new")};
+
+    audited_["default"] = security::Audited::kWrites;
+    grant(security::kKeyVerbs);
+    EXPECT_EQ(write_run(writes), 0U);
+    EXPECT_EQ(read_run({"a1"}).size(), 1U);
+
+    audited_["default"] = security::Audited::kAll;
+    grant(security::kKeyVerbs);
+    EXPECT_EQ(write_run(writes), 0U);
+    EXPECT_TRUE(read_run({"a1"}).empty());
+    EXPECT_TRUE(read_run({"a1"}, Verb::kList).empty());
 }
 
 TEST_F(AccessRules, AWatchEndsWithThePermissionOfItsCaller) {

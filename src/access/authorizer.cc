@@ -118,6 +118,36 @@ bool Authorizer::may_read_unaudited(const CallContext& context,
     return !is_audited(keyspace, Verb::kRead) && may(context, verb, keyspace.info().name, key);
 }
 
+std::size_t Authorizer::count_unaudited(const CallContext& context,
+                                        Verb verb,
+                                        const Keyspace& keyspace,
+                                        std::span<const ByteView> read_keys) {
+    const security::KeyRights* const rights = find_rights(context, keyspace.info().name);
+    if (rights == nullptr || is_audited(keyspace, Verb::kRead)) {
+        return 0;
+    }
+    const auto& granted = rights->of(verb);
+    std::size_t count = granted.is_all() ? read_keys.size() : 0;
+    while (count < read_keys.size() && granted.contains(read_keys[count])) {
+        ++count;
+    }
+    return count;
+}
+
+std::size_t Authorizer::count_unaudited(const CallContext& context,
+                                        const Keyspace& keyspace,
+                                        std::span<const mvcc::Operation> operations) {
+    const security::KeyRights* const rights = find_rights(context, keyspace.info().name);
+    if (rights == nullptr || is_audited(keyspace, Verb::kWrite)) {
+        return 0;
+    }
+    std::size_t count = 0;
+    while (count < operations.size() && !find_lack(*rights, operations[count])) {
+        ++count;
+    }
+    return count;
+}
+
 Result<const security::KeyRights*> Authorizer::check_rights(const CallContext& context,
                                                             std::string_view keyspace) {
     if (const security::KeyRights* const rights = find_rights(context, keyspace)) {

@@ -1,6 +1,7 @@
 // What a caller may do. docs/reference/permissions.md says which permission each call needs.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -48,6 +49,15 @@ public:
                                           Verb verb,
                                           const kv::Keyspace& keyspace,
                                           ByteView key);
+    // How many of the first keys or operations are permitted and need no audit record.
+    // Requires of both: the cluster is guarded.
+    [[nodiscard]] std::size_t count_unaudited(const kv::CallContext& context,
+                                              Verb verb,
+                                              const kv::Keyspace& keyspace,
+                                              std::span<const ByteView> read_keys);
+    [[nodiscard]] std::size_t count_unaudited(const kv::CallContext& context,
+                                              const kv::Keyspace& keyspace,
+                                              std::span<const mvcc::Operation> operations);
     // Null: the caller is refused. Valid until the next suspension.
     [[nodiscard]] const security::KeyRights* find_rights(const kv::CallContext& context,
                                                          std::string_view keyspace);

@@ -1,5 +1,8 @@
 #include "kv/data/reads.h"
 
+#include <array>
+
+#include "async/all_of.h"
 #include "base/planted_bug.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/readable.h"
@@ -9,6 +12,9 @@
 
 namespace kvstore::kv {
 namespace {
+
+// Of the values that one run reads from other cores.
+constexpr std::size_t kCopiedBytesMax = 32U << 10U;
 
 // The revision at which a snapshot shows a shard.
 Result<Revision> revision_at(const Position& at,
@@ -94,6 +100,92 @@ storage::Lookup Reads::find(const CallContext& context,
     return found;
 }
 
+std::size_t Reads::find_all(const CallContext& context, const Keyspace& keyspace, ReadRun run) {
+    KVSTORE_ASSERT(run.keys.size() <= std::min(storage::kRunKeysMax, run.records.size()));
+    if (keyspace.is_dropped() || core_.is_refusing()) {
+        return 0;
+    }
+    copies_.clear();
+    if (keyspace.shards().size() == 1 && !keyspace.shards().front()->is_far()) {
+        return find_all_in(context, *keyspace.shards().front(), run);
+    }
+    std::array<const KeyspaceShard*, storage::kRunKeysMax> shards{};
+    for (std::size_t i = 0; i < run.keys.size(); ++i) {
+        shards[i] = keyspace.shard_of(run.keys[i]).get();
+        shards[i]->group().hint(run.keys[i]);
+    }
+    // In the order of the keys, since other cores go on writing meanwhile.
+    std::size_t done = 0;
+    for (std::size_t end = 0; done == end && end < run.keys.size();) {
+        while (end < run.keys.size() && shards[end] == shards[done]) {
+            ++end;
+        }
+        done += find_all_in(context,
+                            *shards[done],
+                            {.keys = run.keys.subspan(done, end - done),
+                             .records = run.records.subspan(done),
+                             .confirmations = run.confirmations});
+    }
+    return done;
+}
+
+std::size_t Reads::find_all_in(const CallContext& context,
+                               const KeyspaceShard& shard,
+                               ReadRun run) {
+    replication::Group& group = shard.group();
+    const Confirmation* confirmed = nullptr;
+    if (!group.can_read_now()) {
+        const auto found = std::ranges::find(run.confirmations, shard.id(), &Confirmation::shard);
+        // The replica may have been replaced, or have failed, since its barrier.
+        if (found == run.confirmations.end() || !found->is_confirmed || shard.is_far() ||
+            !group.has_replica() || !check_replica(group).ok() ||
+            group.revision() < std::max(found->revision, seen_by(context, shard))) {
+            return 0;
+        }
+        confirmed = &*found;
+        context.note_seen(shard.id(), group.revision());
+    }
+    const std::size_t count =
+        shard.is_far() ? copy_all(group, run) : group.find_all(run.keys, run.records);
+    // Reading the clock costs more than this loop, and most records have no end.
+    std::optional<std::uint64_t> now_ms;
+    for (std::optional<mvcc::Record>& record : run.records.first(count)) {
+        if (!record || record->expires_at_ms == 0) {
+            continue;
+        }
+        // A far record has been checked for expiry, by the time of its own read.
+        if (!now_ms && !shard.is_far()) {
+            now_ms = confirmed != nullptr ? hiding_time(core_.env(), group, confirmed->began)
+                                          : group.now_ms();
+        }
+        if (record->has_expired(now_ms.value_or(0))) {
+            record.reset();
+        } else {
+            replication::show_end(*record, group);
+        }
+    }
+    return count;
+}
+
+// Each find() on another core's shard ends the view of the one before.
+std::size_t Reads::copy_all(replication::Group& group, ReadRun run) {
+    copies_.reserve(kCopiedBytesMax);
+    for (std::size_t i = 0; i < run.keys.size(); ++i) {
+        mvcc::Record& record = run.records[i].emplace();
+        const storage::Lookup found = group.find(run.keys[i], /*now_ms=*/0, &record);
+        if (found == storage::Lookup::kAbsent) {
+            run.records[i].reset();
+        } else if (found == storage::Lookup::kFound &&
+                   copies_.size() + record.value.size() <= kCopiedBytesMax) {
+            const std::size_t begin = copies_.size();
+            record.value = ByteView(copies_.append(record.value)).substr(begin);
+        } else {
+            return i;
+        }
+    }
+    return run.keys.size();
+}
+
 bool Reads::send_read(const Keyspace& keyspace,
                       std::span<const ByteView> keys,
                       replication::ReadOrder order,
@@ -130,6 +222,37 @@ std::optional<std::uint64_t> Reads::find_key_count(const Keyspace& keyspace, Cou
 }
 
 // ---- coroutines ----
+
+async::Task<std::vector<Confirmation>> Reads::confirm(CallContext context,
+                                                      std::vector<ShardHandle> shards) {
+    if (shards.size() == 1) {
+        const Confirmation only = co_await confirm_one(&context, std::move(shards.front()));
+        co_return std::vector(1, only);
+    }
+    std::vector<async::Task<Confirmation>> barriers;
+    barriers.reserve(shards.size());
+    for (ShardHandle& shard : shards) {
+        barriers.push_back(confirm_one(&context, std::move(shard)));
+    }
+    co_return co_await all_of(&core_.env().scheduler, std::move(barriers));
+}
+
+async::Task<Confirmation> Reads::confirm_one(const CallContext* context, ShardHandle shard) {
+    Confirmation result{.shard = shard->id()};
+    const Inside inside = core_.enter();
+    if (!inside.status().ok() || shard->is_gone()) {
+        co_return result;
+    }
+    result.began = beginning_of(core_.env(), shard->group());
+    const Result<Place> place = co_await find_place(&core_, context, shard);
+    if (place.ok() && *place == Place::kHere) {
+        result.is_confirmed = true;
+        result.revision = shard->group().revision();
+    } else if (is_outage(place.status())) {
+        result.outage = place.status();
+    }
+    co_return result;
+}
 
 async::Task<Result<std::optional<OwnedRecord>>> Reads::get(CallContext context,
                                                            KeyspaceHandle keyspace,

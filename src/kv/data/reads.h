@@ -8,9 +8,17 @@
 #include <vector>
 
 #include "kv/quorum/leaderless.h"
+#include "kv/shard/confirmation.h"
 #include "kv/shard/shard_reader.h"
 
 namespace kvstore::kv {
+
+// Linearizable reads of at most storage::kRunKeysMax keys, one after the other.
+struct ReadRun {
+    std::span<const ByteView> keys;
+    std::span<std::optional<mvcc::Record>> records;  // the results; nullopt: absent
+    std::span<const Confirmation> confirmations{};   // that began after the reads had arrived
+};
 
 // The coroutines continue with the keyspace that has taken the name of a dropped one, also if
 // another node created it. They check the deadline before they begin, and then wait for the disk.
@@ -33,6 +41,9 @@ public:
                          Keyspace& keyspace,
                          ByteView key,
                          mvcc::Record* record);
+    // Reads the newest records of a run. Views last as those of find().
+    // Returns: for how many of the first keys it has an answer.
+    std::size_t find_all(const CallContext& context, const Keyspace& keyspace, ReadRun run);
     // On another core than the shard's, two finds may see different moments, and only a replica in
     // memory answers them. This sends a linearizable read there instead (Group::send_read()).
     // Returns: false, and `read` is not called, when it was not sent: use get_many().
@@ -47,6 +58,9 @@ public:
 
     // ---- coroutines ----
 
+    // Runs a read barrier on each shard, concurrently. Requires: each needs_confirmation().
+    async::Task<std::vector<Confirmation>> confirm(CallContext context,
+                                                   std::vector<ShardHandle> shards);
     // `as_of` 0: the newest. Nullopt: absent.
     // Errors: kCompacted, kFutureRevision (also: the session has seen what does not exist),
     //         kUnavailable (no majority, or the replica here is too far behind the session),
@@ -71,6 +85,10 @@ public:
     async::Task<Result<std::uint64_t>> count_keys(CallContext context, KeyspaceHandle keyspace);
 
 private:
+    std::size_t find_all_in(const CallContext& context, const KeyspaceShard& shard, ReadRun run);
+    std::size_t copy_all(replication::Group& group, ReadRun run);
+    async::Task<Confirmation> confirm_one(const CallContext* context, ShardHandle shard);
+
     // ---- one attempt, on the keyspace as it is ----
     async::Task<Result<Records>> get_spread(const CallContext* context,
                                             KeyspaceHandle keyspace,
@@ -85,6 +103,7 @@ private:
     CoreContext& core_;
     ShardReader& reader_;
     Leaderless& leaderless_;
+    Bytes copies_;  // the values that a run has read from other cores
 };
 
 }  // namespace kvstore::kv

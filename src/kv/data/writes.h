@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "kv/quorum/leaderless.h"
@@ -37,6 +38,13 @@ public:
             return leaderless_.submit(context, keyspace, write, proposal);
         }
         return admission_.submit(keyspace, write, proposal, shard);
+    }
+    // See Admission::submit_run(). Requires: as submit().
+    std::size_t submit_run(const Keyspace& keyspace,
+                           std::span<const mvcc::Operation> run,
+                           replication::Proposal* proposal,
+                           ShardId* shard) {
+        return admission_.submit_run(keyspace, run, proposal, shard);
     }
     // As execute(), for keys of several shards and for request ids. Copies the command, which later
     // ones may overtake. `proposal` is told the deciding shard's revision, context.session all.

@@ -189,6 +189,27 @@ Status Admission::submit(const Keyspace& keyspace,
     return submit_to(keyspace, *routed, command, proposal);
 }
 
+std::size_t Admission::submit_run(const Keyspace& keyspace,
+                                  std::span<const mvcc::Operation> run,
+                                  replication::Proposal* proposal,
+                                  ShardId* shard) {
+    if (run.empty() || core_.is_refusing() || keyspace.is_dropped() || keyspace.is_quorum() ||
+        memory_.is_full) {
+        return 0;
+    }
+    const KeyspaceShard& first = *keyspace.shard_of(run.front().key);
+    const bool is_only_shard = keyspace.shards().size() == 1;
+    const auto is_outside = [&, &limits = core_.limits()](const mvcc::Operation& operation) {
+        return !mvcc::may_be_bundled(operation) || operation.key.size() > limits.key_bytes_max ||
+               std::max(operation.argument.size(), operation.condition.value.size()) >
+                   limits.value_bytes_max ||
+               (!is_only_shard && !first.contains(operation.key));
+    };
+    *shard = first.id();
+    return first.group().propose_run({run.begin(), std::ranges::find_if(run, is_outside)},
+                                     proposal);
+}
+
 Status Admission::submit_to(const Keyspace& keyspace,
                             KeyspaceShard& shard,
                             const mvcc::Command& command,

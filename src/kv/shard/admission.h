@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <utility>
 
 #include "kv/context/core_context.h"
@@ -49,7 +50,12 @@ public:
                   const mvcc::Command& command,
                   replication::Proposal* proposal,
                   ShardId* shard = nullptr);
-    // The same for a caller that is inside the gate. Requires: `shard` is not gone.
+    // As Group::propose_run(), for the first operations that pass the limits and share a shard.
+    std::size_t submit_run(const Keyspace& keyspace,
+                           std::span<const mvcc::Operation> run,
+                           replication::Proposal* proposal,
+                           ShardId* shard);
+    // As submit(), for a caller that is inside the gate. Requires: `shard` is not gone.
     Status submit_to(const Keyspace& keyspace,
                      KeyspaceShard& shard,
                      const mvcc::Command& command,

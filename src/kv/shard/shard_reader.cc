@@ -172,35 +172,6 @@ async::Task<Result<mvcc::ScanPage>> ask_for_page(ShardReader* reader,
 
 // ---- a replica on this core ----
 
-// When a read began: the shard's time as it was known then, and a clock that counts.
-struct Beginning {
-    std::uint64_t time_ms;
-    MonotonicTime at;
-};
-
-Beginning beginning_of(const env::Env& env, const replication::Group& group) {
-    return {.time_ms = group.now_ms(), .at = env.clock.boot_now()};
-}
-
-// The shard's time by which a read hides what has run out, to be asked for right before it looks:
-// that of its beginning. What the replica shows after a wait may have been replaced meanwhile,
-// before its time was up. A replica that was just started, or made, learns the shard's time while
-// the read waits, so the beginning is counted back from what is known now. And what is here is all
-// that there was at the last stamp.
-std::uint64_t hiding_time(const env::Env& env, replication::Group& group, Beginning began) {
-    if (planted_bug(PlantedBug::kKvShowsExpired)) {
-        return 0;
-    }
-    const std::uint64_t now = group.now_ms();
-    if (planted_bug(PlantedBug::kKvExpiresByLaterClock)) {
-        return now;
-    }
-    const auto waited = static_cast<std::uint64_t>(
-        std::chrono::ceil<std::chrono::milliseconds>(env.clock.boot_now() - began.at).count());
-    return std::max(
-        {began.time_ms, now - std::min(now, waited), group.facts().last_stamp.milliseconds()});
-}
-
 async::Task<Status> read_page(replication::Group* group,
                               const mvcc::ScanRequest* request,
                               const CallContext* context,
@@ -339,7 +310,7 @@ async::Task<Result<std::optional<OwnedRecord>>> ShardReader::get(const CallConte
     if (shard->is_far()) {
         co_return co_await read_far(this, &ShardReader::get, context, std::move(shard), key, as_of);
     }
-    const Beginning began = beginning_of(core_.env(), shard->group());
+    const ReadBeginning began = beginning_of(core_.env(), shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(&core_, context, shard, as_of));
     if (place == Place::kElsewhere) {
         std::vector<Bytes> keys;
@@ -397,7 +368,7 @@ async::Task<Result<Records>> ShardReader::get_many(const CallContext* context,
         co_return co_await read_far(
             this, &ShardReader::get_many, context, std::move(shard), keys, values_bytes_max);
     }
-    const Beginning began = beginning_of(core_.env(), shard->group());
+    const ReadBeginning began = beginning_of(core_.env(), shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(&core_, context, shard));
     if (place == Place::kElsewhere) {
         co_return co_await ask_for_keys(
@@ -425,7 +396,7 @@ async::Task<Result<mvcc::ScanPage>> ShardReader::scan(const CallContext* context
         co_return co_await read_far(
             this, &ShardReader::scan, context, std::move(shard), std::move(request));
     }
-    const Beginning began = beginning_of(core_.env(), shard->group());
+    const ReadBeginning began = beginning_of(core_.env(), shard->group());
     KVSTORE_CO_TRY(const Place place, co_await find_place(&core_, context, shard, request.as_of));
     if (place == Place::kElsewhere) {
         co_return co_await ask_for_page(this, context, std::move(shard), std::move(request));

@@ -1,6 +1,10 @@
 // A group over another's shard, which is as fresh, as old and as lonely as the test says.
 #pragma once
 
+#include <optional>
+#include <span>
+#include <utility>
+
 #include "async/sync.h"
 #include "env/env.h"
 #include "replication/group.h"
@@ -28,6 +32,9 @@ public:
     async::Task<Status> read_barrier(async::Deadline /*deadline*/) override {
         ++barriers;
         has_left = leaves_in_barrier;
+        if (std::exchange(waits_in_barrier, false)) {
+            co_return co_await told_;
+        }
         co_return barrier;
     }
     [[nodiscard]] Duration staleness() const override { return stale; }
@@ -46,6 +53,10 @@ public:
     void hint(ByteView key) override { real_.hint(key); }
     storage::Lookup find(ByteView key, std::uint64_t now, mvcc::Record* record) override {
         return while_reading ? storage::Lookup::kMustWait : real_.find(key, now, record);
+    }
+    std::size_t find_all(std::span<const ByteView> keys,
+                         std::span<std::optional<mvcc::Record>> records) override {
+        return while_reading ? 0 : real_.find_all(keys, records);
     }
     async::Task<Result<replication::LoadedRecord>> load(Bytes key,
                                                         std::uint64_t now,
@@ -67,7 +78,8 @@ public:
     [[nodiscard]] const Status& health() const override { return failure; }
 
     Status barrier;
-    int barriers = 0;  // that were asked for
+    int barriers = 0;               // that were asked for
+    bool waits_in_barrier = false;  // the next one lasts until end_wait()
     bool leaves_in_barrier = false;
     bool has_left = false;
     Duration stale = Duration::max();

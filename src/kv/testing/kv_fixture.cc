@@ -113,6 +113,15 @@ KeyspaceHandle KvFixture::create(std::string name, Duration history) {
     return created.ok() ? *created : nullptr;
 }
 
+void KvFixture::wait_for_shard_levels() {
+    const auto have_risen = [this] {
+        return std::ranges::all_of(host_->statistics(), [this](const auto& shard) {
+            return shard.state.level == options_.level;
+        });
+    };
+    EXPECT_TRUE(world_.run_until(have_risen, std::chrono::seconds(10)));
+}
+
 std::vector<std::string> KvFixture::names() {
     std::vector<std::string> found;
     for (const KeyspaceInfo& info : kv_->keyspaces().list()) {

@@ -46,6 +46,8 @@ protected:
     // ---- keyspaces ----
     static KeyspaceOptions memory_options(Duration history = std::chrono::minutes(10));
     KeyspaceHandle create(std::string name, Duration history = std::chrono::minutes(10));
+    // Shards begin at the first level, and rise to `options_.level` within a second.
+    void wait_for_shard_levels();
     [[nodiscard]] std::vector<std::string> names();
     // What stands in the data directory, sorted.
     [[nodiscard]] std::vector<std::string> shard_folders();

@@ -149,6 +149,24 @@ async::Task<Result<Place>> find_place(CoreContext* core,
     co_return Place::kElsewhere;
 }
 
+ReadBeginning beginning_of(const env::Env& env, const replication::Group& group) {
+    return {.time_ms = group.now_ms(), .at = env.clock.boot_now()};
+}
+
+std::uint64_t hiding_time(const env::Env& env, replication::Group& group, ReadBeginning began) {
+    if (planted_bug(PlantedBug::kKvShowsExpired)) {
+        return 0;
+    }
+    const std::uint64_t now = group.now_ms();
+    if (planted_bug(PlantedBug::kKvExpiresByLaterClock)) {
+        return now;
+    }
+    const auto waited = static_cast<std::uint64_t>(
+        std::chrono::ceil<std::chrono::milliseconds>(env.clock.boot_now() - began.at).count());
+    return std::max(
+        {began.time_ms, now - std::min(now, waited), group.facts().last_stamp.milliseconds()});
+}
+
 std::vector<txn::Claim> read_claims(const std::vector<Bytes>& keys) {
     std::vector<txn::Claim> claims;
     claims.reserve(keys.size());

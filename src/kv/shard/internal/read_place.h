@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kv/context/core_context.h"
+#include "kv/shard/confirmation.h"
 #include "txn/lock_table.h"
 
 namespace kvstore::kv {
@@ -38,6 +39,16 @@ async::Task<Result<Place>> find_place(CoreContext* core,
                                       const CallContext* context,
                                       ShardHandle shard,
                                       Revision as_of = {});
+
+[[nodiscard]] ReadBeginning beginning_of(const env::Env& env, const replication::Group& group);
+// The shard's time by which a read hides what has run out, to be asked for right before it looks:
+// that of its beginning. What the replica shows after a wait may have been replaced meanwhile,
+// before its time was up. A replica that was just started, or made, learns the shard's time while
+// the read waits, so the beginning is counted back from what is known now. And what is here is all
+// that there was at the last stamp.
+[[nodiscard]] std::uint64_t hiding_time(const env::Env& env,
+                                        replication::Group& group,
+                                        ReadBeginning began);
 
 // Views the keys.
 [[nodiscard]] std::vector<txn::Claim> read_claims(const std::vector<Bytes>& keys);
