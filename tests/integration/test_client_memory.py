@@ -113,7 +113,7 @@ class ClientMemory(ClusterTestCase):
             redis = self.redis(node)
             redis.send_raw(encode_command("GET", "large") * 100)
             self.assertTrue(all(redis.read() == VALUE for _ in range(100)))
-            with self.assertRaisesRegex(RedisError, "request fewer keys"):
+            with self.assertRaisesRegex(RedisError, "needs too much memory.*divide it"):
                 redis("MGET", *["large"] * 1000)
 
     def test_a_pipeline_beyond_the_budget_ends_with_a_reason(self):

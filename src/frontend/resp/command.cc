@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
 
@@ -110,9 +111,40 @@ bool Call::make_room(std::size_t bytes) {
     return room.ok();
 }
 
+// Looks up the keys of a command such as MGET a run at a time. Null: use a single lookup.
+const LoadedRecord* Call::find_ahead(std::size_t at, ByteView key) {
+    const std::span<LoadedRecord> records = hub_.scratch_records();
+    if (finds_ahead_ && (at < ahead_begin_ || at >= ahead_end_)) {
+        const KeySpec& keys = spec_.keys;
+        // Keys on another core would be read at different moments.
+        finds_ahead_ = spec_.kind == CommandKind::kRead && keys.first == 1 && keys.last == -1 &&
+                       keys.step == 1 && !session_.allows_stale_reads() &&
+                       keyspace()->shards().size() == 1 && !keyspace()->shards().front()->is_far();
+        ahead_begin_ = ahead_end_ = at;
+        if (finds_ahead_) {
+            const Arguments rest = arguments_.subspan(1 + at);
+            const kv::ReadRun run{.keys = rest.first(std::min(rest.size(), records.size())),
+                                  .records = records,
+                                  .confirmations = session_.barrier().confirmations()};
+            ahead_end_ +=
+                hub_.access().find_all(session_.reads(), *keyspace(), run, spec_.read_verb());
+            finds_ahead_ = ahead_end_ == at + run.keys.size();
+        }
+    }
+    if (at >= ahead_begin_ && at < ahead_end_) {
+        KVSTORE_ASSERT(key.data() == arguments_[1 + at].data());
+        return &records[at - ahead_begin_];
+    }
+    ahead_end_ = ahead_begin_;  // the single lookup ends their views
+    return nullptr;
+}
+
 storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     storage::Lookup found = storage::Lookup::kAbsent;
-    if (loaded_.empty()) {
+    const LoadedRecord* const known = !loaded_.empty() ? &loaded_[at]
+                                      : size() > 2     ? find_ahead(at, key)
+                                                       : nullptr;
+    if (known == nullptr) {
         if (!hub_.is_only() && keyspace()->is_far(key) &&
             !session_.pipeline().may_read_across(spec_, size())) {
             return storage::Lookup::kMustWait;
@@ -122,8 +154,8 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
                 ? hub_.access().find(session_.reads(), *keyspace(), key, record, spec_.read_verb())
                 : hub_.access().find_newest(
                       session_.reads(), *keyspace(), key, record, spec_.read_verb());
-    } else if (loaded_[at]) {
-        *record = *loaded_[at];
+    } else if (known->has_value()) {
+        *record = **known;
         found = storage::Lookup::kFound;
     }
     if (found == storage::Lookup::kFound && !spec_.has(kFlagNoTouch)) {
@@ -153,6 +185,16 @@ bool Call::must_load_together() const {
 Outcome Call::write(const mvcc::Operation& operation,
                     const Finisher& finisher,
                     std::int64_t number) {
+    if (plan_ != nullptr) {
+        // The replies of a run wait in one slot, so they must be short.
+        if (operation.wants_previous || operation.kind == mvcc::OperationKind::kGet ||
+            !mvcc::may_be_bundled(operation) || !kept_.empty()) {
+            return Outcome::kNotNow;
+        }
+        plan_->operations[plan_->size] = operation;
+        plan_->steps[plan_->size] = {.spec = &spec_, .finisher = &finisher, .number = number};
+        return Outcome::kSubmitted;
+    }
     if (step_ != nullptr) {
         step_->plan(operation, finisher, number);
         return Outcome::kSubmitted;
@@ -161,6 +203,9 @@ Outcome Call::write(const mvcc::Operation& operation,
 }
 
 Outcome Call::write(const mvcc::Command& command, const Finisher& finisher, std::int64_t number) {
+    if (plan_ != nullptr) {
+        return Outcome::kNotNow;
+    }
     if (step_ == nullptr) {
         return session_.pipeline().propose(spec_, command, finisher, number);
     }
@@ -185,6 +230,9 @@ mvcc::Command& Call::scratch_command() {
 }
 
 Outcome Call::await(AwaitedHandler handler, Bytes note) {
+    if (plan_ != nullptr) {
+        return Outcome::kNotNow;
+    }
     if (step_ != nullptr) {
         step_->note = std::move(note);
         step_->awaited = handler;

@@ -23,6 +23,7 @@ class Session;
 class Call;
 class Slot;
 class TransactionStep;
+struct WritePlan;
 
 // How a handler left its call.
 enum class Outcome : std::uint8_t {
@@ -164,6 +165,14 @@ struct Finisher {
     void (*on_end)(Answer& answer, bool conditions_held) = nullptr;
 };
 
+// One write of a run (internal/runs.h).
+struct RunStep {
+    const CommandSpec* spec = nullptr;
+    const Finisher* finisher = nullptr;
+    std::int64_t number = 0;
+    std::size_t request_bytes = 0;
+};
+
 // A record that was read for a command before its handler is called; nullopt: the key is absent.
 using LoadedRecord = std::optional<mvcc::Record>;
 
@@ -256,8 +265,12 @@ public:
 
     void use_loaded(std::span<const LoadedRecord> records) { loaded_ = records; }
     void use_step(TransactionStep* step) { step_ = step; }
+    // write() then only fills the plan's next place. What a run cannot take returns kNotNow.
+    void use_plan(WritePlan* plan) { plan_ = plan; }
 
 private:
+    const LoadedRecord* find_ahead(std::size_t at, ByteView key);
+
     Hub& hub_;
     Session& session_;
     const CommandSpec& spec_;
@@ -265,6 +278,11 @@ private:
     ReplyWriter reply_;
     std::span<const LoadedRecord> loaded_;
     TransactionStep* step_ = nullptr;
+    WritePlan* plan_ = nullptr;
+    // The keys whose records find_ahead() has in the hub's scratch.
+    std::size_t ahead_begin_ = 0;
+    std::size_t ahead_end_ = 0;
+    bool finds_ahead_ = true;
     Bytes kept_;
 };
 

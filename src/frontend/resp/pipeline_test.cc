@@ -28,6 +28,7 @@ public:
     Store() {
         make("redis/1", {"g", "n", "t"});
         make("redis/2", {"m"});
+        wait_for_shard_levels();
     }
     std::string ask(std::string_view bytes) { return client_->ask(bytes); }
     // Bytes that come in two parts, a moment between them.

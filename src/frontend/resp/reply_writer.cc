@@ -71,6 +71,13 @@ void ReplyWriter::status(const Status& why) {
 }
 
 void ReplyWriter::bulk(ByteView bytes) {
+    // One append of a copy costs less than three appends.
+    std::array<char, 256> text;  // NOLINT(*-member-init): written below
+    if (bytes.size() + kBulkOverheadMax <= text.size()) {
+        const char* const end = store_bulk(text.data(), bytes);
+        to_->append(text.data(), static_cast<std::size_t>(end - text.data()));
+        return;
+    }
     header('$', bytes.size());
     to_->append(bytes);
     to_->append("\r\n");

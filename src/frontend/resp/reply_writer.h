@@ -1,6 +1,8 @@
 // Replies of the Redis protocol to bytes, in version 2 or 3.
 #pragma once
 
+#include <algorithm>
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -21,6 +23,26 @@ public:
 protected:
     ~ErrorCounter() = default;
 };
+
+// What a bulk string needs beside its bytes.
+inline constexpr std::size_t kBulkOverheadMax = 25;
+
+// Writes a bulk string at `to`. Returns: its end.
+inline char* store_bulk(char* to, ByteView bytes) {
+    *to++ = '$';
+    if (bytes.size() < 1000) {
+        const auto size = static_cast<unsigned>(bytes.size());
+        *to = static_cast<char>('0' + (size / 100));
+        to += size >= 100 ? 1 : 0;
+        *to = static_cast<char>('0' + (size / 10 % 10));
+        to += size >= 10 ? 1 : 0;
+        *to++ = static_cast<char>('0' + (size % 10));
+    } else {
+        to = std::to_chars(to, to + kBulkOverheadMax, bytes.size()).ptr;
+    }
+    to = std::copy_n(bytes.data(), bytes.size(), std::copy_n("\r\n", 2, to));
+    return std::copy_n("\r\n", 2, to);
+}
 
 // Appends to bytes that outlive it.
 class ReplyWriter {

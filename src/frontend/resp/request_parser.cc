@@ -26,29 +26,6 @@ constexpr char escaped(char c) {
     }
 }
 
-constexpr std::size_t kNoNumber = SIZE_MAX;
-
-// Reads "<type>d\r\n" to "<type>ddd\r\n" and moves `at` behind it. Returns: kNoNumber when
-// something else stands there, or less than that.
-std::size_t take_short_number(ByteView input, std::size_t& at) {
-    constexpr std::size_t kLongest = 6;
-    if (input.size() < at + kLongest) {
-        return kNoNumber;
-    }
-    const char* const digits = input.data() + at + 1;
-    std::size_t number = 0;
-    for (std::size_t i = 0; i < 4; ++i) {
-        const auto digit = static_cast<unsigned char>(digits[i] - '0');
-        if (digit > 9) {
-            const bool is_plain = digits[i] == '\r' && i > 0 && (i == 1 || digits[0] != '0');
-            at += is_plain ? i + 3 : 0;
-            return is_plain ? number : kNoNumber;
-        }
-        number = (number * 10) + digit;
-    }
-    return kNoNumber;
-}
-
 // Moves the quoted text at the start of `line` to `to`, without its quotes and escapes.
 // Returns: false when the quote is not closed, or closed within a word.
 bool take_quoted(ByteView& line, Bytes& to) {
@@ -135,27 +112,21 @@ void RequestParser::rewind() {
     }
 }
 
-// What nearly every request is: all there, and numbers of up to three digits. Takes nothing and
-// returns false otherwise.
+// Takes nothing and returns false unless take_plain() suits the request.
 bool RequestParser::parse_whole_array(ByteView input) {
-    std::size_t at = 0;
-    const std::size_t count = take_short_number(input, at);
-    if (count == 0 || count > limits_.arguments_max) {
+    const char* at = input.data();
+    const char* const end = at + input.size();
+    std::size_t count = 0;
+    // An argument has at least six bytes, so a false count cannot ask for much memory.
+    if (take_plain_number('*', at, end, count) == nullptr || count > input.size() / 6) {
         return false;
     }
-    views_.clear();
-    for (std::size_t i = 0; i < count; ++i) {
-        if (at >= input.size() || input[at] != '$') {
-            return false;
-        }
-        const std::size_t size = take_short_number(input, at);
-        if (size > limits_.argument_bytes_max || input.size() < at + size + 2) {
-            return false;
-        }
-        views_.push_back(input.substr(at, size));
-        at += size + 2;
+    views_.resize(count);
+    if (take_plain(at, end, views_) == 0) {
+        views_ = std::vector<ByteView>();
+        return false;
     }
-    position_ = at;
+    position_ = static_cast<std::size_t>(at - input.data());
     return true;
 }
 

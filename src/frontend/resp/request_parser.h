@@ -5,6 +5,7 @@
 // the parser remembers how far it is, so a large one costs each byte once.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -41,6 +42,42 @@ public:
     // incomplete, and more behind them.
     Outcome parse(ByteView input);
 
+    // Whether no request is partly parsed, and none has failed.
+    [[nodiscard]] bool is_between_requests() const {
+        return position_ == 0 && searched_ == 0 && error_.empty();
+    }
+    // A faster parse() of what nearly every request is: an array that is all there, with plain
+    // numbers. It writes the arguments to `room`, and moves `at` behind the request.
+    // Returns: their number; 0, with `at` unchanged, for any other input or if `room` is too small.
+    [[gnu::always_inline]] std::size_t take_plain(const char*& at,
+                                                  const char* end,
+                                                  std::span<ByteView> room) const {
+        std::size_t count = 0;
+        const char* next = take_plain_number('*', at, end, count);
+        if (next == nullptr || count > std::min(room.size(), limits_.arguments_max)) {
+            return 0;
+        }
+        next = count > 0 ? take_plain_arguments(next, end, room.first(count)) : nullptr;
+        at = next != nullptr ? next : at;
+        return next != nullptr ? count : 0;
+    }
+    // The same for the last `room.size()` arguments of a request. Returns: their end, or null.
+    [[gnu::always_inline]] const char* take_plain_arguments(const char* at,
+                                                            const char* end,
+                                                            std::span<ByteView> room) const {
+        const std::size_t size_max = limits_.argument_bytes_max;
+        for (ByteView& argument : room) {
+            std::size_t size = 0;
+            at = take_plain_number('$', at, end, size);
+            if (at == nullptr || size > size_max || static_cast<std::size_t>(end - at) < size + 2) {
+                return nullptr;
+            }
+            argument = {at, size};
+            at += size + 2;
+        }
+        return at;
+    }
+
     // After kRequest: views into the input of that call, or into the parser for inline commands.
     [[nodiscard]] Arguments arguments() const { return views_; }
     // After kRequest: forgets it, and says how many bytes it had. Its arguments may be shown until
@@ -64,6 +101,37 @@ private:
         std::size_t offset;
         std::size_t size;
     };
+
+    // Reads "<type><number>\r\n" with up to seven digits and no leading zero.
+    // Returns: its end; null if something else stands there, or less than six bytes.
+    [[gnu::always_inline]] static const char* take_plain_number(char type,
+                                                                const char* at,
+                                                                const char* end,
+                                                                std::size_t& number) {
+        constexpr std::ptrdiff_t kSureBytes = 6;
+        if (end - at < kSureBytes || at[0] != type) {
+            return nullptr;
+        }
+        number = static_cast<unsigned char>(at[1] - '0');
+        if (at[2] == '\r') {
+            return number <= 9 ? at + 4 : nullptr;
+        }
+        if (number - 1 > 8) {
+            return nullptr;
+        }
+#pragma GCC unroll 6
+        for (std::ptrdiff_t i = 2; i < 8; ++i) {
+            const auto digit = static_cast<unsigned char>(at[i] - '0');
+            if (digit > 9 || (i + 3 > kSureBytes && end - at < i + 3)) {
+                return nullptr;
+            }
+            number = (number * 10) + digit;
+            if (at[i + 1] == '\r') {
+                return at + i + 3;
+            }
+        }
+        return nullptr;
+    }
 
     bool parse_whole_array(ByteView input);
     Outcome parse_array(ByteView input);

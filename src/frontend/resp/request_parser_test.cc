@@ -1,6 +1,7 @@
 // Requests from bytes, whole and in pieces.
 #include "frontend/resp/request_parser.h"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,7 +10,7 @@
 namespace kvstore::resp {
 namespace {
 
-using Outcome = RequestParser::Outcome;
+using ParseOutcome = RequestParser::Outcome;
 using Words = std::vector<std::string>;
 
 Words words_of(const RequestParser& parser) {
@@ -22,7 +23,7 @@ Words words_of(const RequestParser& parser) {
 
 Words parse_whole(std::string_view input) {
     RequestParser parser;
-    EXPECT_EQ(parser.parse(input), Outcome::kRequest);
+    EXPECT_EQ(parser.parse(input), ParseOutcome::kRequest);
     Words words = words_of(parser);
     EXPECT_EQ(parser.advance(), input.size());
     return words;
@@ -30,8 +31,38 @@ Words parse_whole(std::string_view input) {
 
 std::string error_of(std::string_view input) {
     RequestParser parser;
-    EXPECT_EQ(parser.parse(input), Outcome::kError);
+    EXPECT_EQ(parser.parse(input), ParseOutcome::kError);
     return std::string(parser.error());
+}
+
+// Returns: the words that take_plain() finds at the start of `input`; nullopt if it takes nothing.
+std::optional<Words> plain_words_of(std::string_view input,
+                                    std::size_t room_size = 8,
+                                    RequestParser::Limits limits = {}) {
+    // No byte follows the input, so the address sanitizer sees a read behind it.
+    const std::vector<char> exact(input.begin(), input.end());
+    std::vector<ByteView> room(room_size);
+    const char* at = exact.data();
+    const std::size_t count = RequestParser(limits).take_plain(at, at + exact.size(), room);
+    if (count == 0) {
+        EXPECT_EQ(at - exact.data(), 0);
+        return std::nullopt;
+    }
+    // After a part of a request, parse() does not use take_plain() for the rest.
+    RequestParser general(limits);
+    EXPECT_EQ(general.parse(input.substr(0, input.find('$') + 1)), ParseOutcome::kIncomplete);
+    EXPECT_EQ(general.parse(input), ParseOutcome::kRequest);
+    EXPECT_EQ(static_cast<std::size_t>(at - exact.data()), general.advance());
+    room.resize(count);
+    return Words(room.begin(), room.end());
+}
+
+std::string array_of(const Words& words) {
+    std::string text = "*" + std::to_string(words.size()) + "\r\n";
+    for (const std::string& word : words) {
+        text += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+    }
+    return text;
 }
 
 TEST(RequestParser, TakesAnArrayOfBulkStrings) {
@@ -49,10 +80,74 @@ TEST(RequestParser, TakesSizesOfAnyLength) {
     EXPECT_EQ(error_of("*1\r\n$01\r\nk\r\n"), "invalid bulk length");
 }
 
+TEST(PlainRequest, HasSizesOfUpToSevenDigits) {
+    for (std::size_t power = 1; power <= 1'000'000; power *= 10) {
+        for (const std::size_t size : {power - 1, power, power + (1'234'567 % power)}) {
+            const Words words{std::string(size, 'v'), "k"};
+            EXPECT_TRUE(plain_words_of(array_of(words) + "*1\r\n") == words) << size;
+        }
+    }
+}
+
+TEST(PlainRequest, LeavesASizeOfEightDigitsToTheGeneralParser) {
+    const Words words{"k", std::string(10'000'000, 'v')};  // NOLINT(bugprone-string-constructor)
+    const std::string input = array_of(words);
+
+    EXPECT_FALSE(plain_words_of(input).has_value());
+    EXPECT_TRUE(parse_whole(input) == words);
+}
+
+TEST(PlainRequest, HasAsManyArgumentsAsThereIsRoomFor) {
+    for (const std::size_t count : {1U, 9U, 10U, 99U, 100U, 1'234U, 10'000U}) {
+        const Words words(count, "w");
+        EXPECT_TRUE(plain_words_of(array_of(words), count) == words) << count;
+        EXPECT_FALSE(plain_words_of(array_of(words), count - 1).has_value()) << count;
+    }
+    for (const std::string count : {"0", "9999999", "10000000"}) {
+        EXPECT_EQ(plain_words_of("*" + count + "\r\n$1\r\nk\r\n"), std::nullopt) << count;
+    }
+}
+
+TEST(PlainRequest, HasNoLeadingZerosSignsOrOtherCharactersInItsNumbers) {
+    const std::string bytes(200, 'v');
+    for (const std::string number :
+         {"00", "01", "001", "0000001", "", "-1", "+1", " 1", "1 ", "/", ":", "1/", "1:", "10:"}) {
+        EXPECT_EQ(plain_words_of(("*1\r\n$" + number).append("\r\n").append(bytes)), std::nullopt)
+            << number;
+        EXPECT_EQ(plain_words_of("*" + number + "\r\n$1\r\nk\r\n"), std::nullopt) << number;
+    }
+    EXPECT_EQ(plain_words_of("*1\r\n:1\r\nk\r\n"), std::nullopt);
+    EXPECT_EQ(plain_words_of("$1\r\n$1\r\nk\r\n"), std::nullopt);
+}
+
+TEST(PlainRequest, IsNotTakenBeforeItsLastByte) {
+    const Words words{"", "k", std::string(12, 'a'), std::string(123, 'b'), std::string(1234, 'c')};
+    const std::string input = array_of(words);
+    for (std::size_t size = 0; size < input.size(); ++size) {
+        ASSERT_EQ(plain_words_of(input.substr(0, size)), std::nullopt) << size;
+    }
+    EXPECT_EQ(plain_words_of(input), words);
+    EXPECT_EQ(plain_words_of("*1\r\n$0\r\n\r\n"), Words{""});
+
+    for (const std::string head : {"*1\r\n$12345678\r\n", "*1\r\n$1234567\r\n", "*1234567\r\n"}) {
+        for (std::size_t size = 0; size <= head.size(); ++size) {
+            ASSERT_EQ(plain_words_of(head.substr(0, size)), std::nullopt) << head << size;
+        }
+    }
+}
+
+TEST(PlainRequest, KeepsTheLimitsOfItsParser) {
+    const RequestParser::Limits limits{.argument_bytes_max = 3, .arguments_max = 2};
+
+    EXPECT_EQ(plain_words_of(array_of({"abc", "d"}), 8, limits), (Words{"abc", "d"}));
+    EXPECT_EQ(plain_words_of(array_of({"a", "bcde"}), 8, limits), std::nullopt);
+    EXPECT_EQ(plain_words_of(array_of({"a", "b", "c"}), 8, limits), std::nullopt);
+}
+
 TEST(RequestParser, ShowsArgumentsWhereTheyCameIn) {
     const std::string input = "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n";
     RequestParser parser;
-    ASSERT_EQ(parser.parse(input), Outcome::kRequest);
+    ASSERT_EQ(parser.parse(input), ParseOutcome::kRequest);
 
     EXPECT_EQ(parser.arguments()[1].data(), input.data() + input.find('k'));
 }
@@ -62,9 +157,9 @@ TEST(RequestParser, TakesOneByteAtATimeFromAMovingBuffer) {
     RequestParser parser;
     for (std::size_t size = 1; size < input.size(); ++size) {
         const std::string part = input.substr(0, size);
-        ASSERT_EQ(parser.parse(part), Outcome::kIncomplete) << size;
+        ASSERT_EQ(parser.parse(part), ParseOutcome::kIncomplete) << size;
     }
-    ASSERT_EQ(parser.parse(input), Outcome::kRequest);
+    ASSERT_EQ(parser.parse(input), ParseOutcome::kRequest);
 
     EXPECT_EQ(words_of(parser), (Words{"abcdefghijkl", ""}));
 }
@@ -72,10 +167,10 @@ TEST(RequestParser, TakesOneByteAtATimeFromAMovingBuffer) {
 TEST(RequestParser, LeavesWhatIsBehindTheRequest) {
     const std::string input = "*1\r\n$4\r\nPING\r\n*1\r\n$4\r\nQUIT\r\n";
     RequestParser parser;
-    ASSERT_EQ(parser.parse(input), Outcome::kRequest);
+    ASSERT_EQ(parser.parse(input), ParseOutcome::kRequest);
     const std::size_t size = parser.advance();
     ASSERT_EQ(size, input.size() / 2);
-    ASSERT_EQ(parser.parse(std::string_view(input).substr(size)), Outcome::kRequest);
+    ASSERT_EQ(parser.parse(std::string_view(input).substr(size)), ParseOutcome::kRequest);
 
     EXPECT_EQ(words_of(parser), Words{"QUIT"});
 }
@@ -83,9 +178,9 @@ TEST(RequestParser, LeavesWhatIsBehindTheRequest) {
 TEST(RequestParser, GivesTheSameRequestAgainAfterRewind) {
     const std::string input = "*1\r\n$4\r\nPING\r\n";
     RequestParser parser;
-    ASSERT_EQ(parser.parse(input), Outcome::kRequest);
+    ASSERT_EQ(parser.parse(input), ParseOutcome::kRequest);
     parser.rewind();
-    ASSERT_EQ(parser.parse(input), Outcome::kRequest);
+    ASSERT_EQ(parser.parse(input), ParseOutcome::kRequest);
 
     EXPECT_EQ(words_of(parser), Words{"PING"});
 }
@@ -98,7 +193,7 @@ TEST(RequestParser, TakesNothingFromAnEmptyOrNegativeArray) {
 TEST(RequestParser, SaysHowMuchALargeArgumentNeeds) {
     const std::string input = "*2\r\n$3\r\nSET\r\n$100000\r\nabc";
     RequestParser parser;
-    ASSERT_EQ(parser.parse(input), Outcome::kIncomplete);
+    ASSERT_EQ(parser.parse(input), ParseOutcome::kIncomplete);
 
     EXPECT_EQ(parser.wanted(), input.size() - 3 + 100'000 + 2);
 }
@@ -123,9 +218,9 @@ TEST(RequestParser, RefusesLinesThatDoNotEnd) {
 
 TEST(RequestParser, StaysFailed) {
     RequestParser parser;
-    ASSERT_EQ(parser.parse("*x\r\n"), Outcome::kError);
+    ASSERT_EQ(parser.parse("*x\r\n"), ParseOutcome::kError);
 
-    EXPECT_EQ(parser.parse("*1\r\n$4\r\nPING\r\n"), Outcome::kError);
+    EXPECT_EQ(parser.parse("*1\r\n$4\r\nPING\r\n"), ParseOutcome::kError);
 }
 
 TEST(RequestParser, TakesInlineCommands) {
@@ -151,9 +246,9 @@ TEST(RequestParser, RemembersHowFarItIs) {
     }
     RequestParser parser;
     for (std::size_t size = 0; size < input.size(); size += 100) {
-        ASSERT_EQ(parser.parse(std::string_view(input).substr(0, size)), Outcome::kIncomplete);
+        ASSERT_EQ(parser.parse(std::string_view(input).substr(0, size)), ParseOutcome::kIncomplete);
     }
-    ASSERT_EQ(parser.parse(input), Outcome::kRequest);
+    ASSERT_EQ(parser.parse(input), ParseOutcome::kRequest);
 
     EXPECT_EQ(parser.arguments().size(), kArguments);
 }

@@ -24,10 +24,27 @@ public:
     AccessTimes(std::uint64_t now_ms, std::size_t core_count)
         : places_(kPlaces * core_count), began_ms_(now_ms) {}
 
+    // Notes reads of one core at one time.
+    class Recorder {
+    public:
+        Recorder(std::atomic<std::uint32_t>* places, std::uint32_t time)
+            : places_(places), time_(time) {}
+        void note(ByteView key) const {
+            places_[place_of(key)].store(time_, std::memory_order_relaxed);
+        }
+
+    private:
+        std::atomic<std::uint32_t>* places_;
+        std::uint32_t time_;
+    };
+
     // Each core has its own places and only stores: a load waits for the cache, a store does not.
-    void note(ByteView key, std::uint64_t now_ms, std::size_t core) {
+    [[nodiscard]] Recorder recorder(std::uint64_t now_ms, std::size_t core) {
         const auto time = static_cast<std::uint32_t>((now_ms - began_ms_) / kUnitMs) + 1;
-        places_[(core * kPlaces) + place_of(key)].store(time, std::memory_order_relaxed);
+        return {&places_[core * kPlaces], time};
+    }
+    void note(ByteView key, std::uint64_t now_ms, std::size_t core) {
+        recorder(now_ms, core).note(key);
     }
     // Not longer than it is since the key was last read, or since these times began.
     [[nodiscard]] std::uint64_t idle_ms(ByteView key, std::uint64_t now_ms) const {

@@ -197,7 +197,7 @@ void Hub::release(Slot& slot) {
         slot.arguments.byte_count() > kKeptReplyBytesMax) {
         delete &slot;
     } else {
-        slot.reply.clear();
+        slot.clear_reply();
         slot.transaction.reset();
         slot.keyspace.reset();
         slot.is_uncertain_read = false;
@@ -346,14 +346,16 @@ async::Task<void> Hub::run_comparison(Slot* slot) {
 async::Task<void> Hub::run_look_for_keyspace(Slot* slot) {
     const kv::KeyspaceInfo gone = slot->session->keyspace()->info();
     const auto newest = co_await access_.find_newest_keyspace(slot->session->reads(), gone.name);
-    if (newest.ok() && (*newest)->info().shard != gone.shard) {
-        slot->answer.reply.error("TRYAGAIN keyspace '" + gone.name +
-                                 "' was dropped and recreated; nothing was done");
-    } else if (newest.ok() || newest.status().code() == Code::kNotFound) {
-        slot->answer.reply.status(kv::dropped_status(gone.name));
-    } else {
-        slot->answer.reply.status(newest.status());
-    }
+    do {
+        if (newest.ok() && (*newest)->info().shard != gone.shard) {
+            slot->answer.reply.error("TRYAGAIN keyspace '" + gone.name +
+                                     "' was dropped and recreated; nothing was done");
+        } else if (newest.ok() || newest.status().code() == Code::kNotFound) {
+            slot->answer.reply.status(kv::dropped_status(gone.name));
+        } else {
+            slot->answer.reply.status(newest.status());
+        }
+    } while (slot->next_step());
     slot->finish();
 }
 

@@ -2,6 +2,7 @@
 // settings and statistics.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -25,6 +26,7 @@
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
 #include "frontend/resp/internal/notifications.h"
+#include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/reply_writer.h"
@@ -43,9 +45,9 @@ struct CommandStatistics {
 // How many there were in each second.
 class Rate {
 public:
-    void count(std::uint64_t now_ms) {
+    void count(std::uint64_t now_ms, std::uint64_t times = 1) {
         go_to(now_ms / kSecondMs);
-        ++current_;
+        current_ += times;
     }
     // Of the last second that is over.
     [[nodiscard]] std::uint64_t per_second(std::uint64_t now_ms) {
@@ -145,6 +147,12 @@ public:
     mvcc::Command& scratch_command();
     // Where a reply is written before it is known where it belongs. Empty; not reentrant.
     Bytes& scratch_reply();
+    // For one run at a time. The plan is empty.
+    std::span<LoadedRecord> scratch_records() { return scratch_records_; }
+    WritePlan& scratch_plan() {
+        scratch_plan_.size = 0;
+        return scratch_plan_;
+    }
 
     // ---- reads and coroutines; each coroutine is spawned, and starts at once ----
 
@@ -205,9 +213,12 @@ public:
     [[nodiscard]] kv::RequestMeter& meter() { return meter_; }
     void count_call(const CommandSpec& spec) {
         ++statistics_of(spec).calls;
-        ++statistics_.commands;
-        rate_.count(turn_ms());
-        commands_total_.add();
+        count_commands(1, turn_ms());
+    }
+    void count_commands(std::size_t count, std::uint64_t now_ms) {
+        statistics_.commands += count;
+        rate_.count(now_ms, count);
+        commands_total_.add(count);
     }
     void count_write() { writes_total_.add(); }
     void reset_statistics();
@@ -247,6 +258,8 @@ private:
     mvcc::Command scratch_command_;
     Bytes scratch_reply_;
     std::vector<ByteView> scratch_keys_;
+    std::array<LoadedRecord, storage::kRunKeysMax> scratch_records_;
+    WritePlan scratch_plan_;
 
     Session* first_session_ = nullptr;
     std::size_t session_count_ = 0;

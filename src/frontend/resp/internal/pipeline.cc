@@ -145,7 +145,7 @@ void Pipeline::pop_first() {
     if (first_ == nullptr) {
         last_ = nullptr;
     }
-    --size_;
+    size_ -= slot.command_count();
     held_bytes_ -= slot.held_bytes;
     expected_bytes_ -= slot.expected_bytes;
     if (slot.is_uncertain_read) {
@@ -312,6 +312,40 @@ Outcome Pipeline::propose(const CommandSpec& spec,
     return submit(slot, *session_.keyspace(), operation);
 }
 
+std::size_t Pipeline::propose(const WritePlan& plan) {
+    const kv::Keyspace& keyspace = *session_.keyspace();
+    const auto operations = std::span(plan.operations).first(plan.size);
+    bool tries_runs = true;
+    std::size_t done = 0;
+    while (done < plan.size && !session_.is_closing()) {
+        const RunStep& first = plan.steps[done];
+        request_bytes_ = first.request_bytes;
+        Slot& slot = push_write(*first.spec);
+        const std::size_t count =
+            tries_runs
+                ? hub_.access().submit_run(
+                      session_.reads(), keyspace, operations.subspan(done), &slot, &slot.shard)
+                : 0;
+        if (count == 0) {
+            tries_runs = keyspace.shards().size() > 1;  // the next write may be of another shard
+            slot.finisher = first.finisher;
+            slot.answer.number = first.number;
+            submit(slot, keyspace, operations[done++]);
+            continue;
+        }
+        const auto steps = std::span(plan.steps).subspan(done, count);
+        slot.use_steps(steps);
+        std::size_t bytes = 0;
+        for (const RunStep& step : steps) {
+            bytes += step.request_bytes;
+        }
+        expect(slot, bytes);
+        size_ += count - 1;
+        done += count;
+    }
+    return done;
+}
+
 void Pipeline::expect_across(Slot& slot, const mvcc::Command& command) {
     if (hub_.is_only()) {
         return;
@@ -405,6 +439,14 @@ Outcome Pipeline::await(const CommandSpec& spec, Arguments arguments, AwaitedHan
     hold(slot, request_bytes_ + arguments.size_bytes());
     async::spawn(hub_.run_awaited(&slot, arguments, handler));
     return Outcome::kSubmitted;
+}
+
+Slot& Pipeline::push_barrier() {
+    KVSTORE_ASSERT(empty());
+    Slot& slot = push_slot(kNoCommand, Slot::State::kRunning);
+    slot.is_silent = true;
+    is_awaiting_ = true;
+    return slot;
 }
 
 void Pipeline::finish_transaction(Slot& slot) {

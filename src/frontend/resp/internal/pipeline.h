@@ -28,7 +28,7 @@ namespace kvstore::resp {
 // Invariants
 //   a command's reply follows the replies of all commands before it
 //   a read sees every write before it on the connection, and none after it
-//   size_, held_bytes_ and expected_bytes_ are the length of the list and the sums over it
+//   size_, held_bytes_ and expected_bytes_ are the commands in the list and the sums over it
 class Pipeline {
 public:
     Pipeline(Hub& hub, Session& session, std::uint64_t session_id);
@@ -42,6 +42,15 @@ public:
     [[nodiscard]] bool has_room(const Options& options) const {
         return !is_awaiting_ && size_ < options.commands_waiting_max &&
                held_bytes_ + expected_bytes_ < options.waiting_bytes_max;
+    }
+    struct Room {
+        std::size_t commands = 0;
+        std::size_t bytes = 0;
+    };
+    // For the writes of a run. Requires: has_room().
+    [[nodiscard]] Room room_for_writes(const Options& options) const {
+        return {.commands = uncertain_reads_ == 0 ? options.commands_waiting_max - size_ : 0,
+                .bytes = options.waiting_bytes_max - held_bytes_ - expected_bytes_};
     }
     // Whether a read of `size` arguments may read the rows itself. On another core than the
     // shard's, it could see its keys at different moments, or overtake a read that is on its way.
@@ -68,6 +77,10 @@ public:
                     const Finisher& finisher,
                     std::int64_t number);
     Outcome await(const CommandSpec& spec, Arguments arguments, AwaitedHandler handler);
+    // Proposes the writes of a run. Returns: how many; fewer than all if the connection has closed.
+    std::size_t propose(const WritePlan& plan);
+    // Adds a slot without a reply. No command starts until it is finished. Requires: empty().
+    Slot& push_barrier();
     // After kMustWait it first reads the watched keys of other keyspaces.
     Outcome propose(const CommandSpec& spec,
                     std::unique_ptr<Transaction> transaction,

@@ -8,6 +8,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/runs.h"
 
 namespace kvstore::resp {
 namespace {
@@ -68,7 +69,6 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
     : hub_(hub),
       connection_(connection),
       id_(id),
-      reader_(hub.applies_at_once()),
       pipeline_(hub, *this, id),
       keyspace_(hub.access().default_keyspace()),
       account_(std::make_shared<env::ClientAccount>(hub.budget(),
@@ -211,15 +211,19 @@ void Session::process() {
     std::size_t taken = 0;
     std::size_t count = 0;
     bool is_done = false;
+    RequestRoom room;
     while (!is_done) {
         if (!can_parse()) {
             is_stalled_ = true;
             break;
         }
-        const RequestParser::Outcome outcome = reader_.read(input, taken, keyspace_);
-        const std::size_t run = run_batch(taken);
+        // Requests behind a read that waits for a barrier would be parsed twice.
+        const bool is_read_alone =
+            may_use_read_runs() && barrier_.is_due(*this, taken) && may_use_runs();
+        const auto [batch, outcome] = reader_.read(input, taken, room, is_read_alone);
+        const std::size_t run = run_batch(batch, taken);
         count += run;
-        if (run < reader_.batch().size()) {
+        if (run < batch.size()) {
             reader_.rewind();
             is_stalled_ = true;
             break;
@@ -234,6 +238,7 @@ void Session::process() {
         measure_commands(count);
     }
     connection_.consume(taken);
+    barrier_.on_consumed(taken);
     reader_.trim();
     is_processing_ = false;
     end_processing(taken);
@@ -241,24 +246,83 @@ void Session::process() {
 
 // Returns: how many requests have started; `taken` is then the end of the last. If the batch has
 // more, the next one has to wait.
-std::size_t Session::run_batch(std::size_t& taken) {
-    const bool is_tracing = hub_.meter().is_tracing();
-    for (std::size_t i = 0; i < reader_.batch().size(); ++i) {
-        const RequestReader::Request& request = reader_.batch()[i];
-        if (i > 0 && !can_parse()) {
-            return i;
+std::size_t Session::run_batch(Requests batch, std::size_t& taken) {
+    bool has_hinted = false;
+    std::size_t done = 0;
+    while (done < batch.size() && (done == 0 || can_parse())) {
+        const Requests rest = batch.subspan(done);
+        barrier_.move_to(rest.front());
+        const std::optional<std::size_t> count = try_run(rest, taken);
+        if (!count) {
+            break;
         }
-        const Arguments arguments = reader_.arguments(request);
-        pipeline_.set_request_bytes(request.end - taken);
-        if (!arguments.empty() &&
-            !(has_mode_ || is_guarded_ || is_tracing ? dispatch_traced(request.spec, arguments)
-                                                     : dispatch(request.spec, arguments))) {
-            needs_no_slots_ = !is_write_next_;
-            return i;
+        if (*count == 0) {
+            if (!std::exchange(has_hinted, true)) {
+                hint_at_keys(*this, rest);
+            }
+            if (!run_alone(rest.front(), taken)) {
+                break;
+            }
+            if (has_slots()) {
+                barrier_.revoke();
+            }
         }
-        taken = request.end;
+        done += std::max<std::size_t>(*count, 1);
+        taken = batch[done - 1].end;
     }
-    return reader_.batch().size();
+    return done;
+}
+
+// Whether a command on keys needs nothing but its own permissions and its handler.
+bool Session::may_use_runs() const {
+    return !has_mode_ && pause_ == Pause::kNone && client_.reply_mode == ReplyMode::kOn &&
+           !transaction_.is_open() && !hub_.meter().is_tracing() && !keyspace_->is_dropped() &&
+           !keyspace_->is_quorum() &&
+           (!is_guarded_ || (reads_.caller != nullptr &&
+                             hub_.access().authenticator().find_rights(reads_) != nullptr));
+}
+
+// Returns: how many requests have started together; nullopt: the first waits for a read barrier.
+std::optional<std::size_t> Session::try_run(Requests requests, std::size_t begin) {
+    const Request& first = requests.front();
+    if (!is_on_keys(first)) {
+        return 0;
+    }
+    if (first.spec->kind == CommandKind::kWrite) {
+        const bool has_company = requests.size() > 1 && requests[1].spec != nullptr &&
+                                 requests[1].spec->kind == CommandKind::kWrite;
+        return has_company && !hub_.applies_at_once() && may_use_runs()
+                   ? run_writes(*this, requests, begin)
+                   : 0;
+    }
+    if (first.spec->kind != CommandKind::kRead || !may_use_read_runs() || !may_use_runs()) {
+        return 0;
+    }
+    if (barrier_.start_if_needed(*this, requests)) {
+        return std::nullopt;
+    }
+    if (const Status* const outage = barrier_.find_outage(*this, first)) [[unlikely]] {
+        hub_.count_call(*first.spec);
+        ++hub_.statistics_of(*first.spec).failed_calls;
+        writer(connection_.output()).status(*outage);
+        return 1;
+    }
+    return run_reads(*this, requests);
+}
+
+// Returns: false if the request has to wait.
+bool Session::run_alone(const Request& request, std::size_t begin) {
+    if (request.count == 0) {
+        return true;
+    }
+    pipeline_.set_request_bytes(request.end - begin);
+    const bool has_started = has_mode_ || is_guarded_ || hub_.meter().is_tracing()
+                                 ? dispatch_traced(request.spec, request.arguments())
+                                 : dispatch(request.spec, request.arguments());
+    if (!has_started) {
+        needs_no_slots_ = !is_write_next_;
+    }
+    return has_started;
 }
 
 void Session::end_processing(std::size_t taken) {
@@ -499,12 +563,12 @@ void Session::use_request(txn::RequestId request) {
 // Commands that came together are timed as one, until the last is answered.
 void Session::measure_commands(std::size_t count) {
     hub_.meter().count(count);
-    const MonotonicTime now = hub_.env().clock.now();
+    const MonotonicTime began = barrier_.take_began().value_or(hub_.env().clock.now());
     Slot* const last = pipeline_.last();
     if (last == nullptr) {
-        hub_.meter().record_since(now);
+        hub_.meter().record_since(began);
     } else if (!last->began && !last->spec->has(kFlagBlocks)) {
-        last->began = now;
+        last->began = began;
     }
 }
 

@@ -1,8 +1,8 @@
 // One connection: reads requests, decides whether and how each may run, and starts it.
 //
 // State with rules of its own is a class of its own: RequestReader (input), Pipeline (commands under
-// way, and the order of replies), TransactionQueue (MULTI and WATCH) and Subscriber. While the
-// pipeline is empty, a reply goes straight to the output and nothing is allocated.
+// way, and the order of replies), TransactionQueue (MULTI and WATCH), ReadBarrier and Subscriber.
+// While the pipeline is empty, a reply goes straight to the output and nothing is allocated.
 #pragma once
 
 #include <cstddef>
@@ -20,6 +20,7 @@
 #include "env/network.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/pipeline.h"
+#include "frontend/resp/internal/read_barrier.h"
 #include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/internal/subscriber.h"
 #include "frontend/resp/internal/transaction.h"
@@ -65,6 +66,7 @@ public:
     [[nodiscard]] env::Connection& connection() const { return connection_; }
     [[nodiscard]] ClientInfo& client() { return client_; }
     [[nodiscard]] Pipeline& pipeline() { return pipeline_; }
+    [[nodiscard]] ReadBarrier& barrier() { return barrier_; }
     [[nodiscard]] TransactionQueue& transaction() { return transaction_; }
     [[nodiscard]] Subscriber& subscriber() { return subscriber_; }
 
@@ -105,6 +107,8 @@ public:
     void send_error(std::string_view error);
     // For the pipeline, when a command has finished.
     void on_command_done();
+    // Whether the next request may start.
+    [[nodiscard]] bool can_parse() const;
     // Continues with stalled input.
     void resume();
     // When the rest of a partly received request must have arrived; max() if there is none.
@@ -151,9 +155,12 @@ public:
     bool is_resume_due = false;
 
 private:
-    [[nodiscard]] bool can_parse() const;
     void process();
-    std::size_t run_batch(std::size_t& taken);
+    std::size_t run_batch(Requests batch, std::size_t& taken);
+    [[nodiscard]] bool may_use_runs() const;
+    [[nodiscard]] bool may_use_read_runs() const { return !has_slots() && !allows_stale_reads(); }
+    std::optional<std::size_t> try_run(Requests requests, std::size_t begin);
+    bool run_alone(const Request& request, std::size_t begin);
     void end_processing(std::size_t taken);
     bool rejects_long_request();
     bool close_if_over();
@@ -183,6 +190,7 @@ private:
     const std::uint64_t id_;
     RequestReader reader_;
     Pipeline pipeline_;
+    ReadBarrier barrier_;
     TransactionQueue transaction_;
     Subscriber subscriber_{*this};
     ClientInfo client_;

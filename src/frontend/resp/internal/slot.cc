@@ -1,5 +1,6 @@
 #include "frontend/resp/internal/slot.h"
 
+#include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
@@ -41,17 +42,46 @@ void Slot::on_command(const mvcc::CommandResult& result) {
     } else if (finisher->on_end != nullptr) {
         finisher->on_end(answer, result.conditions_held);
     }
-    finish();
+    if (!next_step()) {
+        finish();
+    }
 }
 
 void Slot::on_failed(const Status& why) {
-    reply.clear();
+    reply.resize(step_begin_);
+    // A keyspace is dropped between two log entries, so the rest of a run gets this error too.
     if (why.code() == Code::kNotFound && session != nullptr) {
-        async::spawn(hub_.run_look_for_keyspace(this));
+        if (step_ + ++dropped_count_ == command_count()) {
+            async::spawn(hub_.run_look_for_keyspace(this));
+        }
         return;
     }
+    KVSTORE_ASSERT(dropped_count_ == 0);
     answer.reply.status(why);
-    finish();
+    if (!next_step()) {
+        finish();
+    }
+}
+
+void Slot::use_step(const RunStep& step) {
+    spec = step.spec;
+    finisher = step.finisher;
+    answer.number = step.number;
+}
+
+void Slot::use_steps(std::span<const RunStep> steps) {
+    steps_.assign(steps.begin(), steps.end());
+    use_step(steps.front());
+}
+
+bool Slot::next_step() {
+    if (step_ + 1 >= steps_.size()) {
+        return false;
+    }
+    count_outcome();
+    step_begin_ = reply.size();
+    use_step(steps_[++step_]);
+    return true;
 }
 
 void Slot::on_records(std::span<const std::optional<mvcc::Record>> records) {
@@ -74,13 +104,17 @@ void Slot::on_read_failed(const Status& why) {
     finish();
 }
 
-void Slot::finish() {
-    if (!reply.empty() && reply.front() == '-') {
+void Slot::count_outcome() {
+    if (reply.size() > step_begin_ && reply[step_begin_] == '-') {
         ++hub_.statistics_of(*spec).failed_calls;
         kv::note_error(span, hub_.last_error());
     } else if (spec->has(kFlagWrite) || (transaction != nullptr && transaction->has_written())) {
         hub_.count_write();
     }
+}
+
+void Slot::finish() {
+    count_outcome();
     if (session != nullptr) {
         session->pipeline().on_slot_done(*this);
     } else {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/time.h"
@@ -19,7 +20,8 @@ class Hub;
 class Session;
 class Transaction;
 
-// A command that was not answered yet, or was answered before its turn.
+// A command that was not answered yet, or was answered before its turn. One slot also stands for
+// a whole run of writes, whose outcomes arrive in order.
 //
 // Lifetime  Owned by the core's pool. Between take and release it belongs to a session, or, after
 //           that has closed, to the proposal or coroutine that is under way and releases it.
@@ -42,6 +44,18 @@ public:
     void on_records(std::span<const std::optional<mvcc::Record>> records) override;
     void on_must_wait() override;
     void on_read_failed(const Status& why) override;
+
+    // Requires: no outcome has arrived yet.
+    void use_steps(std::span<const RunStep> steps);
+    [[nodiscard]] std::size_t command_count() const { return steps_.empty() ? 1 : steps_.size(); }
+    // The reply of one write is complete. Returns: false, with nothing done, if it was the last.
+    bool next_step();
+    // Makes the slot ready for another command.
+    void clear_reply() {
+        reply.clear();
+        steps_.clear();
+        step_ = step_begin_ = dropped_count_ = 0;
+    }
 
     // The reply is complete: takes its turn in the session, or, without one, is released.
     void finish();
@@ -69,7 +83,14 @@ public:
     trace::Span span;                    // open only while `trace` is set
 
 private:
+    void use_step(const RunStep& step);
+    void count_outcome();
+
     Hub& hub_;
+    std::vector<RunStep> steps_;     // empty: it is no run
+    std::size_t step_ = 0;           // whose outcome comes next
+    std::size_t step_begin_ = 0;     // of its reply
+    std::size_t dropped_count_ = 0;  // of the steps from there on that met a dropped keyspace
 };
 
 }  // namespace kvstore::resp

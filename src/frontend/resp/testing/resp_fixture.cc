@@ -1,5 +1,6 @@
 #include "frontend/resp/testing/resp_fixture.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace kvstore::resp {
@@ -84,6 +85,7 @@ void RespFixture::start() {
     kv::Kv::Options kv_options;
     kv_options.defaults.engine = replication::EngineKind::kMemory;
     kv_options.level = level_;
+    kv_options.limits = limits_;
     auto kv = world_.block_on(machine_, kv::Kv::open(&machine_.env(), host_.get(), kv_options));
     KVSTORE_ASSERT(kv.ok());
     kv_ = std::move(*kv);
@@ -92,7 +94,9 @@ void RespFixture::start() {
     auto listener = machine_.env().network.listen(
         env::Address{.host = machine_.name(), .port = kPort}, [this](env::Connection& connection) {
             served_ = &connection;
-            return server_->accept(connection);
+            auto handler = server_->accept(connection);
+            handler_ = handler.get();
+            return handler;
         });
     KVSTORE_ASSERT(listener.ok());
     listener_ = std::move(*listener);
@@ -124,6 +128,14 @@ std::unique_ptr<TestClient> RespFixture::connect() {
 
 std::string RespFixture::call(std::string_view line) {
     return client_->call(line);
+}
+
+void RespFixture::wait_for_shard_levels() {
+    const auto have_risen = [this] {
+        return std::ranges::all_of(
+            host_->statistics(), [this](const auto& shard) { return shard.state.level == level_; });
+    };
+    EXPECT_TRUE(world_.run_until(have_risen, std::chrono::seconds(10)));
 }
 
 }  // namespace kvstore::resp

@@ -67,6 +67,8 @@ protected:
     std::unique_ptr<TestClient> connect();
     // One command on a connection of its own that stays for the test.
     std::string call(std::string_view line);
+    // Shards begin at the first level, and rise to the fixture's within a second.
+    void wait_for_shard_levels();
 
     sim::World world_{1};
     sim::Host& machine_ = world_.add_host("n1");
@@ -75,11 +77,13 @@ protected:
     std::unique_ptr<kv::Kv> kv_;
     std::unique_ptr<access::Access> access_;
     Options options_;
+    kv::Limits limits_;
     std::optional<env::ClientBudget> budget_{std::in_place};
     std::unique_ptr<RespServer> server_;
     std::unique_ptr<env::Listener> listener_;
     std::unique_ptr<TestClient> client_;
-    env::Connection* served_ = nullptr;  // the server's end of the newest connection
+    env::Connection* served_ = nullptr;          // the server's end of the newest connection
+    env::ConnectionHandler* handler_ = nullptr;  // of that end
 
     void start();
     void stop();

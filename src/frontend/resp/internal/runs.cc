@@ -1,0 +1,159 @@
+#include "frontend/resp/internal/runs.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/session.h"
+
+namespace kvstore::resp {
+namespace {
+
+// The replies with such values are collected, and appended to the output in one piece.
+constexpr std::size_t kShortValueBytesMax = 1024;
+
+bool is_alike(const Request& one, const Request& other) {
+    return one.spec == other.spec && one.count == other.count;
+}
+
+void run_handler(Session& session, const Request& request, const LoadedRecord& record) {
+    Hub& hub = session.hub();
+    Bytes& output = session.connection().output();
+    const std::size_t mark = output.size();
+    Call call(hub, session, *request.spec, request.arguments(), session.writer(output));
+    call.use_loaded({&record, 1});
+    const Outcome outcome = request.spec->handler(call);
+    KVSTORE_ASSERT(outcome == Outcome::kReplied);  // reads do nothing else
+    if (output.size() > mark && output[mark] == '-') {
+        ++hub.statistics_of(*request.spec).failed_calls;
+    }
+}
+
+// Returns: how many were answered before the output was backed up.
+std::size_t reply_to_reads(Session& session, Requests requests, const LoadedRecord* records) {
+    static const CommandSpec* const kGet = CommandTable::find("get");
+    Hub& hub = session.hub();
+    const AccessTimes::Recorder accesses =
+        hub.accesses().recorder(session.client().last_used_ms, hub.env().cores.self().value());
+    // NOLINTNEXTLINE(*-member-init): written before it is read
+    std::array<char, storage::kRunKeysMax*(kShortValueBytesMax + kBulkOverheadMax)> replies;
+    char* end = replies.data();
+    const auto flush = [&session, &replies](const char* until) {
+        session.connection().output().append(replies.data(),
+                                             static_cast<std::size_t>(until - replies.data()));
+    };
+    const CommandSpec* const get = kGet;
+    std::size_t done = 0;
+    std::size_t hits = 0;
+    for (const Request& request : requests) {
+        const LoadedRecord& record = records[done++];
+        // The commonest read of all is answered without the call of its handler.
+        if (request.spec == get && record && record->value.size() <= kShortValueBytesMax) {
+            end = store_bulk(end, record->value);
+            accesses.note(first_key(request));
+            ++hits;
+            continue;
+        }
+        flush(std::exchange(end, replies.data()));
+        run_handler(session, request, record);
+        if (!session.can_parse()) {
+            break;
+        }
+    }
+    flush(end);
+    hub.statistics().hits += hits;
+    return done;
+}
+
+void count_calls(Session& session, Requests requests) {
+    if (requests.empty()) {
+        return;
+    }
+    Hub& hub = session.hub();
+    for (const Request& request : requests) {
+        ++hub.statistics_of(*request.spec).calls;
+    }
+    hub.count_commands(requests.size(), session.client().last_used_ms);
+    session.client().last_command = requests.back().spec->name;
+}
+
+}  // namespace
+
+std::size_t run_reads(Session& session, Requests requests) {
+    Hub& hub = session.hub();
+    const CommandSpec* const spec = requests.front().spec;
+    std::array<ByteView, storage::kRunKeysMax> keys;
+    std::size_t count = 0;
+    for (const Request& request : session.barrier().trim(requests)) {
+        if ((count == 0 || !is_alike(request, requests.front())) &&
+            (!is_read_of_one_key(request) || request.spec->permission != spec->permission)) {
+            break;
+        }
+        keys[count++] = first_key(request);
+    }
+    if (count == 0) {
+        return 0;
+    }
+    const std::span<LoadedRecord> records = hub.scratch_records();
+    count = hub.access().find_all(session.reads(),
+                                  *session.keyspace(),
+                                  {.keys = std::span(keys).first(count),
+                                   .records = records,
+                                   .confirmations = session.barrier().confirmations()},
+                                  spec->read_verb());
+    session.client().last_used_ms = hub.turn_ms();
+    count = reply_to_reads(session, requests.first(count), records.data());
+    count_calls(session, requests.first(count));
+    return count;
+}
+
+std::size_t run_writes(Session& session, Requests requests, std::size_t begin) {
+    Hub& hub = session.hub();
+    WritePlan& plan = hub.scratch_plan();
+    const Pipeline::Room room = session.pipeline().room_for_writes(hub.options());
+    // The reply of a handler that fails is dropped here, and counted when the request runs alone.
+    const ReplyWriter unused(hub.scratch_reply(), session.client().protocol, /*errors=*/nullptr);
+    std::size_t start = begin;
+    for (const Request& request : requests.first(std::min(requests.size(), room.commands))) {
+        const bool suits = (plan.size > 0 && is_alike(request, requests.front())) ||
+                           (is_on_keys(request) && request.spec->kind == CommandKind::kWrite &&
+                            has_one_key(request));
+        if (!suits || start - begin >= room.bytes) {
+            break;
+        }
+        Call call(hub, session, *request.spec, request.arguments(), unused);
+        call.use_plan(&plan);
+        if (request.spec->handler(call) != Outcome::kSubmitted) {
+            break;
+        }
+        plan.steps[plan.size++].request_bytes = request.end - std::exchange(start, request.end);
+    }
+    if (plan.size == 0) {
+        return 0;
+    }
+    session.client().last_used_ms = hub.turn_ms();
+    const std::size_t count = session.pipeline().propose(plan);
+    count_calls(session, requests.first(count));
+    return count;
+}
+
+void hint_at_keys(Session& session, Requests requests) {
+    const kv::Keyspace& keyspace = *session.keyspace();
+    if (requests.size() < 2 || keyspace.is_dropped()) {
+        return;
+    }
+    // Otherwise a write is applied much later, and the apply loop looks ahead by itself.
+    const bool hints_writes = session.hub().applies_at_once();
+    for (const Request& request : requests) {
+        if (!is_on_keys(request) || (request.spec->kind != CommandKind::kRead && !hints_writes)) {
+            continue;
+        }
+        kv::KeyspaceShard& shard = *keyspace.shard_of(first_key(request));
+        if (request.spec->kind == CommandKind::kRead || !shard.is_far()) {
+            shard.group().hint(first_key(request));
+        }
+    }
+}
+
+}  // namespace kvstore::resp

@@ -1,0 +1,52 @@
+// Serves consecutive commands on single keys together (docs/adr/0048-bundles-and-runs.md).
+//
+// A run checks the connection's mode, the caller and the shard once. Its reads look their keys up
+// together, and its writes share one slot and one log entry. The commands' own handlers still plan
+// and reply. A request that a run leaves goes through Session::dispatch(), which reports all errors.
+#pragma once
+
+#include <array>
+#include <cstddef>
+
+#include "frontend/resp/command.h"
+#include "frontend/resp/internal/request_reader.h"
+
+namespace kvstore::resp {
+
+// Whether the request has the right arity, and names keys that the permissions of kv protect.
+[[nodiscard]] inline bool is_on_keys(const Request& request) {
+    const CommandSpec* const spec = request.spec;
+    return spec != nullptr && spec->keys.first == 1 && request.count > 1 &&
+           (spec->permission == Permission::kKeys || spec->permission == Permission::kKeyNames) &&
+           arity_suits(spec->arity, request.count);
+}
+// Requires of these two: is_on_keys().
+[[nodiscard]] inline ByteView first_key(const Request& request) {
+    return request.first[1];
+}
+[[nodiscard]] inline bool has_one_key(const Request& request) {
+    return request.spec->keys.last == 1 || request.count == 2;
+}
+[[nodiscard]] inline bool is_read_of_one_key(const Request& request) {
+    return is_on_keys(request) && request.spec->kind == CommandKind::kRead && has_one_key(request);
+}
+
+// The operations that the handlers of a run have planned, one for each command.
+struct WritePlan {
+    std::array<mvcc::Operation, storage::kRunKeysMax> operations;
+    std::array<RunStep, storage::kRunKeysMax> steps;
+    std::size_t size = 0;
+};
+
+// Both require a plain connection (Session::may_use_runs()), and return how many of the first
+// requests they have started.
+
+// Requires: the pipeline is empty, and the connection's reads are linearizable.
+std::size_t run_reads(Session& session, Requests requests);
+// `begin` is where the first request starts in the input.
+std::size_t run_writes(Session& session, Requests requests, std::size_t begin);
+
+// Announces the keys of requests that will run one by one, so that memory fetches them meanwhile.
+void hint_at_keys(Session& session, Requests requests);
+
+}  // namespace kvstore::resp

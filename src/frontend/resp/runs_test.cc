@@ -1,0 +1,426 @@
+// Consecutive commands that are served together: they must look as if each had run alone.
+#include <cstddef>
+#include <cstdint>
+#include <cstdlib>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "access/policy_sync.h"
+#include "base/planted_bug.h"
+#include "frontend/resp/internal/session.h"
+#include "frontend/resp/testing/pipelines.h"
+#include "frontend/resp/testing/resp_fixture.h"
+#include "kv/testing/fake_group.h"
+
+namespace kvstore::resp {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using ::testing::HasSubstr;
+
+std::string repeated(std::size_t count, std::string_view text) {
+    std::string all;
+    for (std::size_t i = 0; i < count; ++i) {
+        all += text;
+    }
+    return all;
+}
+
+// Database 0 has one shard, and database 1 has four.
+class RespRuns : public NewestRespFixture {
+protected:
+    RespRuns() {
+        kv::KeyspaceOptions options;
+        options.engine = replication::EngineKind::kMemory;
+        std::vector<Bytes> split_at{"g", "n", "t"};
+        const auto made = world_.block_on(
+            machine_, kv_->catalog().create({}, "redis/1", options, std::move(split_at)));
+        EXPECT_TRUE(made.ok()) << made.status().to_string();
+        wait_for_shard_levels();
+    }
+
+    void restart() {
+        stop();
+        start();
+        wait_for_shard_levels();
+        EXPECT_EQ(call("PING"), "+PONG\r\n");
+    }
+
+    // The network may cut what is sent. The server reads these bytes at once, after
+    // resume_input(). Requires: `client_` is the newest connection.
+    void send_held(std::string_view bytes) {
+        served_->pause_input();
+        client_->send(bytes);
+        world_.run_for(milliseconds(10));
+    }
+    void send_whole(std::string_view bytes) {
+        send_held(bytes);
+        served_->resume_input();
+    }
+    std::string ask_whole(std::string_view commands) {
+        send_whole(pipeline_of(commands));
+        return summary_of(client_->ask(""));
+    }
+    // Returns: how many commands started in the turn that read the pipeline.
+    double start_whole(std::string_view commands) {
+        const double before = started_count();
+        send_whole(pipeline_of(commands));
+        EXPECT_TRUE(world_.run_until([&] { return started_count() > before; }, seconds(1)));
+        return started_count() - before;
+    }
+    double started_count() { return registry_.value("kvstore_resp_commands_total"); }
+
+    // Ends the only connection from the server's side.
+    void end_connection(bool evicts) {
+        if (evicts) {
+            budget_->measure();
+            EXPECT_TRUE(budget_->evict_largest_above(0));
+        } else {
+            served_->close(env::Connection::CloseMode::kNow);
+        }
+        EXPECT_TRUE(world_.run_until([&] { return client_->is_closed(); }, seconds(1)));
+    }
+
+    replication::Group& default_group() { return kv_->keyspaces().default_keyspace()->group(); }
+};
+
+// ---- beside single commands ----
+
+class StoreOfRuns : public RespRuns {
+public:
+    TestClient& client() { return *client_; }
+
+private:
+    void TestBody() override {}
+};
+
+// KVSTORE_SEED chooses the first seed.
+TEST(RespRandomRuns, GiveTheRepliesAndCountersOfTheirCommandsOneAtATime) {
+    constexpr std::uint64_t kSeedCount = 20;
+    const char* const text = std::getenv("KVSTORE_SEED");
+    const std::uint64_t first = text != nullptr ? std::stoull(text) : 1;
+    for (std::uint64_t seed = first; seed < first + kSeedCount; ++seed) {
+        const std::vector<std::string> commands = random_pipeline(seed);
+        StoreOfRuns single;
+        const PipelineAnswers expected = ask_one_at_a_time(single.client(), commands);
+        StoreOfRuns pipelined;
+
+        const PipelineAnswers actual =
+            ask_in_one_piece(pipelined.client(), commands, expected.replies.size());
+
+        ASSERT_TRUE(are_same(expected, actual)) << "KVSTORE_SEED=" << seed;
+    }
+}
+
+// ---- bounds and refusals ----
+
+TEST_F(RespRuns, WritesTakeOneLogEntryAndARevisionEach) {
+    const replication::ReplicaFacts before = default_group().facts();
+
+    EXPECT_EQ(ask_whole(repeated(10, "SET a 1;INCR a;SET b 1 EX 100;DEL a;") + "PING"),
+              repeated(10, "+OK :2 +OK :1 ") + "+PONG");
+
+    EXPECT_EQ(default_group().facts().applied, before.applied.next());
+    EXPECT_EQ(default_group().revision(), before.revision.plus(40));
+}
+
+TEST_F(RespRuns, AValueOverTheLimitIsRefusedAlone) {
+    limits_.value_bytes_max = 1'000;
+    restart();
+    const std::string longest(1'000, 'v');
+
+    EXPECT_EQ(ask_whole("SET a 1;SET b " + longest + ";SET a v" + longest + ";INCR a;INCR a"),
+              "+OK +OK -ERR :2 :3");
+
+    EXPECT_EQ(call("STRLEN b"), ":1000\r\n");
+}
+
+TEST_F(RespRuns, FullMemoryRefusesOnlyTheWritesThatAddData) {
+    ASSERT_EQ(ask_whole("SET a 1;SET b 1;CONFIG SET maxmemory 1"), "+OK +OK +OK");
+
+    EXPECT_EQ(ask_whole("DEL a;SET c 1;INCR b;DEL c;GET a;GET b"), ":1 -OOM -OOM :0 nil 1");
+}
+
+TEST_F(RespRuns, EachWriteCountsAgainstTheCommandsThatMayWait) {
+    options_.commands_waiting_max = 5;
+    restart();
+
+    EXPECT_EQ(start_whole(repeated(12, "INCR n;")), 5);
+
+    EXPECT_EQ(summary_of(client_->ask("")), ":1 :2 :3 :4 :5 :6 :7 :8 :9 :10 :11 :12");
+}
+
+TEST_F(RespRuns, ReadsStopAtTheReplyThatFillsTheOutput) {
+    constexpr std::size_t kValueBytes = 500'000;
+    constexpr std::size_t kReplyBytes = kValueBytes + 11;
+    constexpr std::size_t kCount = 32;
+    ASSERT_EQ(client_->call_words({"SET", "a", std::string(kValueBytes, 'v')}), "+OK\r\n");
+    client_->stop_reading();
+
+    start_whole(repeated(kCount, "GET a;"));
+
+    EXPECT_LE(served_->output_size(), env::Connection::kOutputHighWater + kReplyBytes);
+    client_->read_on();
+    std::size_t received = 0;
+    const auto has_all = [&] {
+        received += client_->take().size();
+        return received >= kCount * kReplyBytes;
+    };
+    world_.run_until(has_all, seconds(10));
+    EXPECT_EQ(received, kCount * kReplyBytes);
+}
+
+// ---- dropped keyspaces, and connections that end ----
+
+async::Task<Status> propose_closing(replication::Group* group) {
+    const mvcc::Operation closing{.kind = mvcc::OperationKind::kConfigure,
+                                  .delta = static_cast<std::int64_t>(mvcc::kClosingHistoryMs)};
+    co_return group->propose(closing, /*proposal=*/nullptr);
+}
+
+TEST_F(RespRuns, EveryWriteBehindTheClosingOfItsShardIsToldOfTheDrop) {
+    ASSERT_EQ(call("SELECT 2"), "+OK\r\n");
+    wait_for_shard_levels();
+    replication::Group& group = kv_->keyspaces().find("redis/2")->group();
+    send_held(pipeline_of("SET a 1;INCR n;DEL a;PING"));
+
+    // The run is proposed while the closing waits for the disk.
+    ASSERT_TRUE(world_.block_on(machine_, propose_closing(&group)).ok());
+    served_->resume_input();
+
+    EXPECT_EQ(client_->ask(""),
+              repeated(3, "-ERR keyspace 'redis/2' was dropped\r\n") + "+PONG\r\n");
+    EXPECT_THAT(call("INFO errorstats"), HasSubstr("errorstat_ERR:count=3\r\n"));
+}
+
+TEST_F(RespRuns, EveryCommandOnADroppedKeyspaceFailsUntilItIsSelectedAgain) {
+    ASSERT_EQ(ask_whole("SELECT 1;SET a 1;SET z 1"), "+OK +OK +OK");
+
+    ASSERT_TRUE(world_.block_on(machine_, kv_->catalog().drop({}, "redis/1")).ok());
+
+    EXPECT_EQ(ask_whole("GET a;GET z;SET a 2;SET z 2;SELECT 1;SET a 3;SET b 3;GET a;GET z"),
+              "-ERR -ERR -ERR -ERR +OK +OK +OK 3 nil");
+}
+
+// The parameter is whether the memory budget ends the connection.
+class RespRunsOfAnEndedConnection : public RespRuns, public ::testing::WithParamInterface<bool> {};
+
+TEST_P(RespRunsOfAnEndedConnection, AreAppliedWholeAndLeaveNothingBehind) {
+    const Revision before = default_group().revision();
+    ASSERT_EQ(start_whole(repeated(20, "INCR n;") + "GET n;" + repeated(20, "INCR n;")), 41);
+    ASSERT_EQ(default_group().revision(), before);
+
+    end_connection(GetParam());
+
+    EXPECT_EQ(client_->take(), "");
+    ASSERT_TRUE(world_.run_until([&] { return default_group().revision() > before; }, seconds(1)));
+    // This connection takes over the slots.
+    EXPECT_EQ(summary_of(connect()->ask("INCR n\r\nINCR n\r\nINCR n\r\nINCR n\r\nGET n\r\n")),
+              ":41 :42 :43 :44 44");
+}
+
+INSTANTIATE_TEST_SUITE_P(Evicted, RespRunsOfAnEndedConnection, ::testing::Bool());
+
+// ---- permissions ----
+
+// The policy sync is not started. The tests install rules, and make `ada` the connection's caller.
+class RespRunsOfAUser : public RespRuns {
+protected:
+    RespRunsOfAUser() {
+        EXPECT_EQ(ask_whole("SET a1 1;SET a2 2;SET b1 secret"), "+OK +OK +OK");
+        access::PolicySyncOptions options;
+        options.settings.audit_hashes_keys = false;
+        sync_ = std::make_unique<access::PolicySync>(*kv_, cores_, std::move(options));
+        auto ada = std::make_shared<security::Caller>();
+        ada->proof = {.kind = security::Proof::Kind::kCertificate, .name = "ada"};
+        dynamic_cast<Session&>(*handler_).use_caller(std::move(ada));
+    }
+
+    void grant(security::Verbs verbs, Bytes prefix = "a") {
+        auto policy = std::make_shared<security::Policy>();
+        policy->roles["some"] = {{.verbs = verbs, .scope = {.prefix = std::move(prefix)}}};
+        policy->users["ada"].roles = {{.role = "some"}};
+        policy->audited = audited_;
+        auto rules = std::make_shared<security::Rules>();
+        rules->serial = ++serial_;
+        rules->policy = std::move(policy);
+        rules->stage = security::Stage::kRequired;
+        rules->confirmed_until = MonotonicTime::max();
+        rules->allows_plain = true;
+        access_->authenticator().install(*sync_, std::move(rules));
+    }
+
+    // Returns: the event and the key of each line of the audit log, such as "read a1".
+    std::vector<std::string> audit_lines() {
+        const auto member = [](const std::string& line, const std::string& name) {
+            const std::size_t begin = line.find("\"" + name + "\":\"") + name.size() + 4;
+            return line.substr(begin, line.find('"', begin) - begin);
+        };
+        const auto page = world_.block_on(machine_, sync_->auditor().read({}));
+        std::vector<std::string> lines;
+        for (const std::string& line : page.value().lines) {
+            lines.push_back(member(line, "event") + " " + member(line, "key"));
+        }
+        return lines;
+    }
+
+    security::Policy::Named<security::Audited> audited_;  // for the next grant()
+    const access::AccessByCore cores_ = access::AccessByCore(1);
+    std::unique_ptr<access::PolicySync> sync_;
+    std::uint64_t serial_ = 0;
+};
+
+TEST_F(RespRunsOfAUser, ADeniedKeyAmongReadsIsRefusedAloneAndAudited) {
+    grant(security::kKeyVerbs);
+
+    EXPECT_EQ(ask_whole("GET a1;GET a2;GET b1;GET a1;STRLEN b2;MGET a1 b1 a2;MGET a2 a1"),
+              "1 2 -NOPERM 1 -NOPERM -NOPERM 2 1");
+
+    EXPECT_THAT(audit_lines(), ::testing::ElementsAre("refusal b1", "refusal b2", "refusal b1"));
+}
+
+TEST_F(RespRunsOfAUser, ADeniedKeyAmongWritesIsRefusedAloneAndAudited) {
+    grant(security::kKeyVerbs);
+
+    EXPECT_EQ(ask_whole("INCR a1;INCR a1;SET b1 x;INCR a1;DEL b1;SET a2 x"),
+              ":2 :3 -NOPERM :4 -NOPERM +OK");
+
+    EXPECT_THAT(audit_lines(), ::testing::ElementsAre("refusal b1", "refusal b1"));
+    grant(security::kKeyVerbs, /*prefix=*/"");
+    EXPECT_EQ(ask_whole("GET a1;GET a2;GET b1"), "4 x secret");
+}
+
+TEST_F(RespRunsOfAUser, AWriteThatShowsAValueNeedsThePermissionToRead) {
+    grant(security::verbs_of(security::Verb::kWrite));
+
+    EXPECT_EQ(ask_whole("SET a3 1;INCR a1;SET a1 5 GET;SET a4 1;GET a1"),
+              "+OK -NOPERM -NOPERM +OK -NOPERM");
+}
+
+TEST_F(RespRunsOfAUser, AUserWhoMayOnlyListSeesNoValueBetweenTheNames) {
+    grant(security::verbs_of(security::Verb::kList));
+
+    EXPECT_EQ(ask_whole("EXISTS a1;TTL a1;GET a1;TYPE a1;STRLEN a1;EXISTS a1 a2 a3;EXISTS b1;"
+                        "EXISTS a3;MGET a1 a2;GETRANGE a1 0 1"),
+              ":1 :-1 -NOPERM +string -NOPERM :2 -NOPERM :0 -NOPERM -NOPERM");
+}
+
+TEST_F(RespRunsOfAUser, EveryKeyOfAnAuditedKeyspaceIsAudited) {
+    audited_["default"] = security::Audited::kAll;
+    grant(security::kKeyVerbs);
+
+    EXPECT_EQ(ask_whole("GET a1;GET a2;EXISTS a3;MGET a4 a5;SET a6 1;SET a7 1;DEL a8"),
+              "1 2 :0 nil nil +OK +OK :0");
+
+    const std::vector<std::string> expected{
+        "read a1", "read a2", "list a3", "read a4", "read a5", "write a6", "write a7", "write a8"};
+    EXPECT_EQ(audit_lines(), expected);
+}
+
+TEST_F(RespRunsOfAUser, AConnectionWithoutALoginIsRefusedEveryCommand) {
+    grant(security::kKeyVerbs);
+
+    EXPECT_EQ(summary_of(connect()->ask(pipeline_of("GET a1;GET a1;SET a1 x;SET a1 x;GET a1"))),
+              "-NOAUTH -NOAUTH -NOAUTH -NOAUTH -NOAUTH");
+}
+
+// ---- the read barrier ----
+
+// Database 0 as a replica that needs barriers, and counts them. Whole clusters are tested in
+// simulation/redis_cluster_test.cc.
+class RespReadBarrier : public RespRuns {
+protected:
+    RespReadBarrier() {
+        EXPECT_EQ(call("SET a 1"), "+OK\r\n");
+        *keyspace_ = kv::Keyspace(keyspace_->info(), &group_);
+    }
+    ~RespReadBarrier() override { *keyspace_ = kv::Keyspace(keyspace_->info(), &real_); }
+
+    void begin_barrier(std::string_view bytes) {
+        group_.waits_in_barrier = true;
+        send_whole(bytes);
+        EXPECT_TRUE(world_.run_until([&] { return group_.barriers > 0; }, seconds(1)));
+    }
+    // The last byte of the second read arrives while the barrier of the first is under way.
+    int count_barriers_of_a_late_read() {
+        const std::string bytes = pipeline_of("GET a;GET a");
+        begin_barrier(bytes.substr(0, bytes.size() - 1));
+        EXPECT_EQ(client_->ask(bytes.substr(bytes.size() - 1)), "");
+        group_.end_wait(Status());
+        EXPECT_EQ(summary_of(client_->ask("")), "1 1");
+        return group_.barriers;
+    }
+
+    kv::KeyspaceHandle keyspace_ = kv_->keyspaces().default_keyspace();
+    replication::Group& real_ = keyspace_->group();
+    kv::testing::FakeGroup group_{machine_.env(), real_};
+};
+
+TEST_F(RespReadBarrier, OneServesAllReadsThatHaveArrivedAndNoLaterOne) {
+    const std::string reads = "GET a;GET b;EXISTS a;TTL a;MGET a b;PING;EXISTS b a a;STRLEN a;";
+
+    EXPECT_EQ(ask_whole(repeated(10, reads) + "GET a"),
+              repeated(10, "1 nil :1 :-1 1 nil +PONG :2 :1 ") + "1");
+    EXPECT_EQ(group_.barriers, 1);
+
+    EXPECT_EQ(ask_whole("GET a;GET a"), "1 1");
+    EXPECT_EQ(group_.barriers, 2);
+}
+
+TEST_F(RespReadBarrier, AReadThatArrivesWhileOneIsUnderWayGetsAnother) {
+    EXPECT_EQ(count_barriers_of_a_late_read(), 2);
+}
+
+#ifdef KVSTORE_PLANTED_BUGS
+TEST_F(RespReadBarrier, ReusingOneForALaterReadIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kRespReusesReadBarrier);
+
+    EXPECT_EQ(count_barriers_of_a_late_read(), 1);
+}
+#endif
+
+TEST_F(RespReadBarrier, AWriteOfTheConnectionEndsIt) {
+    // SELECT of another database waits for the write, so the last reads find the pipeline empty.
+    EXPECT_EQ(ask_whole("GET a;SET a 2;SELECT 1;SELECT 0;GET a;GET a"), "1 +OK +OK +OK 2 2");
+
+    EXPECT_EQ(group_.barriers, 2);
+}
+
+TEST_F(RespReadBarrier, ItsFailureAnswersAllReadsThatHaveArrivedAndNoLaterOne) {
+    group_.barrier = Status(Code::kUnavailable, "no majority has confirmed the read");
+
+    EXPECT_EQ(ask_whole(repeated(20, "GET a;MGET a b;") + "PING"), repeated(40, "-ERR ") + "+PONG");
+
+    EXPECT_EQ(group_.barriers, 1);
+    EXPECT_THAT(call("INFO commandstats"),
+                ::testing::ContainsRegex("cmdstat_get:calls=20,[^\r]*failed_calls=20\r"));
+    group_.barrier = Status();
+    EXPECT_EQ(ask_whole("GET a"), "1");
+}
+
+// The parameter is whether the memory budget ends the connection.
+class RespBarrierOfAnEndedConnection : public RespReadBarrier,
+                                       public ::testing::WithParamInterface<bool> {};
+
+TEST_P(RespBarrierOfAnEndedConnection, EndsWithoutStartingTheCommandsBehindIt) {
+    begin_barrier(pipeline_of("GET a;SET a 2"));
+
+    end_connection(GetParam());
+    group_.end_wait(Status());
+
+    EXPECT_EQ(connect()->call("GET a"), "$1\r\n1\r\n");
+    EXPECT_EQ(group_.barriers, 2);
+    EXPECT_EQ(client_->take(), "");
+}
+
+INSTANTIATE_TEST_SUITE_P(Evicted, RespBarrierOfAnEndedConnection, ::testing::Bool());
+
+}  // namespace
+}  // namespace kvstore::resp
