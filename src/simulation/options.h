@@ -33,6 +33,7 @@ struct Mix {
     std::uint32_t conditional = 4;  // a write that depends on another key
     std::uint32_t burst = 1;        // 20 to 50 writes at once
     std::uint32_t remove_range = 1;
+    std::uint32_t pipeline = 20;  // 2 to 12 commands in one piece; only Redis clients send it
 };
 
 // A node's bounds, where neither its defaults nor the seed are to decide.

@@ -77,7 +77,8 @@ constexpr std::array kWeights{Weight{"read", &Mix::read},
                               Weight{"batch", &Mix::batch},
                               Weight{"conditional", &Mix::conditional},
                               Weight{"burst", &Mix::burst},
-                              Weight{"delete-range", &Mix::remove_range}};
+                              Weight{"delete-range", &Mix::remove_range},
+                              Weight{"pipeline", &Mix::pipeline}};
 
 std::string weight_names() {
     std::string names;

@@ -74,7 +74,7 @@ TEST(Workload, NamesSizesAndBounds) {
     const Status applied = apply_workload(options,
                                           "joiners 0\nvalues 40KiB\n"
                                           "bounds log-bytes=64KiB replace-after=3s\n"
-                                          "mix burst=3 delete-range=2 write=1");
+                                          "mix burst=3 delete-range=2 pipeline=4 write=1");
 
     ASSERT_TRUE(applied.ok()) << applied.to_string();
     EXPECT_EQ(options.joiners, 0U);
@@ -84,6 +84,7 @@ TEST(Workload, NamesSizesAndBounds) {
     EXPECT_EQ(options.bounds.log_segments, std::nullopt);
     EXPECT_EQ(options.mix.burst, 3U);
     EXPECT_EQ(options.mix.remove_range, 2U);
+    EXPECT_EQ(options.mix.pipeline, 4U);
 }
 
 TEST(Workload, AWrongLineIsToldWithItsNumberAndWhatIsAllowed) {

@@ -171,6 +171,10 @@ TEST_F(SimulatedCluster, AnAllOrNothingTransactionWithAFailingOperationChangesNo
     EXPECT_EQ(first_that_fails(1, 2, workload("all-or-nothing")), std::nullopt);
 }
 
+TEST_F(SimulatedCluster, RedisPipelinesStayLinearizableUnderFaults) {
+    EXPECT_EQ(first_that_fails(1, 3, workload("pipelines")), std::nullopt);
+}
+
 // PlantedInACluster takes any violation. This one must come from the check of the final keys.
 TEST_F(SimulatedCluster, AnAllOrNothingTransactionThatIgnoresAFailureIsCaughtByItsKeys) {
     const ScopedPlantedBug planted(PlantedBug::kTxnIgnoresFailedPart);
@@ -245,6 +249,7 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kKvReadManyMixesShards},
                     Planted{PlantedBug::kKvNotesFirstShard, "sessions", 3},
                     Planted{PlantedBug::kKvShowsExpired},
+                    Planted{PlantedBug::kRespReusesReadBarrier, "pipelines"},
                     Planted{PlantedBug::kMvccDigestNotRolled},
                     Planted{PlantedBug::kMemorySnapshotMissesPreimage, "ci", 26},
                     Planted{PlantedBug::kMemoryForgetsAppliedIndex},

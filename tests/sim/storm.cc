@@ -95,6 +95,7 @@ private:
         kv::Kv::Options kv_options;
         kv_options.defaults.engine = replication::EngineKind::kMemory;
         kv_options.defaults.history = history_;
+        kv_options.level = level_;
         auto kv = co_await kv::Kv::open(&node_->env(), life_.host, kv_options);
         if (!kv.ok()) {
             co_return kv.status();

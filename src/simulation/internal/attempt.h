@@ -52,6 +52,7 @@ enum class WideKind : std::uint8_t {
     kBatch,        // writes and deletes that know nothing of each other
     kConditional,  // the first is what the second depends on
     kRemoveRange,  // from the first key to the last, and all between
+    kPipeline,     // reads and writes of single keys, which a Redis client sends in one piece
 };
 
 // Lifetime  As an Attempt.

@@ -1,6 +1,7 @@
 #include "simulation/internal/clients.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <set>
 #include <utility>
@@ -59,6 +60,7 @@ std::optional<WideKind> wide_kind_of(Deed deed) {
         case Deed::kBatch: return WideKind::kBatch;
         case Deed::kConditional: return WideKind::kConditional;
         case Deed::kRemoveRange: return WideKind::kRemoveRange;
+        case Deed::kPipeline: return WideKind::kPipeline;
         default: return std::nullopt;
     }
 }
@@ -173,6 +175,8 @@ std::uint32_t Clients::weight_of(const Client& client, Deed deed) const {
         case Deed::kConditional: return mix.conditional;
         case Deed::kBurst: return client.protocol == Protocol::kDirect ? mix.burst : 0;
         case Deed::kRemoveRange: return mix.remove_range;
+        // Its reads are linearizable, and a session over Redis does not note those.
+        case Deed::kPipeline: return client.habit != Habit::kCausal ? mix.pipeline : 0;
         case Deed::kCount: break;
     }
     return 0;
@@ -502,6 +506,24 @@ std::vector<Operation> Clients::choose_range(Client& client) {
     return questions;
 }
 
+// Mostly repeats the kind of the command before, so that the server forms runs.
+std::vector<Operation> Clients::choose_pipeline(Client& client) {
+    constexpr std::array kDeeds{
+        Deed::kRead, Deed::kRead, Deed::kRead, Deed::kWrite, Deed::kIncrement, Deed::kRemove};
+    std::vector<Operation> questions;
+    Deed deed = Deed::kRead;
+    for (std::uint64_t i = client.random.between(2, 12); i > 0; --i) {
+        if (questions.empty() || client.random.chance(1, 3)) {
+            deed = kDeeds[client.random.below(kDeeds.size())];
+        }
+        Operation& question = questions.emplace_back(choose_operation(client, deed));
+        if (deed == Deed::kRead) {
+            question.consistency = history::Consistency::kLinearizable;
+        }
+    }
+    return questions;
+}
+
 // Of this generation and the one before, in any order. None is there twice.
 std::vector<Bytes> Clients::some_keys(Client& client, char family, std::size_t count) {
     const std::uint64_t newest = generation();
@@ -523,6 +545,9 @@ std::vector<Operation> Clients::choose_wide(Client& client,
                                             WideKind kind) {
     if (kind == WideKind::kRemoveRange) {
         return choose_range(client);
+    }
+    if (kind == WideKind::kPipeline) {
+        return choose_pipeline(client);
     }
     const bool is_write = kind == WideKind::kBatch || kind == WideKind::kConditional;
     const char family = is_write ? kRegister : choose_family(client, Deed::kScan);

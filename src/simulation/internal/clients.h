@@ -35,6 +35,7 @@ enum class Deed : std::uint8_t {
     kConditional,
     kBurst,
     kRemoveRange,
+    kPipeline,
     kCount,
 };
 
@@ -94,6 +95,7 @@ private:
 
     // ---- several keys ----
     [[nodiscard]] std::vector<history::Operation> choose_range(Client& client);
+    [[nodiscard]] std::vector<history::Operation> choose_pipeline(Client& client);
     [[nodiscard]] std::vector<Bytes> some_keys(Client& client, char family, std::size_t count);
     [[nodiscard]] std::vector<history::Operation> choose_wide(Client& client,
                                                               std::string_view keyspace,

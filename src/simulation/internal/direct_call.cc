@@ -242,6 +242,7 @@ auto* call_of(WideKind kind) {
         case WideKind::kBatch: return &write_batch;
         case WideKind::kConditional: return &write_if;
         case WideKind::kRemoveRange: return &remove_range;
+        case WideKind::kPipeline:  // never sent directly
         case WideKind::kScan: break;
     }
     return &scan;

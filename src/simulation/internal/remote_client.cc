@@ -26,35 +26,19 @@ std::string milliseconds_text(Duration span) {
     return std::to_string(span / std::chrono::milliseconds(1)) + "ms";
 }
 
-// Makes the connection read as the attempt wants it.
-RespCommand level_command(const Attempt& attempt) {
-    RespCommand command{
-        "CLIENT", "CONSISTENCY", Bytes(kv::consistency_name(attempt.context.consistency))};
-    if (attempt.context.consistency == kv::Consistency::kBounded) {
-        command.push_back(milliseconds_text(attempt.context.max_staleness));
+// Makes the connection read as the call wants it.
+RespCommand level_command(const kv::CallContext& context) {
+    RespCommand command{"CLIENT", "CONSISTENCY", Bytes(kv::consistency_name(context.consistency))};
+    if (context.consistency == kv::Consistency::kBounded) {
+        command.push_back(milliseconds_text(context.max_staleness));
     }
     return command;
 }
 
 RespCommand words_of(const history::Operation& question) {
-    return question.kind == OperationKind::kDelete
-               ? RespCommand{"DEL", question.key}
-               : RespCommand{"SET", question.key, question.argument.value_or("")};
-}
-
-RespCommand words_of(const Attempt& attempt) {
-    const history::Operation& question = attempt.question;
     switch (question.kind) {
-        case OperationKind::kWrite:
-            if (attempt.time_to_live) {
-                return {"SET",
-                        question.key,
-                        question.argument.value_or(""),
-                        "PX",
-                        std::to_string(*attempt.time_to_live / std::chrono::milliseconds(1))};
-            }
-            return words_of(question);
-        case OperationKind::kDelete: return words_of(question);
+        case OperationKind::kWrite: return {"SET", question.key, question.argument.value_or("")};
+        case OperationKind::kDelete: return {"DEL", question.key};
         case OperationKind::kIncrement:
             return {"INCRBY", question.key, std::to_string(question.delta)};
         case OperationKind::kAppend:
@@ -63,6 +47,15 @@ RespCommand words_of(const Attempt& attempt) {
         case OperationKind::kCompareAndSet: break;
     }
     return {"GET", question.key};
+}
+
+RespCommand words_of(const Attempt& attempt) {
+    RespCommand words = words_of(attempt.question);
+    if (attempt.time_to_live) {
+        words.emplace_back("PX");
+        words.push_back(std::to_string(*attempt.time_to_live / std::chrono::milliseconds(1)));
+    }
+    return words;
 }
 
 http::ClientRequest request_of(const Attempt& attempt) {
@@ -159,6 +152,9 @@ bool RemoteClient::can(Protocol protocol, OperationKind kind) {
 }
 
 bool RemoteClient::can(Protocol protocol, WideKind kind) {
+    if (kind == WideKind::kPipeline) {
+        return protocol == Protocol::kResp;
+    }
     return protocol == Protocol::kDirect ||
            (protocol == Protocol::kResp && kind == WideKind::kBatch);
 }
@@ -171,6 +167,38 @@ async::Task<void> RemoteClient::call(env::Address node, std::shared_ptr<Attempt>
 }
 
 async::Task<void> RemoteClient::call(env::Address node, std::shared_ptr<WideAttempt> attempt) {
+    if (attempt->kind == WideKind::kPipeline) {
+        return call_pipeline(std::move(node), std::move(attempt));
+    }
+    return call_transaction(std::move(node), std::move(attempt));
+}
+
+async::Task<void> RemoteClient::call_pipeline(env::Address node,
+                                              std::shared_ptr<WideAttempt> attempt) {
+    std::vector<RespCommand> commands;
+    commands.push_back(level_command(attempt->context));
+    for (const history::Operation& question : attempt->questions) {
+        commands.push_back(words_of(question));
+    }
+    const auto replies =
+        co_await send_resp(std::move(node), std::move(commands), attempt->context.deadline);
+    if (!replies.ok()) {
+        attempt->finish(replies.status());
+        co_return;
+    }
+    // Where the level was refused, the reads were at another.
+    const bool is_refused = replies->front().kind == RespReply::Kind::kError;
+    std::vector<Answer> answers;
+    for (std::size_t i = 0; i < attempt->questions.size(); ++i) {
+        const OperationKind kind = attempt->questions[i].kind;
+        const bool is_void = is_refused && kind == OperationKind::kRead;
+        answers.push_back(answer_of(is_void ? replies->front() : (*replies)[i + 1], kind));
+    }
+    attempt->finish(std::move(answers));
+}
+
+async::Task<void> RemoteClient::call_transaction(env::Address node,
+                                                 std::shared_ptr<WideAttempt> attempt) {
     std::vector<RespCommand> commands;
     commands.push_back({"MULTI"});
     for (const history::Operation& question : attempt->questions) {
@@ -224,7 +252,7 @@ async::Task<Answer> RemoteClient::call_resp(env::Address node, Attempt* attempt)
     const OperationKind kind = attempt->question.kind;
     std::vector<RespCommand> commands;
     if (kind == OperationKind::kRead) {
-        commands.push_back(level_command(*attempt));
+        commands.push_back(level_command(attempt->context));
     }
     commands.push_back(words_of(*attempt));
     const auto replies =

@@ -33,13 +33,15 @@ public:
     [[nodiscard]] static bool can(Protocol protocol, WideKind kind);
 
     async::Task<void> call(env::Address node, std::shared_ptr<Attempt> attempt);
-    // A batch, over Redis, as a transaction.
+    // Over Redis: a pipeline, or a batch as a transaction.
     async::Task<void> call(env::Address node, std::shared_ptr<WideAttempt> attempt);
 
 private:
     async::Task<Result<std::vector<RespReply>>> send_resp(env::Address node,
                                                           std::vector<RespCommand> commands,
                                                           async::Deadline deadline);
+    async::Task<void> call_pipeline(env::Address node, std::shared_ptr<WideAttempt> attempt);
+    async::Task<void> call_transaction(env::Address node, std::shared_ptr<WideAttempt> attempt);
     async::Task<Answer> call_resp(env::Address node, Attempt* attempt);
     async::Task<Answer> call_rest(env::Address node, Attempt* attempt);
 

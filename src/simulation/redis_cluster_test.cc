@@ -1,0 +1,366 @@
+// Redis pipelines on three whole nodes: the reads that a connection has received share one barrier,
+// and none of them is stale.
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/log.h"
+#include "base/planted_bug.h"
+#include "base/random.h"
+#include "http/testing/http_fixture.h"
+#include "sim/world.h"
+#include "simulation/internal/fleet.h"
+
+namespace kvstore::simulation {
+namespace {
+
+using http::testing::RawClient;
+using internal::Fleet;
+using internal::Member;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using ::testing::Each;
+using ::testing::ElementsAre;
+using ::testing::Not;
+using ::testing::StartsWith;
+
+using RedisTexts = std::vector<std::string>;
+
+// The parts that end with `end`, without it.
+RedisTexts parts_ending_with(std::string_view text, std::string_view end) {
+    RedisTexts parts;
+    for (std::size_t at = text.find(end); at != std::string_view::npos; at = text.find(end)) {
+        parts.emplace_back(text.substr(0, at));
+        text.remove_prefix(at + end.size());
+    }
+    return parts;
+}
+
+// Encodes "SET a 1;GET a;" as arrays.
+std::string redis_arrays(std::string_view commands) {
+    std::string bytes;
+    for (const std::string& command : parts_ending_with(commands, ";")) {
+        const RedisTexts words = parts_ending_with(command + " ", " ");
+        bytes += "*" + std::to_string(words.size()) + "\r\n";
+        for (const std::string& word : words) {
+            bytes += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+        }
+    }
+    return bytes;
+}
+
+// Leaves out the sizes of arrays and strings.
+RedisTexts redis_replies(std::string_view received) {
+    RedisTexts lines = parts_ending_with(received, "\r\n");
+    std::erase_if(lines, [](const std::string& line) {
+        return line != "$-1" && (line.starts_with('$') || line.starts_with('*'));
+    });
+    return lines;
+}
+
+std::string redis_times(std::size_t count, std::string_view commands) {
+    std::string all;
+    for (std::size_t i = 0; i < count; ++i) {
+        all += commands;
+    }
+    return all;
+}
+
+// A pipeline arrives in one piece.
+struct RedisStage {
+    sim::World world{1, sim::WorldOptions{.network = {.cut_one_in = 0}}};
+    Random random{1};
+    std::optional<Fleet> fleet;
+};
+
+// Three nodes whose key "a" holds "old".
+class RedisCluster : public ::testing::Test {
+protected:
+    RedisCluster() {
+        set_log_level(LogLevel::kOff);
+        stage_->fleet.emplace(world(), stage_->random, 3U, 0U);
+        for (const auto& member : fleet().members()) {
+            fleet().start(*member);
+        }
+        until([&] {
+            return fleet().all_up() &&
+                   std::ranges::all_of(fleet().members(), [](const auto& member) {
+                       const auto& keyspace = member->node->kv().keyspaces().default_keyspace();
+                       return keyspace != nullptr && !keyspace->is_dropped() &&
+                              keyspace->group().facts().level == kNewestLevel;
+                   });
+        });
+        // The control loop may still move a leader.
+        world().run_for(seconds(10));
+        EXPECT_THAT(ask(*connect(leader()), "SET a old;", 1), ElementsAre("+OK"));
+        for (const auto& member : fleet().members()) {
+            EXPECT_THAT(ask(*connect(*member), "GET a;", 1), ElementsAre("old"));
+        }
+    }
+    ~RedisCluster() override {
+        sim::internal::bury(std::move(stage_));  // nodes run in it
+        set_log_level(LogLevel::kInfo);
+    }
+
+    [[nodiscard]] sim::World& world() { return stage_->world; }
+    [[nodiscard]] Fleet& fleet() { return *stage_->fleet; }
+    template <typename Condition>
+    void until(Condition condition) {
+        EXPECT_TRUE(world().run_until(condition, seconds(60)));
+    }
+
+    // Whether it believes that it leads database 0.
+    static bool leads(Member& member) {
+        kv::Kv& kv = member.node->kv();
+        return kv.host().standing(kv.keyspaces().default_keyspace()->info().shard).is_leader;
+    }
+    Member& leader(const Member* other_than = nullptr) {
+        Member* found = &fleet().at(0);
+        until([&] {
+            return std::ranges::any_of(fleet().members(), [&](const auto& member) {
+                found = member.get();
+                return found != other_than && leads(*found);
+            });
+        });
+        return *found;
+    }
+    Member& follower() { return fleet().at(leader().number.value() % fleet().size()); }
+
+    void delay(const Member& from, const Member& to, Duration latency) {
+        world().link(*from.host, *to.host).latency = {.min = latency, .max = latency};
+    }
+    // Clients still reach it.
+    void cut_off(const Member& lonely) {
+        for (const auto& member : fleet().members()) {
+            if (member.get() != &lonely) {
+                world().partition(*lonely.host, *member->host);
+            }
+        }
+    }
+
+    std::unique_ptr<RawClient> connect(const Member& member) {
+        return RawClient::connect(desk_, member.node->addresses().resp);
+    }
+    // An array counts with each of its items.
+    RedisTexts wait_for_replies(RawClient& client, std::size_t count) {
+        std::string received;
+        RedisTexts replies;
+        until([&] {
+            if (!client.received().empty()) {
+                received += client.take();
+                replies = redis_replies(received);
+            }
+            return replies.size() >= count;
+        });
+        return replies;
+    }
+    RedisTexts ask(RawClient& client, std::string_view commands, std::size_t reply_count) {
+        client.send(redis_arrays(commands));
+        return wait_for_replies(client, reply_count);
+    }
+
+    // The follower hears the leader late. Its first read is confirmed before the leader
+    // acknowledges a write, and its second read arrives after that, while the first still waits.
+    // Returns: what the second read shows.
+    std::string read_behind_a_barrier_and_a_write() {
+        Member& slow = follower();
+        const auto reader = connect(slow);
+        const auto writer = connect(leader());
+        delay(leader(), slow, milliseconds(200));
+
+        reader->send(redis_arrays("GET a;"));
+        world().run_for(milliseconds(50));
+        EXPECT_THAT(ask(*writer, "SET a new;", 1), ElementsAre("+OK"));
+        EXPECT_EQ(reader->received(), "");
+        const RedisTexts replies = ask(*reader, "GET a;", 2);
+
+        return replies.size() == 2 ? replies.back() : "";
+    }
+
+    // The key expires while the first read waits for its barrier. A read that needs no barrier then
+    // finds it expired. Returns: the replies of these two reads, and of a third.
+    RedisTexts read_while_a_key_expires() {
+        for (const auto& member : fleet().members()) {
+            delay(*member, leader(), milliseconds(100));
+        }
+        const auto client = connect(leader());
+        EXPECT_THAT(ask(*client, "SET k v PX 150;", 1), ElementsAre("+OK"));
+        RedisTexts replies = ask(
+            *client, "GET k;CLIENT CONSISTENCY eventual;GET k;CLIENT CONSISTENCY strong;GET k;", 5);
+        std::erase(replies, "+OK");
+        return replies;
+    }
+
+private:
+    std::shared_ptr<RedisStage> stage_ = std::make_shared<RedisStage>();
+    sim::Host& desk_ = stage_->world.add_host("desk");
+};
+
+TEST_F(RedisCluster, APipelineOfReadsWaitsForOneBarrier) {
+    constexpr Duration kRoundTrip = milliseconds(40);
+    for (const auto& from : fleet().members()) {
+        for (const auto& to : fleet().members()) {
+            delay(*from, *to, kRoundTrip / 2);
+        }
+    }
+    // A follower asks the leader, which asks a majority.
+    for (const int round_trips : {1, 2}) {
+        const auto client = connect(round_trips == 1 ? leader() : follower());
+        const MonotonicTime began = world().now();
+
+        const RedisTexts replies = ask(*client, redis_times(100, "GET a;MGET a a;"), 300);
+
+        EXPECT_EQ(replies, RedisTexts(300, "old"));
+        EXPECT_GE(world().now() - began, round_trips * kRoundTrip);
+        EXPECT_LT(world().now() - began, 2 * round_trips * kRoundTrip);
+    }
+}
+
+TEST_F(RedisCluster, AReadThatArrivesDuringABarrierSeesAWriteThatWasAcknowledgedMeanwhile) {
+    EXPECT_EQ(read_behind_a_barrier_and_a_write(), "new");
+}
+
+#ifdef KVSTORE_PLANTED_BUGS
+TEST_F(RedisCluster, ABarrierThatServesALaterReadIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kRespReusesReadBarrier);
+
+    EXPECT_EQ(read_behind_a_barrier_and_a_write(), "old");
+}
+
+TEST_F(RedisCluster, ABarrierThatOutlastsAnotherReadIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kRespReusesReadBarrier);
+
+    EXPECT_THAT(read_while_a_key_expires(), ElementsAre("v", "$-1", "v"));
+}
+#endif
+
+TEST_F(RedisCluster, AKeyThatAPipelineHasSeenExpiredDoesNotComeBack) {
+    EXPECT_THAT(read_while_a_key_expires(), ElementsAre("v", "$-1", "$-1"));
+}
+
+TEST_F(RedisCluster, WithoutAMajorityThePipelineDoesNotWaitForEachShardInTurn) {
+    Member& lonely = fleet().at(0);
+    kv::Kv& kv = lonely.node->kv();
+    std::vector<Bytes> split_at{"b", "c", "d", "e"};
+    auto creation = kv.catalog().create({}, "redis/1", kv.options().defaults, std::move(split_at));
+    ASSERT_TRUE(world().block_on(*lonely.host, std::move(creation)).ok());
+    const auto client = connect(lonely);
+    const std::string reads = "GET a;PING;GET b;PING;GET c;PING;GET d;PING;GET e;PING;";
+    ASSERT_THAT(ask(*client, "SELECT 1;" + reads, 11), Each(Not(StartsWith("-"))));
+    cut_off(lonely);
+    const MonotonicTime began = world().now();
+
+    const RedisTexts replies = ask(*client, reads, 10);
+
+    EXPECT_EQ(std::ranges::count(replies, "+PONG"), 5);
+    EXPECT_LT(world().now() - began, seconds(7));  // two timeouts
+}
+
+TEST_F(RedisCluster, AFollowerShowsAConnectionItsOwnWritesAndNoLaterOnes) {
+    const auto client = connect(follower());
+    std::string before = "old";
+    for (int round = 1; round <= 10; ++round) {
+        const std::string set = std::to_string(10 * round);
+        const std::string sum = std::to_string((10 * round) + 2);
+
+        const RedisTexts replies =
+            ask(*client,
+                "GET a;SET a " + set + ";MGET a a;GET a;INCR a;INCR a;GET a;SELECT 0;GET a;",
+                10);
+
+        const std::string first_sum = ":" + std::to_string((10 * round) + 1);
+        const RedisTexts expected{
+            before, "+OK", set, set, set, first_sum, ":" + sum, sum, "+OK", sum};
+        ASSERT_EQ(replies, expected);
+        before = sum;
+    }
+}
+
+TEST_F(RedisCluster, ReadsOfSeveralShardsSeeTheWritesOfAnotherNode) {
+    Member& first = fleet().at(0);
+    std::vector<Bytes> split_at{"g", "t"};
+    kv::Kv& kv = first.node->kv();
+    const auto made = world().block_on(
+        *first.host,
+        kv.catalog().create({}, "redis/1", kv.options().defaults, std::move(split_at)));
+    ASSERT_TRUE(made.ok()) << made.status().to_string();
+    std::vector<std::unique_ptr<RawClient>> clients;
+    for (const auto& member : fleet().members()) {
+        clients.push_back(connect(*member));
+        ASSERT_THAT(ask(*clients.back(), "SELECT 1;", 1), ElementsAre("+OK"));
+    }
+    until([&] {
+        return std::ranges::all_of((*made)->shards(), [](const kv::ShardHandle& shard) {
+            return shard->group().facts().level == kNewestLevel;
+        });
+    });
+
+    for (std::size_t round = 0; round < 9; ++round) {
+        const std::string value = std::to_string(round);
+        std::string writes;
+        for (const char* key : {"a", "b", "m", "z"}) {
+            writes.append("SET ").append(key).append(" ").append(value).append(";");
+        }
+        ASSERT_EQ(ask(*clients[round % 3], writes, 4), RedisTexts(4, "+OK"));
+
+        // The last shard is first named beyond the requests that are parsed together.
+        const std::string reads = redis_times(10, "GET a;GET m;") + "GET z;GET b;MGET a z;";
+        ASSERT_EQ(ask(*clients[(round + 1) % 3], reads, 24), RedisTexts(24, value));
+    }
+}
+
+// The parameter is whether the node leads.
+class RedisWithoutAMajority : public RedisCluster, public ::testing::WithParamInterface<bool> {};
+
+TEST_P(RedisWithoutAMajority, AllReadsThatHaveArrivedFailAfterOneTimeout) {
+    constexpr Duration kReadTimeout = seconds(3);
+    const Member& lonely = GetParam() ? leader() : follower();
+    const auto client = connect(lonely);
+    cut_off(lonely);
+    const MonotonicTime began = world().now();
+
+    const RedisTexts replies = ask(*client, redis_times(15, "GET a;MGET a b;EXISTS a;TTL b;"), 60);
+
+    EXPECT_EQ(replies.size(), 60U);
+    EXPECT_THAT(replies, Each(StartsWith("-ERR no majority")));
+    EXPECT_GE(world().now() - began, kReadTimeout);
+    EXPECT_LT(world().now() - began, kReadTimeout + seconds(1));
+}
+
+INSTANTIATE_TEST_SUITE_P(Leads, RedisWithoutAMajority, ::testing::Bool());
+
+TEST_F(RedisCluster, ADeposedLeaderServesNoStaleValue) {
+    Member& deposed = leader();
+    const auto client = connect(deposed);
+    ASSERT_THAT(ask(*client, "GET a;GET a;", 2), ElementsAre("old", "old"));
+    cut_off(deposed);
+    world().pause(*deposed.host);
+    ASSERT_THAT(ask(*connect(leader(&deposed)), "SET a new;", 1), ElementsAre("+OK"));
+    ASSERT_TRUE(leads(deposed));
+
+    client->send(redis_arrays("GET a;GET a;MGET a a;"));
+    world().run_for(milliseconds(10));
+    world().resume(*deposed.host);
+
+    EXPECT_THAT(wait_for_replies(*client, 3), Each(StartsWith("-ERR ")));
+    world().heal_all();
+    RedisTexts replies{"-ERR"};
+    for (int tries = 0; tries < 10 && replies.front().starts_with("-ERR"); ++tries) {
+        replies = ask(*client, "GET a;", 1);
+        ASSERT_EQ(replies.size(), 1U);
+    }
+    EXPECT_THAT(replies, ElementsAre("new"));
+}
+
+}  // namespace
+}  // namespace kvstore::simulation
