@@ -364,10 +364,10 @@ protected:
 };
 
 TEST_F(RespReadBarrier, OneServesAllReadsThatHaveArrivedAndNoLaterOne) {
-    const std::string reads = "GET a;GET b;EXISTS a;TTL a;MGET a b;PING;EXISTS b a a;STRLEN a;";
+    const std::string reads = "GET a;GET b;EXISTS a;TTL a;MGET a b;EXISTS b a a;STRLEN a;";
 
     EXPECT_EQ(ask_whole(repeated(10, reads) + "GET a"),
-              repeated(10, "1 nil :1 :-1 1 nil +PONG :2 :1 ") + "1");
+              repeated(10, "1 nil :1 :-1 1 nil :2 :1 ") + "1");
     EXPECT_EQ(group_.barriers, 1);
 
     EXPECT_EQ(ask_whole("GET a;GET a"), "1 1");
@@ -389,6 +389,12 @@ TEST_F(RespReadBarrier, ReusingOneForALaterReadIsCaught) {
 TEST_F(RespReadBarrier, AWriteOfTheConnectionEndsIt) {
     // SELECT of another database waits for the write, so the last reads find the pipeline empty.
     EXPECT_EQ(ask_whole("GET a;SET a 2;SELECT 1;SELECT 0;GET a;GET a"), "1 +OK +OK +OK 2 2");
+
+    EXPECT_EQ(group_.barriers, 3);  // the reads behind it have one each
+}
+
+TEST_F(RespReadBarrier, AnyOtherCommandEndsIt) {
+    EXPECT_EQ(ask_whole("GET a;GET a;PING;GET a"), "1 1 +PONG 1");
 
     EXPECT_EQ(group_.barriers, 2);
 }
