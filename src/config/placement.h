@@ -9,7 +9,7 @@ enum class Placement : std::uint8_t {
     kLoad,     // by the load of the cores
     kSpread,   // on each core in turn, where they stay
     kShuffle,  // the same, and they keep moving: for tests
-    kEager,    // as kLoad, and no core rests
+    kEager,    // as kLoad, also without an idle CPU
 };
 
 }  // namespace kvstore::config

@@ -36,6 +36,9 @@ public:
         return std::nullopt;
     }
 
+    // The idle time of all CPUs that the process may use, summed. It costs system calls.
+    [[nodiscard]] virtual std::optional<Duration> find_idle_time() const { return std::nullopt; }
+
     // Runs `work` in a later turn of `core`, after the work that this core posted there before.
     // The work sees everything that this core wrote before the call. Never waits and has no bound:
     // requests of clients go through a CoreLink (core_link.h).

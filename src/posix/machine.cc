@@ -4,8 +4,10 @@
 #include <array>
 #include <chrono>
 #include <cstdio>
+#include <fstream>
 #include <limits>
 #include <optional>
+#include <sstream>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -118,6 +120,34 @@ std::uint32_t usable_cpu_count() {
     auto cpus = static_cast<double>(count);
     cpus = std::min(cpus, find_group_cpu_limit("/proc/self").value_or(cpus));
     return static_cast<std::uint32_t>(std::max(cpus, 1.0));
+}
+
+// The file begins with a line "cpu" of sums, and a line "cpuN" for each CPU. Their second number is
+// the time of low-priority processes, the fourth is idle time, and the fifth is idle time while a
+// process waited for a disk.
+std::optional<Duration> find_idle_cpu_time(const char* stat_path) {
+    cpu_set_t allowed;
+    if (::sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
+        return std::nullopt;
+    }
+    std::ifstream file(stat_path);
+    const bool outranks_others = ::getpriority(PRIO_PROCESS, 0) <= 0;
+    std::int64_t ticks = 0;
+    int count = 0;
+    for (std::string line; std::getline(file, line) && line.starts_with("cpu");) {
+        std::istringstream words(line);
+        std::string name;
+        std::array<std::int64_t, 5> times{};
+        words >> name >> times[0] >> times[1] >> times[2] >> times[3] >> times[4];
+        const std::optional<std::uint64_t> cpu = parse_uint64(std::string_view(name).substr(3));
+        if (words && cpu && *cpu < CPU_SETSIZE && CPU_ISSET(*cpu, &allowed)) {
+            ticks += (outranks_others ? times[1] : 0) + times[3] + times[4];
+            ++count;
+        }
+    }
+    // Some container runtimes report only zeros, and some renumber the CPUs.
+    const Duration tick = Duration(std::chrono::seconds(1)) / ::sysconf(_SC_CLK_TCK);
+    return ticks > 0 && count == CPU_COUNT(&allowed) ? std::optional(ticks * tick) : std::nullopt;
 }
 
 env::ProcessUsage process_usage() {

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "env/process_usage.h"
 
 namespace kvstore::posix {
@@ -16,6 +18,10 @@ namespace kvstore::posix {
 // How many CPUs this process can keep busy: those that it may run on, or its quota of CPU time where
 // that is less. A part of a CPU is left out. At least 1.
 [[nodiscard]] std::uint32_t usable_cpu_count();
+
+// How long the CPUs that this process may run on have been idle, or have run processes of a
+// lower priority, summed. Nullopt: not known.
+[[nodiscard]] std::optional<Duration> find_idle_cpu_time(const char* stat_path = "/proc/stat");
 
 // The resources that this process uses. A figure that the system does not tell is 0.
 [[nodiscard]] env::ProcessUsage process_usage();

@@ -32,6 +32,9 @@ public:
     [[nodiscard]] std::optional<Duration> find_waiting_time(env::CoreId core) const override {
         return inner_.find_waiting_time(core);
     }
+    [[nodiscard]] std::optional<Duration> find_idle_time() const override {
+        return inner_.find_idle_time();
+    }
     void post(env::CoreId core, Callback<void()> work) override {
         inner_.post(core, std::move(work));
     }

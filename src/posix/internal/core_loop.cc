@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "posix/machine.h"
 
 namespace kvstore::posix {
 namespace {
@@ -79,6 +80,10 @@ std::optional<Duration> CoreLoop::find_waiting_time(env::CoreId core) const {
     Duration::rep running = 0;
     Duration::rep waiting = 0;
     return file >> running >> waiting ? std::optional(Duration(waiting)) : std::nullopt;
+}
+
+std::optional<Duration> CoreLoop::find_idle_time() const {
+    return find_idle_cpu_time();
 }
 
 void CoreLoop::note_sleep() {

@@ -63,6 +63,7 @@ private:
     }
     [[nodiscard]] Duration busy_time(env::CoreId core) const override;
     [[nodiscard]] std::optional<Duration> find_waiting_time(env::CoreId core) const override;
+    [[nodiscard]] std::optional<Duration> find_idle_time() const override;
     void post(env::CoreId core, Callback<void()> work) override;
 
     // Waits for events, unless there is work at hand, and runs one turn.

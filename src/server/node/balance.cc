@@ -19,6 +19,9 @@ constexpr double kNewConnectionLoad = 0.02;
 // Below this a core only runs its timers.
 constexpr double kIdleLoad = 0.0005;
 
+// The idle time, in CPUs, from which one more core is put to work.
+constexpr double kIdleCpusMin = 0.85;
+
 // Cores are crowded when they wait for this part of their busy time, in several looks in a row.
 constexpr double kCrowdedWait = 0.08;
 constexpr std::uint32_t kCrowdedLooksMin = 3;
@@ -45,10 +48,18 @@ env::CoreId Balance::next_in_turn() {
     return env::CoreId(turn_);
 }
 
+void Balance::note_idle_cpus(double count) {
+    has_idle_cpu_ = count >= kIdleCpusMin || placement_ != config::Placement::kLoad;
+}
+
+bool Balance::takes_connections(std::uint32_t core) const {
+    return rests_[core].left == 0 && (has_idle_cpu_ || loads_[core] >= kShardsLoad);
+}
+
 env::CoreId Balance::idlest() const {
     std::uint32_t found = 0;
     for (std::uint32_t core = 1; core < loads_.size(); ++core) {
-        found = rests_[core].left == 0 && loads_[core] < loads_[found] ? core : found;
+        found = takes_connections(core) && loads_[core] < loads_[found] ? core : found;
     }
     return env::CoreId(found);
 }

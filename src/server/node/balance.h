@@ -3,8 +3,9 @@
 // A request that crosses cores costs more, and a sleeping core has to be woken for it. So a node
 // with little to do keeps all connections on the home core.
 //
-// Crossing also gains nothing where the cores wait for CPUs, as beside a busy client. One core after
-// the other then *rests*: it serves no connections for a while, which doubles each time.
+// Crossing also gains nothing without a free CPU, as beside a busy client. A core without work
+// therefore gets connections only while a CPU is idle. If the cores begin to wait for CPUs, one after
+// the other *rests*: it serves no connections for a while, which doubles each time.
 #pragma once
 
 #include <cstdint>
@@ -35,12 +36,16 @@ public:
     // Takes the share of time, from 0 to 1, that each core was busy since the last look.
     // `waited`: how long all of them together waited for a CPU, in the same unit.
     std::optional<Move> look(std::vector<double> loads, double waited = 0);
+    // Whether the last look found enough load to use several cores.
+    [[nodiscard]] bool is_busy() const { return is_busy_; }
+    // How many CPUs of the machine were idle lately. Until it is told, it assumes enough.
+    void note_idle_cpus(double count);
 
 private:
     env::CoreId next_in_turn();
-    // Of those that do not rest.
-    [[nodiscard]] env::CoreId idlest() const;
-    [[nodiscard]] env::CoreId busiest() const;
+    [[nodiscard]] bool takes_connections(std::uint32_t core) const;
+    [[nodiscard]] env::CoreId idlest() const;   // of those that do
+    [[nodiscard]] env::CoreId busiest() const;  // of those that do not rest
     void note_crowding(bool is_crowded);
     // Connections that were in the middle of a request are still on a core that rests.
     std::optional<Move> find_move_from_rest();
@@ -60,6 +65,7 @@ private:
     std::uint32_t crowded_looks_ = 0;
     std::uint32_t look_count_ = 0;
     bool is_busy_ = false;
+    bool has_idle_cpu_ = true;
     std::uint32_t calm_looks_ = 0;
     std::uint32_t turn_ = 0;
 };

@@ -29,6 +29,26 @@ TEST(CoreBalance, MovesHalfOfTheDifferenceToTheIdlestCore) {
     EXPECT_EQ(balance.look({0.95, 1, 0.92}), std::nullopt);
 }
 
+TEST(CoreBalance, PutsAnotherCoreToWorkOnlyWhileACpuIsIdle) {
+    Balance balance(3, config::Placement::kLoad);
+
+    balance.note_idle_cpus(0.5);
+    EXPECT_EQ(balance.look({1, 0, 0}), std::nullopt);
+    EXPECT_EQ(balance.place(), env::kHomeCore);
+    EXPECT_EQ(balance.look({1, 0, 0.5}), (Balance::Move{CoreId(0), CoreId(2), 0.25}));
+
+    balance.note_idle_cpus(1);
+    EXPECT_EQ(balance.look({1, 0, 0.5}), (Balance::Move{CoreId(0), CoreId(1), 0.5}));
+}
+
+TEST(CoreBalance, EagerPlacementNeedsNoIdleCpu) {
+    Balance balance(2, config::Placement::kEager);
+
+    balance.note_idle_cpus(0);
+
+    EXPECT_EQ(balance.look({1, 0}), (Balance::Move{CoreId(0), CoreId(1), 0.5}));
+}
+
 TEST(CoreBalance, DealsABurstOfNewConnectionsToAllCoresButABusyOne) {
     Balance balance(4, config::Placement::kLoad);
     static_cast<void>(balance.look({0.1, 1, 0.1, 0.1}));

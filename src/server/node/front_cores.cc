@@ -100,6 +100,29 @@ Duration FrontCores::look_at_waiting(const std::vector<double>& loads) {
     return waited;
 }
 
+// Idle time from before the load came says nothing, so the count is 0 until it is measured under
+// load. The kernel counts in steps of 10 ms, which takes several looks.
+void FrontCores::look_at_idle_cpus(MonotonicTime now) {
+    constexpr Duration kSpanMin = 5 * kLookInterval;
+    if (!balance_.is_busy()) {
+        idle_before_.reset();
+        balance_.note_idle_cpus(0);
+        return;
+    }
+    if (idle_before_ && now - idle_before_->at < kSpanMin) {
+        return;
+    }
+    const std::optional<Duration> idle = env_.cores.find_idle_time();
+    if (!idle) {
+        balance_.note_idle_cpus(static_cast<double>(cores_.size()));
+        return;
+    }
+    if (const auto before = std::exchange(idle_before_, IdleReading{.at = now, .idle = *idle})) {
+        const std::chrono::duration<double> span = now - before->at;
+        balance_.note_idle_cpus((*idle - before->idle) / span);
+    }
+}
+
 void FrontCores::look() {
     const MonotonicTime now = env_.clock.now();
     const MonotonicTime before = std::exchange(looked_at_, now);
@@ -111,6 +134,7 @@ void FrontCores::look() {
             std::clamp((busy - std::exchange(busy_before_[core], busy)) / span, 0.0, 1.0));
     }
     const double waited = look_at_waiting(loads) / span;
+    look_at_idle_cpus(now);
     // A move waits for its cores. The looks go on, so that new connections avoid one that is stuck.
     const std::optional<Balance::Move> move = balance_.look(std::move(loads), waited);
     if (move && moves_.count() == 0) {

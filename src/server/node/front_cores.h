@@ -58,6 +58,7 @@ private:
     void look();
     // How long the cores have waited for a CPU since the last look.
     Duration look_at_waiting(const std::vector<double>& loads);
+    void look_at_idle_cpus(MonotonicTime now);
     async::Task<void> carry_out(Balance::Move move, MonotonicTime used_since);
     [[nodiscard]] async::Task<void> stop_here(env::Env* env) const;
 
@@ -68,6 +69,11 @@ private:
     Balance balance_;
     std::vector<Duration> busy_before_;  // by core, at the last look
     std::vector<std::optional<Duration>> waited_before_;
+    struct IdleReading {
+        MonotonicTime at;
+        Duration idle;
+    };
+    std::optional<IdleReading> idle_before_;  // set while the node is busy
     MonotonicTime looked_at_;
     env::Timer timer_;
     async::Gate moves_;
