@@ -23,7 +23,9 @@ DIRECTED_STATES = ("log-not-continued",)
 DIRECTED_SEEDS = 2
 STORM_SEEDS = 300
 CI_MINUTES = 40
-SEEDS_OF_WORKLOAD = {"ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20}
+SEEDS_OF_WORKLOAD = {
+    "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
+}  # fmt: skip
 
 
 def storm(preset="dev", seeds=100, start=None, minutes=10):

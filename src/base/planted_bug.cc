@@ -47,6 +47,8 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "group-recovers-uncommitted",
     "group-reads-without-barrier",
     "group-trusts-its-leadership",
+    "group-keeps-lease-when-paused",
+    "group-assumes-lease-promise",
     "group-time-follows-stamps",
     "group-reads-before-applied",
     "group-drops-last-row",

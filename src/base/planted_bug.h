@@ -61,6 +61,8 @@ enum class PlantedBug : std::uint8_t {
     kGroupRecoversUncommitted,   // a restart applies the whole log, whatever was committed
     kGroupReadsWithoutBarrier,   // a linearizable read shows what is here
     kGroupTrustsItsLeadership,   // a leader reads without asking: stale after a pause
+    kGroupKeepsLeaseWhenPaused,  // a leader lease is counted in ticks alone
+    kGroupAssumesLeasePromise,   // it also rests on members that run without leases
     kGroupTimeFollowsStamps,     // now is the later of the wall clock and the last stamp
     kGroupReadsBeforeApplied,    // a confirmed read does not wait until that index is applied
     kGroupDropsLastRow,          // the state for a peer lacks its last row

@@ -205,6 +205,9 @@ Rows cluster_rows() {
         row("zone", KVSTORE_FIELD(zone), text("NAME", "text in UTF-8", is_utf8),
             "Failure domain of this node, such as a rack. Replicas are spread over zones.",
             {.visibility = Visibility::kPublic}),
+        row("cluster.leader_leases", KVSTORE_FIELD(host.timing.has_leases), on_switch(),
+            "Let leaders confirm reads without a round trip. Reads then rely on the rate of the "
+            "nodes' clocks. Set it on every node."),
         row("cluster.replace_after", KVSTORE_FIELD(kv.replace_after),
             duration(1s, cluster::kReplaceAfterMax),
             "How long a node may be down before its replicas are rebuilt on other nodes. Applies "

@@ -23,6 +23,8 @@ public:
     // As now(), but for the time in which the machine slept, which counts too: how much time has
     // passed for the world.
     [[nodiscard]] virtual MonotonicTime boot_now() const { return now(); }
+    // As boot_now(), and never cached: the process may have been paused within this turn.
+    [[nodiscard]] virtual MonotonicTime read_boot_time() const { return boot_now(); }
     // May jump either way. May be cached as now() is.
     [[nodiscard]] virtual WallTime wall_now() const = 0;
 

@@ -266,7 +266,8 @@ bool believes_in_leader(const ConsensusState& core) {
 }
 
 bool may_elect_yet(const ConsensusState& core) {
-    return core.ticks >= core.elects_from_tick;
+    // No other member can lead where this one is the only voter.
+    return core.ticks >= core.elects_from_tick || core.voters().is_singleton();
 }
 
 void tick(ConsensusState& core) {

@@ -313,6 +313,10 @@ Status Node::transfer_leader(NodeId heir) {
     return raft::transfer_leader(*core_, heir);
 }
 
+void Node::drop_lease() {
+    raft::drop_lease(*core_);
+}
+
 Status Node::forget_leader() {
     return raft::forget_leader(*core_);
 }

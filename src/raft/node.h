@@ -76,6 +76,7 @@ public:
 
     // See read_index.h.
     [[nodiscard]] Result<ReadToken> read_index();
+    void drop_lease();
     // See transfer.h.
     [[nodiscard]] Status transfer_leader(NodeId heir);
     [[nodiscard]] Status forget_leader();

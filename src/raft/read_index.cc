@@ -145,6 +145,11 @@ void begin_lease_round(ConsensusState& core) {
     release(core);
 }
 
+void drop_lease(ConsensusState& core) {
+    core.reads.lease_rounds.clear();
+    core.reads.lease_until_tick = 0;
+}
+
 bool holds_lease(const ConsensusState& core) {
     if (core.config.reads != ReadMode::kLease || !core.config.check_quorum) {
         return false;

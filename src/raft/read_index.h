@@ -27,5 +27,7 @@ void on_round_confirmed(ConsensusState& core, NodeId from, std::uint64_t round);
 // Lease mode: every round of heartbeats renews the lease.
 void begin_lease_round(ConsensusState& core);
 [[nodiscard]] bool holds_lease(const ConsensusState& core);
+// Ends the lease. Only a round that begins afterwards can start another.
+void drop_lease(ConsensusState& core);
 
 }  // namespace kvstore::raft

@@ -17,6 +17,8 @@ struct RaftTiming {
     // Ticks without work after which a group sleeps; 0: never, as where nobody watches over nodes
     // (strong/node_watch.h).
     std::uint32_t hibernate_after_ticks = 0;
+    // Leaders confirm reads without a round trip, and groups never sleep (replica/lease_guard.h).
+    bool has_leases = false;
 };
 
 }  // namespace kvstore::replication

@@ -7,6 +7,7 @@
 //     keys      of an encrypted directory (encryption/keys_file.h)
 //     tls       the keys of the cluster's certificate authorities (node_tls.h)
 //     hold      why no server may start on it, if so (start_hold.h)
+//     leases    the node last ran with leader leases (lease_mark.h)
 //     removed-DATE/  what the directory held before its node was removed (server/startup/rejoin.h)
 //     wal/      shards/
 #pragma once

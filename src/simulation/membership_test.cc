@@ -47,6 +47,11 @@ protected:
         set_log_level(LogLevel::kInfo);
     }
 
+    // Discards the cluster, and takes a new world.
+    void start_over(std::uint64_t seed) {
+        sim::internal::bury(std::exchange(stage_, std::make_unique<Stage>(seed)));
+    }
+
     // Of `founders`, and then `joiners` that join it one after another.
     void begin(std::uint32_t founders, std::uint32_t joiners) {
         fleet().emplace(world(), stage_->random, founders, joiners);
@@ -465,17 +470,30 @@ Status WholeMembers::read_after_removal_and_crash() {
     return read.status();
 }
 
-TEST_F(WholeMembers, AfterACrashNobodyAsksForTheVoteOfOneWhoWasRemoved) {
-    const Status read = read_after_removal_and_crash();
+// Whether the removal becomes durable by chance depends on the seed.
+constexpr std::uint64_t kRemovalSeeds = 6;
 
-    EXPECT_TRUE(read.ok()) << read.to_string();
+TEST_F(WholeMembers, AfterACrashNobodyAsksForTheVoteOfOneWhoWasRemoved) {
+    for (std::uint64_t seed = 1; seed <= kRemovalSeeds; ++seed) {
+        start_over(seed);
+
+        const Status read = read_after_removal_and_crash();
+
+        EXPECT_TRUE(read.ok()) << seed << ": " << read.to_string();
+    }
 }
 
 #if defined(KVSTORE_PLANTED_BUGS)
 TEST_F(WholeMembers, ARemovalThatIsNotSettledIsCaught) {
     const ScopedPlantedBug planted(PlantedBug::kGroupForgetsRemovals);
+    bool is_caught = false;
 
-    EXPECT_FALSE(read_after_removal_and_crash().ok());
+    for (std::uint64_t seed = 1; seed <= kRemovalSeeds && !is_caught; ++seed) {
+        start_over(seed);
+        is_caught = !read_after_removal_and_crash().ok();
+    }
+
+    EXPECT_TRUE(is_caught);
 }
 #endif
 

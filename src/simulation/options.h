@@ -76,6 +76,7 @@ struct Options {
     Transactions transactions = Transactions::kBySeed;
     bool is_of_quorum = false;   // clients of a quorum keyspace take the place of the plain ones
     bool is_of_backups = false;  // or those of a keyspace that is archived and restored
+    bool has_leader_leases = false;
     // The size of the largest values; 0: the seed decides.
     std::uint64_t value_bytes = 0;
     Bounds bounds;

@@ -179,6 +179,14 @@ Status set_own_clients(Options& options, const Words& words) {
                : Status();
 }
 
+Status set_leader_leases(Options& options, const Words& words) {
+    if (words.size() != 2 || (words[1] != "yes" && words[1] != "no")) {
+        return invalid("leader-leases must be `yes` or `no`");
+    }
+    options.has_leader_leases = words[1] == "yes";
+    return {};
+}
+
 Status set_transactions(Options& options, const Words& words) {
     const std::string_view word = words.size() == 2 ? words[1] : "";
     if (word != "yes" && word != "no" && word != "only" && word != "all-or-nothing") {
@@ -258,6 +266,7 @@ constexpr std::array kSettings{
     Setting{"transactions", set_transactions},
     Setting{"quorum", set_own_clients},
     Setting{"backups", set_own_clients},
+    Setting{"leader-leases", set_leader_leases},
     Setting{"faults", set_faults},
 };
 
@@ -275,7 +284,7 @@ Status apply_line(Options& options, const Words& words) {
         quoted(words[0]) + " is not a setting" +
         (near.empty()
              ? ": nodes, joiners, cores, cores-min, clients, keys, keyspaces, length, pause, "
-               "recovery, values, bounds, mix, transactions, quorum, backups, faults"
+               "recovery, values, bounds, mix, transactions, quorum, backups, leader-leases, faults"
              : ", did you mean " + quoted(near) + "?"));
 }
 

@@ -171,6 +171,10 @@ TEST_F(SimulatedCluster, AnAllOrNothingTransactionWithAFailingOperationChangesNo
     EXPECT_EQ(first_that_fails(1, 2, workload("all-or-nothing")), std::nullopt);
 }
 
+TEST_F(SimulatedCluster, ReadsByLeaderLeaseStayLinearizableUnderFaults) {
+    EXPECT_EQ(first_that_fails(1, 3, workload("leader-leases")), std::nullopt);
+}
+
 TEST_F(SimulatedCluster, RedisPipelinesStayLinearizableUnderFaults) {
     EXPECT_EQ(first_that_fails(1, 3, workload("pipelines")), std::nullopt);
 }

@@ -38,6 +38,10 @@ PosixClock::PosixClock() {
     refresh();
 }
 
+MonotonicTime PosixClock::read_boot_time() const {
+    return MonotonicTime(read_clock(CLOCK_BOOTTIME));
+}
+
 void PosixClock::refresh() {
     now_ = MonotonicTime(std::chrono::steady_clock::now().time_since_epoch());
     wall_now_ =

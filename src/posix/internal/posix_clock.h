@@ -22,6 +22,7 @@ public:
     // Cached: as of the last refresh().
     [[nodiscard]] MonotonicTime now() const override { return now_; }
     [[nodiscard]] MonotonicTime boot_now() const override { return now_ + slept_; }
+    [[nodiscard]] MonotonicTime read_boot_time() const override;
     [[nodiscard]] WallTime wall_now() const override { return wall_now_; }
     env::TimerId start_timer(MonotonicTime when, Callback<void()> action) override;
     bool cancel_timer(env::TimerId timer) override;

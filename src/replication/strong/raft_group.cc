@@ -15,6 +15,13 @@ namespace {
 // to install a state, or to start again.
 constexpr std::uint32_t kStalledRoundsMax = 12;
 
+// Proposals of a leader that lost its place are told "unknown" after so long, when no other
+// leader has said what became of them.
+constexpr Duration kLostPatience = std::chrono::seconds(3);
+// How long a read waits for a leader and a majority, or for this replica to catch up, when its
+// own deadline is later.
+constexpr Duration kReadPatience = std::chrono::seconds(3);
+
 Status being_replaced() {
     return {Code::kUnavailable, "the replica's state is being replaced by a snapshot"};
 }
@@ -213,7 +220,7 @@ void RaftGroup::tick() {
     // Who cannot write its own vote down cannot be elected: asking again and again would only fill
     // memory with what waits for the disk.
     if (!note_stall(now) || node_->is_leader()) {
-        node_->tick();
+        lease_.tick(*node_);
     }
     const Duration election = shared_.timing.tick * shared_.timing.election_ticks;
     release_reads(apply_.applied());
@@ -534,7 +541,7 @@ void RaftGroup::begin_reads() {
         return;
     }
     // A refusal passes: an election is under way, or its winner has not committed anything yet.
-    const Result<raft::ReadToken> token = node_->read_index();
+    const Result<raft::ReadToken> token = lease_.read_index(*node_);
     if (token.ok()) {
         reads_.begin(*token, shared_.env.clock.now());
     }

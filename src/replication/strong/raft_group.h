@@ -33,6 +33,7 @@
 #include "replication/replica/group_meta.h"
 #include "replication/replica/group_meter.h"
 #include "replication/replica/group_shared.h"
+#include "replication/replica/lease_guard.h"
 #include "replication/replica/lock_queue.h"
 #include "replication/replica/member_state.h"
 #include "replication/replica/pending_changes.h"
@@ -249,13 +250,6 @@ public:
     async::Task<Status> abandon();
 
 private:
-    // Proposals of a leader that lost its place are told "unknown" after so long, when no other
-    // leader has said what became of them.
-    static constexpr Duration kLostPatience = std::chrono::seconds(3);
-    // How long a read waits for a leader and a majority, or for this replica to catch up, when its
-    // own deadline is later.
-    static constexpr Duration kReadPatience = std::chrono::seconds(3);
-
     // ---- state ----
     // Does nothing when the member is there already, or further.
     void go_on_to(Life life) { life_ = std::max(life_, life); }
@@ -363,6 +357,7 @@ private:
     LockQueue queue_;
     std::size_t reserved_bytes_ = 0;
     ReadRounds reads_;
+    LeaseGuard lease_{shared_.env.clock, shared_.timing};
     HandOver hand_over_;
     CommitWatch commits_;
     HistoryMark mark_;

@@ -19,6 +19,8 @@ void RaftGroup::send(const std::vector<raft::Message>& messages) {
             shared_.link->send_snapshot(*this, message);
         } else if (HistoryMark::is_carried_by(message.kind)) {
             shared_.link->send(mark_.attach_to(message));
+        } else if (lease_.states_promise(message)) {
+            shared_.link->send(lease_.with_promise(message));
         } else {
             shared_.link->send(message);
         }
@@ -98,7 +100,7 @@ void RaftGroup::step(raft::Message message) {
     if (message.kind == raft::MessageKind::kTimeoutNow) {
         meter_.on_asked_to_lead(message.term);
     }
-    node_->step(std::move(message));
+    lease_.step(*node_, std::move(message));
     run_soon();
 }
 

@@ -307,6 +307,7 @@ void RaftGroup::make_node() {
     config.election_ticks = shared_.timing.election_ticks;
     config.heartbeat_ticks = shared_.timing.heartbeat_ticks;
     config.hibernate_after_ticks = shared_.timing.hibernate_after_ticks;
+    lease_.configure(config);
     config.seed = shared_.env.entropy.next();
     config.incarnation = shared_.incarnation;
     config.uncommitted_bytes_max = shared_.proposal_bytes_max;

@@ -120,6 +120,7 @@ void GroupCluster::start(std::uint64_t id) {
         std::make_unique<GroupShared>(GroupShared{.env = env,
                                                   .clock = *member.clock,
                                                   .self = NodeId(id),
+                                                  .timing = timing,
                                                   .link = member.link.get(),
                                                   .durability = durability,
                                                   .proposal_bytes_max = proposal_bytes_max});

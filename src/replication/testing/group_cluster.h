@@ -33,6 +33,7 @@ public:
     std::uint64_t segment_bytes = 1U << 20U;
     storage::Durability durability = storage::Durability::kAlways;
     std::size_t proposal_bytes_max = 64U << 20U;
+    RaftTiming timing;
     // These members get a SlowEngine, which is empty at each start.
     std::map<std::uint64_t, SlowEngineFaults> slow_engines;
 

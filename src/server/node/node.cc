@@ -13,6 +13,7 @@
 #include "kv/types/keyspace_record.h"
 #include "replication/quorum/slice_host.h"
 #include "server/encryption/encryption.h"
+#include "server/lease_mark.h"
 #include "server/members_file.h"
 #include "server/node/advertised.h"
 #include "server/node/policy_sync_start.h"
@@ -182,6 +183,7 @@ async::Task<Status> Node::open_storage() {
     if (config_.host.wal.durability == storage::Durability::kMemory) {
         KVSTORE_CO_TRY_OK(co_await check_may_forget());
     }
+    KVSTORE_CO_TRY_OK(co_await update_lease_mark(&env_, config_.host.timing));
     replication::HostOptions options = host_options(config_, registry_);
     options.self = directory_.number;
     options.tracer = tracer();

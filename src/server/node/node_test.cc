@@ -42,6 +42,24 @@ TEST_F(NodeOnSim, AnswersOnEveryAddressAndTellsThem) {
                 HasSubstr("tcp_port:" + std::to_string(addresses.resp.port) + "\r\n"));
 }
 
+TEST_F(NodeOnSim, OnlyItsFirstStartWithoutLeaderLeasesWaitsForItsPromiseToEnd) {
+    const replication::RaftTiming timing = config_.host.timing;
+    const auto waits_at_start = [&](bool has_leases) {
+        config_.host.timing.has_leases = has_leases;
+        const MonotonicTime began = world_.now();
+        must_start();
+        const Duration taken = world_.now() - began;
+        EXPECT_EQ(redis("SET a 1"), "+OK\r\n");
+        EXPECT_TRUE(stop().ok());
+        return taken >= timing.tick * (timing.election_ticks - 1);
+    };
+
+    EXPECT_FALSE(waits_at_start(true));
+    EXPECT_FALSE(waits_at_start(true));
+    EXPECT_TRUE(waits_at_start(false));
+    EXPECT_FALSE(waits_at_start(false));
+}
+
 TEST_F(NodeOnSim, TellsTheAddressesThatOthersAreToUse) {
     config_.advertise = *env::Address::parse("db1.example.org:7070");
     config_.advertise_http = *env::Address::parse("kv.example.org:80");

@@ -153,6 +153,7 @@ Fleet::Fleet(sim::World& world,
     server::NodeOptions common = common_config(random, founders + joiners);
     if (plan != nullptr) {
         draw_bounds(random, *plan, common);
+        common.host.timing.has_leases = plan->has_leader_leases;
         cores_min_ = plan->cores_min;
         cores_max_ = plan->cores_max;
     }

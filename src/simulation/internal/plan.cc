@@ -71,6 +71,7 @@ bool Plan::has(FaultKind kind) const {
 Plan draw_plan(Random& random, const Options& options) {
     Plan plan;
     draw_scale(random, options, plan);
+    plan.has_leader_leases = options.has_leader_leases;
     plan.cores_min = options.cores_min;
     plan.cores_max = std::max(options.cores, options.cores_min);
     plan.bounds = options.bounds;

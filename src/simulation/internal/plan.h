@@ -47,6 +47,7 @@ struct Plan {
     std::uint64_t value_bytes_total = 0;
     std::uint32_t cores_min = 1;
     std::uint32_t cores_max = 1;
+    bool has_leader_leases = false;
     Bounds bounds;  // of nodes, as far as the seed is not to decide
     std::vector<FaultKind> faults;
     std::vector<KeyspacePlan> keyspaces;  // beside `default`
