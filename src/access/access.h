@@ -164,9 +164,8 @@ public:
     // ---- coroutines ----
 
     // It shows no key and no value, so it needs no permission.
-    async::Task<std::vector<kv::Confirmation>> confirm(kv::CallContext context,
-                                                       std::vector<kv::ShardHandle> shards) {
-        return reads_.confirm(std::move(context), std::move(shards));
+    async::Task<kv::Confirmation> confirm(const kv::CallContext* context, kv::ShardHandle shard) {
+        return reads_.confirm(context, std::move(shard));
     }
     async::Task<Result<std::optional<kv::OwnedRecord>>> get(kv::CallContext context,
                                                             kv::KeyspaceHandle keyspace,

@@ -46,6 +46,37 @@ inline void put_big_endian32(Bytes& to, std::uint32_t value) {
     return __builtin_bswap32(load_fixed<std::uint32_t>(from));
 }
 
+// As memcpy(), without a call for the sizes of most keys. Returns: the end of the copy.
+[[gnu::always_inline]] inline char* store_bytes(char* to, ByteView bytes) noexcept {
+    const char* const from = bytes.data();
+    const std::size_t size = bytes.size();
+    if (size - 16 <= 16) {
+        std::memcpy(to, from, 16);
+        std::memcpy(to + size - 16, from + size - 16, 16);
+    } else if (size - 8 < 8) {
+        std::memcpy(to, from, 8);
+        std::memcpy(to + size - 8, from + size - 8, 8);
+    } else if (size != 0) {
+        std::memcpy(to, from, size);
+    }
+    return to + size;
+}
+
+// As operator==, in the same way.
+[[gnu::always_inline]] inline bool are_equal(ByteView one, ByteView other) noexcept {
+    const std::size_t size = one.size();
+    if (size != other.size()) {
+        return false;
+    }
+    const auto same_at = [&](std::size_t at, std::size_t count) __attribute__((always_inline)) {
+        return std::memcmp(one.data() + at, other.data() + at, count) == 0;
+    };
+    if (size - 8 <= 8) {
+        return same_at(0, 8) && same_at(size - 8, 8);
+    }
+    return size - 16 <= 16 ? same_at(0, 16) && same_at(size - 16, 16) : one == other;
+}
+
 inline constexpr std::size_t kVarintBytesMax = 10;
 
 // Writes `value` at `to`, which has kVarintBytesMax bytes of room; returns the place after it.

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <numeric>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -17,6 +18,30 @@ Bytes varint(std::uint64_t value) {
     Bytes bytes;
     put_varint(bytes, value);
     return bytes;
+}
+
+TEST(ShortBytes, AreCopiedWholeAndNoFurther) {
+    for (std::size_t size = 0; size < 70; ++size) {
+        Bytes from(size, '\0');
+        std::iota(from.begin(), from.end(), '0');
+        Bytes to(size + 2, '.');
+
+        EXPECT_EQ(store_bytes(&to[1], from), &to[size + 1]);
+        EXPECT_EQ(to, "." + from + ".");
+    }
+}
+
+TEST(ShortBytes, DifferByAnyByteOrByTheirSize) {
+    for (std::size_t size = 0; size < 70; ++size) {
+        const Bytes one(size, 'a');
+        EXPECT_TRUE(are_equal(one, Bytes(size, 'a')));
+        EXPECT_FALSE(are_equal(one, one + 'a'));
+        for (std::size_t at = 0; at < size; ++at) {
+            Bytes other = one;
+            other[at] = 'b';
+            EXPECT_FALSE(are_equal(one, other)) << at << " of " << size;
+        }
+    }
 }
 
 TEST(PrefixEnd, IsTheFirstKeyAfterAllThatBeginWithThePrefix) {

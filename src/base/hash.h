@@ -7,8 +7,8 @@
 
 namespace kvstore {
 
-[[nodiscard]] std::uint64_t hash64(ByteView data) noexcept;
-[[nodiscard]] std::uint64_t hash64(ByteView data, std::uint64_t seed) noexcept;
+[[nodiscard, gnu::pure]] std::uint64_t hash64(ByteView data) noexcept;
+[[nodiscard, gnu::pure]] std::uint64_t hash64(ByteView data, std::uint64_t seed) noexcept;
 
 // The first 64 bits of MurmurHash3 x64-128 with seed 0. Requires: less than 4 GiB.
 [[nodiscard]] std::uint64_t murmur3(ByteView data) noexcept;

@@ -144,6 +144,9 @@ void Applier::end_long_delete(const LongDelete& ended) {
 }
 
 Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink) {
+    if (is_plain_put(operation) && ledger_.parts.locks().empty()) {
+        return writer_.apply_put(stamp, operation.key, operation.argument, sink);
+    }
     if (const Level needed = level_of(operation); needed > state_.level) {
         refuse_above(needed, sink);
         return {};
@@ -155,36 +158,12 @@ Status Applier::apply(Version stamp, const Operation& operation, ApplySink* sink
         KVSTORE_TRY(const std::optional<bool> hold, admit_command(sink));
         return hold ? run_operations(*hold, sink) : Status();
     }
-    if (operation.kind == OperationKind::kPut && operation.expiry_mode == ExpiryMode::kClear &&
-        operation.condition.kind == ConditionKind::kNone && !operation.wants_previous &&
-        operation.lease == 0 && operation.delta == 0) {
-        return apply_plain_put(operation, sink);
-    }
     result_ = OperationResult();
     KVSTORE_TRY_OK(apply_operation(operation));
     if (sink != nullptr) {
         sink->on_operation(0, result_);
     }
     end_command(/*conditions_held=*/true, sink);
-    return {};
-}
-
-// What apply_operation() and end_command() come to for the commonest write.
-Status Applier::apply_plain_put(const Operation& put, ApplySink* sink) {
-    KVSTORE_TRY_OK(writer_.look_up(put.key, found_));
-    Record record;
-    record.value = put.argument;
-    writer_.put(put.key, found_, record);
-    if (sink != nullptr) {
-        OperationResult result;
-        result.changed = true;
-        result.had_previous = found_.present;
-        sink->on_operation(0, result);
-    }
-    writer_.publish();
-    if (sink != nullptr) {
-        sink->on_command(result_of_command(/*conditions_held=*/true));
-    }
     return {};
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "mvcc/internal/applier.h"
+#include "mvcc/ledger/ledger.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::mvcc {
@@ -18,6 +19,15 @@ constexpr std::size_t kFetchedBytesMax = 16U << 20U;
 
 Status malformed_bundle() {
     return {Code::kCorruption, "malformed bundle of commands"};
+}
+
+Status skip_commands(BundleReader& reader, std::size_t count) {
+    for (BundledCommand skipped; count > 0; --count) {
+        if (!reader.read({&skipped, 1})) {
+            return malformed_bundle();
+        }
+    }
+    return {};
 }
 
 }  // namespace
@@ -49,34 +59,61 @@ Status Shard::apply_bundle(Index index, ByteView encoded, ApplySink* sink, std::
 
 // Applies at most `count_max` commands, and moves `reader` behind those that it has applied.
 Status Shard::apply_commands(BundleReader& reader, ApplySink* sink, std::size_t count_max) {
-    const internal::RecordWriter& writer = applier_->writer();
+    internal::RecordWriter& writer = applier_->writer();
     const bool may_pause = applier_->has_slices();
     const std::uint64_t bytes_end =
         may_pause ? writer.written_bytes() + applier_->slice_bounds().bytes_max : UINT64_MAX;
-    std::array<BundledCommand, storage::kRunKeysMax> room;
-    std::array<ByteView, storage::kRunKeysMax> keys;
-    for (count_max = std::min(count_max, reader.left()); count_max > 0;) {
-        const auto commands = std::span(room).first(std::min(room.size(), count_max));
+    PlainPuts plain;
+    const std::size_t left_end = reader.left() - std::min(count_max, reader.left());
+    while (reader.left() > left_end) {
         const BundleReader before = reader;
-        if (!reader.read(commands)) {
-            return malformed_bundle();
+        const std::size_t wanted = std::min(storage::kRunKeysMax, reader.left() - left_end);
+        const std::size_t count =
+            ledger_->parts.locks().empty() ? reader.read_puts(plain, wanted) : 0;
+        std::size_t done = 0;
+        if (count == 0) {
+            KVSTORE_TRY(done, apply_run(reader, sink, wanted, bytes_end));
+        } else {
+            engine_.hint_all(std::span(plain.keys).first(count));
+            do {
+                stored_ = false;  // an outcome may have taken a view
+                KVSTORE_TRY_OK(
+                    writer.apply_put(plain.stamp, plain.keys[done], plain.values[done], sink));
+            } while (++done < count && writer.written_bytes() < bytes_end);
         }
-        std::ranges::transform(commands, keys.begin(), &BundledCommand::first_key);
-        engine_.hint_all(std::span(keys).first(commands.size()));
-        for (const BundledCommand& command : commands) {
-            stored_ = false;  // an outcome may have taken a view
-            KVSTORE_TRY_OK(command.encoded.empty()
-                               ? applier_->apply(command.stamp, command.operation, sink)
-                               : applier_->apply(command.encoded, sink, /*unfinished=*/nullptr));
-            if (writer.written_bytes() >= bytes_end) [[unlikely]] {
-                const auto done = static_cast<std::size_t>(&command - commands.data()) + 1;
-                reader = before;
-                return reader.read(commands.first(done)) ? Status() : malformed_bundle();
-            }
+        if (writer.written_bytes() >= bytes_end) [[unlikely]] {
+            reader = before;
+            return skip_commands(reader, done);
         }
-        count_max = may_pause && is_history_behind() ? 0 : count_max - commands.size();
+        if (may_pause && is_history_behind()) {
+            break;
+        }
     }
     return {};
+}
+
+// Reads `count` commands of any kind. Returns: how many it has applied until `bytes_end`.
+Result<std::size_t> Shard::apply_run(BundleReader& reader,
+                                     ApplySink* sink,
+                                     std::size_t count,
+                                     std::uint64_t bytes_end) {
+    std::array<BundledCommand, storage::kRunKeysMax> room;
+    std::array<ByteView, storage::kRunKeysMax> keys;
+    const auto commands = std::span(room).first(count);
+    if (!reader.read(commands)) {
+        return malformed_bundle();
+    }
+    std::ranges::transform(commands, keys.begin(), &BundledCommand::first_key);
+    engine_.hint_all(std::span(keys).first(count));
+    std::size_t done = 0;
+    do {
+        const BundledCommand& command = commands[done];
+        stored_ = false;
+        KVSTORE_TRY_OK(command.encoded.empty()
+                           ? applier_->apply(command.stamp, command.operation, sink)
+                           : applier_->apply(command.encoded, sink, /*unfinished=*/nullptr));
+    } while (++done < count && applier_->writer().written_bytes() < bytes_end);
+    return done;
 }
 
 async::Task<Status> Shard::apply_bundle_slice() {

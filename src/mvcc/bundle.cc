@@ -37,13 +37,20 @@ constexpr std::uint32_t kPlainPut =
 // A faster take_operation() for the commonest one. Returns: its end; null for any other.
 [[gnu::always_inline]] inline const char* take_plain_put(const char* at,
                                                          const char* end,
-                                                         Operation& to) {
+                                                         ByteView& key,
+                                                         ByteView& value) {
     if (end - at < 4 || (load_fixed<std::uint32_t>(at) & 0xff'ffffU) != kPlainPut) {
         return nullptr;
     }
-    to.kind = OperationKind::kPut;
-    at = take_short(at + 3, end, to.key);
-    return at != nullptr ? take_short(at, end, to.argument) : nullptr;
+    at = take_short(at + 3, end, key);
+    return at != nullptr ? take_short(at, end, value) : nullptr;
+}
+
+// A faster store_operation() for the same. The key's size overwrites the fourth byte.
+[[gnu::always_inline]] inline char* store_plain_put(char* to, ByteView key, ByteView value) {
+    store_fixed(to, kPlainPut);
+    to = store_bytes(store_varint(to + 3, key.size()), key);
+    return internal::store_length_prefixed(to, value);
 }
 
 }  // namespace
@@ -62,15 +69,21 @@ bool may_be_bundled(const Command& command) noexcept {
 }
 
 // The shard raises each stamp above the one before, so one stamp serves a whole millisecond.
-[[gnu::flatten]] void BundleWriter::add(Version stamp, const Operation& operation) {
-    if (stamp_ms_ != stamp.milliseconds()) {
+void BundleWriter::add(Version stamp, std::span<const Operation> operations) {
+    char* end = end_;
+    if (stamp_ms_ != stamp.milliseconds() && !operations.empty()) {
         stamp_ms_ = stamp.milliseconds();
-        *end_++ = kStampTag;
-        store_fixed(end_, stamp.raw());
-        end_ += sizeof(std::uint64_t);
+        *end++ = kStampTag;
+        store_fixed(end, stamp.raw());
+        end += sizeof(std::uint64_t);
     }
-    end_ = internal::store_operation(end_, operation);
-    ++count_;
+    for (const Operation& operation : operations) {
+        end = is_plain_put(operation) && !operation.argument.empty()
+                  ? store_plain_put(end, operation.key, operation.argument)
+                  : internal::store_operation(end, operation);
+    }
+    end_ = end;
+    count_ += operations.size();
 }
 
 void BundleWriter::add(ByteView command) {
@@ -107,8 +120,9 @@ bool BundleReader::read(std::span<BundledCommand> to) {
     const char* at = rest_.data();
     const char* const end = at + rest_.size();
     for (BundledCommand& command : to) {
-        command = {.encoded = {}, .stamp = stamp_, .operation = {}};
-        const char* const next = take_plain_put(at, end, command.operation);
+        command = {.encoded = {}, .stamp = stamp_, .operation = {.kind = OperationKind::kPut}};
+        const char* const next =
+            take_plain_put(at, end, command.operation.key, command.operation.argument);
         at = next != nullptr ? next : read_item({at, end}, command);
         if (at == nullptr) {
             return false;
@@ -117,6 +131,32 @@ bool BundleReader::read(std::span<BundledCommand> to) {
     rest_ = {at, end};
     left_ -= to.size();
     return left_ > 0 || rest_.empty();
+}
+
+std::size_t BundleReader::read_puts(PlainPuts& to, std::size_t count_max) {
+    KVSTORE_ASSERT(count_max <= left_ && count_max <= to.keys.size());
+    const char* at = rest_.data();
+    const char* const end = at + rest_.size();
+    to.stamp = stamp_;
+    if (rest_.size() > sizeof(std::uint64_t) && *at == kStampTag) {
+        to.stamp = Version(load_fixed<std::uint64_t>(at + 1));
+        at += 1 + sizeof(std::uint64_t);
+    }
+    std::size_t count = 0;
+    for (; count < count_max; ++count) {
+        const char* const next = take_plain_put(at, end, to.keys[count], to.values[count]);
+        if (next == nullptr) {
+            break;
+        }
+        at = next;
+    }
+    if (count == 0 || (count == left_ && at != end)) {
+        return 0;  // read() reports bytes behind the last command
+    }
+    stamp_ = to.stamp;
+    rest_ = {at, end};
+    left_ -= count;
+    return count;
 }
 
 void collect_keys(BundleReader reader, std::size_t count_max, std::vector<Bytes>& keys) {

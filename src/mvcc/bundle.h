@@ -14,6 +14,7 @@
 // Changing this layout: with another first byte, at a new level.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -25,6 +26,7 @@
 #include "base/hlc.h"
 #include "base/level.h"
 #include "mvcc/command.h"
+#include "storage/engine.h"
 
 namespace kvstore::mvcc {
 
@@ -58,8 +60,9 @@ public:
 
     explicit BundleWriter(char* to) : begin_(to), end_(to + kBundleHeadBytes) {}
 
-    // Requires of both: there is room, and it may be bundled.
-    void add(Version stamp, const Operation& operation);
+    // Requires of these: there is room, and it may be bundled.
+    void add(Version stamp, const Operation& operation) { add(stamp, {&operation, 1}); }
+    void add(Version stamp, std::span<const Operation> operations);  // each is a command
     void add(ByteView command);
 
     [[nodiscard]] std::size_t size() const { return static_cast<std::size_t>(end_ - begin_); }
@@ -85,6 +88,13 @@ struct BundledCommand {
     }
 };
 
+// Consecutive plain puts with one stamp.
+struct PlainPuts {
+    Version stamp;
+    std::array<ByteView, storage::kRunKeysMax> keys;
+    std::array<ByteView, storage::kRunKeysMax> values;
+};
+
 // A position in a bundle. It views the bundle's bytes, and may be copied.
 class BundleReader {
 public:
@@ -96,6 +106,9 @@ public:
     // Reads the next `to.size()` commands. Requires: so many are left, and `to` is not empty.
     // Returns: false if the bundle is malformed. Bytes behind its last command count as that.
     [[nodiscard]] bool read(std::span<BundledCommand> to);
+    // A faster read() of as many plain puts as come next, up to `count_max`.
+    // Requires: so many commands are left, and fit `to`. Returns: their number, which may be 0.
+    [[nodiscard]] std::size_t read_puts(PlainPuts& to, std::size_t count_max);
     // Copies the unread bytes to `*bytes`, and views those from now on.
     void move_to(Bytes* bytes) { rest_ = bytes->assign(rest_); }
 

@@ -117,6 +117,18 @@ struct Command {
 }
 [[nodiscard]] Level level_of(const Command& command) noexcept;
 
+// Whether it only puts a key and a value, which most writes do.
+[[nodiscard]] constexpr bool is_plain_put(const Operation& operation) noexcept {
+    const Condition& test = operation.condition;
+    const std::uint64_t rest = static_cast<std::uint64_t>(test.kind) | test.revision.value() |
+                               test.value.size() | static_cast<std::uint64_t>(operation.delta) |
+                               operation.expires_at_ms | operation.lease |
+                               operation.value_bytes_max;
+    return operation.kind == OperationKind::kPut && operation.expiry_mode == ExpiryMode::kClear &&
+           operation.expiry_condition == ExpiryCondition::kAlways && !operation.wants_previous &&
+           rest == 0;
+}
+
 // Whether a client may send it. Only such operations claim locks.
 [[nodiscard]] constexpr bool is_for_clients(const Operation& operation) noexcept {
     const bool notes_clock =
@@ -207,6 +219,14 @@ class ApplySink {
 public:
     virtual void on_operation(std::size_t at, const OperationResult& result) = 0;
     virtual void on_command(const CommandResult& result) = 0;
+    // Both calls in one, for a command that only puts a key and a value.
+    virtual void on_put(const CommandResult& result, bool had_previous) {
+        OperationResult put;
+        put.changed = true;
+        put.had_previous = had_previous;
+        on_operation(0, put);
+        on_command(result);
+    }
     // Instead of on_command(): no replica takes the command, and it has done nothing. It may need a
     // higher level or a lease, or meet a lock.
     virtual void on_refused(const Status& /*why*/) {}

@@ -1,12 +1,8 @@
 #include "mvcc/record.h"
 
-#include "base/assert.h"
-
 namespace kvstore::mvcc {
 namespace {
 
-constexpr std::uint8_t kExpiresFlag = 0x10;
-constexpr std::uint8_t kLeaseFlag = 0x20;
 constexpr std::uint8_t kKnownFlags = kExpiresFlag | kLeaseFlag;
 
 // As Decoder::varint(), without a call: every read and write decodes a record.
@@ -31,38 +27,15 @@ constexpr std::uint8_t kKnownFlags = kExpiresFlag | kLeaseFlag;
 
 }  // namespace
 
-RecordHead::RecordHead(const Record& record) {
-    KVSTORE_ASSERT(record.create_revision <= record.mod_revision);
-    unsigned first = static_cast<unsigned>(record.kind);
-    first |= record.expires_at_ms != 0 ? kExpiresFlag : 0U;
-    first |= record.lease != 0 ? kLeaseFlag : 0U;
-
-    char* at = raw_.data();
-    *at++ = static_cast<char>(first);
-    store_fixed(at, record.version.raw());
-    at += sizeof(std::uint64_t);
-    at = store_varint(at, record.mod_revision.value());
-    at = store_varint(at, record.mod_revision.value() - record.create_revision.value());
-    at = store_varint(at, record.version_count);
-    if (record.expires_at_ms != 0) {
-        at = store_varint(at, record.expires_at_ms);
-    }
-    if (record.lease != 0) {
-        at = store_varint(at, record.lease);
-    }
-    size_ = static_cast<std::size_t>(at - raw_.data());
-}
-
 bool decode_record(ByteView stored, Record& record) noexcept {
-    constexpr std::size_t kFixedBytes = 1 + sizeof(std::uint64_t);
-    if (stored.size() < kFixedBytes) {
+    if (stored.size() < kRecordFixedBytes) {
         return false;
     }
     const auto first = static_cast<std::uint8_t>(stored.front());
     if ((first & ~kKnownFlags) != static_cast<std::uint8_t>(ValueKind::kString)) {
         return false;
     }
-    const char* at = stored.data() + kFixedBytes;
+    const char* at = stored.data() + kRecordFixedBytes;
     const char* const end = stored.data() + stored.size();
     std::uint64_t mod_revision = 0;
     std::uint64_t age = 0;

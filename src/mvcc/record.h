@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/coding.h"
 #include "base/hlc.h"
@@ -62,14 +63,35 @@ struct Record {
     return (lease & 1U) != 0 ? lease >> 1U : 0;
 }
 
+inline constexpr std::uint8_t kExpiresFlag = 0x10;
+inline constexpr std::uint8_t kLeaseFlag = 0x20;
+inline constexpr std::size_t kRecordFixedBytes = 1 + sizeof(std::uint64_t);
+
 // Everything but the value, ready to stand before it.
 class RecordHead {
 public:
-    explicit RecordHead(const Record& record);
+    [[gnu::always_inline]] explicit RecordHead(const Record& record) {  // NOLINT(*-member-init)
+        KVSTORE_ASSERT(record.create_revision <= record.mod_revision);
+        auto first = static_cast<unsigned>(record.kind);
+        first |= record.expires_at_ms != 0 ? kExpiresFlag : 0U;
+        first |= record.lease != 0 ? kLeaseFlag : 0U;
+        raw_[0] = static_cast<char>(first);
+        store_fixed(&raw_[1], record.version.raw());
+        char* at = store_varint(&raw_[kRecordFixedBytes], record.mod_revision.value());
+        at = store_varint(at, record.mod_revision.value() - record.create_revision.value());
+        at = store_varint(at, record.version_count);
+        if (record.expires_at_ms != 0) {
+            at = store_varint(at, record.expires_at_ms);
+        }
+        if (record.lease != 0) {
+            at = store_varint(at, record.lease);
+        }
+        size_ = static_cast<std::size_t>(at - raw_.data());
+    }
     [[nodiscard]] ByteView bytes() const { return {raw_.data(), size_}; }
 
 private:
-    std::array<char, 1 + 8 + 5 * kVarintBytesMax> raw_;
+    std::array<char, kRecordFixedBytes + 5 * kVarintBytesMax> raw_;
     std::size_t size_ = 0;
 };
 

@@ -1,10 +1,13 @@
 #include "mvcc/record.h"
 
+#include <algorithm>
 #include <limits>
+#include <vector>
 
 #include <gtest/gtest.h>
 
 #include "base/random.h"
+#include "mvcc/internal/inline_decoding.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -32,6 +35,35 @@ void expect_same(const Record& a, const Record& b) {
     EXPECT_EQ(a.version_count, b.version_count);
     EXPECT_EQ(a.lease, b.lease);
     EXPECT_EQ(a.expires_at_ms, b.expires_at_ms);
+}
+
+TEST(Record, IsDecodedInlineAsByTheGeneralFunction) {
+    Random random(48);
+    const auto any_length = [&random] {
+        return random.next() >> random.below(64);
+    };
+    for (int i = 0; i < 20'000; ++i) {
+        Record record = sample();
+        const Bytes value(random.below(20), '\xff');
+        record.value = value;
+        record.mod_revision = Revision(any_length() >> random.below(40));
+        record.create_revision = std::min(record.mod_revision, Revision(any_length()));
+        record.version_count = any_length() >> random.below(40);
+        record.expires_at_ms = random.chance(1, 8) ? any_length() : 0;
+        Bytes bytes = stored(record);
+        if (random.chance(1, 3)) {
+            bytes[random.below(bytes.size())] = static_cast<char>(random.next());
+        }
+        // Of the exact size, so that the address sanitizer sees a read beyond it.
+        const std::vector<char> exact(bytes.begin(), bytes.end());
+        const ByteView view(exact.data(), exact.size());
+
+        const std::optional<Record> expected = decode_record(view);
+        record.lease = 2;
+
+        ASSERT_EQ(internal::decode_record_inline(view, record), expected.has_value()) << i;
+        expect_same(record, expected.value_or(record));
+    }
 }
 
 TEST(Record, HasTheLayoutOfItsSpecification) {

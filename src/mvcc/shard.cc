@@ -9,6 +9,7 @@
 #include "base/planted_bug.h"
 #include "mvcc/internal/applier.h"
 #include "mvcc/internal/entries.h"
+#include "mvcc/internal/inline_decoding.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
 #include "storage/history/change_log.h"
@@ -298,7 +299,7 @@ std::size_t Shard::find_all(std::span<const ByteView> keys,
             continue;
         }
         Record& record = records[i] ? *records[i] : records[i].emplace();
-        if (!decode_record(stored[i], record)) {
+        if (!internal::decode_record_inline(stored[i], record)) {
             return i;
         }
         if (record.mod_revision < cleared) {

@@ -348,6 +348,10 @@ private:
     // ---- apply_bundle.cc ----
     Status apply_bundle(Index index, ByteView encoded, ApplySink* sink, std::size_t count_max);
     Status apply_commands(BundleReader& reader, ApplySink* sink, std::size_t count_max);
+    Result<std::size_t> apply_run(BundleReader& reader,
+                                  ApplySink* sink,
+                                  std::size_t count,
+                                  std::uint64_t bytes_end);
     async::Task<Status> apply_bundle_slice();
 
     // Puts the state beside the records of the open batch.

@@ -165,6 +165,16 @@ struct Finisher {
     void (*on_end)(Answer& answer, bool conditions_held) = nullptr;
 };
 
+// OK, or null if the operation's condition did not hold.
+inline constexpr Finisher kReplyOk = {
+    [](Answer& answer, std::size_t, const mvcc::OperationResult& result) {
+        if (result.code == Code::kOk) {
+            answer.reply.ok();
+        } else {
+            answer.reply.null();
+        }
+    }};
+
 // One write of a run (internal/runs.h).
 struct RunStep {
     const CommandSpec* spec = nullptr;

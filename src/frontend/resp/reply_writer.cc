@@ -38,6 +38,22 @@ std::string error_text(const Status& why) {
     return text;
 }
 
+constinit const std::array<BulkHeader, 1000> kBulkHeaders = [] {
+    std::array<BulkHeader, 1000> headers{};
+    for (unsigned size = 0; size < headers.size(); ++size) {
+        BulkHeader& header = headers[size];
+        header.text[header.size++] = '$';
+        for (unsigned unit = 100; unit > 0; unit /= 10) {
+            if (size >= unit || unit == 1) {
+                header.text[header.size++] = static_cast<char>('0' + (size / unit % 10));
+            }
+        }
+        header.text[header.size++] = '\r';
+        header.text[header.size++] = '\n';
+    }
+    return headers;
+}();
+
 void ReplyWriter::header(char type, std::uint64_t number) {
     std::array<char, kNumberBytesMax> text;
     text[0] = type;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
@@ -9,6 +10,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "base/coding.h"
 #include "base/status.h"
 
 namespace kvstore::resp {
@@ -27,20 +29,26 @@ protected:
 // What a bulk string needs beside its bytes.
 inline constexpr std::size_t kBulkOverheadMax = 25;
 
-// Writes a bulk string at `to`. Returns: its end.
+// Such as "$123\r\n".
+struct BulkHeader {
+    std::array<char, 7> text;
+    std::uint8_t size;
+};
+// By the size of the string.
+extern const std::array<BulkHeader, 1000> kBulkHeaders;
+
+// Writes a bulk string at `to`, which has kBulkOverheadMax more room. Returns: its end.
 inline char* store_bulk(char* to, ByteView bytes) {
-    *to++ = '$';
-    if (bytes.size() < 1000) {
-        const auto size = static_cast<unsigned>(bytes.size());
-        *to = static_cast<char>('0' + (size / 100));
-        to += size >= 100 ? 1 : 0;
-        *to = static_cast<char>('0' + (size / 10 % 10));
-        to += size >= 10 ? 1 : 0;
-        *to++ = static_cast<char>('0' + (size % 10));
+    if (bytes.size() < kBulkHeaders.size()) {
+        const BulkHeader& header = kBulkHeaders[bytes.size()];
+        store_fixed(to, header);
+        to += header.size;
     } else {
-        to = std::to_chars(to, to + kBulkOverheadMax, bytes.size()).ptr;
+        *to = '$';
+        to = std::to_chars(to + 1, to + kBulkOverheadMax, bytes.size()).ptr;
+        to = std::copy_n("\r\n", 2, to);
     }
-    to = std::copy_n(bytes.data(), bytes.size(), std::copy_n("\r\n", 2, to));
+    to = std::copy_n(bytes.data(), bytes.size(), to);
     return std::copy_n("\r\n", 2, to);
 }
 

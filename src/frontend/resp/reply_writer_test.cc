@@ -15,5 +15,16 @@ TEST(ReplyWriter, TellsErrorsAsTextWhateverTheyQuote) {
               "-ERR unknown command 'Z\xc3\xbcrich'\r\n");
 }
 
+TEST(ReplyWriter, StatesTheSizeOfEveryBulkString) {
+    for (std::size_t size = 0; size < 1100; ++size) {
+        const Bytes value(size, 'v');
+        Bytes reply(size + kBulkOverheadMax, '.');
+
+        reply.resize(static_cast<std::size_t>(store_bulk(reply.data(), value) - reply.data()));
+
+        ASSERT_EQ(reply, "$" + std::to_string(size) + "\r\n" + value + "\r\n");
+    }
+}
+
 }  // namespace
 }  // namespace kvstore::resp

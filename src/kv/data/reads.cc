@@ -2,7 +2,6 @@
 
 #include <array>
 
-#include "async/all_of.h"
 #include "base/planted_bug.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/readable.h"
@@ -223,21 +222,7 @@ std::optional<std::uint64_t> Reads::find_key_count(const Keyspace& keyspace, Cou
 
 // ---- coroutines ----
 
-async::Task<std::vector<Confirmation>> Reads::confirm(CallContext context,
-                                                      std::vector<ShardHandle> shards) {
-    if (shards.size() == 1) {
-        const Confirmation only = co_await confirm_one(&context, std::move(shards.front()));
-        co_return std::vector(1, only);
-    }
-    std::vector<async::Task<Confirmation>> barriers;
-    barriers.reserve(shards.size());
-    for (ShardHandle& shard : shards) {
-        barriers.push_back(confirm_one(&context, std::move(shard)));
-    }
-    co_return co_await all_of(&core_.env().scheduler, std::move(barriers));
-}
-
-async::Task<Confirmation> Reads::confirm_one(const CallContext* context, ShardHandle shard) {
+async::Task<Confirmation> Reads::confirm(const CallContext* context, ShardHandle shard) {
     Confirmation result{.shard = shard->id()};
     const Inside inside = core_.enter();
     if (!inside.status().ok() || shard->is_gone()) {

@@ -58,9 +58,8 @@ public:
 
     // ---- coroutines ----
 
-    // Runs a read barrier on each shard, concurrently. Requires: each needs_confirmation().
-    async::Task<std::vector<Confirmation>> confirm(CallContext context,
-                                                   std::vector<ShardHandle> shards);
+    // Runs a read barrier. Requires: needs_confirmation(); `*context` outlives the task.
+    async::Task<Confirmation> confirm(const CallContext* context, ShardHandle shard);
     // `as_of` 0: the newest. Nullopt: absent.
     // Errors: kCompacted, kFutureRevision (also: the session has seen what does not exist),
     //         kUnavailable (no majority, or the replica here is too far behind the session),
@@ -87,7 +86,6 @@ public:
 private:
     std::size_t find_all_in(const CallContext& context, const KeyspaceShard& shard, ReadRun run);
     std::size_t copy_all(replication::Group& group, ReadRun run);
-    async::Task<Confirmation> confirm_one(const CallContext* context, ShardHandle shard);
 
     // ---- one attempt, on the keyspace as it is ----
     async::Task<Result<Records>> get_spread(const CallContext* context,

@@ -151,7 +151,8 @@ protected:
     }
 
     std::vector<Confirmation> confirm() {
-        return run(kv_->reads().confirm({}, keyspace_->shards()));
+        const CallContext context;
+        return {run(kv_->reads().confirm(&context, keyspace_->shards().front()))};
     }
 
     std::unique_ptr<testing::FakeGroup> group_;

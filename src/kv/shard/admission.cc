@@ -200,7 +200,8 @@ std::size_t Admission::submit_run(const Keyspace& keyspace,
     const KeyspaceShard& first = *keyspace.shard_of(run.front().key);
     const bool is_only_shard = keyspace.shards().size() == 1;
     const auto is_outside = [&, &limits = core_.limits()](const mvcc::Operation& operation) {
-        return !mvcc::may_be_bundled(operation) || operation.key.size() > limits.key_bytes_max ||
+        return (operation.kind != mvcc::OperationKind::kPut && !mvcc::may_be_bundled(operation)) ||
+               operation.key.size() > limits.key_bytes_max ||
                std::max(operation.argument.size(), operation.condition.value.size()) >
                    limits.value_bytes_max ||
                (!is_only_shard && !first.contains(operation.key));

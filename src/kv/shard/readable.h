@@ -25,13 +25,14 @@ namespace kvstore::kv {
     if (group.can_read_now()) {
         return {};
     }
-    if (group.facts().is_closed()) {
+    const replication::ReplicaFacts facts = group.facts();
+    if (facts.is_closed()) {
         return replication::closed_status();
     }
     if (!group.has_sound_state()) {
         return group.health();
     }
-    if (is_empty(group)) {
+    if (facts.applied == Index() && is_empty(group)) {
         return {Code::kUnavailable, "this replica has not received a snapshot of the shard yet"};
     }
     return {};

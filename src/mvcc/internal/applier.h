@@ -93,7 +93,6 @@ private:
     [[nodiscard]] bool stops_command() const;
     Status apply_operations(const std::vector<Operation>& operations, ApplySink* sink);
     Status apply_operation(const Operation& operation);
-    Status apply_plain_put(const Operation& put, ApplySink* sink);
     // Looks up the key. Returns: whether the operation's condition holds; the result is told if
     // not.
     Result<bool> admit(const Operation& operation, ByteView key);

@@ -3,7 +3,6 @@
 #include <limits>
 
 #include "base/coding.h"
-#include "base/hash.h"
 #include "base/hidden_keys.h"
 #include "base/json_escape.h"
 #include "mvcc/internal/keys.h"
@@ -116,10 +115,6 @@ Status above_newest(Level level) {
             "the shard is at cluster version " + std::to_string(level.value()) +
                 ", but this program supports versions up to " +
                 std::to_string(kNewestLevel.value()) + "; start a newer kvstore"};
-}
-
-std::uint64_t entry_hash(std::uint64_t key_hash, ByteView head, ByteView value) noexcept {
-    return hash64(value, hash64(head, key_hash));
 }
 
 Status corruption(ByteView what, ByteView key) {

@@ -18,6 +18,7 @@
 #include <optional>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/status.h"
 #include "mvcc/shard.h"
 
@@ -61,9 +62,11 @@ Result<StoredState> decode_state(ByteView value);
 [[nodiscard]] Status above_newest(Level level);
 
 // The hash of one entry of kCurrent; ShardState::digest is the sum of them all.
-[[nodiscard]] std::uint64_t entry_hash(std::uint64_t key_hash,
-                                       ByteView head,
-                                       ByteView value) noexcept;
+[[nodiscard]] inline std::uint64_t entry_hash(std::uint64_t key_hash,
+                                              ByteView head,
+                                              ByteView value) noexcept {
+    return hash64(value, hash64(head, key_hash));
+}
 
 // `what`, and the key in a form that is safe to print.
 [[nodiscard]] Status corruption(ByteView what, ByteView key);

@@ -34,7 +34,7 @@ public:
     void begin();
 
     // Requires: filed_after().
-    void append(const storage::history::Entry& entry) {
+    [[gnu::always_inline]] void append(const storage::history::Entry& entry) {
         log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
         log_->append(entry);
     }

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/planted_bug.h"
 #include "mvcc/internal/entries.h"
+#include "mvcc/internal/inline_decoding.h"
 #include "mvcc/internal/keys.h"
 
 namespace kvstore::mvcc::internal {
@@ -14,14 +15,20 @@ namespace {
 
 using storage::Table;
 
-std::uint64_t hash_of(const Found& found) {
-    const std::size_t head_size = found.stored.size() - found.record.value.size();
-    return entry_hash(found.key_hash, found.stored.substr(0, head_size), found.record.value);
+[[gnu::always_inline]] inline std::uint64_t hash_of(const Found& found) {
+    const ByteView value = found.record.value;
+    return entry_hash(found.key_hash, {found.stored.begin(), value.begin()}, value);
 }
 
 std::uint8_t filed_kind(Change::Kind kind, Change::Cause cause = {}) {
     return cause != Change::Cause::kNone ? static_cast<std::uint8_t>(cause)
                                          : static_cast<std::uint8_t>(kind);
+}
+
+Record record_of(ByteView value) {
+    Record record;
+    record.value = value;
+    return record;
 }
 
 Record removal_of(const Found& old, Version stamp, Revision revision) {
@@ -33,6 +40,52 @@ Record removal_of(const Found& old, Version stamp, Revision revision) {
 }
 
 }  // namespace
+
+[[gnu::always_inline]] inline void RecordWriter::begin_change() {
+    if (changed_) {
+        return;
+    }
+    changed_ = true;
+    state_.revision = state_.revision.next();
+    if (published_ != nullptr && !planted_bug(PlantedBug::kCoreForgetsRevision)) {
+        published_->set_revision(state_.revision);
+    }
+    if (!keeps_history()) {
+        state_.compacted_revision = state_.revision;
+    } else if (!mark_.empty() && keeps_files()) [[unlikely]] {
+        file_mark();
+    }
+}
+
+[[gnu::always_inline]] inline void RecordWriter::fill_in(const Found& old,
+                                                         Revision revision,
+                                                         Record& record) const {
+    record.version = state_.last_stamp;
+    record.mod_revision = revision;
+    record.create_revision = old.present ? old.record.create_revision : revision;
+    record.version_count = old.present ? old.record.version_count + 1 : 1;
+}
+
+[[gnu::always_inline]] inline void RecordWriter::file_change(
+    std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old) {
+    storage::history::Entry entry;
+    entry.kind = kind;
+    entry.revision = state_.revision;
+    entry.time_ms = state_.last_stamp.milliseconds();
+    entry.key = key;
+    entry.head = head;
+    entry.tail = value;
+    if (old != nullptr) {
+        entry.born = old->record.mod_revision;
+        entry.replaced = old->stored;
+    }
+    history_.append(entry);
+    written_bytes_ += value.size() + entry.replaced.size();
+}
+
+[[gnu::noinline]] void RecordWriter::file_mark() {
+    file_change(filed_kind(Change::Kind::kMark), {}, mark_, {}, /*old=*/nullptr);
+}
 
 void RecordWriter::begin_command(Version stamp) {
     state_.last_stamp = std::max(stamp, Version(state_.last_stamp.raw() + 1));
@@ -86,27 +139,24 @@ Status RecordWriter::look_up(ByteView key, Found& found) {
         found.record = Record();
         return {};
     }
-    if (!decode_record(found.stored, found.record)) {
+    if (!decode_record_inline(found.stored, found.record)) {
         return corruption("unreadable record of key", key);
     }
     if (found.record.mod_revision < clearings_.cleared_below()) [[unlikely]] {
-        Clearing& clearing = clearings_.deleter_of(found.record.mod_revision);
-        track(key, found);
-        KVSTORE_TRY_OK(remove_cleared(key, found, clearing));
-        Clearings::store(engine_, clearing);
-        clearings_.drop_finished(engine_);
-        found = {.stored = {}, .record = {}, .key_hash = found.key_hash, .was_cleared = true};
-        return {};
+        return drop_cleared(key, found);
     }
     found.present = !found.record.has_expired(now_ms_);
     return {};
 }
 
-void RecordWriter::fill_in(const Found& old, Revision revision, Record& record) const {
-    record.version = state_.last_stamp;
-    record.mod_revision = revision;
-    record.create_revision = old.present ? old.record.create_revision : revision;
-    record.version_count = old.present ? old.record.version_count + 1 : 1;
+Status RecordWriter::drop_cleared(ByteView key, Found& found) {
+    Clearing& clearing = clearings_.deleter_of(found.record.mod_revision);
+    track(key, found);
+    KVSTORE_TRY_OK(remove_cleared(key, found, clearing));
+    Clearings::store(engine_, clearing);
+    clearings_.drop_finished(engine_);
+    found = {.stored = {}, .record = {}, .key_hash = found.key_hash, .was_cleared = true};
+    return {};
 }
 
 void RecordWriter::keep(ByteView key, const Found& old, Record record, Change::Cause cause) {
@@ -125,51 +175,95 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     }
 }
 
-void RecordWriter::put(ByteView key, const Found& old, Record record, Change::Cause cause) {
+// The first step of a put, while the bytes that `old` views are still there.
+[[gnu::always_inline]] inline void RecordWriter::begin_put(const Found& old) {
+    begin_change();
+    if (!old.exists) {
+        ++state_.key_count;
+    } else if (!planted_bug(PlantedBug::kMvccDigestNotRolled)) {
+        state_.digest -= hash_of(old);
+    }
+}
+
+// The last step of a put. It needs only the numbers of `old`.
+[[gnu::always_inline]] inline void RecordWriter::end_put(ByteView key,
+                                                         const Found& old,
+                                                         const Record& record,
+                                                         ByteView head) {
+    if (old.record.expires_at_ms != record.expires_at_ms) {
+        move_expiry(key, old.record.expires_at_ms, record.expires_at_ms);
+    }
+    state_.digest += entry_hash(old.key_hash, head, record.value);
+    written_bytes_ += record.value.size();
+    engine_.replace(key, head, record.value);
+    if (old.record.lease != record.lease) [[unlikely]] {
+        move_lease(key, old.record.lease, record.lease);
+    }
+}
+
+[[gnu::noinline]] void RecordWriter::put(ByteView key,
+                                         const Found& old,
+                                         Record record,
+                                         Change::Cause cause) {
     if (kept_ != nullptr) [[unlikely]] {
         keep(key, old, record, cause);
         return;
     }
-    begin_change();
-    expired_count_ += old.exists && !old.present ? 1U : 0U;
-    if (old.exists) {
-        if (!planted_bug(PlantedBug::kMvccDigestNotRolled)) {
-            state_.digest -= hash_of(old);
-        }
-    } else {
-        ++state_.key_count;
-    }
-    // From the first write to the engine on, the bytes that `old` views are gone; its numbers stay.
-    if (keeps_tables() && old.exists) {
-        keep_base(key, old);
-        if (!old.present) {
-            log_removal(Change::Kind::kExpire, key, old);
-        }
-    }
+    begin_put(old);
+    const bool had_expired = old.exists && !old.present;
+    expired_count_ += had_expired ? 1U : 0U;
     fill_in(old, state_.revision, record);
     const RecordHead head(record);
     if (keeps_files()) {
-        if (old.exists && !old.present) {
+        if (had_expired) {
             file_removal(Change::Kind::kExpire, key, old);
         }
-        file_change(filed_kind(Change::Kind::kPut, cause),
-                    key,
-                    head.bytes(),
-                    record.value,
-                    old.present ? &old : nullptr);
+        const std::uint8_t kind = filed_kind(Change::Kind::kPut, cause);
+        file_change(kind, key, head.bytes(), record.value, old.present ? &old : nullptr);
+        if (is_collecting_) {
+            own_keys_.emplace_back(key);
+        }
     } else if (keeps_history()) {
+        if (old.exists) {
+            keep_base(key, old);
+        }
+        if (had_expired) {
+            log_removal(Change::Kind::kExpire, key, old);
+        }
         log_change(Change::Kind::kPut, key, record, number_++);
     }
-    if (is_collecting_ && keeps_files()) {
-        own_keys_.emplace_back(key);
+    end_put(key, old, record, head.bytes());
+}
+
+[[gnu::flatten]] Status RecordWriter::apply_put(Version stamp,
+                                                ByteView key,
+                                                ByteView value,
+                                                ApplySink* sink) {
+    KVSTORE_DEBUG_ASSERT(kept_ == nullptr);
+    begin_command(stamp);
+    Found& old = replaced_by_put_;
+    KVSTORE_TRY_OK(look_up(key, old));
+    if (old.exists != old.present || keeps_tables()) [[unlikely]] {
+        put(key, old, record_of(value));
+    } else {
+        // What remains of put(). The compiler drops all that concerns an expiry or a lease.
+        begin_put(old);
+        Record record = record_of(value);
+        fill_in(old, state_.revision, record);
+        const RecordHead head(record);
+        const ByteView head_bytes = head.bytes();
+        if (keeps_history()) {
+            const Found* const ended = old.present ? &old : nullptr;
+            file_change(filed_kind(Change::Kind::kPut), key, head_bytes, value, ended);
+        }
+        end_put(key, old, record, head_bytes);
     }
-    move_expiry(key, old.exists ? old.record.expires_at_ms : 0, record.expires_at_ms);
-    state_.digest += entry_hash(old.key_hash, head.bytes(), record.value);
-    engine_.replace(key, head.bytes(), record.value);
-    written_bytes_ += record.value.size();
-    if (old.record.lease != record.lease) [[unlikely]] {
-        move_lease(key, old.record.lease, record.lease);
+    publish();
+    if (sink != nullptr) {
+        sink->on_put({.revision = state_.revision, .stamp = state_.last_stamp, .changed = true},
+                     old.present);
     }
+    return {};
 }
 
 void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause) {
@@ -320,26 +414,7 @@ void RecordWriter::keep_history(std::uint64_t history_ms) {
     state_.history_ms = history_ms;
 }
 
-void RecordWriter::begin_change() {
-    if (changed_) {
-        return;
-    }
-    changed_ = true;
-    state_.revision = state_.revision.next();
-    if (published_ != nullptr && !planted_bug(PlantedBug::kCoreForgetsRevision)) {
-        published_->set_revision(state_.revision);
-    }
-    if (!keeps_history()) {
-        state_.compacted_revision = state_.revision;
-    } else if (!mark_.empty() && keeps_files()) [[unlikely]] {
-        file_change(filed_kind(Change::Kind::kMark), {}, mark_, {}, /*old=*/nullptr);
-    }
-}
-
 void RecordWriter::move_expiry(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms) {
-    if (from_ms == to_ms) {
-        return;
-    }
     if (from_ms != 0) {
         make_expiry_key(from_ms, key, table_key_);
         engine_.erase(Table::kExpiry, table_key_);
@@ -363,23 +438,6 @@ void RecordWriter::keep_base(ByteView key, const Found& old) {
     make_index_key(key, old.record.mod_revision, table_key_);
     engine_.put(Table::kIndex, table_key_, kBaseHead, entry_);
     written_bytes_ += entry_.size();
-}
-
-void RecordWriter::file_change(
-    std::uint8_t kind, ByteView key, ByteView head, ByteView value, const Found* old) {
-    storage::history::Entry entry;
-    entry.kind = kind;
-    entry.revision = state_.revision;
-    entry.time_ms = state_.last_stamp.milliseconds();
-    entry.key = key;
-    entry.head = head;
-    entry.tail = value;
-    if (old != nullptr) {
-        entry.born = old->record.mod_revision;
-        entry.replaced = old->stored;
-    }
-    history_.append(entry);
-    written_bytes_ += value.size() + entry.replaced.size();
 }
 
 void RecordWriter::file_removal(Change::Kind kind,

@@ -60,6 +60,9 @@ public:
     // Requires: `old` was looked up at `key` since its last change. `key` and the value are not
     //           bytes of the engine.
     void put(ByteView key, const Found& old, Record record, Change::Cause cause = {});
+    // Applies a whole command that is a plain put, and tells `sink`, which may be null.
+    // Requires: no key is locked. Errors: as look_up().
+    Status apply_put(Version stamp, ByteView key, ByteView value, ApplySink* sink);
     // Removes what was found at `key`.
     // Requires: as put(), and old.exists. `kind` is kDelete or kExpire.
     void erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause = {});
@@ -135,6 +138,10 @@ public:
 
 private:
     void begin_change();
+    void begin_put(const Found& old);
+    void end_put(ByteView key, const Found& old, const Record& record, ByteView head);
+    void file_mark();
+    Status drop_cleared(ByteView key, Found& found);
     void keep(ByteView key, const Found& old, Record record, Change::Cause cause);
     void fill_in(const Found& old, Revision revision, Record& record) const;
     void move_lease(ByteView key, std::uint64_t from, std::uint64_t to);
@@ -171,6 +178,7 @@ private:
     // Reused, so that a command need not allocate.
     Bytes table_key_;
     Bytes entry_;
+    Found replaced_by_put_;
 };
 
 }  // namespace kvstore::mvcc::internal

@@ -25,6 +25,15 @@ public:
             proposal->on_command(result);
         }
     }
+    void on_put(const mvcc::CommandResult& result, bool had_previous) override {
+        // Within a run, this function needs no stack frame.
+        if (next_->count > 1 && next_->proposal != nullptr) {
+            --next_->count;
+            next_->proposal->on_put(result, had_previous);
+        } else {
+            put_last_of_member(result, had_previous);
+        }
+    }
     void on_refused(const Status& why) override {
         if (Proposal* const proposal = take_next()) {
             proposal->on_refused(why);
@@ -40,6 +49,13 @@ public:
     }
 
 private:
+    [[gnu::noinline]] void put_last_of_member(const mvcc::CommandResult& result,
+                                              bool had_previous) {
+        if (Proposal* const proposal = take_next()) {
+            proposal->on_put(result, had_previous);
+        }
+    }
+
     // Deletes this object if the command is the last.
     Proposal* take_next() {
         Proposal* const proposal = next_->proposal;

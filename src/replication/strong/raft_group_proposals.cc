@@ -124,11 +124,21 @@ std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposa
     const storage::TableFill fill = engine_->fill();
     std::size_t count = 0;
     std::size_t bytes = 0;
+    bool has_end = false;
+    const mvcc::Operation* checked = nullptr;
     for (const mvcc::Operation& operation :
          run.first(std::min(run.size(), OpenBundle::kCommandsMax))) {
-        if (bytes + bundled_bytes(operation) > OpenBundle::kAddedBytesMax ||
-            !mvcc::may_be_bundled(operation) || !shard_->allows(mvcc::level_of(operation)) ||
-            !check_table_room(fill, shard_->state().history_ms != 0, operation).ok()) {
+        // Of an operation without an end or a lease, these checks look at the kind alone.
+        if (checked == nullptr || operation.kind != checked->kind || operation.lease != 0 ||
+            operation.expiry_mode != mvcc::ExpiryMode::kClear) {
+            checked = &operation;
+            has_end = has_end || names_end(operation);
+            if (!mvcc::may_be_bundled(operation) || !shard_->allows(mvcc::level_of(operation)) ||
+                !check_table_room(fill, shard_->state().history_ms != 0, operation).ok()) {
+                break;
+            }
+        }
+        if (bytes + bundled_bytes(operation) > OpenBundle::kAddedBytesMax) {
             break;
         }
         bytes += bundled_bytes(operation);
@@ -139,9 +149,13 @@ std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposa
     }
     const Version stamp = clock_.stamp();
     mvcc::BundleWriter& writer = bundle_.writer();
-    for (const mvcc::Operation& operation : run.first(count)) {
-        const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
-        writer.add(stamp, settled ? *settled : operation);
+    if (has_end) {
+        for (const mvcc::Operation& operation : run.first(count)) {
+            const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
+            writer.add(stamp, settled ? *settled : operation);
+        }
+    } else {
+        writer.add(stamp, run.first(count));
     }
     note_bundled(proposal);
     return count;

@@ -123,10 +123,9 @@ void RoutedGroup::show_in(const std::shared_ptr<Window>& window) {
 // ---- the replica ----
 
 async::Task<Status> RoutedGroup::read_barrier(async::Deadline deadline) {
-    if (replica_ == nullptr) {
-        co_return Status(Code::kUnavailable, "this node has no replica of the shard");
-    }
-    co_return co_await replica_->read_barrier(deadline);
+    // Without a replica, wait_applied() says so.
+    return replica_ != nullptr ? replica_->read_barrier(deadline)
+                               : wait_applied(Revision(), deadline);
 }
 
 async::Task<Status> RoutedGroup::wait_applied(Revision revision, async::Deadline deadline) {

@@ -33,28 +33,17 @@ async::Task<void> ChangeLog::close() {
 
 // ---- appending ----
 
-void ChangeLog::append(history::Entry entry) {
-    if (entry.revision <= floor_) {
-        return;
-    }
-    if (!open_) {
-        open_piece(entry);
-    }
-    history::ChangeFile& file = *files_.back();
-    if (entry.kind != 0) {
-        KVSTORE_ASSERT(entry.revision >= last_);
-        file.last = last_ = entry.revision;
-        entry.time_ms = last_ms_ = std::max(last_ms_, entry.time_ms);
-    }
-    entry.holds_replaced = entry.born <= std::max(floor_, reference_floor_);
-    history::put_entry(file.tail, open_base_, entry);
-    open_->note(entry);
-    if (file.durable_size + file.tail.size() - file.size >= options_.piece_bytes) {
-        seal_piece();
-    }
+// Zeroing the room in steps costs less than an append for each part of each entry.
+void ChangeLog::make_room(std::size_t bytes) {
+    constexpr std::size_t kStepBytesMin = 256;
+    constexpr std::size_t kStepBytesMax = 2000;
+    const std::size_t step =
+        std::max(bytes - room_, std::clamp<std::size_t>(open_->size, kStepBytesMin, kStepBytesMax));
+    open_file_->tail.append(step, '\0');
+    room_ += step;
 }
 
-void ChangeLog::open_piece(const history::Entry& first) {
+void ChangeLog::open_piece(std::uint64_t time_ms) {
     // A file that the floor has reached takes no more, or a quiet shard would keep it for days.
     if (files_.empty() || files_.back()->size >= file_bytes_ || files_.back()->base < floor_) {
         auto file = std::make_shared<history::ChangeFile>();
@@ -66,20 +55,23 @@ void ChangeLog::open_piece(const history::Entry& first) {
         has_news_ = true;
     }
     reference_floor_ = files_[files_.size() - std::min<std::size_t>(files_.size(), 2)]->base;
-    last_ms_ = std::max(last_ms_, first.time_ms);
+    last_ms_ = std::max(last_ms_, time_ms);
     open_base_ = {.revision = last_, .time_ms = last_ms_};
-    open_.emplace().offset = files_.back()->size;
-    history::begin_piece(files_.back()->tail, open_base_);
+    open_file_ = files_.back().get();
+    open_.emplace().offset = open_file_->size;
+    open_->size = history::kPieceHeaderSize;
+    history::begin_piece(open_file_->tail, open_base_);
 }
 
 void ChangeLog::seal_piece() {
     if (!open_) {
         return;
     }
-    history::ChangeFile& file = *files_.back();
+    history::ChangeFile& file = *std::exchange(open_file_, nullptr);
     const std::size_t begin = file.size - file.durable_size;
+    file.tail.resize(file.tail.size() - std::exchange(room_, 0));
+    KVSTORE_ASSERT(open_->size == file.tail.size() - begin);
     history::seal_piece(file.tail, begin, {.salt = file.salt, .offset = file.size});
-    open_->size = file.tail.size() - begin;
     add_piece(file, *std::exchange(open_, std::nullopt));
 }
 

@@ -9,6 +9,7 @@
 // files. So history is never behind the engine, and a cut never waits for it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -20,6 +21,7 @@
 
 #include "async/sync.h"
 #include "async/task.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
@@ -74,7 +76,33 @@ public:
     // The log decides `holds_replaced`. An entry at or below floor() is passed over.
     // Requires: changes come in the order of revisions and times. A replaced record that was born
     //           above floor() is what the last change of its key wrote.
-    void append(history::Entry entry);
+    [[gnu::always_inline]] void append(history::Entry entry) {
+        if (entry.revision <= floor_) {
+            return;
+        }
+        if (!open_) [[unlikely]] {
+            open_piece(entry.time_ms);
+        }
+        history::Span& open = *open_;
+        if (entry.kind != 0) {
+            KVSTORE_ASSERT(entry.revision >= last_);
+            open_file_->last = last_ = entry.revision;
+            entry.time_ms = last_ms_ = std::max(last_ms_, entry.time_ms);
+        }
+        entry.holds_replaced = entry.born <= floor_ || entry.born <= reference_floor_;
+        open.note(entry);
+        if (history::stored_bytes_max(entry) > room_) [[unlikely]] {
+            make_room(history::stored_bytes_max(entry));
+        }
+        char* const at = open_file_->tail.data() + (open_file_->tail.size() - room_);
+        const auto size =
+            static_cast<std::size_t>(history::store_entry(at, open_base_, entry) - at);
+        room_ -= size;
+        open.size += size;
+        if (open.size >= options_.piece_bytes) [[unlikely]] {
+            seal_piece();
+        }
+    }
     // Ends a piece, and writes what has gathered. With every commit, and within a long batch.
     void end_piece();
     // Puts what the log needs after a crash into the engine's open batch.
@@ -166,7 +194,8 @@ private:
     };
 
     async::Task<Result<std::optional<Revision>>> find_in_files(std::uint64_t before_ms);
-    void open_piece(const history::Entry& first);
+    void open_piece(std::uint64_t time_ms);
+    void make_room(std::size_t bytes);
     void seal_piece();
     void add_piece(history::ChangeFile& file, const history::Span& piece);
     void give_up_to(Revision floor);
@@ -204,6 +233,8 @@ private:
     bool has_news_ = false;  // the catalogue in the engine is out of date
 
     std::optional<history::Span> open_;  // the piece at the end of the last file's tail
+    history::ChangeFile* open_file_ = nullptr;
+    std::size_t room_ = 0;  // unused bytes behind that piece, at the end of the tail
     history::PieceBase open_base_;
     Revision reference_floor_;  // a record that was born above it is in the last two files
     std::uint64_t last_ms_ = 0;

@@ -1,6 +1,5 @@
 #include "storage/history/piece.h"
 
-#include <algorithm>
 #include <array>
 #include <limits>
 #include <string>
@@ -11,9 +10,6 @@
 
 namespace kvstore::storage::history {
 namespace {
-
-constexpr std::uint8_t kEndsRecord = 1U << 4U;
-constexpr std::uint8_t kHoldsRecord = 1U << 5U;
 
 std::uint32_t piece_checksum(ByteView piece, PiecePlace place) {
     return checksum_at(piece.substr(sizeof(std::uint32_t)), place);
@@ -45,35 +41,6 @@ bool take_entry(Decoder& from, PieceBase base, Entry& entry) {
     return from.ok() && flags < 2 * kHoldsRecord && age < entry.revision.value();
 }
 
-char* store_bytes(char* to, ByteView bytes) {
-    return std::copy_n(bytes.data(), bytes.size(), to);
-}
-
-// Returns: the end of the entry.
-char* store_entry(char* to, PieceBase base, const Entry& entry) {
-    const bool ends_record = entry.born != Revision();
-    *to++ = static_cast<char>(entry.kind | (ends_record ? kEndsRecord : 0) |
-                              (ends_record && entry.holds_replaced ? kHoldsRecord : 0));
-    const auto ahead = static_cast<std::int64_t>(entry.revision.value() - base.revision.value());
-    to = store_varint(to, zigzag_encode(ahead));
-    if (entry.kind != 0) {
-        to = store_varint(to, entry.time_ms - base.time_ms);
-    }
-    to = store_bytes(store_varint(to, entry.key.size()), entry.key);
-    if (entry.kind != 0) {
-        to = store_varint(to, entry.head.size() + entry.tail.size());
-        to = store_bytes(store_bytes(to, entry.head), entry.tail);
-    }
-    if (ends_record) {
-        to = store_varint(to, entry.revision.value() - entry.born.value());
-        to = store_varint(to, entry.replaced.size());
-        if (entry.holds_replaced) {
-            to = store_bytes(to, entry.replaced);
-        }
-    }
-    return to;
-}
-
 Status damaged_piece(const char* what, std::uint64_t offset) {
     return {Code::kCorruption, "the block at offset " + std::to_string(offset) + " " + what};
 }
@@ -91,24 +58,6 @@ void begin_piece(Bytes& to, PieceBase base) {
     put_fixed(to, std::uint64_t{0});  // checksum and length
     put_fixed(to, base.revision.value());
     put_fixed(to, base.time_ms);
-}
-
-void put_entry(Bytes& to, PieceBase base, const Entry& entry) {
-    KVSTORE_DEBUG_ASSERT(entry.kind <= kChangeKindMax && entry.born <= entry.revision);
-    KVSTORE_DEBUG_ASSERT(entry.kind == 0 || entry.time_ms >= base.time_ms);
-    const std::size_t size_max = 1 + (6 * kVarintBytesMax) + entry.key.size() + entry.head.size() +
-                                 entry.tail.size() +
-                                 (entry.holds_replaced ? entry.replaced.size() : 0);
-    // One append costs less than several, and less than zeroing the room first.
-    std::array<char, 4096> small;  // NOLINT(*-member-init): written below
-    if (size_max <= small.size()) {
-        const char* const end = store_entry(small.data(), base, entry);
-        to.append(small.data(), static_cast<std::size_t>(end - small.data()));
-        return;
-    }
-    const std::size_t begin = to.size();
-    to.resize(begin + size_max);
-    to.resize(static_cast<std::size_t>(store_entry(&to[begin], base, entry) - to.data()));
 }
 
 void seal_piece(Bytes& bytes, std::size_t begin, PiecePlace place) {

@@ -12,11 +12,14 @@
 // Changing this layout: raise kCatalogFormat in catalog.h, and keep a reader for the old one.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/callback.h"
+#include "base/coding.h"
 #include "base/id.h"
 #include "base/status.h"
 
@@ -26,6 +29,9 @@ inline constexpr std::size_t kPieceHeaderSize = 24;
 inline constexpr std::uint8_t kChangeKindMax = 15;
 // Of an entry that tells about its revision, and is the first of it.
 inline constexpr std::uint8_t kHeadingKind = 5;
+// Flags beside the kind, in the first byte of an entry.
+inline constexpr std::uint8_t kEndsRecord = 1U << 4U;
+inline constexpr std::uint8_t kHoldsRecord = 1U << 5U;
 
 // A change, the end of a record, or both.
 struct Entry {
@@ -59,8 +65,41 @@ struct PiecePlace {
 [[nodiscard]] std::uint32_t checksum_at(ByteView bytes, PiecePlace place);
 
 void begin_piece(Bytes& to, PieceBase base);
-// Requires: a change is not older than `base`; a record is not born after its end.
-void put_entry(Bytes& to, PieceBase base, const Entry& entry);
+
+[[nodiscard]] inline std::size_t stored_bytes_max(const Entry& entry) {
+    return 1 + (6 * kVarintBytesMax) + entry.key.size() + entry.head.size() + entry.tail.size() +
+           (entry.holds_replaced ? entry.replaced.size() : 0);
+}
+
+// Requires: `to` has room for stored_bytes_max(); a change is not older than `base`; a record is
+//           not born after its end.
+// Returns:  the end of the entry.
+[[gnu::always_inline]] inline char* store_entry(char* to, PieceBase base, const Entry& entry) {
+    KVSTORE_DEBUG_ASSERT(entry.kind <= kChangeKindMax && entry.born <= entry.revision);
+    KVSTORE_DEBUG_ASSERT(entry.kind == 0 || entry.time_ms >= base.time_ms);
+    const bool ends_record = entry.born != Revision();
+    *to++ = static_cast<char>(entry.kind | (ends_record ? kEndsRecord : 0) |
+                              (ends_record && entry.holds_replaced ? kHoldsRecord : 0));
+    const auto ahead = static_cast<std::int64_t>(entry.revision.value() - base.revision.value());
+    to = store_varint(to, zigzag_encode(ahead));
+    if (entry.kind != 0) {
+        to = store_varint(to, entry.time_ms - base.time_ms);
+    }
+    to = store_bytes(store_varint(to, entry.key.size()), entry.key);
+    if (entry.kind != 0) {
+        to = store_varint(to, entry.head.size() + entry.tail.size());
+        to = std::copy_n(entry.tail.data(), entry.tail.size(), store_bytes(to, entry.head));
+    }
+    if (ends_record) {
+        to = store_varint(to, entry.revision.value() - entry.born.value());
+        to = store_varint(to, entry.replaced.size());
+        if (entry.holds_replaced) {
+            to = std::copy_n(entry.replaced.data(), entry.replaced.size(), to);
+        }
+    }
+    return to;
+}
+
 // Finishes the piece that reaches from `begin` to the end of `bytes`.
 void seal_piece(Bytes& bytes, std::size_t begin, PiecePlace place);
 

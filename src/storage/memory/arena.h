@@ -77,9 +77,7 @@ public:
         const char* at = page.base + static_cast<std::size_t>(ref & kSlotMask) * page.slot_size;
         __builtin_prefetch(at);
         __builtin_prefetch(at + 64);
-        if (page.slot_size > 64) {
-            __builtin_prefetch(at + std::min(page.slot_size - 1, kPrefetchedMax));
-        }
+        __builtin_prefetch(at + std::min(page.slot_size - 1, kPrefetchedMax));
     }
 
     // Closes pages to new blobs, as many as the others have room for. To be emptied by whoever

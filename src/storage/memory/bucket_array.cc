@@ -30,9 +30,10 @@ void BucketArray::grow_to(std::uint32_t number) {
     if (blocks_[segment].data() == nullptr) {
         const std::size_t count = segment == 0 ? kFirstSize : first_of(segment);
         blocks_[segment] = MappedBlock(count * sizeof(Bucket), MappedBlock::Huge::kLater);
+        const auto address = reinterpret_cast<std::uintptr_t>(blocks_[segment].data());
         // Published by whatever leads readers to the bucket.
-        bases_[segment].store(reinterpret_cast<Bucket*>(blocks_[segment].data()),
-                              std::memory_order_relaxed);
+        origins_[top_bit(number)].store(address - (first_of(segment) * sizeof(Bucket)),
+                                        std::memory_order_relaxed);
     }
     // A huge page is made when it is full, so that a table never pays for one that it does not
     // fill.

@@ -36,8 +36,9 @@ public:
 
     // Requires: number < the largest size ever. A bucket above size() reads as empty.
     [[nodiscard]] Bucket* at(std::uint32_t number) const noexcept {
-        const auto segment = static_cast<unsigned>(std::bit_width(number / kFirstSize));
-        return bases_[segment].load(std::memory_order_relaxed) + (number - first_of(segment));
+        const std::uintptr_t origin = origins_[top_bit(number)].load(std::memory_order_relaxed);
+        // NOLINTNEXTLINE(performance-no-int-to-ptr): an origin lies outside its segment
+        return reinterpret_cast<Bucket*>(origin + (number * sizeof(Bucket)));
     }
 
     // New buckets are empty. Buckets that are cut off must be empty, for readers may still look.
@@ -54,10 +55,15 @@ private:
     static std::uint32_t first_of(unsigned segment) noexcept {
         return segment == 0 ? 0 : kFirstSize << (segment - 1);
     }
+    // The same for all buckets of a segment, and another for each segment.
+    static unsigned top_bit(std::uint32_t number) noexcept {
+        return 31U ^ static_cast<unsigned>(std::countl_zero(number | (kFirstSize - 1)));
+    }
     static std::uint64_t used_bytes(std::uint32_t size);
     void grow_to(std::uint32_t number);
 
-    std::array<std::atomic<Bucket*>, kSegmentCountMax> bases_{};
+    // By top_bit(): the address that bucket 0 would have, if the segment began with it.
+    std::array<std::atomic<std::uintptr_t>, 32> origins_{};
     std::array<MappedBlock, kSegmentCountMax> blocks_;
     std::uint32_t size_ = 0;
     std::uint64_t memory_bytes_ = 0;

@@ -21,6 +21,10 @@ struct Entry {
     ByteView value;
 
     [[nodiscard]] std::size_t size() const { return key.size() + value.size(); }
+    // The same entry after an overwrite.
+    [[nodiscard]] Entry with_value_size(std::size_t size) const {
+        return {.key = key, .value = {value.data(), size}};  // NOLINT(*-data-usage): it has a size
+    }
 
     [[nodiscard]] std::uint8_t marks() const noexcept {
         return marks_byte().load(std::memory_order_relaxed);
@@ -57,22 +61,15 @@ private:
     return varint_bytes(key_size) + varint_bytes(value_size) + 1 + key_size + value_size;
 }
 
-inline char* append_bytes(char* to, ByteView bytes) noexcept {
-    if (!bytes.empty()) {
-        std::memcpy(to, bytes.data(), bytes.size());
-    }
-    return to + bytes.size();
-}
-
 // Writes an entry of entry_bytes() at `to`; its value is `head` followed by `tail`.
 inline void write_entry(
     char* to, ByteView key, ByteView head, ByteView tail, std::uint8_t marks) noexcept {
     to = store_varint(to, key.size());
     to = store_varint(to, head.size() + tail.size());
     *to++ = static_cast<char>(marks);
-    to = append_bytes(to, key);
-    to = append_bytes(to, head);
-    append_bytes(to, tail);
+    to = store_bytes(to, key);
+    to = store_bytes(to, head);
+    store_bytes(to, tail);
 }
 
 // ---- bytes that one core may overwrite while another reads them ----
@@ -103,14 +100,14 @@ inline void copy_shared(ByteView shared, Bytes* to) {
     }
 }
 
-inline char* store_shared(char* to, ByteView bytes) noexcept {
+[[gnu::always_inline]] inline char* store_shared(char* to, ByteView bytes) noexcept {
     if constexpr (kCopiesByteByByte) {
         for (const char byte : bytes) {
             std::atomic_ref(*to++).store(byte, std::memory_order_relaxed);
         }
         return to;
     }
-    return append_bytes(to, bytes);
+    return store_bytes(to, bytes);
 }
 
 // An entry can be overwritten if its value's size has a varint of this length before and after.
@@ -119,7 +116,9 @@ inline constexpr std::size_t kTwoByteSizeMax = 0x3fff;
 
 // Gives the entry of `key` the value `head` followed by `tail`.
 // Requires: `key` lies in an entry with room for that, and the varint keeps its length.
-inline void overwrite_value(ByteView key, ByteView head, ByteView tail) noexcept {
+[[gnu::always_inline]] inline void overwrite_value(ByteView key,
+                                                   ByteView head,
+                                                   ByteView tail) noexcept {
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): the arena is writable
     char* const marks = const_cast<char*>(key.data()) - 1;
     std::size_t size = head.size() + tail.size();

@@ -117,7 +117,7 @@ std::uint64_t HashIndex::hash_of(Ref ref) const {
 }
 
 bool HashIndex::holds(Ref ref, ByteView key) const {
-    return read_entry(arena_->address(ref)).key == key;
+    return are_equal(read_entry(arena_->address(ref)).key, key);
 }
 
 HashIndex::Place HashIndex::find(std::uint64_t hash, ByteView key) const {
@@ -143,9 +143,10 @@ void HashIndex::guess_all(std::span<const ByteView> keys, Guess* guesses) const 
     KVSTORE_ASSERT(keys.size() <= kRunKeysMax);
     std::array<const Bucket*, kRunKeysMax> homes;  // NOLINT(*-member-init): written below
     const std::uint32_t bucket_count = bucket_count_;
+    const std::uint32_t mask = std::bit_ceil(bucket_count) - 1;
     for (std::size_t i = 0; i < keys.size(); ++i) {
         guesses[i].hash = hash(keys[i]);
-        homes[i] = buckets_.at(bucket_of(guesses[i].hash, bucket_count));
+        homes[i] = buckets_.at(bucket_of(guesses[i].hash, bucket_count, mask));
         __builtin_prefetch(homes[i]);
     }
     for (std::size_t i = 0; i < keys.size(); ++i) {

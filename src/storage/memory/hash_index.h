@@ -93,8 +93,13 @@ private:
     static constexpr std::uint64_t kKeysPerBucketMin = 5;
 
     static std::uint32_t bucket_of(std::uint64_t hash, std::uint32_t count) noexcept {
-        const std::uint32_t wide = static_cast<std::uint32_t>(hash) & (std::bit_ceil(count) - 1);
-        return wide < count ? wide : wide & (std::bit_ceil(count) / 2 - 1);
+        return bucket_of(hash, count, std::bit_ceil(count) - 1);
+    }
+    static std::uint32_t bucket_of(std::uint64_t hash,
+                                   std::uint32_t count,
+                                   std::uint32_t mask) noexcept {
+        const std::uint32_t wide = static_cast<std::uint32_t>(hash) & mask;
+        return wide < count ? wide : wide & (mask >> 1U);
     }
     static std::uint8_t tag_of(std::uint64_t hash) noexcept {
         const auto tag = static_cast<std::uint8_t>(hash >> 56U);

@@ -24,16 +24,22 @@
 namespace kvstore::storage::memory {
 namespace {
 
+// Tries the guess first. Returns: a null view for an absent key.
+ByteView find_like_engine(MemoryTable& table, ByteView key) {
+    ByteView value;
+    static_cast<void>(table.find_hinted(key, &value) || table.find(key, &value));
+    return value;
+}
+
 // Returns: false, with nothing changed, if the table does not allow it.
 bool find_and_overwrite(MemoryTable& table, ByteView key, ByteView value) {
-    ByteView old;
-    static_cast<void>(table.find(key, &old));
-    const auto planned = table.plan_overwrite(key, value.size());
-    if (planned) {
+    static_cast<void>(find_like_engine(table, key));
+    const bool is_allowed = table.can_overwrite(key, value.size());
+    if (is_allowed) {
         const std::size_t head_size = std::min<std::size_t>(value.size(), 8);
-        table.overwrite(*planned, value.substr(0, head_size), value.substr(head_size));
+        table.overwrite(value.substr(0, head_size), value.substr(head_size));
     }
-    return planned.has_value();
+    return is_allowed;
 }
 
 // Uses no guess, and does not count as the last find. Returns: a null view for an absent key.
@@ -85,19 +91,19 @@ TEST_F(TableOverwrite, IsRefusedUnlessTheKeyWasFoundLastAndIsStillInThatEntry) {
     const Bytes value(100, 'v');
     table_.put("a", value, {});
     table_.put("b", value, {});
-    EXPECT_FALSE(table_.plan_overwrite("b", value.size()));
+    EXPECT_FALSE(table_.can_overwrite("b", value.size()));
 
     ASSERT_TRUE(table_.find_entry("a"));
-    EXPECT_TRUE(table_.plan_overwrite("a", value.size()));
-    EXPECT_FALSE(table_.plan_overwrite("b", value.size()));
-    EXPECT_FALSE(table_.plan_overwrite("a", value.size() / 2)) << "it would waste the slot";
+    EXPECT_TRUE(table_.can_overwrite("a", value.size()));
+    EXPECT_FALSE(table_.can_overwrite("b", value.size()));
+    EXPECT_FALSE(table_.can_overwrite("a", value.size() / 2)) << "it would waste the slot";
 
     table_.put("a", value, {});
-    EXPECT_FALSE(table_.plan_overwrite("a", value.size()));
+    EXPECT_FALSE(table_.can_overwrite("a", value.size()));
 
     ASSERT_TRUE(table_.find_entry("a"));
     table_.erase("a");
-    EXPECT_FALSE(table_.plan_overwrite("a", value.size()));
+    EXPECT_FALSE(table_.can_overwrite("a", value.size()));
 }
 
 TEST_F(TableOverwrite, AGuessDoesNotOutliveItsEntry) {
@@ -116,10 +122,10 @@ TEST_F(TableOverwrite, AGuessDoesNotOutliveItsEntry) {
     table_.put("replaced", "new", {});
     table_.erase("erased");
 
-    EXPECT_EQ(table_.find_entry("replaced").value_or(Entry()).value, "new");
-    EXPECT_FALSE(table_.find_entry("erased"));
+    EXPECT_EQ(find_like_engine(table_, "replaced"), "new");
+    EXPECT_EQ(find_like_engine(table_, "erased").data(), nullptr);
     EXPECT_FALSE(find_and_overwrite(table_, "reused", Bytes(100, 'n')));
-    EXPECT_EQ(table_.find_entry("replaced").value_or(Entry()).value, "new");
+    EXPECT_EQ(find_like_engine(table_, "replaced"), "new");
     EXPECT_EQ(peek_value(table_, "tenant"), Bytes(100, 't'));
 }
 
@@ -213,9 +219,7 @@ private:
     // Now and then another call comes after the find, or a second write follows without one.
     void replace(const Bytes& found_key) {
         ++next_hinted_;
-        ByteView found;
-        static_cast<void>(table_.find(found_key, &found));
-        ASSERT_TRUE(agrees(found_key, found)) << found_key;
+        ASSERT_TRUE(agrees(found_key, find_like_engine(table_, found_key))) << found_key;
         do {
             if (random_.chance(1, 5)) {
                 disturb();
@@ -228,10 +232,10 @@ private:
         const Bytes value = any_value(key);
         const ByteView head = ByteView(value).substr(0, random_.below(value.size() + 1));
         const ByteView tail = ByteView(value).substr(head.size());
-        if (const auto planned = table_.plan_overwrite(key, value.size())) {
-            const ByteView old = planned->replaced.value_or(Entry()).value;
+        if (table_.can_overwrite(key, value.size())) {
+            const ByteView old = table_.found_entry().value;
             ASSERT_TRUE(agrees(key, old)) << key;
-            table_.overwrite(*planned, head, tail);
+            table_.overwrite(head, tail);
             ASSERT_TRUE(peek_value(table_, key).data() == old.data()) << key;
             ++overwrite_count_;
         } else {

@@ -232,9 +232,9 @@ TEST(RowReader, NeverSeesATornValueWhileTheWriterOverwritesInPlace) {
             const Bytes key = key_of(row);
             const Bytes value = overwritten_value(row, round);
             static_cast<void>(rows.find_entry(key));
-            if (const auto planned = rows.plan_overwrite(key, value.size())) {
+            if (rows.can_overwrite(key, value.size())) {
                 tables.begin_write(Table::kCurrent, key);
-                rows.overwrite(*planned, ByteView(value).substr(0, 8), ByteView(value).substr(8));
+                rows.overwrite(ByteView(value).substr(0, 8), ByteView(value).substr(8));
                 ++overwrite_count;
             } else {
                 tables.put(Table::kCurrent, key, value, {});

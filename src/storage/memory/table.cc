@@ -94,13 +94,7 @@ Ref MemoryTable::find_ref(ByteView key) const {
 }
 
 bool MemoryTable::look_up(ByteView key) {
-    found_ = next_guess_ < kRunKeysMax ? guesses_[next_guess_++] : kNullRef;
-    if (found_ != kNullRef) {
-        found_entry_ = read_entry(arena_.address(found_));
-        if (found_entry_.key == key) {
-            return true;
-        }
-    }
+    next_guess_ += next_guess_ < kRunKeysMax ? 1 : 0;  // find_hinted() has tried it
     if (!hinted_.empty()) {
         hash_->prefetch_entries(hinted_.take());
     }
@@ -128,7 +122,7 @@ void MemoryTable::find_all(std::span<const ByteView> keys, std::span<ByteView> v
     for (std::size_t i = 0; i < keys.size(); ++i) {
         const HashIndex::Guess guess = guesses[i];
         Entry entry = guess.ref != kNullRef ? read_entry(arena_.address(guess.ref)) : Entry();
-        if (guess.ref == kNullRef || entry.key != keys[i]) {
+        if (guess.ref == kNullRef || !are_equal(entry.key, keys[i])) {
             const HashIndex::Place place = hash_->find(guess.hash, keys[i]);
             if (place.bucket == nullptr) {
                 values[i] = {};

@@ -80,13 +80,21 @@ public:
     // `*value` stays until it is overwritten, or until the reclaim() after its entry has gone.
     bool find(ByteView key, ByteView* value) const;
     // The same; notes the use, and goes on with hints.
-    bool find(ByteView key, ByteView* value) {
-        if (!look_up(key)) {
+    bool find(ByteView key, ByteView* value) { return look_up(key) && use_found(value); }
+    // A faster find() of the next key of hint_all(). After false, find() has the answer.
+    [[gnu::always_inline]] bool find_hinted(ByteView key, ByteView* value) {
+        if (next_guess_ >= kRunKeysMax || guesses_[next_guess_] == kNullRef) {
             return false;
         }
-        found_entry_.note_use();
-        *value = found_entry_.value;
-        return true;
+        const Ref guess = guesses_[next_guess_];
+        const Entry entry = read_entry(arena_.address(guess));
+        if (!are_equal(entry.key, key)) {
+            return false;
+        }
+        ++next_guess_;
+        found_ = guess;
+        found_entry_ = entry;
+        return use_found(value);
     }
     // Goes on with hints too.
     [[nodiscard]] std::optional<Entry> find_entry(ByteView key) {
@@ -110,27 +118,27 @@ public:
         return !write(key, head, tail).replaced.has_value();
     }
     Written write(ByteView key, ByteView head, ByteView tail);
-    // What overwrite() would do: both entries lie in one place, and the value is still the old one.
-    // Returns: nullopt unless the entry that was found last is that of `key`, and suits `size`.
-    [[nodiscard]] std::optional<Written> plan_overwrite(ByteView key, std::size_t size) const {
+    // Whether the entry that was found last is that of `key`, and suits a value of `size`.
+    [[nodiscard, gnu::always_inline]] bool can_overwrite(ByteView key, std::size_t size) const {
         static_assert(Arena::kSlotSizeMax <= kTwoByteSizeMax);
-        const Entry& old = found_entry_;
-        if (found_ == kNullRef || old.key != key ||
-            (old.value.size() > kOneByteSizeMax) != (size > kOneByteSizeMax) ||
-            !arena_.suits(found_, entry_bytes(key.size(), size))) {
-            return std::nullopt;
+        if (found_ == kNullRef || !are_equal(found_entry_.key, key)) {
+            return false;
         }
-        return Written{.entry = {.key = old.key, .value = {old.key.data() + old.key.size(), size}},
-                       .replaced = old};
+        const std::size_t old_size = found_entry_.value.size();
+        if (size == old_size && key.size() + size <= Arena::kSlotSizeMax / 2) {
+            return true;  // it surely lies in a slot
+        }
+        return arena_.suits(found_, entry_bytes(key.size(), size)) &&
+               (old_size > kOneByteSizeMax) == (size > kOneByteSizeMax);
     }
-    // Changes that entry in place. Requires: plan_overwrite() has just allowed it.
-    void overwrite(const Written& planned, ByteView head, ByteView tail) {
-        KVSTORE_ASSERT(found_ != kNullRef);
-        KVSTORE_ASSERT(planned.entry.value.size() == head.size() + tail.size());
+    // Requires of these two: can_overwrite() has just allowed it.
+    [[nodiscard]] const Entry& found_entry() const { return found_entry_; }
+    [[gnu::always_inline]] void overwrite(ByteView head, ByteView tail) {
         const Ref ref = found_;
-        found_entry_ = planned.entry;
+        KVSTORE_ASSERT(ref != kNullRef);
+        found_entry_ = found_entry_.with_value_size(head.size() + tail.size());
         overwrites_.begin_write(ref);
-        overwrite_value(planned.entry.key, head, tail);
+        overwrite_value(found_entry_.key, head, tail);
         overwrites_.end_write(ref);
     }
     // As put(), faster, for keys in rising order into a table that has none after them. Point reads
@@ -195,6 +203,11 @@ private:
 
     // Sets found_ and found_entry_. Returns: whether the key is there.
     bool look_up(ByteView key);
+    bool use_found(ByteView* value) const {
+        found_entry_.note_use();
+        *value = found_entry_.value;
+        return true;
+    }
     [[nodiscard]] Ref find_ref(ByteView key) const;
     Written write_hashed(ByteView key, ByteView head, ByteView tail);
     Arena::Blob new_entry(ByteView key, ByteView head, ByteView tail, std::uint8_t marks);

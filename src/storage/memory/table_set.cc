@@ -79,6 +79,12 @@ MemoryTable::Written TableSet::put(Table table, ByteView key, ByteView head, Byt
     return slot(table)->write(key, head, tail);
 }
 
+void TableSet::tell_observers(Table table, ByteView key) {
+    for (WriteObserver* observer : observers_) {
+        observer->before_write(table, key, *slot(table));
+    }
+}
+
 void TableSet::append(Table table, ByteView key, ByteView value) {
     KVSTORE_ASSERT(observers_.empty());
     ++generation_;

@@ -86,8 +86,8 @@ public:
         ++generation_;
         ++writes_since_collect_;
         batch_is_open_ = true;
-        for (WriteObserver* observer : observers_) {
-            observer->before_write(table, key, *slot(table));
+        if (!observers_.empty()) [[unlikely]] {
+            tell_observers(table, key);
         }
     }
     // For a write that goes past the tables.
@@ -133,6 +133,7 @@ private:
     [[nodiscard]] const std::shared_ptr<MemoryTable>& slot(Table table) const {
         return tables_[static_cast<std::size_t>(table)];
     }
+    void tell_observers(Table table, ByteView key);
     void clear(Table table);
 
     // A table that was cleared. Taken apart once no snapshot and no reader is in it.

@@ -26,14 +26,6 @@ constexpr std::int64_t kStringBytesMax = 512LL << 20U;
 
 // ---- outcomes ----
 
-constexpr Finisher kReplyOk = {[](Answer& answer, std::size_t, const OperationResult& result) {
-    if (result.code == Code::kOk) {
-        answer.reply.ok();
-    } else {
-        answer.reply.null();
-    }
-}};
-
 constexpr Finisher kReplyPrevious = {
     [](Answer& answer, std::size_t, const OperationResult& result) {
         if (result.previous) {

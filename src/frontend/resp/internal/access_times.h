@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/coding.h"
 #include "base/hash.h"
 
 namespace kvstore::resp {
@@ -60,7 +61,17 @@ private:
     // 256 KiB a core, of which the processor's cache holds those of the keys that are in use.
     static constexpr std::size_t kPlaces = 64U << 10U;
 
-    static std::size_t place_of(ByteView key) { return hash64(key) % kPlaces; }
+    // Every read needs it, so keys of the usual sizes take two multiplications instead of a call.
+    static std::size_t place_of(ByteView key) {
+        constexpr std::uint64_t kOdd = 0x9e3779b97f4a7c15ULL;
+        if (key.size() - 8 > 8) {
+            return hash64(key) % kPlaces;
+        }
+        const auto first = load_fixed<std::uint64_t>(key.data());  // NOLINT(*-data-usage)
+        const auto last = load_fixed<std::uint64_t>(key.data() + key.size() - 8);
+        const std::uint64_t mixed = __builtin_bswap64((first + key.size()) * kOdd);
+        return ((mixed ^ __builtin_bswap64(last)) * kOdd) >> 48U;
+    }
 
     std::vector<std::atomic<std::uint32_t>> places_;
     std::uint64_t began_ms_;

@@ -220,7 +220,7 @@ public:
         rate_.count(now_ms, count);
         commands_total_.add(count);
     }
-    void count_write() { writes_total_.add(); }
+    void count_write(std::size_t count = 1) { writes_total_.add(count); }
     void reset_statistics();
     // By turn_ms().
     [[nodiscard]] std::uint64_t started_ms() const { return started_ms_; }

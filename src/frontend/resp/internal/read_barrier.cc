@@ -1,6 +1,6 @@
 #include "frontend/resp/internal/read_barrier.h"
 
-#include <iterator>
+#include <array>
 
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
@@ -45,7 +45,8 @@ bool ReadBarrier::start_if_needed(Session& session, Requests requests) {
     }
     const kv::Keyspace& keyspace = *session.keyspace();
     const bool has_one_shard = keyspace.shards().size() == 1;
-    std::vector<kv::ShardHandle> shards;
+    std::array<const kv::ShardHandle*, storage::kRunKeysMax> room;  // NOLINT(*-member-init)
+    std::span<const kv::ShardHandle*> shards;
     for (const Request& request : has_one_shard ? requests.first(1) : requests) {
         // Keys of several shards are read together, by a coroutine with barriers of its own.
         if (!has_one_shard && !is_read_of_one_key(request)) {
@@ -53,8 +54,9 @@ bool ReadBarrier::start_if_needed(Session& session, Requests requests) {
         }
         const kv::ShardHandle& shard = keyspace.shard_of(first_key(request));
         if (kv::needs_confirmation(*shard) && find(shard->id()) == nullptr &&
-            std::ranges::find(shards, shard) == shards.end() && may_read(session, request)) {
-            shards.push_back(shard);
+            std::ranges::find(shards, &shard) == shards.end() && may_read(session, request)) {
+            shards = std::span(room).first(shards.size() + 1);
+            shards.back() = &shard;
         } else if (shards.empty()) {
             break;
         }
@@ -67,18 +69,25 @@ bool ReadBarrier::start_if_needed(Session& session, Requests requests) {
         covered_bytes_ = session.connection().input().size();
     }
     began_ = began_.value_or(session.hub().env().clock.now());
-    async::spawn(wait(&session.pipeline().push_barrier(), std::move(shards)));
+    Slot& slot = session.pipeline().push_barrier();
+    slot.answer.number = std::ssize(shards);
+    for (const kv::ShardHandle* const shard : shards) {
+        async::spawn(wait(&slot, *shard));
+    }
     return true;
 }
 
-async::Task<void> ReadBarrier::wait(Slot* slot, std::vector<kv::ShardHandle> shards) {
+// The slot's number counts the barriers that have not ended.
+async::Task<void> ReadBarrier::wait(Slot* slot, kv::ShardHandle shard) {
     access::Access& access = slot->session->hub().access();
-    std::vector<kv::Confirmation> results =
-        co_await access.confirm(slot->session->reads(), std::move(shards));
+    const kv::CallContext context = slot->session->reads();  // the session may end first
+    kv::Confirmation result = co_await access.confirm(&context, std::move(shard));
     if (slot->session != nullptr) {
-        std::ranges::move(results, std::back_inserter(slot->session->barrier().confirmations_));
+        slot->session->barrier().confirmations_.push_back(std::move(result));
     }
-    slot->finish();
+    if (--slot->answer.number == 0) {
+        slot->finish();
+    }
 }
 
 const Status* ReadBarrier::find_outage(Session& session, const Request& request) const {

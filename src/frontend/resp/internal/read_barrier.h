@@ -68,7 +68,7 @@ private:
         return request.end <= covered_bytes_ || planted_bug(PlantedBug::kRespReusesReadBarrier);
     }
     [[nodiscard]] const kv::Confirmation* find(ShardId shard) const;
-    static async::Task<void> wait(Slot* slot, std::vector<kv::ShardHandle> shards);
+    static async::Task<void> wait(Slot* slot, kv::ShardHandle shard);
 
     std::vector<kv::Confirmation> confirmations_;
     std::size_t covered_bytes_ = 0;  // of the input

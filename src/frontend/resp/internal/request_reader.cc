@@ -24,6 +24,7 @@ const char* RequestReader::take_new(const char* at,
                     .high = load_fixed<std::uint64_t>(begin + sizeof(std::uint64_t)) & mask,
                     .high_mask = mask,
                     .size = size,
+                    .name_offset = size - 2 - name.size(),
                     .name_size = name.size(),
                     .count = to.count,
                     .spec = to.spec};
@@ -31,47 +32,72 @@ const char* RequestReader::take_new(const char* at,
     return at;
 }
 
+// Fills `requests` as long as they have the last opening, and returns how many. `arguments` has room
+// for all of them. It is a function of its own, so that the loop keeps its state in registers.
+[[gnu::noinline]] std::size_t RequestReader::take_repeats(ByteView input,
+                                                          std::size_t from,
+                                                          std::span<Request> requests,
+                                                          ByteView* arguments) const {
+    const char* at = input.data() + from;
+    const char* const end = input.data() + input.size();
+    Request* request = requests.data();
+    for (const Request* const last = request + requests.size(); request != last; ++request) {
+        if (end - at < std::ptrdiff_t{Opening::kBytesMax} || !opening_.is_at(at)) {
+            break;
+        }
+        const std::size_t count = opening_.count;
+        *arguments = {at + opening_.name_offset, opening_.name_size};
+        at = parser_.take_plain_arguments(at + opening_.size, end, {arguments + 1, count - 1});
+        if (at == nullptr) {
+            break;
+        }
+        *request = {.spec = opening_.spec,
+                    .first = std::exchange(arguments, arguments + count),
+                    .count = count,
+                    .end = static_cast<std::size_t>(at - input.data())};
+    }
+    return static_cast<std::size_t>(request - requests.data());
+}
+
 RequestReader::Batch RequestReader::read(ByteView input,
                                          std::size_t from,
                                          RequestRoom& room,
                                          bool is_read_alone) {
-    const char* at = input.data() + from;
-    const char* const end = input.data() + input.size();
-    ByteView* free = room.arguments.data();
-    ByteView* const free_end = free + room.arguments.size();
+    std::span<ByteView> free = room.arguments;
+    std::size_t taken = from;
     std::size_t count = 0;
-    std::size_t count_max = parser_.is_between_requests() ? room.requests.size() : 0;
-    while (count < count_max && at != end) {
-        Request& request = room.requests[count];
-        const char* next = nullptr;
-        if (end - at >= std::ptrdiff_t{Opening::kBytesMax} && opening_.is_at(at) &&
-            opening_.count <= static_cast<std::size_t>(free_end - free)) {
-            request.spec = opening_.spec;
-            request.count = opening_.count;
-            next = at + opening_.size;
-            *free = {next - 2 - opening_.name_size, opening_.name_size};
-            next = parser_.take_plain_arguments(next, end, {free + 1, request.count - 1});
-        } else {
-            next = take_new(at, end, {free, free_end}, request);
+    const std::size_t count_max = parser_.is_between_requests() ? room.requests.size() : 0;
+    while (count < count_max && taken != input.size()) {
+        const std::size_t wanted = is_read_alone && count == 0 ? 1 : count_max - count;
+        const std::size_t fitting =
+            wanted * opening_.count <= free.size() ? wanted : free.size() / opening_.count;
+        const auto requests = std::span(room.requests).subspan(count);
+        std::size_t added = take_repeats(input, taken, requests.first(fitting), free.data());
+        Request& first = requests.front();
+        if (added == 0) {
+            const char* const next =
+                take_new(input.data() + taken, input.data() + input.size(), free, first);
+            if (next == nullptr) {
+                break;
+            }
+            first.first = free.data();
+            first.end = static_cast<std::size_t>(next - input.data());
+            added = 1;
         }
-        if (next == nullptr) {
+        free = free.subspan(added * first.count);
+        taken = requests[added - 1].end;
+        count += added;
+        if (is_read_alone && count == 1 && first.spec != nullptr &&
+            first.spec->kind == CommandKind::kRead) {
             break;
-        }
-        at = next;
-        request.first = std::exchange(free, free + request.count);
-        request.end = static_cast<std::size_t>(at - input.data());
-        ++count;
-        if (is_read_alone && count == 1 && request.spec != nullptr &&
-            request.spec->kind == CommandKind::kRead) {
-            count_max = 1;
         }
     }
     if (count == 0) {
         return read_one(input, from, room);
     }
     return {.requests = std::span(room.requests).first(count),
-            .outcome =
-                at == end ? RequestParser::Outcome::kIncomplete : RequestParser::Outcome::kRequest};
+            .outcome = taken == input.size() ? RequestParser::Outcome::kIncomplete
+                                             : RequestParser::Outcome::kRequest};
 }
 
 // For a request that is inline, malformed, very long or only partly there.

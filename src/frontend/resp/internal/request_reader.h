@@ -70,12 +70,17 @@ private:
         std::uint64_t high = 1;  // outside the mask, so that nothing matches at first
         std::uint64_t high_mask = 0;
         std::size_t size = 0;
+        std::size_t name_offset = 0;
         std::size_t name_size = 0;
         std::size_t count = 0;  // of the request's arguments
         const CommandSpec* spec = nullptr;
     };
 
     const char* take_new(const char* at, const char* end, std::span<ByteView> room, Request& to);
+    std::size_t take_repeats(ByteView input,
+                             std::size_t from,
+                             std::span<Request> requests,
+                             ByteView* arguments) const;
     Batch read_one(ByteView input, std::size_t from, RequestRoom& room);
 
     RequestParser parser_;

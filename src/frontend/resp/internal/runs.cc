@@ -1,6 +1,7 @@
 #include "frontend/resp/internal/runs.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "base/assert.h"
@@ -66,13 +67,31 @@ std::size_t reply_to_reads(Session& session, Requests requests, const LoadedReco
     return done;
 }
 
-void count_calls(Session& session, Requests requests) {
+// Has the handler fill the next place of the plan. Returns: false if the request must run alone.
+bool plan_write(Session& session, const Request& request, WritePlan& plan) {
+    if (!is_on_keys(request) || request.spec->kind != CommandKind::kWrite ||
+        !has_one_key(request)) {
+        return false;
+    }
+    Hub& hub = session.hub();
+    // The reply of a handler that fails is dropped here, and counted when the request runs alone.
+    const ReplyWriter unused(hub.scratch_reply(), session.client().protocol, /*errors=*/nullptr);
+    Call call(hub, session, *request.spec, request.arguments(), unused);
+    call.use_plan(&plan);
+    return request.spec->handler(call) == Outcome::kSubmitted;
+}
+
+void count_calls(Session& session, Requests requests, bool are_alike) {
     if (requests.empty()) {
         return;
     }
     Hub& hub = session.hub();
-    for (const Request& request : requests) {
-        ++hub.statistics_of(*request.spec).calls;
+    if (are_alike) {
+        hub.statistics_of(*requests.front().spec).calls += requests.size();
+    } else {
+        for (const Request& request : requests) {
+            ++hub.statistics_of(*request.spec).calls;
+        }
     }
     hub.count_commands(requests.size(), session.client().last_used_ms);
     session.client().last_command = requests.back().spec->name;
@@ -85,10 +104,13 @@ std::size_t run_reads(Session& session, Requests requests) {
     const CommandSpec* const spec = requests.front().spec;
     std::array<ByteView, storage::kRunKeysMax> keys;
     std::size_t count = 0;
+    bool are_alike = true;
     for (const Request& request : session.barrier().trim(requests)) {
-        if ((count == 0 || !is_alike(request, requests.front())) &&
-            (!is_read_of_one_key(request) || request.spec->permission != spec->permission)) {
-            break;
+        if (count == 0 || !is_alike(request, requests.front())) [[unlikely]] {
+            if (!is_read_of_one_key(request) || request.spec->permission != spec->permission) {
+                break;
+            }
+            are_alike = are_alike && request.spec == spec;
         }
         keys[count++] = first_key(request);
     }
@@ -104,37 +126,42 @@ std::size_t run_reads(Session& session, Requests requests) {
                                   spec->read_verb());
     session.client().last_used_ms = hub.turn_ms();
     count = reply_to_reads(session, requests.first(count), records.data());
-    count_calls(session, requests.first(count));
+    count_calls(session, requests.first(count), are_alike);
     return count;
 }
 
 std::size_t run_writes(Session& session, Requests requests, std::size_t begin) {
+    static const CommandSpec* const kSet = CommandTable::find("set");
     Hub& hub = session.hub();
     WritePlan& plan = hub.scratch_plan();
     const Pipeline::Room room = session.pipeline().room_for_writes(hub.options());
-    // The reply of a handler that fails is dropped here, and counted when the request runs alone.
-    const ReplyWriter unused(hub.scratch_reply(), session.client().protocol, /*errors=*/nullptr);
-    std::size_t start = begin;
-    for (const Request& request : requests.first(std::min(requests.size(), room.commands))) {
-        const bool suits = (plan.size > 0 && is_alike(request, requests.front())) ||
-                           (is_on_keys(request) && request.spec->kind == CommandKind::kWrite &&
-                            has_one_key(request));
-        if (!suits || start - begin >= room.bytes) {
+    const CommandSpec* const set = kSet;
+    const Request front = requests.front();
+    const std::size_t count_max = std::min({requests.size(), room.commands, plan.steps.size()});
+    bool are_alike = true;
+    std::size_t size = 0;
+    for (std::size_t start = begin; size < count_max && start - begin < room.bytes; ++size) {
+        const Request& request = requests[size];
+        // The commonest write of all is planned without the call of its handler.
+        if (request.spec == set && request.count == 3) {
+            mvcc::Operation& put = *std::construct_at(&plan.operations[size]);
+            put.kind = mvcc::OperationKind::kPut;
+            put.key = first_key(request);
+            put.argument = request.first[2];
+            plan.steps[size] = {.spec = set, .finisher = &kReplyOk};
+        } else if (plan.size = size; !plan_write(session, request, plan)) {
             break;
         }
-        Call call(hub, session, *request.spec, request.arguments(), unused);
-        call.use_plan(&plan);
-        if (request.spec->handler(call) != Outcome::kSubmitted) {
-            break;
-        }
-        plan.steps[plan.size++].request_bytes = request.end - std::exchange(start, request.end);
+        are_alike = are_alike && request.spec == front.spec;
+        plan.steps[size].request_bytes = request.end - std::exchange(start, request.end);
     }
+    plan.size = size;
     if (plan.size == 0) {
         return 0;
     }
     session.client().last_used_ms = hub.turn_ms();
     const std::size_t count = session.pipeline().propose(plan);
-    count_calls(session, requests.first(count));
+    count_calls(session, requests.first(count), are_alike);
     return count;
 }
 

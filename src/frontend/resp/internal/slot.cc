@@ -1,11 +1,27 @@
 #include "frontend/resp/internal/slot.h"
 
+#include <algorithm>
+#include <array>
+#include <utility>
+
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
 
 namespace kvstore::resp {
+namespace {
+
+constexpr ByteView kOkReply = "+OK\r\n";
+constexpr auto kOkReplies = [] {
+    std::array<char, storage::kRunKeysMax * kOkReply.size()> replies{};
+    for (std::size_t i = 0; i < replies.size(); ++i) {
+        replies[i] = kOkReply[i % kOkReply.size()];
+    }
+    return replies;
+}();
+
+}  // namespace
 
 Slot::Slot(Hub& hub) : answer{.reply = ReplyWriter(reply, Protocol::kResp2, &hub)}, hub_(hub) {}
 
@@ -16,6 +32,7 @@ Session* Slot::listener() const {
 }
 
 void Slot::on_operation(std::size_t at, const mvcc::OperationResult& result) {
+    write_owed_replies();
     if (transaction != nullptr) {
         transaction->on_operation(listener(), at, result);
     } else if (listener() != nullptr) {
@@ -24,6 +41,7 @@ void Slot::on_operation(std::size_t at, const mvcc::OperationResult& result) {
 }
 
 void Slot::on_command(const mvcc::CommandResult& result) {
+    KVSTORE_DEBUG_ASSERT(owed_count_ == 0);
     if (session != nullptr && shard != ShardId()) {
         session->reads().session->note(shard, result.revision);
     }
@@ -47,7 +65,38 @@ void Slot::on_command(const mvcc::CommandResult& result) {
     }
 }
 
+void Slot::on_put(const mvcc::CommandResult& result, bool had_previous) {
+    if (step_ + owed_count_ < ok_steps_end_) {
+        ++owed_count_;
+        owed_revision_ = result.revision;
+    } else {
+        put_in_two_calls(result, had_previous);
+    }
+}
+
+[[gnu::noinline]] void Slot::put_in_two_calls(const mvcc::CommandResult& result,
+                                              bool had_previous) {
+    Proposal::on_put(result, had_previous);
+}
+
+// Does for all those writes what on_operation() and on_command() do for one.
+void Slot::write_owed_replies() {
+    if (owed_count_ == 0) {
+        return;
+    }
+    const std::size_t count = std::exchange(owed_count_, 0);
+    if (session != nullptr) {
+        session->reads().session->note(shard, owed_revision_);
+    }
+    hub_.count_write(count);
+    reply.append(kOkReplies.data(), count * kOkReply.size());
+    step_begin_ = reply.size();
+    step_ += count;
+    use_step(steps_[step_]);
+}
+
 void Slot::on_failed(const Status& why) {
+    write_owed_replies();
     reply.resize(step_begin_);
     // A keyspace is dropped between two log entries, so the rest of a run gets this error too.
     if (why.code() == Code::kNotFound && session != nullptr) {
@@ -72,6 +121,10 @@ void Slot::use_step(const RunStep& step) {
 void Slot::use_steps(std::span<const RunStep> steps) {
     steps_.assign(steps.begin(), steps.end());
     use_step(steps.front());
+    const auto early = steps.first(std::min(steps.size(), storage::kRunKeysMax) - 1);
+    const auto other =
+        std::ranges::find_if(early, [](const RunStep& step) { return step.finisher != &kReplyOk; });
+    ok_steps_end_ = static_cast<std::size_t>(other - early.begin());
 }
 
 bool Slot::next_step() {

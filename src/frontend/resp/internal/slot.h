@@ -39,6 +39,7 @@ public:
 
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
     void on_command(const mvcc::CommandResult& result) override;
+    void on_put(const mvcc::CommandResult& result, bool had_previous) override;
     void on_failed(const Status& why) override;
 
     void on_records(std::span<const std::optional<mvcc::Record>> records) override;
@@ -54,7 +55,7 @@ public:
     void clear_reply() {
         reply.clear();
         steps_.clear();
-        step_ = step_begin_ = dropped_count_ = 0;
+        step_ = step_begin_ = dropped_count_ = ok_steps_end_ = 0;
     }
 
     // The reply is complete: takes its turn in the session, or, without one, is released.
@@ -84,6 +85,8 @@ public:
 
 private:
     void use_step(const RunStep& step);
+    void put_in_two_calls(const mvcc::CommandResult& result, bool had_previous);
+    void write_owed_replies();
     void count_outcome();
 
     Hub& hub_;
@@ -91,6 +94,11 @@ private:
     std::size_t step_ = 0;           // whose outcome comes next
     std::size_t step_begin_ = 0;     // of its reply
     std::size_t dropped_count_ = 0;  // of the steps from there on that met a dropped keyspace
+    // The steps before this one answer a plain put with OK, and none is the last. Such outcomes
+    // are only counted, from `step_` on, until another one arrives.
+    std::size_t ok_steps_end_ = 0;
+    std::size_t owed_count_ = 0;
+    Revision owed_revision_;
 };
 
 }  // namespace kvstore::resp

@@ -94,6 +94,11 @@ void Changes::note_put(Table table, const MemoryTable::Written& written, Noting 
     }
 }
 
+void Changes::note_first_overwrite(const Entry& old, std::size_t value_size) {
+    const Entry entry = old.with_value_size(value_size);
+    note_put(Table::kCurrent, {.entry = entry, .replaced = old}, Noting::kListed);
+}
+
 void Changes::copy_put(Table table, ByteView key, ByteView head, ByteView tail) {
     KVSTORE_DEBUG_ASSERT(table != Table::kMeta);
     open_->of(table).journal.put(key, head, tail);

@@ -44,6 +44,20 @@ public:
     // ---- the open period ----
 
     void note_put(Table table, const memory::MemoryTable::Written& written, Noting noting);
+    // The same with Noting::kListed, for a row of kCurrent that is about to get a new value in place.
+    void note_overwrite(const memory::Entry& old, std::size_t value_size) {
+        Period& period = *open_;
+        if ((old.marks() & period.listed_mark) == 0) {
+            note_first_overwrite(old, value_size);
+            return;
+        }
+        const std::size_t size = old.key.size() + value_size;
+        OfTable& changes = period.of(Table::kCurrent);
+        changes.removed_bytes += old.size();
+        changes.listed_row_bytes += size - old.size();
+        changes.added_bytes += size;
+        period.written_bytes += size;
+    }
     // Of a table that is not in memory.
     void copy_put(Table table, ByteView key, ByteView head, ByteView tail);
     // `erased`: the entry that memory held.
@@ -136,6 +150,7 @@ private:
     [[nodiscard]] bool has_passing() const;
     [[nodiscard]] const char* find_passing_row(std::uint64_t hash, ByteView key) const;
     void add_key(std::unique_ptr<memory::MemoryTable>& keys, ByteView key);
+    void note_first_overwrite(const memory::Entry& old, std::size_t value_size);
     void leave_list(Table table, const memory::Entry& entry);
     bool gather_some(OfTable& changes) const;
     [[nodiscard]] static Sizes sizes_of(const Period& period);

@@ -62,19 +62,18 @@ void TieredEngine::put(Table table, ByteView key, ByteView head, ByteView tail) 
 
 void TieredEngine::replace(ByteView key, ByteView head, ByteView tail) {
     memory::MemoryTable& rows = tables_.unobserved(Table::kCurrent);
-    const auto planned =
-        is_resident() ? rows.plan_overwrite(key, head.size() + tail.size()) : std::nullopt;
-    if (!planned) {
+    const std::size_t size = head.size() + tail.size();
+    if (!is_resident() || !rows.can_overwrite(key, size)) {
         put(Table::kCurrent, key, head, tail);
         return;
     }
     // Snapshots and a cut under way copy the old value here, before it is gone.
     tables_.begin_write(Table::kCurrent, key);
     if (cutter_ != nullptr) {
-        changes_.note_put(Table::kCurrent, *planned, Noting::kListed);
+        changes_.note_overwrite(rows.found_entry(), size);
         residence_.note_put();
     }
-    rows.overwrite(*planned, head, tail);
+    rows.overwrite(head, tail);
 }
 
 void TieredEngine::erase(Table table, ByteView key) {

@@ -93,6 +93,7 @@ private:
     void begin_cutting(bool is_loaded);
 
     // ---- tiered_engine_read.cc ----
+    Lookup search(Table table, ByteView key, ByteView* value);
     Lookup find_in_memory(Table table, ByteView key, ByteView* value);
     [[nodiscard]] bool is_fresh(std::uint64_t epoch) const;
     async::Task<Result<std::optional<Bytes>>> load_through_view(Table table, Bytes key);

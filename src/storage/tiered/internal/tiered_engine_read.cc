@@ -41,6 +41,13 @@ Lookup TieredEngine::find_in_memory(Table table, ByteView key, ByteView* value) 
 }
 
 Lookup TieredEngine::find(Table table, ByteView key, ByteView* value) {
+    if (table == Table::kCurrent && tables_.unobserved(Table::kCurrent).find_hinted(key, value)) {
+        return Lookup::kFound;
+    }
+    return search(table, key, value);
+}
+
+[[gnu::noinline]] Lookup TieredEngine::search(Table table, ByteView key, ByteView* value) {
     if (tables_.is_whole()) {
         return tables_.find(table, key, value) ? Lookup::kFound : Lookup::kAbsent;
     }
