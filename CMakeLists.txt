@@ -25,6 +25,7 @@ option(KVSTORE_FUZZ "Build the fuzz targets (*_fuzz.cc)" OFF)
 option(KVSTORE_COVERAGE "Instrument for source-based coverage" OFF)
 option(KVSTORE_BATCHES "Compile files in batches, in a third of the time" ON)
 set(KVSTORE_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize=")
+set(KVSTORE_PROFILE "" CACHE STRING "`generate`, or the file of a profile to optimize by")
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(KvstoreOptions)

@@ -92,6 +92,24 @@ if(KVSTORE_COVERAGE)
   target_link_options(kvstore_options INTERFACE -fprofile-instr-generate)
 endif()
 
+# Packages are optimized by a profile (tools/dev_profile.py). Only the modules that requests pass
+# get these options. The others are compiled as for `release`, so ccache has them already.
+set(kvstore_profiled_modules
+  "^(base|raft|quorum|async|metrics|env|posix|wire|storage|mvcc|rpc|replication|kv|access|http|frontend.*)$")
+set(kvstore_profile_options "")
+if(KVSTORE_PROFILE STREQUAL "generate")
+  set(kvstore_profile_options -fprofile-generate)
+  target_link_options(kvstore_options INTERFACE -fprofile-generate)
+elseif(KVSTORE_PROFILE)
+  if(NOT EXISTS ${KVSTORE_PROFILE})
+    message(FATAL_ERROR "KVSTORE_PROFILE names no file; `./dev build optimized` records a profile and uses it")
+  endif()
+  # The training cannot run everything, so code that it has missed is not optimized for size.
+  set(kvstore_profile_options -fprofile-use=${KVSTORE_PROFILE} -flto=thin -fno-plt -Wno-backend-plugin
+    "SHELL:-mllvm -pgso=false")
+  target_link_options(kvstore_options INTERFACE -flto=thin LINKER:-mllvm,-pgso=false)
+endif()
+
 # Test builds trade some speed for compile time (docs/adr/0033-ci-is-one-job-graph.md has the
 # figures). These options leave precompiled headers valid, which -O0 would not.
 set(kvstore_quick_code_generation "")

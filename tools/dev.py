@@ -39,6 +39,7 @@ def parser():
 
     add = command("setup", "install missing dependencies with apt and the clients' package managers")
     add.add_argument("--server", action="store_true", help="only what ./dev run and a release build need")
+    add.add_argument("--optimized", action="store_true", help="with --server: also for ./dev build optimized")
     add = command("build", "build a preset (release fills bin/)")
     add.add_argument("preset", nargs="?", default="release")
     add.add_argument("targets", nargs="*")
@@ -150,8 +151,9 @@ def dispatch(options):
     if command == "ci":
         return dev_ci.ci(options.suites, options.full, options.record)
     if command not in {"new", "release", "stats"}:
-        is_release_build = command == "run" or (command == "build" and options.preset == "release")
-        dev_setup.setup(verbose=command == "setup", server_only=is_release_build or getattr(options, "server", False))
+        is_release_build = command == "run" or (command == "build" and options.preset in {"release", "optimized"})
+        more = dev_setup.PROFILE_PACKAGES if getattr(options, "optimized", False) else []
+        dev_setup.setup(command == "setup", more, server_only=is_release_build or getattr(options, "server", False))
     if getattr(options, "cores", None):
         os.environ.update(dev_test.cores_settings(options.cores))
     if command == "build":

@@ -3,17 +3,21 @@
 import functools
 import json
 import os
+import pathlib
 import shutil
 from collections.abc import Sequence
 
+import dev_profile
 from dev_common import BIN, BUILD, ROOT, Failure, jobs, locked, run, say
+from dev_setup import PROFILE_PACKAGES, setup
 from job_graph import Job
 
 # Ninja stops after so many files have failed.
 KEEP_GOING = 5
 LINKS = ("kvstore-cli", "kv_store")
-# For jobs that test what ships. KVSTORE_BIN may name another server that is built already.
+# For jobs that need a fast server, or the one that ships. KVSTORE_BIN may name another that is built already.
 RELEASE_SERVER = {"KVSTORE_BIN": os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / "release/kvstore"))}
+OPTIMIZED_SERVER = {"KVSTORE_BIN": os.path.abspath(os.environ.get("KVSTORE_BIN", BUILD / "optimized/kvstore"))}
 
 
 def preset_names():
@@ -25,11 +29,28 @@ def build(preset: str = "release", targets: Sequence[str] = ()) -> None:
     if preset not in preset_names():
         raise Failure(f"unknown preset '{preset}'; available presets: {', '.join(preset_names())}")
     with locked(preset):
-        configure(preset)
+        configure(preset, *([f"-DKVSTORE_PROFILE={provide_profile()}"] if preset == "optimized" else []))
         command = ["cmake", "--build", BUILD / preset, "-j", jobs()]
         run([*command, *(["--target", *targets] if targets else []), "--", "-k", KEEP_GOING])
         if preset == "release":
             fill_bin()
+
+
+def provide_profile() -> pathlib.Path:
+    """Records one, unless the current sources have one already."""
+    profile = dev_profile.path_for_sources()
+    if not profile.exists():
+        setup(verbose=False, more=PROFILE_PACKAGES, server_only=True)
+        build("instrumented", ["kvstore"])
+        dev_profile.record(BUILD / "instrumented/kvstore", profile)
+    return profile
+
+
+def provide_optimized_server() -> pathlib.Path:
+    if "KVSTORE_BIN" not in os.environ:
+        build("optimized", ["kvstore"])
+    os.environ.update(OPTIMIZED_SERVER)
+    return pathlib.Path(OPTIMIZED_SERVER["KVSTORE_BIN"])
 
 
 def server_job_name(preset: str) -> str:
@@ -57,8 +78,8 @@ def build_jobs(preset: str, suite: str, test_targets: Sequence[str] = (), with_s
     return graph
 
 
-def configure(preset):
-    run(["cmake", "--preset", preset], quiet=True)
+def configure(preset: str, *settings: str) -> None:
+    run(["cmake", "--preset", preset, *settings], quiet=True)
 
 
 def fill_bin():

@@ -20,7 +20,7 @@ import dev_sim
 import dev_test
 import dev_tidy
 import last_passed
-from dev_build import build_jobs
+from dev_build import build_jobs, server_job_name
 from dev_common import ROOT, Counts, Failure, say, seed_of_tree
 from dev_setup import setup
 from job_costs import run_graph
@@ -41,6 +41,8 @@ TSAN_SCRIPT = "test_cores"
 TEST_SUITES = ("proofs", "unit", "tools", "process", "clients", "examples")
 # These check the files that changed since tools/last_passed.toml, and a share of the others.
 INCREMENTAL_SUITES = ("tidy", "proofs", "fuzz")
+# It runs only when another suite needs its server.
+ON_DEMAND_SUITE = "optimized-build"
 
 
 @dataclasses.dataclass
@@ -59,7 +61,7 @@ OUTSIDE_SUITES = {
     ),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
-         "CMakeLists.txt", "cmake", "cmd", "docs/start/install.md"],
+         "tools/dev_profile.py", "CMakeLists.txt", "cmake", "cmd", "docs/start/install.md"],
         dev_package.packages,
     ),
     "image": OutsideSuite(
@@ -106,6 +108,8 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
     return [
         *build_jobs("dev", "dev-build", ["all"]),
         *build_jobs("release", "release-build", ["all"]),
+        # After the release build, so that ccache has the modules that get no profile.
+        dataclasses.replace(build_jobs("optimized", ON_DEMAND_SUITE)[0], needs=[server_job_name("release")]),
         *build_jobs("fuzz", "asan", ["all"], with_server=False),
         *build_jobs("tsan", "tsan", tsan_targets),
         Job("lint", "lint", dev_lint.lint, seconds=3600),  # first, because it fails most often
@@ -164,7 +168,7 @@ def ci(suites: Sequence[str], full: bool, record: bool) -> Counts:
     if not suites:
         left_out = [] if full else sorted(set(OUTSIDE_SUITES) - set(due_outside_suites()))
         say(f"unchanged since they last passed, and not run: {', '.join(left_out) or 'none'}")
-        suites = sorted({job.suite for job in known} - set(left_out))
+        suites = sorted({job.suite for job in known} - {*left_out, ON_DEMAND_SUITE})
     counts = run_suites(suites, known)
     if record and not counts.failures:
         # A suite that this machine cannot run has not passed.

@@ -6,8 +6,7 @@ import subprocess
 import sys
 import tempfile
 
-import dev_clients
-from dev_build import RELEASE_SERVER, server_job_name
+from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import ROOT, Counts, run
 from dev_setup import setup
 from dev_test import run_reporting
@@ -29,14 +28,14 @@ def write_context(folder: pathlib.Path) -> None:
 
 
 def graph() -> list[Job]:
-    return [Job("image", "image", check, [server_job_name("release")], waits=True, env=RELEASE_SERVER)]
+    return [Job("image", "image", check, [server_job_name("optimized")], waits=True, env=OPTIMIZED_SERVER)]
 
 
 def check() -> Counts:
     if os.geteuid() != 0:
         return Counts(skips=[("image", "it needs root, for mounts and chroot")])
     setup(verbose=False, more=PACKAGES)
-    dev_clients.provide_server()
+    provide_optimized_server()
     with tempfile.TemporaryDirectory(prefix="kvstore-image-") as work:
         context = pathlib.Path(work, "context")
         write_context(context)

@@ -1,7 +1,6 @@
 """./dev package: makes all packages in build/packages. test() installs them in fresh roots."""
 
 import hashlib
-import os
 import pathlib
 import shutil
 import sys
@@ -11,10 +10,10 @@ import clients_cpp
 import clients_go
 import clients_js
 import dev_clients
-from dev_build import RELEASE_SERVER, server_job_name
+from dev_build import OPTIMIZED_SERVER, provide_optimized_server, server_job_name
 from dev_common import BUILD, ROOT, Counts, run_captured, say
 from dev_setup import setup
-from dev_test import run_reporting
+from dev_test import Run, run_reporting, script_jobs
 from job_graph import Job
 from package_debian import maintainer, make_debs
 from package_release import BUILT_IN, Release
@@ -24,6 +23,8 @@ FOLDER = BUILD / "packages"
 TOOLS = ["patchelf", *BUILT_IN]
 # The roots take about 1 GB. On a disk, their many files are slow to remove, and hold up the syncs of other tests.
 IN_MEMORY = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs "$TMPDIR" && exec "$@"', "sh"]
+# The packaged server is compiled differently, so these also run against it.
+OPTIMIZED_TESTS = ("test_kill9", "test_cluster_faults", "test_redis_differential", "test_grpc")
 
 
 def packages() -> list[str]:
@@ -36,8 +37,7 @@ def package() -> None:
     say(f"Go module: {clients_go.packaged_module()}; Debian maintainer: {maintainer()}")
     setup(verbose=False, more=TOOLS)
     libraries = dev_clients.libraries()
-    dev_clients.provide_server()
-    release = Release(pathlib.Path(os.environ["KVSTORE_BIN"]))
+    release = Release(provide_optimized_server())
     shutil.rmtree(FOLDER, ignore_errors=True)
     FOLDER.mkdir(parents=True)
     with tempfile.TemporaryDirectory(dir=BUILD) as work:
@@ -54,9 +54,14 @@ def package() -> None:
 
 
 def graph() -> list[Job]:
-    needs = [server_job_name("release"), *map(dev_clients.build_job_name, dev_clients.LANGUAGES)]
-    made = Job("make packages", "packages", package, needs, locks=dev_clients.LANGUAGES, env=RELEASE_SERVER)
-    return [made, Job("packages in fresh roots", "packages", test, [made.name], waits=True)]
+    needs = [server_job_name("optimized"), *map(dev_clients.build_job_name, dev_clients.LANGUAGES)]
+    made = Job("make packages", "packages", package, needs, locks=dev_clients.LANGUAGES, env=OPTIMIZED_SERVER)
+    scripts = [ROOT / f"tests/integration/{name}.py" for name in OPTIMIZED_TESTS]
+    return [
+        made,
+        Job("packages in fresh roots", "packages", test, [made.name], waits=True),
+        *script_jobs("packages", scripts, Run("optimized")),
+    ]
 
 
 def test() -> Counts:

@@ -17,8 +17,11 @@ libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev
 libp11-kit-dev libbenchmark-dev
 """.split()
 
-PACKAGES = SERVER_PACKAGES + """
-clang-tidy-22 clang-format-19 libclang-rt-19-dev llvm-19 procps softhsm2 libgtest-dev libgmock-dev
+# For ./dev build optimized.
+PROFILE_PACKAGES = ["llvm-19", "libclang-rt-19-dev"]
+
+PACKAGES = SERVER_PACKAGES + PROFILE_PACKAGES + """
+clang-tidy-22 clang-format-19 procps softhsm2 libgtest-dev libgmock-dev
 redis-server python3-redis python3-yaml tcl dpkg-dev nftables iproute2 strace e2fsprogs xz-utils zstd
 python3-grpcio python3-protobuf python3-websockets python3-venv
 flake8 mypy prometheus jq

@@ -10,9 +10,9 @@ WORKDIR /src
 # Packages are a layer of their own: they change seldom. The clients' tools are not needed.
 COPY dev ./
 COPY tools ./tools
-RUN ./dev setup --server
+RUN ./dev setup --server --optimized
 COPY . .
-RUN ./dev build release kvstore && deploy/docker/rootfs.sh build/release/kvstore /rootfs \
+RUN ./dev build optimized kvstore && deploy/docker/rootfs.sh build/optimized/kvstore /rootfs \
     && deploy/docker/check-size.sh /rootfs
 
 FROM scratch

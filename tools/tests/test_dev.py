@@ -137,7 +137,7 @@ class Choosing(unittest.TestCase):
         self.assertEqual(dev_setup.still_missing(listing, dev_setup.PACKAGES), dev_setup.PACKAGES[:2])
 
     def test_presets_are_those_of_the_document(self):
-        presets = ["dev", "release", "asan", "tsan", "fuzz", "coverage"]
+        presets = ["dev", "release", "instrumented", "optimized", "asan", "tsan", "fuzz", "coverage"]
         self.assertEqual(dev_build.preset_names(), presets)
 
     def test_stats_tell_tests_and_assertions_apart(self):
