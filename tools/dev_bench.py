@@ -4,7 +4,7 @@ import os
 import sys
 
 import dev_counts
-from dev_build import RELEASE_SERVER, build, manifest
+from dev_build import RELEASE_SERVER, build, manifest, provide_optimized_server
 from dev_common import BIN, BUILD, ROOT, Failure, run
 from dev_grpc import build_cpp
 from dev_raft_go import new_enough_go
@@ -16,18 +16,20 @@ MORE_PACKAGES = {
     "grpc": ["etcd-server", "nghttp2-client"],
     "security": dev_counts.PACKAGES,
 }
-# These need only the server and their packages. With KVSTORE_BIN they build nothing.
-SERVER_ONLY = {"counts": dev_counts.PACKAGES, "peers": []}
 LOAD_SOURCES = ROOT / "tests/perf/clusterload"
 
 
 def bench(name, arguments):
     """Without a name, tests/perf/run.py compares with peers; a name picks one benchmark."""
-    if name in SERVER_ONLY:
-        setup(verbose=False, more=SERVER_ONLY[name])
+    if name == "counts":
+        setup(verbose=False, more=dev_counts.PACKAGES)
         if "KVSTORE_BIN" not in os.environ:
             build("release", ["kvstore"])
-        return run([sys.executable, ROOT / f"tests/perf/{name}.py", *arguments], env=RELEASE_SERVER, check=False)
+        return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], env=RELEASE_SERVER, check=False)
+    if name == "peers":
+        provide_optimized_server()
+        tools = {"KVSTORE_LOAD": str(load_generator()), "KVSTORE_GO": new_enough_go()}
+        return run([sys.executable, ROOT / "tests/perf/peers.py", *arguments], env=tools, check=False)
     setup(verbose=False, more=[*BENCH_PACKAGES, *MORE_PACKAGES.get(name, [])])
     build("release")
     programs = {path.rsplit("/", 1)[1]: path for _, path in manifest("release", "bench")}

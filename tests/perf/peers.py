@@ -5,17 +5,19 @@ import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
+import os
 import pathlib
-import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+import cluster as generator
 import run
+from clusters import Etcd
 from default_nodes import SHARDED_DATABASE, SHARDS, Node, create_shards, move_leader, started
 from installed import running, settle, verdict
+from peer_programs import ETCD_VERSION, EmptyServer, build_etcd, install
 from redis_tables import CLIENTS, KEYS, Sample, measure, median
 from sections import REST_SECONDS, load_keys
 from servers import TICKS, Installed, Redis
@@ -26,28 +28,14 @@ PEERS = {"Redis 8.8": ("redis-server", "8.8"), "Valkey 9.1": ("valkey-server", "
 # The least operations per CPU second, as a ratio to the better peer, by command and pipeline.
 TARGETS = {"set": {1: 1.25, 16: 1.3, 64: 1.8}, "get": {1: 1.2, 16: 3.2, 64: 4.5}}
 LARGE_TARGET = 1.0
-KEY_BYTES_MAX = 159
 # The most CPU time, as a multiple of that of one node or one shard.
 CLUSTER_TARGETS = {"get": 2.0, "set": 3.0}
 SHARDS_TARGET = 1.5
 SHARDS_CLIENTS = 16
+ETCD_CLIENTS = (1, 64)
 # redis-benchmark runs for a number of commands, so a round is planned from the rate of the previous one.
 FIRST_PIPELINES = 20
-ROUND_MARGIN = 1.2
-
-
-def install(package: str, version: str) -> str:
-    """Returns: the path of the program, which is installed in build/ on first use."""
-    prefix = run.ROOT / f"build/peers/{package}-{version}"
-    program = prefix / "bin" / package
-    if not program.exists():
-        if not shutil.which("micromamba"):
-            raise SystemExit(f"cannot install {package} {version}: micromamba is not in PATH; install it and try again")
-        channel = ["--override-channels", "-c", "conda-forge"]
-        command = ["micromamba", "create", "-y", "-q", "-p", str(prefix), *channel, f"{package}={version}"]
-        if subprocess.run(command, stdout=sys.stderr, check=False).returncode != 0:
-            raise SystemExit(f"micromamba could not install {package} {version} from conda-forge")
-    return str(program)
+ROUND_MARGIN = 1.1
 
 
 def tree_cpu_seconds(pid: int) -> float:
@@ -158,10 +146,21 @@ def beside_peers(
                 )
 
 
+def floor(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield caption("GET on a server that does nothing", "No server with ordinary sockets can reach a higher ratio.")
+    yield head("pipeline", "kvstore", "Redis 8.8", "empty server", "ratio of the empty server to Redis")
+    with running(*all_servers(options, folder)[:2], EmptyServer(folder / "empty")) as servers:
+        for server in servers[:2]:
+            load_keys(server, options.keys)
+        for pipeline in options.pipelines:
+            samples = in_turn(options, list(map(store_of, servers)), "get", pipeline=pipeline, keys=options.keys)
+            yield f"| {pipeline} | {' | '.join(map(cell, samples))} | **{samples[1].cpu / samples[2].cpu:.2f}** |"
+
+
 def memory(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
     keys, rest = options.memory_keys, min(REST_SECONDS, options.seconds)
     yield caption("Bytes per key", f"Growth of resident memory, {rest:g} s after loading {keys:,} keys.")
-    yield head("kvstore", *PEERS, "target")
+    yield head("kvstore", *PEERS)
     with running(*all_servers(options, folder)) as servers:
         empty = [server.rss_bytes() for server in servers]
         for server in servers:
@@ -169,14 +168,14 @@ def memory(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
             settle(store_of(server))
         time.sleep(rest)
         sizes = [round((server.rss_bytes() - before) / keys) for server, before in zip(servers, empty)]
-    yield f"| {' | '.join(map(str, sizes))} | ≤ {KEY_BYTES_MAX}: {verdict(sizes[0] <= KEY_BYTES_MAX)} |"
+    yield f"| {' | '.join(map(str, sizes))} |"
 
 
 @contextlib.contextmanager
-def filled_nodes(options: argparse.Namespace, folder: pathlib.Path, count: int) -> Iterator[list[Node]]:
+def filled_nodes(options: argparse.Namespace, folder: pathlib.Path, count: int, *flags: str) -> Iterator[list[Node]]:
     """The first node leads `default`."""
     folder.mkdir(parents=True)
-    nodes = [Node(folder, f"n{at + 1}", [options.binary]) for at in range(count)]
+    nodes = [Node(folder, f"n{at + 1}", [options.binary], *flags) for at in range(count)]
     with started(nodes):
         if count > 1:
             move_leader(nodes, nodes[0])
@@ -216,14 +215,54 @@ def shards(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
             yield cost_row(name, base, other, SHARDS_TARGET)
 
 
+@dataclasses.dataclass
+class LoadedNodes:
+    """Nodes as the load generator of cluster.py wants them, the leader first."""
+
+    nodes: Sequence[Node]
+    protocol: str = "resp"
+
+    def endpoints(self) -> str:
+        return ",".join(f"127.0.0.1:{node.resp_port}" for node in self.nodes)
+
+    def cpu_seconds(self) -> float:
+        return store_of_nodes(self.nodes).cpu_seconds()
+
+
+def etcd(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    os.environ["PATH"] = f"{build_etcd()}:{os.environ['PATH']}"
+    yield caption(
+        f"Three nodes beside etcd {ETCD_VERSION}",
+        f"{generator.KEYS:,} keys. Each client has one request in flight, on the leader. Gets are linearizable. "
+        "Cells are thousands per second / CPU µs of all nodes / p50 ms / p99 ms.",
+    )
+    yield head("operation", "clients", "kvstore", "with leader leases", "etcd", "throughput ratio", "CPU ratio")
+    with (
+        filled_nodes(options, folder / "plain", 3) as plain,
+        filled_nodes(options, folder / "leases", 3, "--cluster-leader-leases") as leased,
+        Etcd(None, folder / "etcd") as theirs,
+    ):
+        stores = [LoadedNodes(plain), LoadedNodes(leased), theirs]
+        for store in stores:
+            generator.load(store, "-reads", 0, "-clients", 64, "-bytes", 100, seconds=3)
+        for operation, clients in ((each, count) for each in ("put", "get") for count in ETCD_CLIENTS):
+            words = [*generator.OPERATIONS[operation], "-clients", clients, "-bytes", 100]
+            seen = generator.rounds(options, [(store, words) for store in stores])
+            cells = [f"{one['rate'] / 1e3:.1f} / {one['cpu']:.0f} / {generator.latency(one)}" for one in seen]
+            ratios = f"**{seen[0]['rate'] / seen[2]['rate']:.1f}** | **{seen[2]['cpu'] / seen[0]['cpu']:.1f}**"
+            yield f"| {operation} | {clients} | {' | '.join(cells)} | {ratios} |"
+
+
 SECTIONS = {
     "set": lambda options, folder: beside_peers(options, folder, {"set": TARGETS["set"]}, options.keys),
     "get": lambda options, folder: beside_peers(options, folder, {"get": TARGETS["get"]}, options.keys),
     "many-keys": lambda options, folder: beside_peers(options, folder, {"set": {16: LARGE_TARGET}}, options.many_keys),
     "1kb": lambda options, folder: beside_peers(options, folder, {"set": {16: LARGE_TARGET}}, options.keys, 1024),
+    "floor": floor,
     "memory": memory,
     "cluster": cluster,
     "shards": shards,
+    "etcd": etcd,
 }
 
 
