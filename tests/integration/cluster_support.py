@@ -54,6 +54,11 @@ class ClusterNode(Server):
         words[words.index("--peer-addr") + 1] = f"127.0.0.1:{self.peer_port}"
         return words
 
+    def keep_ports(self) -> None:
+        """Call before the first start. A port that Linux chose may go to another socket while the node is down."""
+        for name, port in zip(("resp", "http", "grpc"), free_ports(3), strict=True):
+            self.flags += [f"--{name}-addr", f"127.0.0.1:{port}"]
+
     @property
     def peer_address(self):
         return f"127.0.0.1:{self.peer_port}"
@@ -76,10 +81,11 @@ class ClusterTestCase(ServerTestCase):
         self.addCleanup(node.kill)
         return node
 
-    def cluster(self, count, *flags, place=None, settled=True):
+    def cluster(self, count, *flags, place=None, settled=True, keeps_ports=False):
         """`count` new nodes as one cluster. `place(name)`: where each has its data.
 
         With `settled=False` it returns as soon as all nodes serve.
+        With `keeps_ports` the addresses for clients stay over a restart.
         """
         ports = free_ports(count)
         names = [f"n{i + 1}" for i in range(count)]
@@ -92,6 +98,8 @@ class ClusterTestCase(ServerTestCase):
         ]
         for node in nodes:
             node.data_dir = place(node.name) if place else node.data_dir
+            if keeps_ports:
+                node.keep_ports()
             node.spawn()
         for node in nodes:
             node.wait_ready()

@@ -116,12 +116,7 @@ class DebianOnACluster(ClusterTestCase):
         index = dict(list(read_index().items())[:PACKAGES])
         if len(index) < 1000:
             self.skipTest("no package lists here; `apt-get update` as root makes them")
-        nodes = self.cluster(3)
-        for node in nodes:
-            # Addresses stay over a restart, as they do for a real client.
-            node.flags += [
-                "--resp-addr", f"127.0.0.1:{node.resp_port}", "--http-addr", f"127.0.0.1:{node.http_port}",
-            ]  # fmt: skip
+        nodes = self.cluster(3, keeps_ports=True)
         loader = Loader(nodes[0], index)
         killer, reader = Killer(nodes, loader), Reader(nodes[1], loader)
         begin = time.monotonic()
