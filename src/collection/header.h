@@ -1,0 +1,47 @@
+// The value of a collection's own record. docs/internals/collections.md has the layout.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+
+namespace kvstore::collection {
+
+// What a write did, for keyspace notifications. The numbers are stored.
+enum class Event : std::uint8_t {
+    kNone = 0,
+    kHset = 1,
+    kHdel = 2,
+    kHincrby = 3,
+    kHincrbyfloat = 4,
+    kSadd = 5,
+    kSrem = 6,
+    kSpop = 7,
+    kSinterstore = 8,
+    kSunionstore = 9,
+    kSdiffstore = 10,
+    kRestore = 11,
+};
+
+// As Redis names it, such as "hset". Empty for an unknown number.
+[[nodiscard]] std::string_view event_name(Event event);
+
+struct EventRun {
+    Event event = Event::kNone;
+    std::uint32_t count = 0;
+};
+
+// These take any bytes. A malformed header gives 0, false or nothing.
+
+// The id of its pages; 0: it has none.
+[[nodiscard]] std::uint64_t id_of(ByteView header) noexcept;
+// The number of its elements.
+[[nodiscard]] std::uint64_t length_of(ByteView header) noexcept;
+// The events of the log entry that wrote it, in order.
+[[nodiscard]] std::vector<EventRun> events_of(ByteView header);
+// Whether Table::finish() can keep its events and add one more.
+[[nodiscard]] bool has_room_for_event(ByteView header) noexcept;
+
+}  // namespace kvstore::collection
