@@ -41,7 +41,9 @@ struct EventRun {
 [[nodiscard]] std::uint64_t length_of(ByteView header) noexcept;
 // The events of the log entry that wrote it, in order.
 [[nodiscard]] std::vector<EventRun> events_of(ByteView header);
-// Whether Table::finish() can keep its events and add one more.
+// Whether Table::finish() can keep its events and add one more. An empty header has room.
 [[nodiscard]] bool has_room_for_event(ByteView header) noexcept;
+// The same for a known event. A repeat of the last event always has room.
+[[nodiscard]] bool has_room_for_event(ByteView header, Event event) noexcept;
 
 }  // namespace kvstore::collection

@@ -8,6 +8,8 @@
 #include "base/bytes.h"
 #include "base/callback.h"
 #include "collection/header.h"
+#include "collection/internal/header_codec.h"
+#include "collection/internal/tree.h"
 #include "collection/pages.h"
 
 namespace kvstore::collection {
@@ -27,6 +29,7 @@ struct Element {
 // nothing and find nothing, and the caller must discard what was written.
 //
 // Lifetime  One command. `header` and `pages` outlive it. Views last until the next call.
+//           It keeps views of `pages` between calls, so each table needs its own Pages object.
 class Table {
 public:
     // An empty `header` starts a new table.
@@ -44,6 +47,7 @@ public:
     void visit(Callback<bool(Element element)> visitor);
     // Visits about `count` elements from `cursor` on; 0 is the start. Without pages it visits all.
     // An element that stays in the table is visited once, whatever else changes between the calls.
+    // If the table loses its pages meanwhile, the last call visits some elements a second time.
     // Returns: the next cursor, below 2^63; 0 at the end.
     std::uint64_t scan(std::uint64_t cursor, std::size_t count, Callback<void(Element)> visitor);
 
@@ -57,6 +61,25 @@ public:
     // With `keeps_events`, `event` follows those of the old header, which must have room for it.
     // Requires: it is the last call.
     [[nodiscard]] Bytes finish(Event event, bool keeps_events);
+
+private:
+    // Nullopt: the header is malformed.
+    Table(Pages& pages, NodeSizes sizes, const std::optional<Header>& header);
+
+    [[nodiscard]] std::uint64_t hash_of(ByteView name) const;
+    [[nodiscard]] std::optional<Entry> locate(ByteView name);
+    [[nodiscard]] std::optional<std::size_t> lower_bound(std::uint64_t hash, ByteView name);
+    template <typename Visitor>
+    bool visit_from(std::size_t offset, Visitor visitor);
+    void move_to_pages();
+
+    Pages* pages_;
+    std::size_t root_leaf_max_;
+    EventRuns events_;  // of the old header
+    Tree tree_;
+    // Where the last call found an element in the current leaf, or 0. A put() or erase() of that
+    // element then needs no search.
+    std::size_t found_offset_ = 0;
 };
 
 // Copies all pages of `header` under a new id, without decoding their elements.

@@ -1,0 +1,1 @@
+kvstore_module(collection DEPS base)

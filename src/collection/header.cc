@@ -1,0 +1,56 @@
+#include "collection/header.h"
+
+#include <optional>
+
+#include "collection/internal/header_codec.h"
+
+namespace kvstore::collection {
+
+std::string_view event_name(Event event) {
+    switch (event) {
+        case Event::kNone: break;
+        case Event::kHset: return "hset";
+        case Event::kHdel: return "hdel";
+        case Event::kHincrby: return "hincrby";
+        case Event::kHincrbyfloat: return "hincrbyfloat";
+        case Event::kSadd: return "sadd";
+        case Event::kSrem: return "srem";
+        case Event::kSpop: return "spop";
+        case Event::kSinterstore: return "sinterstore";
+        case Event::kSunionstore: return "sunionstore";
+        case Event::kSdiffstore: return "sdiffstore";
+        case Event::kRestore: return "restore";
+    }
+    return {};
+}
+
+std::uint64_t id_of(ByteView header) noexcept {
+    const std::optional<Header> decoded = decode_header(header);
+    return decoded ? decoded->paging.id : 0;
+}
+
+std::uint64_t length_of(ByteView header) noexcept {
+    const std::optional<Header> decoded = decode_header(header);
+    return decoded ? decoded->length : 0;
+}
+
+std::vector<EventRun> events_of(ByteView header) {
+    const std::optional<Header> decoded = decode_header(header);
+    if (!decoded) {
+        return {};
+    }
+    const EventRun* const first = decoded->events.runs.data();
+    return {first, first + decoded->events.size};
+}
+
+bool has_room_for_event(ByteView header) noexcept {
+    const std::optional<Header> decoded = decode_header(header);
+    return decoded ? decoded->events.size < kEventRunsMax : header.empty();
+}
+
+bool has_room_for_event(ByteView header, Event event) noexcept {
+    const std::optional<Header> decoded = decode_header(header);
+    return decoded ? decoded->events.has_room_for(event) : header.empty();
+}
+
+}  // namespace kvstore::collection

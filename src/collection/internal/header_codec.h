@@ -1,0 +1,40 @@
+// The bytes of a header. docs/internals/collections.md has the layout.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "base/bytes.h"
+#include "collection/header.h"
+#include "collection/internal/tree.h"
+
+namespace kvstore::collection {
+
+inline constexpr std::size_t kEventRunsMax = 8;
+// Of lengths and page numbers in a header. It is so far from overflow that adding needs no check.
+inline constexpr std::uint64_t kNumberMax = std::uint64_t{1} << 62U;
+
+struct EventRuns {
+    [[nodiscard]] bool has_room_for(Event event) const noexcept;
+    // Requires: has_room_for(event).
+    void add(Event event) noexcept;
+
+    std::array<EventRun, kEventRunsMax> runs;
+    std::size_t size = 0;
+};
+
+struct Header {
+    Paging paging;
+    std::uint64_t change_tag = 0;  // stored only with an id
+    std::uint64_t length = 0;
+    ByteView root = kEmptyLeaf;
+    EventRuns events;
+};
+
+// Takes any bytes, in constant time. Of the root it checks only the height and the size.
+[[nodiscard]] std::optional<Header> decode_header(ByteView bytes) noexcept;
+[[nodiscard]] Bytes encode_header(const Header& header);
+
+}  // namespace kvstore::collection
