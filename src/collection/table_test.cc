@@ -115,12 +115,12 @@ void expect_same_elements(Table& table, const Model& model, Random& random) {
     }
 }
 
-// One random call on both. Of 10 changes, `puts` are puts.
-void step_both(Table& table, Model& model, Random& random, std::uint64_t seed, unsigned puts) {
+// One random call on both. Of 10 changes, `put_share` store a value.
+void step_both(Table& table, Model& model, Random& random, std::uint64_t seed, unsigned put_share) {
     const std::uint64_t number = random.below(150);
     Bytes name = number < 25 && seed != 0 ? colliding_name(seed, number) : std::to_string(number);
     name.resize(number == 25 ? 0 : name.size() + (number % 31 == 30 ? 200 : 0));
-    if (puts < 5 && !model.empty() && random.chance(1, 2)) {
+    if (put_share < 5 && !model.empty() && random.chance(1, 2)) {
         name = table.at(random.below(model.size())).name;
     }
     if (random.chance(1, 3)) {
@@ -131,7 +131,7 @@ void step_both(Table& table, Model& model, Random& random, std::uint64_t seed, u
     if (random.chance(1, 10)) {
         return;  // The next change then follows a find() of another name.
     }
-    if (random.chance(puts, 10)) {
+    if (random.chance(put_share, 10)) {
         const Bytes value(random.below(random.chance(1, 20) ? 300 : 6),
                           static_cast<char>(random.below(256)));
         ASSERT_EQ(table.put(name, value), model.insert_or_assign(name, value).second);
