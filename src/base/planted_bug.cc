@@ -142,6 +142,13 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "cluster-counts-dead-voter",
     "kv-position-ignores-cluster",
     "kv-undo-infers-expiry",
+    "pages-lack-drop-marker",
+    "program-skips-read-conditions",
+    "program-ignores-pending",
+    "program-mispredicts",
+    "program-retries-unnumbered",
+    "program-reads-unconfirmed",
+    "pages-keep-change-tag",
 };
 static_assert(!kNames.back().empty(), "every planted bug has a name");
 

@@ -145,6 +145,14 @@ void Kv::tend_ledger(ShardId id) {
     }
 }
 
+replication::ProgramSite Kv::program_site(ShardId id) {
+    const ShardHandle shard = is_open() ? keyspaces().find_shard(id) : nullptr;
+    if (shard == nullptr || shard->is_gone()) {
+        return {};
+    }
+    return {.runner = programs_.runner(), .from = shard->range_start(), .to = shard->range_end()};
+}
+
 Revision Kv::history_floor(ShardId id, std::uint64_t bytes) {
     // While it opens, it has not read the floors yet.
     return !is_home() || is_open() ? kv::history_floor(*view(), id, bytes) : Revision();

@@ -14,6 +14,7 @@
 #include "kv/data/writes.h"
 #include "kv/lease/leases.h"
 #include "kv/past/moment.h"
+#include "kv/programs/programs.h"
 #include "kv/quorum/leaderless.h"
 #include "kv/shard/admission.h"
 #include "kv/shard/proposer.h"
@@ -63,6 +64,7 @@ public:
     [[nodiscard]] ShardReader& shard_reader() { return reader_; }
     [[nodiscard]] Reads& reads() { return reads_; }
     [[nodiscard]] Writes& writes() { return writes_; }
+    [[nodiscard]] Programs& programs() { return programs_; }
     [[nodiscard]] Transactions& transactions() { return transactions_; }
     [[nodiscard]] Snapshots& snapshots() { return snapshots_; }
     [[nodiscard]] Watches& watches() { return watches_; }
@@ -105,6 +107,7 @@ private:
     void on_ask(ShardId shard, rpc::Received request, rpc::Responder responder) override;
     void tend_ledger(ShardId id) override;
     Revision history_floor(ShardId id, std::uint64_t bytes) override;
+    replication::ProgramSite program_site(ShardId id) override;
 
     Kv& home_;
     Admission admission_{*this, is_home() ? nullptr : &home_.admission_};
@@ -116,6 +119,7 @@ private:
     Snapshots snapshots_{reader_};
     Reads reads_{reader_, leaderless_};
     Writes writes_{transactions_, leaderless_};
+    Programs programs_{reader_, writes_, is_home() ? nullptr : &home_.programs_};
     Watches watches_{reader_, snapshots_};
     Past past_{reader_};
 

@@ -8,21 +8,15 @@
 #include "mvcc/internal/condition.h"
 
 namespace kvstore::mvcc::internal {
-namespace {
-
-// Buffers beyond this are given back after the command that needed them.
-constexpr std::size_t kKeptRoomMax = 256U << 10U;
-
-}  // namespace
 
 Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
-    : engine_(engine), state_(state), ledger_(ledger), writer_(engine, state, ledger) {}
+    : KeyOperations(writer_), engine_(engine), state_(state), ledger_(ledger), writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 28> kKinds = {{
+    static constexpr std::array<Kind, 30> kKinds = {{
         {},
-        {.handler = &Applier::get, .on_one_key = true},
-        {.handler = &Applier::put, .on_one_key = true},
+        {.handler = &Applier::get_and_note_clock, .on_one_key = true},
+        {.handler = &Applier::put_if_leased, .on_one_key = true},
         {.handler = &Applier::erase, .on_one_key = true},
         {.handler = &Applier::erase_range},
         {.handler = &Applier::increment, .on_one_key = true},
@@ -48,6 +42,8 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::load},
         {.handler = &Applier::end_load},
         {.handler = &Applier::reopen},
+        {.handler = &Applier::refuse_unlogged},
+        {.handler = &Applier::edit, .on_one_key = true},
     }};
     static_assert(kKinds.size() == kOperationTraits.size() + 1);
     const auto at = static_cast<std::size_t>(kind);
@@ -86,7 +82,8 @@ Result<std::optional<bool>> Applier::admit_command(ApplySink* sink) {
     }
     KVSTORE_TRY(const bool hold, all_hold(command_.conditions));
     if (const auto& control = command_.control;
-        control && control->step != Step::kNone && control->expects_held != hold) {
+        control && (control->step != Step::kNone || control->is_of_programs) &&
+        control->expects_held != hold) {
         end_command(hold, sink);
         return std::optional<bool>();
     }
@@ -116,7 +113,7 @@ Status Applier::run_operations(bool conditions_held, ApplySink* sink) {
 }
 
 void Applier::tell_operation(std::size_t at, ApplySink* sink) {
-    if (decision_ != nullptr) [[unlikely]] {
+    if (decision_ != nullptr && !decision_->is_of_programs) [[unlikely]] {
         decision_->outcome.on_operation(at, result_);
         ++decision_->operation_count;
     }
@@ -224,6 +221,12 @@ Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
             }
             continue;
         }
+        if (condition.condition.kind == ConditionKind::kShardRevision) [[unlikely]] {
+            if (condition.condition.revision != state_.revision) {
+                return false;
+            }
+            continue;
+        }
         KVSTORE_TRY_OK(writer_.look_up(condition.key, found_));
         if (!holds(condition.condition, found_)) {
             return false;
@@ -275,42 +278,10 @@ Status Applier::apply_operation(const Operation& operation) {
         if (!admitted) {
             return {};
         }
-        if (operation.wants_previous && found_.present) {
-            keep_previous();
-        }
     } else {
         writer_.hide_rows();
     }
     return (this->*kind.handler)(operation);
-}
-
-Result<bool> Applier::admit(const Operation& operation, ByteView key) {
-    KVSTORE_TRY_OK(writer_.look_up(key, found_));
-    result_.had_previous = found_.present;
-    if (holds(operation.condition, found_) || planted_bug(PlantedBug::kMvccSkipsConditions)) {
-        return true;
-    }
-    refuse(Code::kConflict);
-    if (found_.present) {
-        result_.previous = found_.record;
-    }
-    return false;
-}
-
-// The record's bytes in the engine last only until the operation writes.
-void Applier::keep_previous() {
-    previous_.assign(found_.stored);
-    const std::size_t head_size = found_.stored.size() - found_.record.value.size();
-    result_.previous = found_.record;
-    result_.previous->value = ByteView(previous_).substr(head_size);
-}
-
-void Applier::release_room() {
-    for (Bytes* room : {&previous_, &value_}) {
-        if (room->capacity() > kKeptRoomMax) {
-            Bytes().swap(*room);
-        }
-    }
 }
 
 }  // namespace kvstore::mvcc::internal

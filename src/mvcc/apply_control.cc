@@ -107,8 +107,11 @@ Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
     const auto found = control.request.is_set() && !planted_bug(PlantedBug::kRequestIsDoneAgain)
                            ? ledger_.requests.find(control.request)
                            : std::nullopt;
-    if (!found || sink == nullptr) {
-        return found.has_value();
+    if (!found || (control.is_numbered && found->fingerprint < control.fingerprint)) {
+        return false;
+    }
+    if (sink == nullptr) {
+        return true;
     }
     reach(Landmark::kRequestRepeated);
     if (found->fingerprint != control.fingerprint) {
@@ -122,7 +125,7 @@ Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
         const Bytes outcome(found->outcome);
         const Bytes note(found->note);
         const auto appendix =
-            control.step != Step::kNone ? std::optional<ByteView>(note) : std::nullopt;
+            control.step != Step::kNone || control.is_of_programs ? std::optional<ByteView>(note) : std::nullopt;
         Retelling retelling(*sink, appendix, /*is_repeat=*/true);
         KVSTORE_TRY_OK(replay_outcome(outcome, &retelling));
     }

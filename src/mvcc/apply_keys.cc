@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/coding.h"
 #include "base/landmark.h"
 #include "base/planted_bug.h"
 #include "mvcc/internal/applier.h"
@@ -9,105 +10,99 @@
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/page_key.h"
+#include "mvcc/programs/edit.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
 
 using storage::Table;
 
+bool is_valid(const Edit& edit, ByteView key, std::size_t old_size, std::size_t middle_size) {
+    const bool has_known_cause =
+        edit.cause == Change::Cause::kNone ||
+        (edit.cause >= Change::Cause::kIncrement && edit.cause <= Change::Cause::kMovedFrom &&
+         edit.is_erase == (edit.cause == Change::Cause::kMovedFrom));
+    return is_known(edit.kind) && has_known_cause &&
+           (edit.is_erase || (edit.kind == ValueKind::kPage) == is_page_key(key)) &&
+           edit.front + edit.back <= old_size &&
+           edit.front + middle_size + edit.back <= kValueBytesMax;
+}
+
 }  // namespace
 
-Status Applier::erase(const Operation& operation) {
+Status Applier::get_and_note_clock(const Operation& operation) {
+    if (operation.expiry_mode != ExpiryMode::kAt) {
+        return get(operation);
+    }
     if (found_.present) {
-        writer_.erase(operation.key, found_, Change::Kind::kDelete);
-        result_.changed = true;
-        result_.number = 1;
-    }
-    return {};
-}
-
-bool Applier::takes_expiry(const Operation& operation) const {
-    const std::uint64_t now = found_.record.expires_at_ms;
-    const std::uint64_t then = operation.expires_at_ms;
-    switch (operation.expiry_condition) {
-        case ExpiryCondition::kAlways: return true;
-        case ExpiryCondition::kOnlyIfNone: return now == 0;
-        case ExpiryCondition::kOnlyIfSome: return now != 0;
-        case ExpiryCondition::kOnlyIfGreater: return now != 0 && then > now;
-        case ExpiryCondition::kOnlyIfLess: return now == 0 || then < now;
-        case ExpiryCondition::kOnlyIfSomeAndLess: return now != 0 && then < now;
-    }
-    return false;
-}
-
-Status Applier::set_expiry(const Operation& operation) {
-    if (!found_.present) {
-        refuse(Code::kNotFound);
-        return {};
-    }
-    const bool has_none_to_clear =
-        operation.expiry_mode == ExpiryMode::kClear && found_.record.expires_at_ms == 0;
-    const bool is_refused = operation.expiry_mode == ExpiryMode::kAt && !takes_expiry(operation);
-    if (has_none_to_clear || is_refused) {
-        refuse(Code::kConflict);
-        result_.previous = found_.record;
-        return {};
-    }
-    if (operation.expiry_mode == ExpiryMode::kKeep) {
-        return {};
-    }
-    value_.assign(found_.record.value);
-    Operation with_lease = operation;
-    with_lease.lease = operation.lease != 0 ? operation.lease : found_.record.lease;
-    write(with_lease, value_);
-    return {};
-}
-
-// Also copies, which differ in what becomes of the source.
-Status Applier::move(const Operation& operation) {
-    const ByteView from = operation.key;
-    const ByteView to = operation.argument;
-    Found source;
-    KVSTORE_TRY_OK(writer_.look_up(from, source));
-    if (!source.present) {
-        refuse(Code::kNotFound);
-        return {};
-    }
-    // Its bytes last only until the destination is looked up; its head goes with the copy, since
-    // the digest needs it.
-    value_.assign(source.stored);
-    const std::size_t head_size = source.stored.size() - source.record.value.size();
-    source.stored = value_;
-    source.record.value = source.stored.substr(head_size);
-
-    KVSTORE_TRY(const bool admitted, admit(operation, to));
-    if (!admitted || from == to) {
-        return {};
-    }
-    if (operation.wants_previous && found_.present) {
         keep_previous();
     }
-    // The destination first: its bytes are still those that were looked up.
-    Record record;
-    record.value = source.record.value;
-    record.kind = source.record.kind;
-    record.expires_at_ms = source.record.expires_at_ms;
-    const bool is_move = operation.kind == OperationKind::kMove;
-    // Or a client that may only read a key would get a share in its lease.
-    record.lease = is_move || !is_lease(source.record.lease) ? source.record.lease : 0;
-    writer_.put(to, found_, record, traits_of(operation.kind).event);
-    if (is_move) {
-        writer_.erase(from, source, Change::Kind::kDelete, Change::Cause::kMovedFrom);
-    }
-    result_.changed = true;
+    state_.clock_ahead_ms = operation.delta;
+    value_.clear();
+    put_varint(value_, zigzag_encode(operation.delta));
+    engine_.put(Table::kMeta, kClockKey, value_);
     return {};
+}
+
+Status Applier::put_if_leased(const Operation& operation) {
+    if (operation.delta == kLeaseFailsAlone) [[unlikely]] {
+        refuse(check_lease(operation));
+    }
+    return result_.code == Code::kOk ? put(operation) : Status();
+}
+
+// The old record may have expired since the program read it.
+Status Applier::edit(const Operation& operation) {
+    const Edit edit = Edit::unpack(operation.delta);
+    const ByteView old = found_.record.value;
+    if (!is_valid(edit, operation.key, old.size(), operation.argument.size())) {
+        refuse(Code::kInvalidArgument);
+        return {};
+    }
+    result_.changed = found_.exists || !edit.is_erase;
+    if (edit.is_erase) {
+        if (found_.exists) {
+            writer_.erase(operation.key, found_, Change::Kind::kDelete, edit.cause);
+        }
+        return {};
+    }
+    const bool keeps = operation.expiry_mode == ExpiryMode::kKeep;
+    Record record;
+    record.kind = edit.kind;
+    record.expires_at_ms = keeps ? found_.record.expires_at_ms : operation.expires_at_ms;
+    record.lease = keeps ? found_.record.lease : operation.lease;
+    record.value = operation.argument;
+    if (edit.front + edit.back > 0) {
+        record.value = value_.assign(old.substr(0, edit.front))
+                           .append(operation.argument)
+                           .append(old.substr(old.size() - edit.back));
+    }
+    writer_.put(operation.key, found_, record, edit.cause);
+    return {};
+}
+
+Status Applier::refuse_unlogged(const Operation& /*operation*/) {
+    refuse(Code::kInvalidArgument);
+    return {};
+}
+
+// A staged write may have renewed the marker since the leader looked at it.
+Result<bool> Applier::is_dropped(ByteView page_key) {
+    const std::optional<PageName> page = parse_page_key(page_key);
+    if (!page) {
+        return false;
+    }
+    make_page_key(page->owner, {.id = page->address.id, .number = 0}, value_);
+    KVSTORE_TRY_OK(writer_.look_up(value_, found_));
+    return found_.exists && !found_.present;
 }
 
 Status Applier::expire(const Operation& operation) {
+    KVSTORE_TRY(const bool is_dropped_page, is_dropped(operation.key));
     KVSTORE_TRY_OK(writer_.look_up(operation.key, found_));
     result_.had_previous = found_.present;
-    const bool is_the_same =
-        !found_.present && found_.record.mod_revision == operation.condition.revision;
+    const bool is_the_same = (!found_.present || is_dropped_page) && found_.record.mod_revision == operation.condition.revision;
     if (!found_.exists || is_locked(operation.key) ||
         (!is_the_same && !planted_bug(PlantedBug::kMvccExpiresRewritten))) {
         refuse(Code::kConflict);
@@ -141,7 +136,7 @@ Status Applier::erase_range(const Operation& operation) {
         if (!slice.has_more) {
             return {};
         }
-        next = slice.keys.back() + '\0';
+        next = next_to_delete(slice.keys.back(), operation.argument);
     }
     *unfinished_ = LongDelete{.before = before,
                               .from = Bytes(operation.key),
@@ -154,7 +149,7 @@ Status Applier::erase_range(const Operation& operation) {
 bool Applier::can_erase_all() const {
     const bool logs_own_writes =
         !writer_.has_changed() || state_.compacted_revision < state_.revision;
-    const bool has_numbers = state_.key_count <= std::numeric_limits<std::uint32_t>::max() / 2;
+    const bool has_numbers = state_.record_count() <= std::numeric_limits<std::uint32_t>::max() / 2;
     return !writer_.keeps_history() ||
            (state_.level >= kClearingLevel && logs_own_writes && has_numbers);
 }
@@ -167,7 +162,7 @@ Status Applier::erase_all() {
     if (state_.expiring_key_count > 0) {
         KVSTORE_TRY(expired, count_expired(*engine_.view(), state_, writer_.now_ms()));
     }
-    if (state_.key_count > 0) {
+    if (state_.record_count() > 0) {
         result_.number += static_cast<std::int64_t>(state_.key_count - expired);
         result_.changed = true;
         writer_.erase_all();
@@ -196,14 +191,17 @@ Status Applier::erase_own_writes() {
     }
     for (const Bytes& key : keys) {
         KVSTORE_TRY_OK(writer_.look_up(key, found_));
+        // The clearing takes the pages too, and would spare a new drop marker.
+        writer_.skip_drop_markers(/*skips=*/true);
         erase_found(key);
+        writer_.skip_drop_markers(/*skips=*/false);
     }
     return {};
 }
 
 void Applier::erase_found(ByteView key) {
     if (found_.exists) {
-        result_.number += found_.present ? 1 : 0;
+        result_.number += found_.present && found_.record.kind != ValueKind::kPage ? 1 : 0;
         result_.changed = true;
         writer_.erase(key, found_, found_.present ? Change::Kind::kDelete : Change::Kind::kExpire);
     }
@@ -211,6 +209,9 @@ void Applier::erase_found(ByteView key) {
 
 Status Applier::erase_keys(const std::vector<Bytes>& keys) {
     for (const Bytes& key : keys) {
+        if (is_page_key(key)) {
+            continue;  // it goes with its collection
+        }
         KVSTORE_TRY_OK(writer_.look_up(key, found_));
         if (!found_.exists && !found_.was_cleared) {
             return corruption("a view shows a key that the engine does not find:", key);

@@ -12,7 +12,7 @@ Status Applier::tell_digest(const Operation& /*operation*/) {
 Status Applier::begin_load(const Operation& operation) {
     const Revision revision(static_cast<std::uint64_t>(operation.delta));
     if (!ledger_.is_loading()) {
-        if (operation.delta <= 0 || revision <= state_.revision || state_.key_count != 0 ||
+        if (operation.delta <= 0 || revision <= state_.revision || state_.record_count() != 0 ||
             state_.is_closed()) {
             refuse(Code::kConflict);
             return {};
@@ -32,7 +32,8 @@ Status Applier::load(const Operation& operation) {
     const std::optional<Record> record = decode_record(operation.argument);
     if (!ledger_.is_loading() || writer_.keeps_history()) {
         refuse(Code::kConflict);
-    } else if (!record || record->version > ledger_.loading_since || record->version_count == 0 ||
+    } else if (!record || (record->kind != ValueKind::kString && state_.level < kCollectionLevel) ||
+               record->version > ledger_.loading_since || record->version_count == 0 ||
                record->mod_revision > state_.revision ||
                record->mod_revision <= writer_.clearings().cleared_below()) {
         refuse(Code::kInvalidArgument);

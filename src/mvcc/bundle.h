@@ -47,7 +47,8 @@ inline constexpr std::size_t kBundleHeadBytes = 3;
 [[nodiscard]] constexpr bool may_be_bundled(const Operation& operation) noexcept {
     const OperationTraits& traits = traits_of(operation.kind);
     return traits.target == Target::kKey && traits.growth != Growth::kValue &&
-           operation.kind != OperationKind::kSetExpiry && is_for_clients(operation);
+           operation.kind != OperationKind::kSetExpiry && operation.kind != OperationKind::kEdit &&
+           is_for_clients(operation);
 }
 // Also false for the steps of a transaction, which a new leader looks for in its log.
 [[nodiscard]] bool may_be_bundled(const Command& command) noexcept;

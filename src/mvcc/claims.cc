@@ -3,10 +3,14 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mvcc/page_key.h"
+
 namespace kvstore::mvcc {
 
 void add_claims(const Operation& operation, std::vector<txn::Claim>& claims) {
-    if (!is_for_clients(operation)) {
+    // A page changes only together with its header, whose claim covers it.
+    if (!is_for_clients(operation) || 
+        (operation.kind == OperationKind::kEdit && is_page_key(operation.key))) {
         return;
     }
     const OperationTraits& traits = traits_of(operation.kind);
@@ -23,6 +27,10 @@ void add_claims(const Operation& operation, std::vector<txn::Claim>& claims) {
 std::vector<txn::Claim> claims_of(const Command& command) {
     std::vector<txn::Claim> claims;
     for (const auto& [key, condition] : command.conditions) {
+        if (condition.kind == ConditionKind::kShardRevision) {
+            claims.push_back({.is_range = true});
+            continue;
+        }
         const bool is_range = condition.kind == ConditionKind::kRange;
         claims.push_back({.key = key, .end = condition.value, .is_range = is_range});
     }

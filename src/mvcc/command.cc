@@ -153,9 +153,13 @@ Level level_of(const Command& command) noexcept {
     const auto is_range = [](const KeyCondition& test) {
         return test.condition.kind == ConditionKind::kRange;
     };
+    const auto is_newest = [](const KeyCondition& test) {
+        return test.condition.kind > ConditionKind::kRange;
+    };
     Level level = kFirstLevel;
-    if (command.control && command.control->is_all_or_nothing) {
-        level = kAllOrNothingLevel;
+    if ((command.control && command.control->has_flags()) ||
+        std::ranges::any_of(command.conditions, is_newest)) {
+        level = Level(3);
     } else if (!is_short || command.control || std::ranges::any_of(command.conditions, is_range)) {
         level = Level(2);
     }

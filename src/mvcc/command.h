@@ -50,6 +50,12 @@ enum class ConditionKind : std::uint8_t {
     // Of level 2, for a command: the keys up to `value` (exclusive; empty: to the last) have the
     // txn::RangeSum `revision`. With 0 it holds, and only claims them.
     kRange = 10,
+    // ---- of level 3 ----
+    // The stored record has the fingerprint `revision` (programs/edit.h), even if it has expired
+    // meanwhile. 0: absent.
+    kFingerprint = 11,
+    kShardRevision = 12,  // for a command: the shard is at `revision`. It claims all keys
+    kAbsentOrValueNot = 13,
 };
 
 struct Condition {
@@ -112,6 +118,9 @@ struct Command {
 // The level from which a shard accepts an operation or a command. Anything that is added to a
 // command (a kind, a field, a value of an enum) belongs to the newest level.
 [[nodiscard]] constexpr Level level_of(const Operation& operation) noexcept {
+    if (operation.condition.kind > ConditionKind::kRange) {
+        return Level(3);
+    }
     const Level level = traits_of(operation.kind).level;
     return is_lease(operation.lease) && level == kFirstLevel ? Level(2) : level;
 }
@@ -134,6 +143,11 @@ struct Command {
     const bool notes_clock =
         operation.kind == OperationKind::kGet && operation.expiry_mode == ExpiryMode::kAt;
     return traits_of(operation.kind).permission != Permission::kOperate && !notes_clock;
+}
+
+// Whether it asks a leader to run programs.
+[[nodiscard]] inline bool is_batch(const Command& command) noexcept {
+    return command.operations.size() == 1 && command.operations[0].kind == OperationKind::kRun;
 }
 
 // Whether a memory limit refuses it.
@@ -200,7 +214,7 @@ struct OperationResult {
     // kIncrement: the sum. kDelete, kDeleteRange: how many. kAppend, kSetRange: the new length.
     // The operation that stops an all-or-nothing command: its index.
     std::int64_t number = 0;
-    // kIncrementFloat: the new value. Others: empty.
+    // kIncrementFloat: the new value. kRun: the replies. Others: empty.
     ByteView text;
 };
 

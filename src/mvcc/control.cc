@@ -4,7 +4,7 @@
 //     with a step:     id (16 bytes), seniority, open_from, deciding, patience_ms, mark, settled
 //     request (16 bytes; zero: none)
 //     with a request:  fingerprint (8 bytes), note
-//     from level 3:    flags, left out if zero: bit 0 all or nothing
+//     from level 3:    flags, left out if zero: bit 0 all or nothing, 1 of programs, 2 numbered
 #include "mvcc/control.h"
 
 #include "base/coding.h"
@@ -13,6 +13,19 @@ namespace kvstore::mvcc {
 namespace {
 
 constexpr std::uint64_t kAllOrNothingFlag = 1;
+constexpr std::uint64_t kOfProgramsFlag = 2;
+constexpr std::uint64_t kNumberedFlag = 4;
+
+bool take_flags(std::uint64_t flags, Control& control) {
+    control.is_all_or_nothing = flags == kAllOrNothingFlag;
+    control.is_numbered = flags == (kOfProgramsFlag | kNumberedFlag);
+    control.is_of_programs = flags == kOfProgramsFlag || control.is_numbered;
+    if (control.is_of_programs) {
+        return control.step == Step::kNone && control.request.is_set();
+    }
+    return control.is_all_or_nothing &&
+           (control.step == Step::kNone || control.step == Step::kCommit);
+}
 
 }  // namespace
 
@@ -34,8 +47,11 @@ void encode_control(const Control& control, Bytes& to) {
         put_fixed(to, control.fingerprint);
         put_length_prefixed(to, control.note);
     }
-    if (control.is_all_or_nothing) {
-        put_varint(to, kAllOrNothingFlag);
+    if (control.has_flags()) {
+        put_varint(to,
+                   (control.is_all_or_nothing ? kAllOrNothingFlag : 0) |
+                       (control.is_of_programs ? kOfProgramsFlag : 0) |
+                       (control.is_numbered ? kNumberedFlag : 0));
     }
 }
 
@@ -58,12 +74,8 @@ bool decode_control(Decoder& from, Control& control) {
         control.fingerprint = from.fixed<std::uint64_t>();
         control.note = from.length_prefixed();
     }
-    if (!from.at_end()) {
-        control.is_all_or_nothing = true;
-        if (from.varint() != kAllOrNothingFlag ||
-            (control.step != Step::kNone && control.step != Step::kCommit)) {
-            return false;
-        }
+    if (!from.at_end() && !take_flags(from.varint(), control)) {
+        return false;
     }
     return from.ok() && step <= static_cast<std::uint64_t>(Step::kForget) && expects_held <= 1;
 }

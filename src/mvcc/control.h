@@ -58,6 +58,17 @@ struct Control {
     // value. A commit that is stopped decides nothing. A prepare needs no flag, since its
     // coordinator sees all results.
     bool is_all_or_nothing = false;
+    // For kNone: the command is what programs have written, and `note` has their replies. A repeat
+    // is told only the note, as the text of one result. If the conditions do not hold, the request
+    // is not remembered, since the programs run again.
+    bool is_of_programs = false;
+    // `fingerprint` numbers the requests of one sender, which sends one at a time. They share the id,
+    // and only the last is remembered.
+    bool is_numbered = false;
+
+    [[nodiscard]] bool has_flags() const {
+        return is_all_or_nothing || is_of_programs || is_numbered;
+    }
 };
 
 void encode_control(const Control& control, Bytes& to);

@@ -1,6 +1,10 @@
 // What has run out, for the leader that proposes its deletion; and what ends at a date.
+#include <algorithm>
+#include <iterator>
+
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/page_key.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::mvcc {
@@ -9,6 +13,37 @@ namespace {
 // Of the records in one answer. The command that is made of it holds them in memory on every
 // replica, copies them to the history, and is applied again at a start.
 constexpr std::size_t kFoundBytesMax = 4U << 20U;
+
+// The pages that the leader deletes next.
+struct DroppedPages {
+    // Adds the pages of a drop marker, or the marker if it has none.
+    Status add(storage::View& view, ExpiredKey marker) {
+        const ByteView prefix = ByteView(marker.key).substr(0, marker.key.size() - sizeof(Revision));
+        const std::size_t before = keys.size();
+        const auto cursor = view.cursor(storage::Table::kCurrent);
+        for (cursor->seek(marker.key + '\0');
+             has_room() && cursor->valid() && cursor->key().starts_with(prefix);
+             cursor->next()) {
+            const auto record = decode_record(cursor->value());
+            if (!record) {
+                return internal::corruption("unreadable page", cursor->key());
+            }
+            bytes += cursor->key().size() + cursor->value().size();
+            keys.push_back({.key = Bytes(cursor->key()), .mod_revision = record->mod_revision});
+        }
+        if (keys.size() == before) {
+            keys.push_back(std::move(marker));
+        }
+        return cursor->status();
+    }
+    [[nodiscard]] bool has_room() const {
+        return keys.size() < count_max && bytes < kFoundBytesMax;
+    }
+
+    std::size_t count_max;
+    std::vector<ExpiredKey> keys{};
+    std::size_t bytes = 0;
+};
 
 }  // namespace
 
@@ -28,7 +63,10 @@ Result<std::optional<std::uint64_t>> Shard::next_expiry_ms(storage::View* view) 
 Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
                                                std::uint64_t now_ms,
                                                std::size_t count_max) {
+    constexpr std::size_t kMarkersPassedMax = 4096;
     std::vector<ExpiredKey> expired;
+    DroppedPages dropped{.count_max = count_max};
+    std::size_t markers_passed = 0;
     const auto cursor = view->cursor(Table::kExpiry);
     std::size_t bytes = 0;
     for (cursor->seek({}); cursor->valid() && expired.size() < count_max && bytes < kFoundBytesMax;
@@ -37,6 +75,13 @@ Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
         if (entry.expires_at_ms > now_ms) {
             break;
         }
+        // Keys expire on time also while a large collection is being deleted.
+        if (is_page_key(entry.key) && !dropped.has_room()) {
+            if (++markers_passed == kMarkersPassedMax) {
+                break;
+            }
+            continue;
+        }
         ByteView stored;
         KVSTORE_TRY(const bool found, view->find(Table::kCurrent, entry.key, &stored));
         const auto record = found ? decode_record(stored) : std::nullopt;
@@ -44,9 +89,16 @@ Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
             return internal::corruption("expiry entry without its record, of key", entry.key);
         }
         bytes += stored.size();
-        expired.push_back({.key = Bytes(entry.key), .mod_revision = record->mod_revision});
+        ExpiredKey key{.key = Bytes(entry.key), .mod_revision = record->mod_revision};
+        if (record->kind == ValueKind::kPage) {
+            KVSTORE_TRY_OK(dropped.add(*view, std::move(key)));
+        } else {
+            expired.push_back(std::move(key));
+        }
     }
     KVSTORE_TRY_OK(cursor->status());
+    dropped.keys.resize(std::min(dropped.keys.size(), count_max - expired.size()));
+    std::ranges::move(dropped.keys, std::back_inserter(expired));
     return expired;
 }
 

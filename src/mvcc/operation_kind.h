@@ -50,6 +50,11 @@ enum class OperationKind : std::uint8_t {
     kLoad = 25,     // stores the whole record in `argument`, which is older than the beginning
     kEndLoad = 26,  // takes a revision, and keeps history for `delta` ms
     kReopen = 27,   // takes back a closing, and keeps history for `delta` ms
+    // ---- of level 3, for programs (docs/internals/programs.md) ----
+    kRun = 28,  // asks the leader to run the batch in `argument`; never logged
+    // Stores or deletes what a program has computed; `delta` is an Edit (programs/edit.h). With
+    // ExpiryMode::kClear, expires_at_ms and lease are stored as they are.
+    kEdit = 29,
 };
 
 // What an operation works on.
@@ -130,6 +135,8 @@ inline constexpr auto kOperationTraits = [] {
         {kLoad,           kKey,     kOperate,   kRows,    Cause::kNone,           Level(2)},
         {kEndLoad,        kShard,   kOperate,   kNothing, Cause::kNone,           Level(2)},
         {kReopen,         kShard,   kOperate,   kNothing, Cause::kNone,           Level(2)},
+        {kRun,            kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
+        {kEdit,           kKey,     kReadWrite, kRows,    Cause::kNone,           Level(3)},
     });
     // clang-format on
 }();

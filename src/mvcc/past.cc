@@ -7,6 +7,7 @@
 
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/page_key.h"
 #include "storage/history/change_log.h"
 
 namespace kvstore::mvcc {
@@ -59,6 +60,14 @@ void cut_page(const ScanRequest& request, ScanPage& page) {
         }
     }
     page.count = page.rows.size();
+}
+
+ScanPage joined(ScanPage first, ScanPage second, const ScanRequest& request) {
+    second.rows.insert(second.rows.begin(),
+                       std::move_iterator(first.rows.begin()),
+                       std::move_iterator(first.rows.end()));
+    cut_page(request, second);
+    return second;
 }
 
 // A record that was replaced between the two reads is in both.
@@ -124,7 +133,36 @@ async::Task<Result<ScanPage>> Past::scan(ScanRequest request) {
     if (request.count_only) {
         co_return co_await count(std::move(request));
     }
-    co_return co_await read_page(&request);
+    co_return co_await read_around_pages(&request);
+}
+
+// The files would return the old pages of collections like any records.
+async::Task<Result<ScanPage>> Past::read_around_pages(const ScanRequest* request) {
+    const bool begins_below = request->from < kPagePrefix;
+    const bool ends_above = request->to.empty() || request->to > kPagesEnd;
+    if (request->shows_pages || !shard_.allows(kCollectionLevel) || request->from >= kPagesEnd ||
+        (!request->to.empty() && request->to <= kPagePrefix)) {
+        co_return co_await read_page(request);
+    }
+    std::vector<ScanRequest> sides;
+    if (begins_below) {
+        sides.emplace_back(*request).to = kPagePrefix;
+    }
+    if (ends_above || !begins_below) {
+        // An empty range still checks the revision.
+        ScanRequest& above = sides.emplace_back(*request);
+        above.from = kPagesEnd;
+        above.to = ends_above ? request->to : above.from;
+    }
+    if (request->reverse) {
+        std::ranges::reverse(sides);
+    }
+    ScanPage page;
+    for (std::size_t i = 0; i < sides.size() && !page.has_more; ++i) {
+        KVSTORE_CO_TRY(ScanPage more, co_await read_page(&sides[i]));
+        page = joined(std::move(page), std::move(more), *request);
+    }
+    co_return page;
 }
 
 // In parts of the range: where most records are newer than the revision, one walk over the table
@@ -138,11 +176,7 @@ async::Task<Result<ScanPage>> Past::read_page(const ScanRequest* request) {
         ScanRequest part = rest;
         KVSTORE_CO_TRY(ScanPage more, co_await read_part(&part, keys));
         is_narrowed = part.from != rest.from || part.to != rest.to;
-        more.rows.insert(more.rows.begin(),
-                         std::move_iterator(page.rows.begin()),
-                         std::move_iterator(page.rows.end()));
-        page = std::move(more);
-        cut_page(*request, page);
+        page = joined(std::move(page), std::move(more), *request);
         (rest.reverse ? rest.to : rest.from) = rest.reverse ? part.from : part.to;
         keys = std::min(kPartKeysGrowth * keys, kPartKeysMax);
     }
@@ -183,7 +217,7 @@ async::Task<Result<ScanPage>> Past::count(ScanRequest request) {
     ScanPage counted;
     counted.revision = request.as_of;
     for (bool has_more = true; has_more;) {
-        KVSTORE_CO_TRY(ScanPage page, co_await read_page(&request));
+        KVSTORE_CO_TRY(ScanPage page, co_await read_around_pages(&request));
         counted.count += page.count;
         has_more = page.has_more;
         request.from = std::move(page.next);

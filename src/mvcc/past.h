@@ -47,6 +47,7 @@ public:
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
 
 private:
+    async::Task<Result<ScanPage>> read_around_pages(const ScanRequest* request);
     async::Task<Result<ScanPage>> read_page(const ScanRequest* request);
     // Narrows `part` to about so many keys of the table, and reads a page of that.
     async::Task<Result<ScanPage>> read_part(ScanRequest* part, std::size_t keys);

@@ -32,7 +32,8 @@ bool decode_record(ByteView stored, Record& record) noexcept {
         return false;
     }
     const auto first = static_cast<std::uint8_t>(stored.front());
-    if ((first & ~kKnownFlags) != static_cast<std::uint8_t>(ValueKind::kString)) {
+    record.kind = static_cast<ValueKind>(first & ~kKnownFlags);
+    if (!is_known(record.kind)) {
         return false;
     }
     const char* at = stored.data() + kRecordFixedBytes;
@@ -52,7 +53,6 @@ bool decode_record(ByteView stored, Record& record) noexcept {
     if ((first & kLeaseFlag) != 0 && (!take_varint(at, end, record.lease) || record.lease == 0)) {
         return false;
     }
-    record.kind = ValueKind::kString;
     record.version = Version(load_fixed<std::uint64_t>(&stored[1]));
     record.mod_revision = Revision(mod_revision);
     record.create_revision = Revision(mod_revision - age);

@@ -20,6 +20,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string_view>
 
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -29,8 +30,26 @@
 
 namespace kvstore::mvcc {
 
-// What a value is. Collections come later as further kinds.
-enum class ValueKind : std::uint8_t { kString = 0 };
+// The value of a collection is its header (collection/header.h). Pages are hidden (page_key.h).
+// All but strings are of level 3.
+enum class ValueKind : std::uint8_t { kString = 0, kHash = 1, kSet = 2, kPage = 15 };
+
+[[nodiscard]] constexpr bool is_collection(ValueKind kind) {
+    return kind == ValueKind::kHash || kind == ValueKind::kSet;
+}
+[[nodiscard]] constexpr bool is_known(ValueKind kind) {
+    return kind <= ValueKind::kSet || kind == ValueKind::kPage;
+}
+// As Redis' TYPE names it.
+[[nodiscard]] constexpr std::string_view kind_name(ValueKind kind) {
+    switch (kind) {
+        case ValueKind::kString: return "string";
+        case ValueKind::kHash: return "hash";
+        case ValueKind::kSet: return "set";
+        case ValueKind::kPage: break;
+    }
+    return "page";
+}
 
 struct Record {
     ByteView value;

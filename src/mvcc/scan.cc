@@ -84,14 +84,15 @@ Result<ScanPage> internal::scan_tables(storage::View& view, const ScanRequest& r
     if (is_past) {
         KVSTORE_TRY_OK(internal::check_retained(state, request.as_of));
     }
-    if (request.count_only && !is_past && request.from.empty() && request.to.empty()) {
+    if (request.count_only && !is_past && request.from.empty() && request.to.empty() &&
+        !request.shows_pages) {
         // All keys are counted without being visited.
         KVSTORE_TRY(const auto expired, internal::count_expired(view, state, request.now_ms));
         page.count = state.key_count - expired;
         return page;
     }
     KVSTORE_TRY(const Revision cleared, internal::read_cleared_below(view, page.revision));
-    if (!is_past && cleared != Revision() && state.key_count == 0) {
+    if (!is_past && cleared != Revision() && state.record_count() == 0) {
         return page;
     }
     std::optional<Revision> filed_after;

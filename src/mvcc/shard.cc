@@ -23,6 +23,7 @@ Shard::Shard(OnlyByOpen /*key*/, storage::Engine& engine, const ShardState& stat
     : engine_(engine),
       state_(state),
       applied_(applied),
+      stored_hidden_(state.hidden),
       ledger_(std::make_unique<Ledger>(engine, state_.ledger_digest)),
       applier_(std::make_unique<internal::Applier>(engine, state_, *ledger_)) {}
 
@@ -57,6 +58,13 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
         state.clock_ahead_ms = zigzag_decode(decoder.varint());
         if (!decoder.at_end()) {
             co_return Status(Code::kCorruption, "the shard's clock offset is unreadable");
+        }
+    }
+    if (state.level >= kCollectionLevel) {
+        KVSTORE_CO_TRY(const auto stored_hidden,
+                       co_await engine->load(Table::kMeta, Bytes(internal::kHiddenKey)));
+        if (stored_hidden) {
+            KVSTORE_CO_TRY(state.hidden, internal::decode_hidden(*stored_hidden));
         }
     }
     auto shard = std::make_unique<Shard>(OnlyByOpen(), *engine, state, engine->applied_index());
@@ -125,7 +133,7 @@ async::Task<Status> Shard::apply_slice() {
         co_return note_applied(index, erased);
     }
     if (slice->has_more) {
-        long_delete_->next = slice->keys.back() + '\0';
+        long_delete_->next = internal::next_to_delete(slice->keys.back(), long_delete_->to);
         co_return Status();
     }
     const LongDelete ended = *std::exchange(long_delete_, std::nullopt);
@@ -135,7 +143,8 @@ async::Task<Status> Shard::apply_slice() {
 
 bool Shard::is_being_deleted(ByteView key) const {
     return long_delete_ && state_.revision != long_delete_->before.revision &&
-           key >= long_delete_->from && (long_delete_->to.empty() || key < long_delete_->to);
+           key >= long_delete_->from && (long_delete_->to.empty() || key < long_delete_->to) &&
+           !is_page_key(key);
 }
 
 Status Shard::apply(Index index, Version stamp, const Operation& operation, ApplySink* sink) {
@@ -249,6 +258,9 @@ void Shard::store_state() {
     }
     const auto raw = internal::encode_state(state_, applied_);
     engine_.put(Table::kMeta, internal::kStateKey, ByteView(raw.data(), raw.size()));
+    if (std::exchange(stored_hidden_, state_.hidden) != state_.hidden) {
+        engine_.put(Table::kMeta, internal::kHiddenKey, internal::encode_hidden(state_.hidden));
+    }
     stored_ = true;
 }
 

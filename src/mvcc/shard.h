@@ -6,6 +6,7 @@
 //     kExpiry   expires_at_ms (BE64) + key        -> empty
 //     kMeta     "shard"                           -> ShardState
 //               "clock"                           -> its clock_ahead_ms, where that was ever said
+//               "hidden"                          -> its HiddenCounts, where it ever had pages
 //               "cleared"...                      -> deletes of all records that are being swept
 //
 //               "filed"                           -> the revision after which history is in files
@@ -52,6 +53,14 @@ struct SweepSlice;
 // history, so replicas of all versions hold the same records.
 inline constexpr std::uint64_t kClosingHistoryMs = 315'360'000'001;  // ten years and a millisecond
 
+// Of the pages of collections, which no client sees.
+struct HiddenCounts {
+    std::uint64_t count = 0;
+    std::uint64_t expiring_count = 0;  // drop markers
+
+    friend bool operator==(const HiddenCounts&, const HiddenCounts&) = default;
+};
+
 // The facts about a shard that are not in its records. Equal on every replica at equal applied
 // indexes.
 struct ShardState {
@@ -72,7 +81,12 @@ struct ShardState {
     std::uint64_t ledger_digest = 0;
     // Decides which commands it takes (level_of()). It begins at the first, and rises by its log.
     Level level = kFirstLevel;
+    HiddenCounts hidden{};  // in neither count of keys
 
+    [[nodiscard]] std::uint64_t record_count() const { return key_count + hidden.count; }
+    [[nodiscard]] bool has_expiring_records() const {
+        return expiring_key_count + hidden.expiring_count > 0;
+    }
     // The number that replicas compare.
     [[nodiscard]] std::uint64_t whole_digest() const { return digest + ledger_digest; }
     // Later writes are refused without effect, and its records are not shown.
@@ -92,6 +106,7 @@ struct ScanRequest {
     Revision as_of{};                   // 0: now
     std::uint64_t now_ms = 0;  // records that have expired by then are not shown (only as_of now)
     std::uint64_t cursor = 0;  // for a quorum keyspace, whose keys have no order: of the last page
+    bool shows_pages = false;  // of collections (page_key.h); never for a client
 };
 
 struct ScanRow {
@@ -294,6 +309,7 @@ public:
     // meanwhile.
     static Result<std::optional<std::uint64_t>> next_expiry_ms(storage::View* view);
     // Up to `count_max` records that have expired at `now_ms`, oldest first; fewer of large ones.
+    // Behind them come pages whose drop marker has expired, and markers that have no pages left.
     static Result<std::vector<ExpiredKey>> expired(storage::View* view,
                                                    std::uint64_t now_ms,
                                                    std::size_t count_max);
@@ -367,6 +383,7 @@ private:
     Index applied_;
     Revision swept_;                 // of compaction: everything at and below is gone
     Bytes sweep_from_;               // the log key at which the next slice begins
+    HiddenCounts stored_hidden_;     // in kMeta
     bool stored_ = true;             // kMeta has state_
     bool is_engine_behind_ = false;  // said its last commit
     Status failure_;                 // of apply() or the sweep; final

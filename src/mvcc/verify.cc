@@ -7,6 +7,8 @@
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/internal/verify_collections.h"
+#include "mvcc/page_key.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::mvcc {
@@ -28,6 +30,9 @@ public:
         is_filed_ = filed_after.has_value();
         KVSTORE_TRY_OK(check_records());
         KVSTORE_TRY_OK(check_expiries());
+        if (state_.level >= kCollectionLevel) {
+            KVSTORE_TRY_OK(internal::verify_collections(view_, state_, clearings_.cleared_below()));
+        }
         if (is_filed_) {
             return {};  // what is left in kLog and kIndex fits an earlier kCurrent
         }
@@ -65,8 +70,8 @@ private:
                     "cleared records", cleared[clearing.revision], clearing.remaining());
             }
         }
-        if (count != state_.key_count) {
-            return mismatch("records", count, state_.key_count);
+        if (count != state_.record_count()) {
+            return mismatch("records", count, state_.record_count());
         }
         if (digest != state_.digest) {
             return mismatch("digest", digest, state_.digest);
@@ -112,8 +117,9 @@ private:
         if (count != expiring_count_) {
             return mismatch("expiry entries", count, expiring_count_);
         }
-        if (count != state_.expiring_key_count) {
-            return mismatch("expiring records", count, state_.expiring_key_count);
+        const std::uint64_t expected = state_.expiring_key_count + state_.hidden.expiring_count;
+        if (count != expected) {
+            return mismatch("expiring records", count, expected);
         }
         return {};
     }

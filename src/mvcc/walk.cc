@@ -6,6 +6,7 @@
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/internal/reading.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -25,6 +26,13 @@ void begin(Cursor& cursor, bool reverse, ByteView from, ByteView to) {
 
 bool is_within(ByteView key, const ScanRequest& request) {
     return request.reverse ? key >= request.from : request.to.empty() || key < request.to;
+}
+
+// Moves a cursor of kCurrent past all pages, if it stands at one that the request does not show.
+void skip_pages(Cursor& cursor, const ScanRequest& request) {
+    if (!request.shows_pages && cursor.valid() && is_page_key(cursor.key())) {
+        request.reverse ? cursor.seek_before(kPagePrefix) : cursor.seek(kPagesEnd);
+    }
 }
 
 class CurrentWalk final : public Walk {
@@ -66,6 +74,7 @@ private:
         } else {
             cursor_->next();
         }
+        skip_pages(*cursor_, request_);
     }
 
     const ScanRequest& request_;
@@ -126,6 +135,9 @@ private:
             make_index_end(key_, scratch_);
             index_->seek(scratch_);
         }
+        skip_pages(*current_, request_);
+        // The prefix has no NUL, so the index keys of pages begin with it too.
+        skip_pages(*index_, request_);
         at_current_ = false;
         at_index_ = false;
     }

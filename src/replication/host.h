@@ -28,6 +28,7 @@
 #include "env/env.h"
 #include "metrics/registry.h"
 #include "replication/group.h"
+#include "replication/program_runner.h"
 #include "replication/node_clock.h"
 #include "replication/quorum_options.h"
 #include "replication/raft_timing.h"
@@ -133,6 +134,8 @@ public:
     virtual Revision history_floor(ShardId /*shard*/, std::uint64_t /*bytes*/) {
         return Revision(UINT64_MAX);
     }
+    // The replica on this core leads, and has programs to run.
+    virtual ProgramSite program_site(ShardId /*shard*/) { return {}; }
 
 protected:
     ~AskServer() = default;

@@ -16,13 +16,21 @@ struct GroupInstruments {
                                          "Elections won by a replica on this node.")),
           first_leaders(add_changes(registry, "start")),
           asked_leaders(add_changes(registry, "asked")),
-          lost_leaders(add_changes(registry, "lost")) {}
+          lost_leaders(add_changes(registry, "lost")),
+          slow_programs(registry.add_counter(
+              "kvstore_programs_slow_total",
+              "Scripts and commands on collections that made other writes of their shard wait.")),
+          program_conflicts(registry.add_counter(
+              "kvstore_program_conflicts_total",
+              "Batches of scripts and commands on collections that a leader had to run again.")) {}
 
     metrics::Histogram& commit_latency;
     metrics::Counter& elections;
     metrics::Counter& first_leaders;
     metrics::Counter& asked_leaders;
     metrics::Counter& lost_leaders;
+    metrics::Counter& slow_programs;
+    metrics::Counter& program_conflicts;
 
 private:
     static metrics::Counter& add_changes(metrics::Registry& registry, const char* reason) {

@@ -185,6 +185,18 @@ std::size_t Reads::copy_all(replication::Group& group, ReadRun run) {
     return run.keys.size();
 }
 
+// Another core may change the collection between two finds.
+std::optional<ByteView> Reads::find_page(const Keyspace& keyspace,
+                                         ByteView owner,
+                                         collection::PageAddress page) {
+    const KeyspaceShard& shard = *keyspace.shard_of(owner);
+    mvcc::make_page_key(owner, page, page_key_);
+    mvcc::Record record;
+    const bool is_found =
+        !shard.is_far() && shard.group().find(page_key_, /*now_ms=*/0, &record) == storage::Lookup::kFound;
+    return is_found ? std::optional(record.value) : std::nullopt;
+}
+
 bool Reads::send_read(const Keyspace& keyspace,
                       std::span<const ByteView> keys,
                       replication::ReadOrder order,

@@ -44,6 +44,10 @@ public:
     // Reads the newest records of a run. Views last as those of find().
     // Returns: for how many of the first keys it has an answer.
     std::size_t find_all(const CallContext& context, const Keyspace& keyspace, ReadRun run);
+    // A page of a collection whose header was found in this turn. Nullopt: it is not at hand.
+    std::optional<ByteView> find_page(const Keyspace& keyspace,
+                                      ByteView owner,
+                                      collection::PageAddress page);
     // On another core than the shard's, two finds may see different moments, and only a replica in
     // memory answers them. This sends a linearizable read there instead (Group::send_read()).
     // Returns: false, and `read` is not called, when it was not sent: use get_many().
@@ -101,6 +105,7 @@ private:
     CoreContext& core_;
     ShardReader& reader_;
     Leaderless& leaderless_;
+    Bytes page_key_;
     Bytes copies_;  // the values that a run has read from other cores
 };
 

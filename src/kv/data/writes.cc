@@ -141,7 +141,7 @@ async::Task<Result<CommandOutcome>> Writes::execute(CallContext context,
             KVSTORE_CO_TRY_OK(check_all_or_nothing(*keyspace, core_.level()));
         }
         auto attempt = keyspace->is_quorum() ? leaderless_.execute(&context, keyspace, command)
-                                             : execute_in(&context, keyspace, command);
+                                             : execute_in_keyspace(&context, keyspace, command);
         auto outcome = co_await std::move(attempt);
         if (outcome.ok()) {
             if (is_stopped(context, *outcome)) {
@@ -153,7 +153,7 @@ async::Task<Result<CommandOutcome>> Writes::execute(CallContext context,
     }
 }
 
-async::Task<Result<CommandOutcome>> Writes::execute_in(const CallContext* context,
+async::Task<Result<CommandOutcome>> Writes::execute_in_keyspace(const CallContext* context,
                                                        KeyspaceHandle keyspace,
                                                        const mvcc::Command* command) {
     const bool has_leases = std::ranges::any_of(command->operations, names_lease) ||
@@ -171,7 +171,8 @@ async::Task<Result<CommandOutcome>> Writes::execute_in(const CallContext* contex
         }
     }
     const Result<KeyspaceShard*> routed = keyspace->route(*command);
-    if (routed.status().code() == Code::kInvalidArgument && core_.check_level().ok()) {
+    if ((routed.status().code() == Code::kInvalidArgument && core_.check_level().ok()) ||
+        (routed.ok() && context->follows_hold)) {
         KVSTORE_CO_TRY_OK(admission_.check_limits(*command));
         const Sameness sameness{
             .deciding = first_shard_of(*keyspace, *command),

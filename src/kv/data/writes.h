@@ -60,6 +60,10 @@ public:
     async::Task<Result<CommandOutcome>> execute(CallContext context,
                                                 KeyspaceHandle keyspace,
                                                 const mvcc::Command* command);
+    // The same on this very keyspace, which is strong, for a caller that keeps the Kv from stopping.
+    async::Task<Result<CommandOutcome>> execute_in_keyspace(const CallContext* context,
+                                                            KeyspaceHandle keyspace,
+                                                            const mvcc::Command* command);
     // Independent operations: those of one shard are one command, the shards know nothing of each
     // other. `operations` and what they show must live until the call returns.
     // Errors: those of execute(), where nothing was done in any shard; else each has its own.
@@ -79,9 +83,6 @@ public:
                                                     Bytes to);
 
 private:
-    async::Task<Result<CommandOutcome>> execute_in(const CallContext* context,
-                                                   KeyspaceHandle keyspace,
-                                                   const mvcc::Command* command);
     async::Task<Result<std::uint64_t>> delete_range_in(const CallContext* context,
                                                        KeyspaceHandle keyspace,
                                                        Bytes from,

@@ -16,6 +16,13 @@ bool deletes_whole(const KeyspaceShard& shard, const mvcc::Command& command) {
            only.argument == shard.range_end();
 }
 
+bool is_on_page(const mvcc::Operation& operation) {
+    const mvcc::Target target = mvcc::traits_of(operation.kind).target;
+    return (mvcc::is_page_key(operation.key) && target != mvcc::Target::kRange &&
+            mvcc::is_for_clients(operation)) ||
+           (target == mvcc::Target::kTwoKeys && mvcc::is_page_key(operation.argument));
+}
+
 // Whether its result can be larger than its argument: it is then proposed with our limit.
 bool grows(const mvcc::Operation& operation) {
     return mvcc::traits_of(operation.kind).growth == mvcc::Growth::kValue;
@@ -63,6 +70,14 @@ Status Admission::check_value(ByteView value) const {
 // Everything that decode_command() would refuse: a command that is in the log and cannot be applied
 // is the end of its shard.
 Status Admission::check_limits(const mvcc::Operation& operation) const {
+    if (operation.kind == mvcc::OperationKind::kEdit) [[unlikely]] {
+        return {};  // its program has kept the limits
+    }
+    if (is_on_page(operation)) [[unlikely]] {
+        return {Code::kInvalidArgument,
+                "the key begins with the 16 bytes that are reserved for the pages of large hashes "
+                "and sets; use another key"};
+    }
     const std::size_t key_bytes_max = core_.limits().key_bytes_max;
     KVSTORE_TRY_OK(check_value(operation.condition.value));
     switch (mvcc::traits_of(operation.kind).target) {
@@ -90,7 +105,9 @@ Status Admission::check_limits(const mvcc::Command& command) const {
     }
     for (const mvcc::KeyCondition& condition : command.conditions) {
         const bool is_range = condition.condition.kind == mvcc::ConditionKind::kRange;
-        KVSTORE_TRY_OK(check_key(condition.key, core_.limits().key_bytes_max + (is_range ? 1 : 0)));
+        const std::size_t bytes_max =
+            mvcc::is_page_key(condition.key) ? mvcc::kKeyBytesMax : core_.limits().key_bytes_max;
+        KVSTORE_TRY_OK(check_key(condition.key, bytes_max + (is_range ? 1 : 0)));
         KVSTORE_TRY_OK(check_value(condition.condition.value));
     }
     for (const auto* operations : {&command.operations, &command.else_operations}) {
@@ -201,10 +218,10 @@ std::size_t Admission::submit_run(const Keyspace& keyspace,
     const bool is_only_shard = keyspace.shards().size() == 1;
     const auto is_outside = [&, &limits = core_.limits()](const mvcc::Operation& operation) {
         return (operation.kind != mvcc::OperationKind::kPut && !mvcc::may_be_bundled(operation)) ||
-               operation.key.size() > limits.key_bytes_max ||
+               operation.key.size() > limits.key_bytes_max || mvcc::is_page_key(operation.key) ||
                std::max(operation.argument.size(), operation.condition.value.size()) >
                    limits.value_bytes_max ||
-               (!is_only_shard && !first.contains(operation.key));
+               (!is_only_shard && !first.is_in_range(operation.key));
     };
     *shard = first.id();
     return first.group().propose_run({run.begin(), std::ranges::find_if(run, is_outside)},

@@ -424,6 +424,35 @@ async::Task<Result<mvcc::ScanPage>> ShardReader::scan(const CallContext* context
     co_return page;
 }
 
+async::Task<Result<bool>> ShardReader::read_view(const CallContext* context,
+                                                 ShardHandle shard,
+                                                 const std::vector<Bytes>* keys,
+                                                 ViewReader read) {
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    const ReadBeginning began = beginning_of(core_.env(), shard->group());
+    KVSTORE_CO_TRY(const Place place, co_await find_place(&core_, context, shard));
+    if (place == Place::kElsewhere) {
+        co_return false;
+    }
+    const std::uint64_t now_ms = hiding_time(core_.env(), shard->group(), began);
+    Revision revision;
+    RowsRead read_rows = [&] {
+        return shard->group().read([&](storage::View* view, const replication::ReplicaFacts& facts) {
+            revision = facts.revision;
+            return read(view, {.now_ms = now_ms, .cleared_below = facts.cleared_below});
+        });
+    };
+    async::Task<Status> reading =
+        minds_locks(*context, *shard)
+            ? read_past_locks(this, context, shard, read_claims(*keys), std::move(read_rows))
+            : read_rows();
+    const Status done = co_await std::move(reading);
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    KVSTORE_CO_TRY_OK(done);
+    context->note_seen(shard->id(), revision);
+    co_return true;
+}
+
 async::Task<Result<std::uint64_t>> ShardReader::count(const CallContext* context,
                                                       ShardHandle shard) {
     KVSTORE_CO_TRY_OK(shard->check_not_gone());

@@ -48,6 +48,19 @@ public:
                                              mvcc::ScanRequest request);
     async::Task<Result<std::uint64_t>> count(const CallContext* context, ShardHandle shard);
 
+    // Has `read` look at one view, in which `keys` are as a get_many() would show them. It may be
+    // called again, and on any thread.
+    // Requires: the shard is not on another core. Returns: false: this node has no replica.
+    struct Moment {
+        std::uint64_t now_ms = 0;
+        Revision cleared_below;
+    };
+    using ViewReader = Callback<Status(storage::View* view, const Moment& at)>;
+    async::Task<Result<bool>> read_view(const CallContext* context,
+                                        ShardHandle shard,
+                                        const std::vector<Bytes>* keys,
+                                        ViewReader read);
+
     async::Task<Result<Finding>> inquire_as(const CallContext* context,
                                             ShardHandle shard,
                                             const Inquiry* inquiry);

@@ -72,6 +72,9 @@ struct CallContext {
     // request id remembers that too. Further errors: kUnimplemented (below level 3, or in a quorum
     // keyspace), kInvalidArgument (a range delete).
     bool is_all_or_nothing = false;
+    // For execute() only: the caller has just released a Hold on the command's keys. The command
+    // then goes before the writes that have waited for that.
+    bool follows_hold = false;
     // get() and scan() read this snapshot. Outlives the call. Null: they do not.
     const Position* at = nullptr;
 

@@ -99,6 +99,10 @@ Status Keyspace::require(Capability capability,
 
 const ShardHandle& Keyspace::find_among_several(ByteView key) const {
     KVSTORE_ASSERT(!shards_.empty());
+    Bytes owner;
+    if (mvcc::is_page_key(key)) [[unlikely]] {
+        key = owner = mvcc::owner_of(key);
+    }
     const auto after = std::ranges::upper_bound(
         shards_, key, {}, [](const ShardHandle& shard) { return ByteView(shard->range_start()); });
     KVSTORE_ASSERT(after != shards_.begin());

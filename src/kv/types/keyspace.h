@@ -21,6 +21,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "mvcc/command.h"
+#include "mvcc/page_key.h"
 #include "quorum/settings.h"
 #include "replication/group.h"
 #include "replication/host.h"
@@ -100,7 +101,11 @@ public:
     [[nodiscard]] const Bytes& range_start() const { return range_start_; }
     // Exclusive; empty: to the last key.
     [[nodiscard]] const Bytes& range_end() const { return range_end_; }
+    // A page counts as the key of its collection.
     [[nodiscard]] bool contains(ByteView key) const {
+        return mvcc::is_page_key(key) ? is_in_range(mvcc::owner_of(key)) : is_in_range(key);
+    }
+    [[nodiscard]] bool is_in_range(ByteView key) const {
         return key >= range_start_ && (range_end_.empty() || key < range_end_);
     }
     // The bounds of its part of a range.

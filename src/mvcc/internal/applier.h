@@ -1,6 +1,7 @@
 // The operations of a command, each a function over what stands at its key.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <deque>
 #include <memory>
@@ -11,20 +12,27 @@
 #include "base/status.h"
 #include "mvcc/command.h"
 #include "mvcc/internal/entries.h"
-#include "mvcc/internal/float_text.h"
+#include "mvcc/internal/key_operations.h"
 #include "mvcc/internal/record_writer.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/outcome_codec.h"
+#include "mvcc/page_key.h"
 #include "mvcc/shard.h"
 #include "storage/engine.h"
 #include "txn/mark.h"
 
 namespace kvstore::mvcc::internal {
 
+// Where the delete of a range that ends at `to` continues after `last`.
+[[nodiscard]] inline Bytes next_to_delete(const Bytes& last, ByteView to) {
+    return is_page_key(last) ? Bytes(to.empty() ? kPagesEnd : std::min(kPagesEnd, to))
+                             : last + '\0';
+}
+
 // Lifetime   Owned by its shard.
 // Runs on    The core of its group.
 // Never      Allocates for a command that is like an earlier one: its buffers keep their room.
-class Applier {
+class Applier : private KeyOperations {
 public:
     Applier(storage::Engine& engine, ShardState& state, Ledger& ledger);
 
@@ -66,12 +74,14 @@ private:
             : id(control.id),
               request(control.request),
               fingerprint(control.fingerprint),
-              note(control.note) {}
+              note(control.note),
+              is_of_programs(control.is_of_programs) {}
 
         txn::Id id;
         txn::RequestId request;
         std::uint64_t fingerprint;
         Bytes note;
+        bool is_of_programs;
         std::optional<txn::Mark> mark;  // of a commit; its last part is this shard's
         OutcomeWriter outcome{Requests::kOutcomeBytesMax};
         std::size_t operation_count = 0;
@@ -93,27 +103,13 @@ private:
     [[nodiscard]] bool stops_command() const;
     Status apply_operations(const std::vector<Operation>& operations, ApplySink* sink);
     Status apply_operation(const Operation& operation);
-    // Looks up the key. Returns: whether the operation's condition holds; the result is told if
-    // not.
-    Result<bool> admit(const Operation& operation, ByteView key);
-    void refuse(Code code) { result_.code = code; }
-    void keep_previous();
-    void release_room();
-
-    // ---- values: apply_values.cc ----
-    Status get(const Operation& operation);
-    Status put(const Operation& operation);
-    Status increment(const Operation& operation);
-    Status increment_float(const Operation& operation);
-    Status append(const Operation& operation);
-    Status set_range(const Operation& operation);
-    // Stores `value` with the operation's expiry and lease. Requires: not bytes of the engine.
-    void write(const Operation& operation, ByteView value);
 
     // ---- keys and the shard: apply_keys.cc ----
-    Status erase(const Operation& operation);
-    Status set_expiry(const Operation& operation);
-    Status move(const Operation& operation);
+    Status get_and_note_clock(const Operation& operation);
+    Status put_if_leased(const Operation& operation);
+    Status edit(const Operation& operation);
+    Status refuse_unlogged(const Operation& operation);
+    Result<bool> is_dropped(ByteView page_key);
     Status expire(const Operation& operation);
     Status erase_range(const Operation& operation);
     [[nodiscard]] bool can_erase_all() const;
@@ -123,7 +119,6 @@ private:
     Status compact(const Operation& operation);
     Status configure(const Operation& operation);
     Status raise_level(const Operation& operation);
-    [[nodiscard]] bool takes_expiry(const Operation& operation) const;
 
     // ---- transactions and requests: apply_control.cc ----
     Status apply_controlled(const Control& control, ApplySink* sink);
@@ -168,16 +163,10 @@ private:
     std::unique_ptr<Decision> decision_;  // null: none is being applied
     RecordWriter writer_;
     Command command_;
-    OperationResult result_;
-    Found found_;
-    Bytes previous_;  // the stored record before, while its value is shown
-    Bytes value_;     // the value to write, where it is made from parts
     storage::SliceBounds slice_bounds_;
     bool has_slices_ = false;
     std::optional<LongDelete>* unfinished_ = nullptr;  // null: the command must be done at once
     LogPosition erased_until_;  // erase_own_writes() has dealt with the changes before it
-    // Five kilobytes that few shards need.
-    std::unique_ptr<FloatText> float_text_;
 };
 
 }  // namespace kvstore::mvcc::internal

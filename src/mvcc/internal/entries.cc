@@ -110,6 +110,24 @@ Result<StoredState> decode_state(ByteView value) {
     return stored;
 }
 
+Bytes encode_hidden(HiddenCounts counts) {
+    Bytes value;
+    put_varint(value, counts.count);
+    put_varint(value, counts.expiring_count);
+    return value;
+}
+
+Result<HiddenCounts> decode_hidden(ByteView value) {
+    Decoder decoder(value);
+    HiddenCounts counts;
+    counts.count = decoder.varint();
+    counts.expiring_count = decoder.varint();
+    if (!decoder.at_end()) {
+        return Status(Code::kCorruption, "the shard's count of pages is unreadable");
+    }
+    return counts;
+}
+
 Status above_newest(Level level) {
     return {Code::kUnimplemented,
             "the shard is at cluster version " + std::to_string(level.value()) +

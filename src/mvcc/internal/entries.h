@@ -58,6 +58,11 @@ struct StoredState {
 // Errors: kCorruption; kUnimplemented: of a level that this program does not understand.
 Result<StoredState> decode_state(ByteView value);
 
+// Two varints.
+[[nodiscard]] Bytes encode_hidden(HiddenCounts counts);
+// Errors: kCorruption.
+Result<HiddenCounts> decode_hidden(ByteView value);
+
 // Of a shard whose level this program does not understand: kUnimplemented, with what helps.
 [[nodiscard]] Status above_newest(Level level);
 

@@ -56,10 +56,14 @@ std::optional<LogPosition> parse_log_key(ByteView log_key) noexcept {
                        .number = load_big_endian32(log_key.data() + kRevisionBytes)};
 }
 
-void make_index_prefix(ByteView key, Bytes& to) {
-    to.clear();
+void append_index_prefix(ByteView key, Bytes& to) {
     append_escaped(key, to);
     to.append(kTerminator);
+}
+
+void make_index_prefix(ByteView key, Bytes& to) {
+    to.clear();
+    append_index_prefix(key, to);
 }
 
 void make_index_end(ByteView key, Bytes& to) {

@@ -20,6 +20,7 @@ namespace kvstore::mvcc::internal {
 inline constexpr ByteView kStateKey = "shard";
 inline constexpr ByteView kSweepKey = "sweep";
 inline constexpr ByteView kClockKey = "clock";
+inline constexpr ByteView kHiddenKey = "hidden";
 inline constexpr ByteView kFiledKey = "filed";
 inline constexpr ByteView kClearedKey = "cleared";
 
@@ -35,6 +36,7 @@ void make_log_key(LogPosition position, Bytes& to);
 
 // What all index keys of `key`, and only they, begin with.
 void make_index_prefix(ByteView key, Bytes& to);
+void append_index_prefix(ByteView key, Bytes& to);
 // Before this are all index keys of `key`, at it or after it those of the keys that follow.
 void make_index_end(ByteView key, Bytes& to);
 void make_index_key(ByteView key, Revision revision, Bytes& to);

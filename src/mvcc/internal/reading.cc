@@ -2,6 +2,7 @@
 
 #include "base/coding.h"
 #include "mvcc/internal/entries.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -33,7 +34,13 @@ Result<ShardState> read_state(storage::View& view) {
     if (!found) {
         return ShardState();
     }
-    KVSTORE_TRY(const StoredState stored, decode_state(value));
+    KVSTORE_TRY(StoredState stored, decode_state(value));
+    if (stored.state.level >= kCollectionLevel) {
+        KVSTORE_TRY(const bool has_hidden, view.find(Table::kMeta, kHiddenKey, &value));
+        if (has_hidden) {
+            KVSTORE_TRY(stored.state.hidden, decode_hidden(value));
+        }
+    }
     return stored.state;
 }
 
@@ -128,11 +135,12 @@ Result<std::uint64_t> count_expired(storage::View& view,
                                     std::uint64_t now_ms) {
     const auto cursor = view.cursor(Table::kExpiry);
     std::uint64_t count = 0;
-    for (cursor->seek({}); cursor->valid(); cursor->next(), ++count) {
+    for (cursor->seek({}); cursor->valid(); cursor->next()) {
         KVSTORE_TRY(const ExpiryEntry entry, read_expiry_key(cursor->key()));
         if (entry.expires_at_ms > now_ms) {
             break;
         }
+        count += is_page_key(entry.key) ? 0U : 1U;
     }
     KVSTORE_TRY_OK(cursor->status());
     if (count > state.key_count) {

@@ -18,7 +18,7 @@ Result<ShardState> read_state(storage::View& view);
 
 // Errors: kCorruption.
 Result<ExpiryEntry> read_expiry_key(ByteView expiry_key);
-// How many records have expired but are still stored. Errors: kCorruption, kIoError.
+// How many keys have expired but are still stored. Errors: kCorruption, kIoError.
 Result<std::uint64_t> count_expired(storage::View& view,
                                     const ShardState& state,
                                     std::uint64_t now_ms);

@@ -9,6 +9,7 @@
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/inline_decoding.h"
 #include "mvcc/internal/keys.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -209,6 +210,7 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
         keep(key, old, record, cause);
         return;
     }
+    const std::uint64_t old_pages = pages_id_of(old.record);
     begin_put(old);
     const bool had_expired = old.exists && !old.present;
     expired_count_ += had_expired ? 1U : 0U;
@@ -233,6 +235,38 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
         log_change(Change::Kind::kPut, key, record, number_++);
     }
     end_put(key, old, record, head.bytes());
+    count_as_hidden(old.record, -1);
+    count_as_hidden(record, 1);
+    if (old_pages != 0 && old_pages != pages_id_of(record)) {
+        drop_pages(key, old_pages);
+    }
+}
+
+// A page was counted like any record. This moves it to the hidden counts, or back with -1.
+void RecordWriter::count_as_hidden(const Record& record, int sign) {
+    if (record.kind != ValueKind::kPage) {
+        return;
+    }
+    const auto step = static_cast<std::uint64_t>(sign);
+    state_.key_count -= step;
+    state_.hidden.count += step;
+    if (record.expires_at_ms != 0) {
+        state_.expiring_key_count -= step;
+        state_.hidden.expiring_count += step;
+    }
+}
+
+// An id has no marker while it has a header, so none is looked up.
+void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
+    if (skips_drop_markers_ || planted_bug(PlantedBug::kPagesLackDropMarker)) {
+        return;
+    }
+    Bytes marker_key;
+    make_page_key(key, {.id = id, .number = 0}, marker_key);
+    Record marker;
+    marker.kind = ValueKind::kPage;
+    marker.expires_at_ms = std::max<std::uint64_t>(now_ms_, 1);
+    put(marker_key, {.stored = {}, .record = {}, .key_hash = hash64(marker_key)}, marker);
 }
 
 [[gnu::flatten]] Status RecordWriter::apply_put(Version stamp,
@@ -243,7 +277,8 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     begin_command(stamp);
     Found& old = replaced_by_put_;
     KVSTORE_TRY_OK(look_up(key, old));
-    if (old.exists != old.present || keeps_tables()) [[unlikely]] {
+    if (old.exists != old.present || old.record.kind != ValueKind::kString || keeps_tables())
+        [[unlikely]] {
         put(key, old, record_of(value));
     } else {
         // What remains of put(). The compiler drops all that concerns an expiry or a lease.
@@ -274,7 +309,9 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
         return;
     }
     begin_change();
-    expired_count_ += old.present ? 0U : 1U;
+    const bool is_page = old.record.kind == ValueKind::kPage;
+    const std::uint64_t old_pages = pages_id_of(old.record);
+    expired_count_ += old.present || is_page ? 0U : 1U;
     state_.digest -= hash_of(old);
     --state_.key_count;
     if (keeps_files()) {
@@ -286,9 +323,16 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     move_expiry(key, old.record.expires_at_ms, 0);
     engine_.erase(Table::kCurrent, key);
     move_lease(key, old.record.lease, 0);
+    if (is_page) {
+        count_as_hidden(old.record, -1);
+        return;
+    }
     ledger_.deletions.note(old.key_hash, state_.revision);
     if (old.present) {  // an expired key had left its range before
         ledger_.deleted_keys.note(key, state_.revision);
+    }
+    if (old_pages != 0) {
+        drop_pages(key, old_pages);
     }
 }
 
@@ -301,6 +345,7 @@ void RecordWriter::load(ByteView key, const Found& nothing, const Record& record
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
     written_bytes_ += record.value.size();
     move_lease(key, 0, record.lease);
+    count_as_hidden(record, 1);
 }
 
 void RecordWriter::jump_to(Revision revision) {
@@ -317,7 +362,7 @@ void RecordWriter::erase_all() {
     }
     if (keeps_history()) {
         const std::uint32_t first = number_;
-        number_ += static_cast<std::uint32_t>(state_.key_count);
+        number_ += static_cast<std::uint32_t>(state_.record_count());
         clearings_.add(engine_,
                        {.revision = state_.revision,
                         .stamp = state_.last_stamp,
@@ -328,7 +373,7 @@ void RecordWriter::erase_all() {
         clearings_.forget(engine_);
         end_tracking();
     }
-    if (state_.expiring_key_count > 0) {
+    if (state_.has_expiring_records()) {
         engine_.erase_range(Table::kExpiry, {}, {});
     }
     ledger_.leases.untie_all();
@@ -336,6 +381,7 @@ void RecordWriter::erase_all() {
     ledger_.deleted_keys.note_all(state_.revision);
     state_.key_count = 0;
     state_.expiring_key_count = 0;
+    state_.hidden = {};
     state_.digest = 0;
 }
 
@@ -369,7 +415,7 @@ Status RecordWriter::remove_cleared(ByteView key, const Found& old, Clearing& cl
     }
     const std::uint32_t number = clearing.next_number++;
     const bool had_expired = old.record.has_expired(clearing.stamp.milliseconds());
-    expired_count_ += had_expired ? 1U : 0U;
+    expired_count_ += had_expired && old.record.kind != ValueKind::kPage ? 1U : 0U;
     if (keeps_files()) {
         storage::history::Entry ended;
         ended.revision = clearing.revision;

@@ -13,6 +13,7 @@
 #include "mvcc/internal/clearing.h"
 #include "mvcc/internal/filed_history.h"
 #include "mvcc/internal/kept_records.h"
+#include "mvcc/internal/key_operations.h"
 #include "mvcc/internal/sweep_slice.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/published_state.h"
@@ -22,53 +23,46 @@
 
 namespace kvstore::mvcc::internal {
 
-// What stands at a key when an operation comes to it.
-struct Found {
-    ByteView stored;  // in the engine: until its next call
-    Record record;    // its value is a part of `stored`
-    std::uint64_t key_hash = 0;
-    bool exists = false;       // in the table
-    bool present = false;      // and has not expired at the command's time
-    bool was_cleared = false;  // the table held a cleared record, which is now removed
-};
-
 // Lifetime   Owned by the shard's Applier.
 // Runs on    The core of its group.
 //
 // Invariants
 //   the digest, the counts and the expiry table agree with kCurrent between any two calls
 //   every change of a command has the command's one revision; the log numbers them from 0
-class RecordWriter {
+//   when the header of a collection with pages goes, its drop marker is written
+class RecordWriter final : public RecordStore {
 public:
     RecordWriter(storage::Engine& engine, ShardState& state, Ledger& ledger)
         : engine_(engine), state_(state), ledger_(ledger), history_(engine, state) {}
+    virtual ~RecordWriter() = default;
 
     // Begins a command: its time is `stamp`, raised above the last command's where it is not.
     void begin_command(Version stamp);
 
     [[nodiscard]] Version stamp() const { return state_.last_stamp; }
-    [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
+    [[nodiscard]] std::uint64_t now_ms() const override { return now_ms_; }
     // Whether the command has changed any record so far.
     [[nodiscard]] bool has_changed() const { return changed_; }
 
     // Finds the record of `key`. A cleared one is removed and counts as absent.
     // Errors: kCorruption, kIoError.
-    Status look_up(ByteView key, Found& found);
+    Status look_up(ByteView key, Found& found) override;
 
     // Stores value, kind, expiry and lease of `record` at `key`; the rest of the record follows
     // from `old` and the command.
     // Requires: `old` was looked up at `key` since its last change. `key` and the value are not
     //           bytes of the engine.
-    void put(ByteView key, const Found& old, Record record, Change::Cause cause = {});
+    void put(ByteView key, const Found& old, Record record, Change::Cause cause = {}) override;
     // Applies a whole command that is a plain put, and tells `sink`, which may be null.
     // Requires: no key is locked. Errors: as look_up().
     Status apply_put(Version stamp, ByteView key, ByteView value, ApplySink* sink);
     // Removes what was found at `key`.
     // Requires: as put(), and old.exists. `kind` is kDelete or kExpire.
-    void erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause = {});
+    void erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause = {}) override;
     // Deletes all records at once. With history that is a clearing (clearing.h).
     // Requires: there are records. With history, none is of the command's own revision.
     void erase_all();
+    void skip_drop_markers(bool skips) { skips_drop_markers_ = skips; }
 
     // ---- a restore; both require a shard without history ----
     // Stores `record` as it is, and takes no revision. Requires: nothing was found at `key`.
@@ -141,6 +135,8 @@ private:
     void begin_put(const Found& old);
     void end_put(ByteView key, const Found& old, const Record& record, ByteView head);
     void file_mark();
+    void count_as_hidden(const Record& record, int sign);
+    void drop_pages(ByteView key, std::uint64_t id);
     Status drop_cleared(ByteView key, Found& found);
     void keep(ByteView key, const Found& old, Record record, Change::Cause cause);
     void fill_in(const Found& old, Revision revision, Record& record) const;
@@ -165,6 +161,7 @@ private:
     KeptRecords* kept_ = nullptr;
     Bytes mark_;
     bool is_collecting_ = false;
+    bool skips_drop_markers_ = false;
     std::vector<Bytes> own_keys_;
     PublishedState* published_ = nullptr;
     std::uint64_t now_ms_ = 0;

@@ -70,6 +70,11 @@ Status Requests::check_new(txn::RequestId id, CommandTime time) const {
 }
 
 void Requests::add(txn::RequestId id, CommandTime time, const Remembered& remembered) {
+    const Bytes name = request_name(id);
+    if (const auto earlier = rows_.find(RowKind::kRequest, name)) {
+        by_age_.erase({Decoder(*earlier).varint(), id});
+        bytes_ -= kRequestOverhead + earlier->size();
+    }
     const std::uint64_t ahead_ms = id.time_ms() - std::min(id.time_ms(), time.wall_ms);
     Bytes value;
     put_varint(value, time.now_ms + ahead_ms);
@@ -79,7 +84,7 @@ void Requests::add(txn::RequestId id, CommandTime time, const Remembered& rememb
         remembered.note.size() + remembered.outcome.size() <= kUsualOutcomeBytesMax;
     put_length_prefixed(value, has_room ? remembered.note : ByteView());
     value.append(has_room ? remembered.outcome : ByteView());
-    rows_.put(RowKind::kRequest, request_name(id), value);
+    rows_.put(RowKind::kRequest, name, value);
     by_age_.emplace(time.now_ms + ahead_ms, id);
     bytes_ += kRequestOverhead + value.size();
 }

@@ -48,6 +48,7 @@ public:
 
     // For a request that was not found. Errors: kOutOfRange: too old or too new. kOverloaded.
     [[nodiscard]] Status check_new(txn::RequestId id, CommandTime time) const;
+    // Replaces what was remembered under the id.
     void add(txn::RequestId id, CommandTime time, const Remembered& remembered);
     // Forgets up to `count_max` that are old, and those for which there is no room.
     void forget_some(std::uint64_t now_ms, std::size_t count_max);

@@ -106,7 +106,10 @@ public:
     LocalGroup& route(ShardId shard) override;
     void forget_route(ShardId shard) override { routes_.forget(shard); }
     LocalGroup* find_group(ShardId shard) override { return routes_.find_with_replica(shard); }
-    void set_ask_server(AskServer* server) override { routes_.set_ask_server(server); }
+    void set_ask_server(AskServer* server) override {
+        routes_.set_ask_server(server);
+        shared_.ask_server = server;
+    }
     RaftGroup* find_raft_group(ShardId shard) override {
         const auto found = replicas_.find(shard);
         return found == replicas_.end() ? nullptr : found->second.group.get();

@@ -60,6 +60,15 @@ void unpack_end(Operation& operation, std::uint64_t sent_ms, std::uint64_t wall_
 }  // namespace
 
 void settle_end(Operation& operation, std::uint64_t now_ms, const ShardClock& clock) {
+    // A span needs no look at the wall clock.
+    const bool is_date = operation.expiry_mode != ExpiryMode::kAfter;
+    settle_end(operation, now_ms, is_date ? clock.wall_ms() : 0, is_date ? clock.ahead_ms() : 0);
+}
+
+void settle_end(Operation& operation,
+                std::uint64_t now_ms,
+                std::uint64_t wall_ms,
+                std::int64_t ahead_ms) {
     if (operation.expiry_mode == ExpiryMode::kAfter) {
         operation.expiry_mode = ExpiryMode::kAt;
         operation.expires_at_ms = moved(now_ms, static_cast<std::int64_t>(operation.expires_at_ms));
@@ -73,12 +82,12 @@ void settle_end(Operation& operation, std::uint64_t now_ms, const ShardClock& cl
         return;
     }
     const std::uint64_t date = operation.expires_at_ms;
-    if (date <= clock.wall_ms()) {
+    if (date <= wall_ms) {
         operation.expires_at_ms = kLongAgo;
         return;
     }
     operation.lease = mvcc::lease_of_wall_time(date);
-    operation.expires_at_ms = moved(date, clock.ahead_ms());
+    operation.expires_at_ms = moved(date, ahead_ms);
 }
 
 void settle_ends(mvcc::Command& command, const ShardClock& clock) {

@@ -26,6 +26,10 @@ namespace kvstore::replication {
 // For the leader: makes the end that was named a moment of the shard's time, whose `now_ms` is
 // the stamp of the command. One whose lease says already what was named stays as it is.
 void settle_end(mvcc::Operation& operation, std::uint64_t now_ms, const ShardClock& clock);
+void settle_end(mvcc::Operation& operation,
+                std::uint64_t now_ms,
+                std::uint64_t wall_ms,
+                std::int64_t ahead_ms);
 void settle_ends(mvcc::Command& command, const ShardClock& clock);
 // Nullopt: `operation` names no end.
 [[nodiscard]] inline std::optional<mvcc::Operation> with_settled_end(

@@ -21,6 +21,7 @@
 
 namespace kvstore::replication {
 
+class AskServer;
 class RaftGroup;
 
 // Where a group's messages go. Null for a node that is alone.
@@ -56,6 +57,7 @@ struct GroupShared {
     std::uint64_t incarnation = 0;  // rises with every start of the node
     RaftTiming timing{};
     RaftLink* link = nullptr;     // null: no peers
+    AskServer* ask_server = nullptr;  // null: the node starts or stops
     storage::Wal* wal = nullptr;  // null: durability is `memory`
     storage::Durability durability = storage::Durability::kAlways;
     NodeCount proposal_bytes{};

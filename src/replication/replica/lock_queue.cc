@@ -23,6 +23,21 @@ bool is_of_transaction(const mvcc::Command& command) {
     return step_of(command) == mvcc::Step::kPrepare || step_of(command) == mvcc::Step::kCommit;
 }
 
+// Those that wait for the hold would otherwise change what it has protected.
+bool follows_hold(const mvcc::Command& command) {
+    return step_of(command) == mvcc::Step::kPrepare && command.control->deciding != ShardId() &&
+           command.control->seniority == UINT32_MAX;
+}
+
+Status refusal_of(bool is_busy) {
+    if (!is_busy) {
+        return mvcc::locked_status();
+    }
+    return {Code::kOverloaded,
+            "a script or a large command is running on the shard; nothing was done, try again or "
+            "use SCRIPT KILL"};
+}
+
 txn::Rank rank_of(const mvcc::Command& command) {
     const mvcc::Control control = command.control.value_or(mvcc::Control());
     return {.seniority = control.seniority, .id = control.id};
@@ -122,8 +137,9 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
             }
         }
     }
-    const bool is_unknown = unknown_until_ != Index() && !claims.empty();
-    const bool is_behind = ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims);
+    const bool is_unknown = (unknown_until_ != Index() || is_held_) && !claims.empty();
+    const bool is_behind = !follows_hold(command) &&
+                           (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
     const bool waits = !holders.empty() || is_unknown ||
                        (is_behind && !planted_bug(PlantedBug::kTxnQueueOvertakes));
     return waits ? Turn::kWait : Turn::kGo;
@@ -172,7 +188,8 @@ Status LockQueue::send(const mvcc::Command& command,
 }
 
 Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
-    if (waiting_.size() >= kCountMax) {
+    // A hold stops all writers, whose bytes have a limit of their own.
+    if (waiting_.size() >= kCountMax && !is_held_) {
         return {Code::kOverloaded, "too many writes wait for locks; try again"};
     }
     reach(Landmark::kWriteWaitsForLock);
@@ -194,6 +211,17 @@ LockQueue::Line::node_type LockQueue::take(Line::iterator at) {
     all_waiting_.remove(at->first, at->second);
     bytes_ -= at->second.bytes.size();
     return waiting_.extract(at);
+}
+
+bool LockQueue::is_locked(const mvcc::Command& command) const {
+    const bool has_locks = !owner_.parts().locks().empty() || !preparing_.empty();
+    return has_locks && !find_holders(mvcc::claims_of(command)).empty();
+}
+
+void LockQueue::release_hold() {
+    if (std::exchange(is_held_, false) && !waiting_.empty()) {
+        look();
+    }
 }
 
 void LockQueue::note_applied(Index index) {
@@ -222,9 +250,10 @@ void LockQueue::look() {
         } else {
             const Line::node_type taken = take(at);
             const Waiting& waiting = taken.mapped();
+            const bool is_busy = is_held_ && !is_of_transaction(waiting.command);
             const Status sent = turn == Turn::kGo
                                     ? send(waiting.command, waiting.claims, waiting.proposal)
-                                    : mvcc::locked_status();
+                                    : refusal_of(is_busy);
             if (!sent.ok() && waiting.proposal != nullptr) {
                 waiting.proposal->on_failed(sent);
             }

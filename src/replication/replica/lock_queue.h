@@ -48,7 +48,8 @@ public:
 
     // While this holds and the shard has no locks, a command without a control may pass it by.
     [[nodiscard]] bool is_idle() const {
-        return waiting_.empty() && preparing_ranks_.empty() && unknown_until_ == Index();
+        return waiting_.empty() && preparing_ranks_.empty() && unknown_until_ == Index() &&
+               !is_held_;
     }
 
     // As Group::propose(). Errors: also kLocked, here or through `proposal`.
@@ -61,6 +62,18 @@ public:
             note_applied(index);
         }
     }
+    // ---- for programs, which pass the queue by ----
+    // Whether a transaction holds, or is about to hold, a key of the command.
+    [[nodiscard]] bool is_locked(const mvcc::Command& command) const;
+    // Commands are numbered as they begin to wait.
+    [[nodiscard]] std::uint64_t last_number() const { return last_number_; }
+    [[nodiscard]] bool has_waiting_up_to(std::uint64_t number) const {
+        return !waiting_.empty() && waiting_.begin()->first <= number;
+    }
+    // Until release_hold(), every command with keys waits.
+    void hold() { is_held_ = true; }
+    void release_hold();
+
     // Requires: `why` has no effect.
     void refuse_all(const Status& why);
 
@@ -112,6 +125,7 @@ private:
     std::map<txn::Id, txn::Rank> preparing_ranks_;
     std::multiset<txn::Id> ending_;  // whatever is proposed now comes behind their unlocking
     Index unknown_until_;
+    bool is_held_ = false;
     bool has_news_ = false;
     bool is_looking_ = false;
     env::Timer timer_;

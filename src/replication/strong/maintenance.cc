@@ -113,9 +113,9 @@ async::Task<void> Maintenance::expire_loop() {
         if (group_.shard().cleared_below() != Revision()) {
             compaction_nap_.cut_short();
         }
-        bool more = group_.shard().state().expiring_key_count > 0 && group_.is_leader();
+        bool more = group_.shard().state().has_expiring_records() && group_.is_leader();
         is_due = look_at_ledger() || more;
-        while (more && !is_stopping_) {
+        while (more && !is_stopping_ && !group_.runs_slow_program()) {
             more = co_await expire_some();
             if (more) {
                 look_at_ledger();  // a lock may be all that keeps these keys from going
@@ -214,7 +214,7 @@ async::Task<void> Maintenance::keep_time() {
     const bool has_history = state.history_ms != 0 && state.compacted_revision != state.revision;
     // What is under way was stamped, and may be about to give a key its end.
     const bool is_timeless =
-        state.expiring_key_count == 0 && !has_history && group_.has_nothing_under_way() &&
+        !state.has_expiring_records() && !has_history && group_.has_nothing_under_way() &&
         !group_.shard().ledger().is_lively() && group_.shard().ledger().requests.empty();
     if (is_timeless) {
         group_.clock().begin_anew();

@@ -155,6 +155,7 @@ void RaftGroup::note_role(const raft::SoftState& soft) {
     is_caught_up_ = false;
     update_window();
     queue_.refuse_all({Code::kUnavailable, "the leader changed while the write waited for a lock"});
+    programs_.refuse_all({Code::kUnavailable, "the leader changed before the command had run"});
     if (!lost_at_ && has_waiting_callers()) {
         lost_at_ = shared_.env.clock.now();
     }
@@ -204,6 +205,7 @@ void RaftGroup::on_durable(Index last) {
 void RaftGroup::tick() {
     update_window();
     window_.update_time();
+    programs_.tick();
     if (engine_state_ == EngineState::kOpen && life_ == Life::kRunning) {
         hold_.tick(*engine_, last_index(), apply_.applied());
     }
@@ -305,6 +307,7 @@ void RaftGroup::on_applied(Index index) {
     update_window();
     release_reads(index);
     waiters_.on_applied(shard_->state().revision);
+    programs_.on_applied(index);
     queue_.on_applied(index);
     if (apply_.meta().term > served_term_) {
         // Who was asked before leads no more, or could not answer yet.
@@ -622,6 +625,8 @@ async::Task<Status> RaftGroup::stop() {
     const Status stopping(Code::kUnavailable, "the server is stopping");
     fail_reads(stopping);
     queue_.refuse_all(stopping);
+    programs_.refuse_all(stopping);
+    co_await programs_.stop();
     if (!is_idle()) {
         co_await idle_;
     }

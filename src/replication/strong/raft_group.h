@@ -26,6 +26,7 @@
 #include "raft/node.h"
 #include "replication/local_group.h"
 #include "replication/node_clock.h"
+#include "replication/programs/program_queue.h"
 #include "replication/raft_timing.h"
 #include "replication/replica/apply_loop.h"
 #include "replication/replica/commit_watch.h"
@@ -34,7 +35,6 @@
 #include "replication/replica/group_meter.h"
 #include "replication/replica/group_shared.h"
 #include "replication/replica/lease_guard.h"
-#include "replication/replica/lock_queue.h"
 #include "replication/replica/member_state.h"
 #include "replication/replica/pending_changes.h"
 #include "replication/replica/pending_proposals.h"
@@ -66,7 +66,7 @@ class RaftGroup final : public LocalGroup,
                         private storage::WalClient,
                         private async::TurnEndHook,
                         private ApplyOwner,
-                        private LockQueueOwner {
+                        private ProgramQueueOwner {
 public:
     // The group of a replica whose engine is open. `founders` are the voters with which it began;
     // none for a member that joined later and is sent what it lacks. They count only until the
@@ -169,8 +169,8 @@ public:
     void quarantine(const Status& why);
     // Tends engine and history. Returns: null unless history is in files and may be changed now.
     storage::ChangeLog* tend();
-    // All that was proposed here is applied.
-    [[nodiscard]] bool has_nothing_under_way() const {
+    [[nodiscard]] bool runs_slow_program() const { return programs_.runs_slow_program(); }
+    [[nodiscard]] bool has_nothing_under_way() const override {
         return is_idle() && last_index() == apply_.applied();
     }
     // No other node has what this one has.
@@ -270,6 +270,7 @@ private:
     Status propose_now(const mvcc::Command& command, Proposal* proposal) override;
     [[nodiscard]] const mvcc::Parts& parts() const override { return shard_->ledger().parts; }
     [[nodiscard]] bool may_run_out(const txn::Claim& claim) override;
+    [[nodiscard]] bool is_caught_up() const override { return is_caught_up_; }
     [[nodiscard]] bool may_meet_locks() const;
     void expect_earlier_locks();
     Status admit(std::size_t command_size, bool is_reopening = false);
@@ -355,6 +356,7 @@ private:
     std::vector<raft::Payload> gathered_;
     PendingProposals pending_;  // the last gathered_.size() are not in the log
     LockQueue queue_;
+    ProgramQueue programs_{shared_, ShardId(id_.value()), *this, *this, queue_, clock_};
     std::size_t reserved_bytes_ = 0;
     ReadRounds reads_;
     LeaseGuard lease_{shared_.env.clock, shared_.timing};

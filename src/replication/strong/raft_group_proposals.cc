@@ -107,6 +107,7 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
         KVSTORE_TRY_OK(admit_to_bundle(bundled_bytes(proposed), 1));
         bundle_.writer().add(stamp, proposed);
         note_bundled(proposal);
+        programs_.note(proposed, stamp.milliseconds());
         return {};
     }
     Bytes encoded = std::move(scratch_);
@@ -114,6 +115,9 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
     mvcc::encode_command(stamp, proposed, encoded);
     Status status = gather(encoded, proposal);
     scratch_ = std::move(encoded);
+    if (status.ok()) {
+        programs_.note(proposed, stamp.milliseconds());
+    }
     return status;
 }
 
@@ -149,10 +153,11 @@ std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposa
     }
     const Version stamp = clock_.stamp();
     mvcc::BundleWriter& writer = bundle_.writer();
-    if (has_end) {
+    if (has_end || programs_.wants_notes()) {
         for (const mvcc::Operation& operation : run.first(count)) {
             const auto settled = with_settled_end(operation, stamp.milliseconds(), clock_);
             writer.add(stamp, settled ? *settled : operation);
+            programs_.note(settled ? *settled : operation, stamp.milliseconds());
         }
     } else {
         writer.add(stamp, run.first(count));
@@ -162,6 +167,10 @@ std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposa
 }
 
 Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
+    if (mvcc::is_batch(command)) {
+        KVSTORE_TRY_OK(admit(command.operations.front().argument.size()));
+        return programs_.propose(command, proposal);
+    }
     const bool has_step = command.control && command.control->step != mvcc::Step::kNone;
     if ((!has_step && !may_meet_locks()) || mvcc::is_reopening(command)) {
         return propose_now(command, proposal);
@@ -219,6 +228,9 @@ Status RaftGroup::propose_now(const mvcc::Command& command, Proposal* proposal) 
     } else if (status.ok()) {
         status = gather(encoded, proposal);
     }
+    if (status.ok()) {
+        programs_.note(stamped);
+    }
     if (encoded.capacity() <= kKeptScratchMax) {
         scratch_ = std::move(encoded);
     }
@@ -234,6 +246,9 @@ Status RaftGroup::gather(ByteView command, Proposal* proposal) {
         const trace::Span span = meter_.span_of(proposal);
         const Index index = last_index().next();
         pending_.place_gathered({.term = apply_.meta().term, .first = index});
+        // It may be applied before it could be noted.
+        programs_.forget_pending();
+        programs_.on_placed(index);
         apply_.push({.term = apply_.meta().term, .index = index, .data = arena_.seal(command)});
         if (engine_->is_resident()) {
             apply_.run();
@@ -291,6 +306,7 @@ void RaftGroup::propose_gathered() {
         refuse_gathered(proposed.status());
         return;
     }
+    programs_.on_placed(Index(proposed->first.value() + gathered_.size() - 1));
     gathered_.clear();
     pending_.place_gathered(*proposed);
     meter_.on_placed(proposed->first);
@@ -299,6 +315,7 @@ void RaftGroup::propose_gathered() {
 void RaftGroup::refuse_gathered(const Status& why) {
     close_bundle();
     gathered_.clear();
+    programs_.forget_pending();
     meter_.on_refused();
     pending_.refuse_gathered(why);
 }
@@ -308,6 +325,7 @@ void RaftGroup::refuse_gathered(const Status& why) {
 void RaftGroup::fail_pending(const Status& why) {
     const Status undone(why.code(), Effect::kNone, std::string(why.message()));
     queue_.refuse_all(undone);
+    programs_.refuse_all(undone);
     refuse_gathered(undone);
     const Status unknown =
         planted_bug(PlantedBug::kGroupDeniesLostProposals) ? why : why.with_unknown_effect();

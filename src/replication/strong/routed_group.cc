@@ -73,6 +73,7 @@ public:
     Proposal* proposal;
     Bytes command;
     MonotonicTime give_up;
+    Duration answer_timeout = kAnswerPatience;
     KnownLeader sent_to{};
     MonotonicTime sent_at{};
     trace::Span span;
@@ -226,7 +227,11 @@ Status RoutedGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     if (is_long(command, encoded.size())) {
         return long_command_status(command, encoded.size());
     }
-    return forward(std::move(encoded), proposal);
+    KVSTORE_TRY_OK(forward(std::move(encoded), proposal));
+    if (mvcc::is_batch(command)) {
+        waiting_.rbegin()->second->answer_timeout = kProgramAnswerTimeout;
+    }
+    return {};
 }
 
 Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
@@ -343,7 +348,7 @@ bool RoutedGroup::start_first(const KnownLeader& leader) {
          .body = first.command,
          .trace = shared_.level > kFirstLevel ? first.span.context() : trace::Context()},
         scratch_);
-    const async::Deadline deadline{.at = shared_.env.clock.now() + kAnswerPatience};
+    const async::Deadline deadline{.at = shared_.env.clock.now() + first.answer_timeout};
     const Status started =
         shared_.transport->start_call(leader.node, wire::kForwardTopic, scratch_, deadline, &first);
     if (scratch_.capacity() > kKeptRequestMax) {

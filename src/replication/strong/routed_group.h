@@ -124,6 +124,8 @@ private:
     static constexpr Duration kPatience = std::chrono::seconds(5);
     // How long the leader has for its outcome, which it tells much sooner, whatever happens to it.
     static constexpr Duration kAnswerPatience = std::chrono::seconds(15);
+    // The same for programs, which may wait for slow scripts.
+    static constexpr Duration kProgramAnswerTimeout = std::chrono::hours(1);
     // How long commands under way to one leader hold up those for the next, and how long it has to
     // answer once another leads: one that handed over answers at once.
     static constexpr Duration kTurnPatience = std::chrono::milliseconds(500);

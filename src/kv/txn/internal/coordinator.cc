@@ -54,7 +54,7 @@ public:
           cut_(cut),
           ticket_(transactions.proposer()),
           mark_{.id = ticket_.id(), .parts = {}},
-          first_prepared_(cut.has_guesses() ? 0 : 1) {}
+          first_prepared_(cut.has_guesses() || context.follows_hold ? 0 : 1) {}
     Attempt(const Attempt&) = delete;
     Attempt& operator=(const Attempt&) = delete;
 
@@ -142,7 +142,7 @@ private:
 
     [[nodiscard]] mvcc::Control control_of(mvcc::Step step, Tries& tries) {
         mvcc::Control control = ticket_.control(step);
-        control.seniority = tries.seniority();
+        control.seniority = context_.follows_hold ? UINT32_MAX : tries.seniority();
         control.deciding = deciding();
         control.patience_ms = tries.patience_ms(mvcc::Ledger::kPatienceMs);
         return control;

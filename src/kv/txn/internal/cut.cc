@@ -119,6 +119,9 @@ Result<bool> Cut::correct_guesses() {
             if (part.pieces[i].role == Role::kWhole) {
                 const bool is_admitted = outcome.code == Code::kOk;
                 are_right &= std::exchange(guess->second.is_admitted, is_admitted) == is_admitted;
+            } else if (outcome.previous && mvcc::is_collection(outcome.previous->record.kind)) {
+                return Status(Code::kWrongType,
+                              "a hash or set cannot be moved to another shard with a request id");
             } else if (outcome.lacks_value) {
                 return Status(Code::kTooLarge,
                               "the transaction moves too much data between shards");

@@ -1,4 +1,4 @@
-#include "mvcc/internal/float_text.h"
+#include "mvcc/programs/float_text.h"
 
 #include <cctype>
 #include <cerrno>
@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 
-namespace kvstore::mvcc::internal {
+namespace kvstore::mvcc {
 namespace {
 
 constexpr int kDigitsAfterPoint = 17;
@@ -49,4 +49,4 @@ ByteView format_float(long double value, FloatText& room) {
     return text == "-0" ? ByteView("0") : text;
 }
 
-}  // namespace kvstore::mvcc::internal
+}  // namespace kvstore::mvcc

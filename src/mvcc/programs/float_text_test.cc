@@ -1,10 +1,10 @@
-#include "mvcc/internal/float_text.h"
+#include "mvcc/programs/float_text.h"
 
 #include <limits>
 
 #include <gtest/gtest.h>
 
-namespace kvstore::mvcc::internal {
+namespace kvstore::mvcc {
 namespace {
 
 Bytes formatted(long double value) {
@@ -59,4 +59,4 @@ TEST(FloatText, RefusesWhatRedisRefuses) {
 }
 
 }  // namespace
-}  // namespace kvstore::mvcc::internal
+}  // namespace kvstore::mvcc

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 
-namespace kvstore::mvcc::internal {
+namespace kvstore::mvcc {
 
 // The longest text that is read; more than the longest that is written.
 inline constexpr std::size_t kFloatTextMax = 5 * 1024;
@@ -21,4 +21,4 @@ using FloatText = std::array<char, kFloatTextMax>;
 // Requires: `value` is finite.
 [[nodiscard]] ByteView format_float(long double value, FloatText& room);
 
-}  // namespace kvstore::mvcc::internal
+}  // namespace kvstore::mvcc

@@ -1,0 +1,77 @@
+// Sends one core's programs to one shard, a batch at a time.
+//
+// While a batch is under way the next one gathers. So programs keep their order also when a batch is
+// retried, and the shard needs to remember only the last batch of each sender.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "async/scheduler.h"
+#include "env/timer.h"
+#include "kv/programs/programs.h"
+
+namespace kvstore::kv {
+
+// Lifetime  Owned by Programs. Each of its programs is inside the core's gate.
+// Runs on   One core.
+class BatchSender final : private replication::Proposal, private async::TurnEndHook {
+public:
+    BatchSender(Programs& programs, KeyspaceHandle keyspace, ShardHandle shard);
+    BatchSender(const BatchSender&) = delete;
+    BatchSender& operator=(const BatchSender&) = delete;
+    ~BatchSender() override;
+
+    // Requires: the caller has entered the gate for it.
+    void add(ProgramCall* call);
+    [[nodiscard]] bool is_obsolete() const { return call_count_ == 0 && sent_.empty() && shard_->is_gone(); }
+
+private:
+    struct Waiting {
+        ProgramCall* call;
+        MonotonicTime since;
+    };
+
+    void send_soon();
+    void run_at_turn_end() override;
+    void gather();
+    void choose_control();
+    void send();
+    void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
+    void on_command(const mvcc::CommandResult& result) override;
+    void on_failed(const Status& why) override;
+    [[nodiscard]] bool may_retry(const Status& why);
+    void end_batch(std::size_t answered);
+    async::Task<void> run_across(ProgramCall* call);
+    void reply(ProgramCall* call, ByteView reply);
+    void fail(ProgramCall* call, const Status& why);
+
+    Programs& programs_;
+    CoreContext& core_;
+    const KeyspaceHandle keyspace_;
+    const ShardHandle shard_;
+    std::size_t call_count_ = 0;
+    std::deque<Waiting> waiting_;
+    std::set<std::uint64_t> senders_across_;  // their later programs wait
+
+    // ---- the batch under way ----
+    std::vector<Waiting> sent_;
+    Bytes batch_;
+    Bytes replies_;
+    std::optional<mvcc::Control> control_;
+    std::optional<MonotonicTime> first_failure_;
+    bool may_be_done_ = false;  // an attempt has an unknown outcome
+    env::Timer retry_timer_;
+
+    // ---- what the shard remembers the batches by ----
+    txn::RequestId id_;
+    MonotonicTime id_expires_{};
+    std::uint64_t number_ = 0;
+    bool is_clock_trusted_ = true;
+};
+
+}  // namespace kvstore::kv

@@ -1,0 +1,43 @@
+// One program on its way to the leader of a shard (replication/program_runner.h).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/id.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "kv/types/keyspace.h"
+#include "kv/types/session_token.h"
+#include "trace/context.h"
+#include "txn/request_id.h"
+
+namespace kvstore::kv {
+
+// Lifetime  Owned by the caller, and must live until exactly one of its functions has been called.
+// Runs on   The core that submits it.
+class ProgramCall {
+public:
+    // The program has run, and what it has written is applied. The view ends with the call.
+    virtual void on_reply(ByteView reply) = 0;
+    // With effect none, nothing was done.
+    virtual void on_program_failed(const Status& why) = 0;
+    // The keys that it names. It may use others.
+    [[nodiscard]] virtual std::vector<Bytes> named_keys() const = 0;
+
+    Bytes program;
+    // Programs of one sender run in the order in which they were submitted to a shard. Not 0.
+    std::uint64_t sender = 0;
+    // Told what the program has seen. May be null.
+    std::shared_ptr<SessionToken> session;
+    txn::RequestId request;         // as CallContext::request
+    std::uint64_t fingerprint = 0;  // of that request and its user
+    trace::Context program_trace;
+
+protected:
+    ~ProgramCall() = default;
+};
+
+}  // namespace kvstore::kv

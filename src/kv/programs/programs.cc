@@ -1,0 +1,130 @@
+#include "kv/programs/programs.h"
+
+#include <string>
+#include <utility>
+
+#include "base/hash.h"
+#include "kv/programs/across_shards.h"
+#include "kv/programs/batch_sender.h"
+#include "kv/programs/view_source.h"
+#include "kv/shard/internal/far_read.h"
+#include "mvcc/page_key.h"
+
+namespace kvstore::kv {
+namespace {
+
+// Also the most programs across shards that run on a core at once.
+constexpr std::size_t kTurnCount = 64;
+
+// On the shard's core. `all` are the Programs of each core.
+async::Task<Result<std::optional<Bytes>>> read_on_replica(ShardReader* reader,
+                                                          const CallContext* context,
+                                                          ShardHandle shard,
+                                                          const std::vector<Programs*>* all,
+                                                          const std::vector<Bytes>* keys,
+                                                          const Bytes* program) {
+    env::Env& env = reader->core().env();
+    ProgramRunner* const runner = (*all)[env.cores.self().value()]->runner();
+    if (runner == nullptr) {
+        co_return stopping_status();
+    }
+    const Inside in_runner(runner->gate());
+    KVSTORE_CO_TRY_OK(in_runner.status());
+    Bytes reply;
+    ShardReader::ViewReader read = [&, seed = env.entropy.next()](storage::View* view,
+                                                                  const ShardReader::Moment& at) {
+        ViewSource source(*view, at.cleared_below, context->loan);
+        mvcc::Workspace workspace(source, {.now_ms = at.now_ms, .seed = seed});
+        reply.clear();
+        runner->run(*program, workspace, reply);
+        return source.failure();
+    };
+    KVSTORE_CO_TRY(const bool is_here,
+                   co_await reader->read_view(context, std::move(shard), keys, std::move(read)));
+    co_return is_here ? std::optional(std::move(reply)) : std::nullopt;
+}
+
+}  // namespace
+
+Programs::Programs(ShardReader& reader, Writes& writes, Programs* home)
+    : reader_(reader),
+      core_(reader.core()),
+      writes_(writes),
+      home_(home != nullptr ? *home : *this) {
+    home_.by_core_.push_back(this);
+}
+
+Programs::~Programs() = default;
+
+Status Programs::check_supported(const Keyspace& keyspace, std::string_view what) const {
+    KVSTORE_TRY_OK(keyspace.require(Capability::kShardLog, what));
+    if (core_.level() >= mvcc::kCollectionLevel) {
+        return {};
+    }
+    return {Code::kUnimplemented,
+            std::string(what) + " needs cluster version 3, but the cluster is at version " +
+                std::to_string(core_.level().value()) +
+                "; upgrade all nodes, then finalize the upgrade with `kvstore cluster upgrade`"};
+}
+
+Status Programs::submit(const KeyspaceHandle& keyspace,
+                        const ShardHandle& shard,
+                        ProgramCall* call) {
+    if (call->program.size() > kProgramBytesMax) {
+        return {Code::kTooLarge,
+                "the request has " + std::to_string(call->program.size()) + " bytes, at most " +
+                    std::to_string(kProgramBytesMax) + " are allowed; divide it into several"};
+    }
+    if (core_.is_refusing() || !core_.gate().try_enter()) {
+        return core_.enter().status();
+    }
+    const KeyspaceShard* const name = shard.get();
+    auto sender = senders_.find(name);
+    if (sender == senders_.end()) {
+        std::erase_if(senders_, [](const auto& other) { return other.second->is_obsolete(); });
+        sender = senders_.emplace(name, std::make_unique<BatchSender>(*this, keyspace, shard)).first;
+    }
+    sender->second->add(call);
+    return {};
+}
+
+async::Task<Result<Bytes>> Programs::run_across(KeyspaceHandle keyspace, const ProgramCall* call) {
+    const Inside inside = core_.enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    if (call->request.is_set()) {
+        co_return Status(Code::kInvalidArgument,
+                         "this request needs several shards, so a request id cannot deduplicate "
+                         "it; nothing was done: send it without a request id");
+    }
+    if (runner_ == nullptr) {
+        co_return stopping_status();
+    }
+    ProgramRunner* const runner = runner_;
+    const Inside in_runner(runner->gate());
+    KVSTORE_CO_TRY_OK(in_runner.status());
+    while (turns_.size() < kTurnCount) {
+        turns_.emplace_back(core_.env().scheduler, 1);
+    }
+    const std::vector<Bytes> keys = call->named_keys();
+    async::Semaphore& turn = turns_[(keys.empty() ? call->sender : hash64(keys[0])) % kTurnCount];
+    co_await turn.acquire();
+    auto reply = co_await run_across_shards(&reader_, &writes_, runner, std::move(keyspace), call);
+    turn.release();
+    co_return reply;
+}
+
+async::Task<Result<std::optional<Bytes>>> Programs::read(CallContext context,
+                                                         ShardHandle shard,
+                                                         const std::vector<Bytes>* keys,
+                                                         const Bytes* program) {
+    const Inside inside = core_.enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    const std::vector<Programs*>* const all = &home_.by_core_;
+    auto task = shard->is_far()
+                    ? read_far(&reader_, read_on_replica, &context, shard, all, keys, program)
+                    : read_on_replica(&reader_, &context, shard, all, keys, program);
+    co_return co_await std::move(task);
+}
+
+}  // namespace kvstore::kv

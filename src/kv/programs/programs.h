@@ -1,0 +1,76 @@
+// Programs as a core submits them: in batches to the leader of a shard, or run here if they need
+// several shards or only read. docs/internals/programs.md has the protocol.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "async/sync.h"
+#include "kv/data/writes.h"
+#include "kv/programs/program_call.h"
+#include "replication/program_runner.h"
+
+namespace kvstore::kv {
+
+using replication::ProgramRunner;
+
+class BatchSender;
+
+// Lifetime  Owned by its Kv.
+// Runs on   One core.
+class Programs {
+public:
+    static constexpr std::size_t kProgramBytesMax = mvcc::kValueBytesMax - kVarintBytesMax;
+
+    // `home` is null on the home core. Requires: as ShardReader.
+    Programs(ShardReader& reader, Writes& writes, Programs* home);
+    Programs(const Programs&) = delete;
+    Programs& operator=(const Programs&) = delete;
+    ~Programs();
+
+    // Null: none any more. Requires: its gate is closed then.
+    void set_runner(ProgramRunner* runner) { runner_ = runner; }
+    [[nodiscard]] ProgramRunner* runner() const { return runner_; }
+
+    // Errors: kUnimplemented: it is a quorum keyspace, or the cluster is below level 3. The message
+    //         begins with `what`.
+    [[nodiscard]] Status check_supported(const Keyspace& keyspace, std::string_view what) const;
+
+    // Runs it on the leader of `shard`, or across shards if it turns out to need others. It is done
+    // once, also when the leader changes meanwhile. `call` is told later, never within this call.
+    // Requires: check_supported(); the keyspace is not dropped.
+    // Errors:   kTooLarge, kUnavailable: refused without effect, and `call` is not told.
+    Status submit(const KeyspaceHandle& keyspace, const ShardHandle& shard, ProgramCall* call);
+
+    // For a program that is known to need several shards.
+    // Errors: as Writes::execute(); kLocked: its keys kept changing. kInvalidArgument: it has a
+    //         request id.
+    async::Task<Result<Bytes>> run_across(KeyspaceHandle keyspace, const ProgramCall* call);
+
+    // Runs a program that only reads `keys`, which are all in `shard`, on this node's replica.
+    // Returns: its reply; nullopt: there is no replica here. Errors: as Reads::get_many().
+    async::Task<Result<std::optional<Bytes>>> read(CallContext context,
+                                                   ShardHandle shard,
+                                                   const std::vector<Bytes>* keys,
+                                                   const Bytes* program);
+
+private:
+    friend class BatchSender;
+
+    ShardReader& reader_;
+    CoreContext& core_;
+    Writes& writes_;
+    Programs& home_;
+    std::vector<Programs*> by_core_;  // empty on a worker core
+    ProgramRunner* runner_ = nullptr;
+    // A restore can bring a shard back under a new handle. The order is never used.
+    std::map<const KeyspaceShard*, std::unique_ptr<BatchSender>> senders_;
+    // Programs across shards with the same first key take turns, since they would conflict.
+    std::deque<async::Semaphore> turns_;
+};
+
+}  // namespace kvstore::kv

@@ -1,0 +1,86 @@
+// The operations on one key or two. A shard runs them on its records, and a leader on a buffer.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "base/bytes.h"
+#include "base/status.h"
+#include "mvcc/command.h"
+#include "mvcc/programs/float_text.h"
+#include "mvcc/record.h"
+
+namespace kvstore::mvcc::internal {
+
+// What stands at a key when an operation comes to it.
+struct Found {
+    ByteView stored;  // in the engine: until its next call
+    Record record;    // its value is the end of `stored`
+    std::uint64_t key_hash = 0;
+    bool exists = false;       // in the table
+    bool present = false;      // and has not expired at the command's time
+    bool was_cleared = false;  // the table held a cleared record, which is now removed
+};
+
+// RecordWriter has the contracts.
+class RecordStore {
+public:
+    [[nodiscard]] virtual std::uint64_t now_ms() const = 0;
+    virtual Status look_up(ByteView key, Found& found) = 0;
+    virtual void put(ByteView key, const Found& old, Record record, Change::Cause cause) = 0;
+    virtual void erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause) = 0;
+    // Copies the pages of the collection at `from`, and gives `copy` their header.
+    // Returns: false if this store cannot.
+    virtual bool copy_pages(ByteView /*from*/, ByteView /*to*/, Record& /*copy*/) { return false; }
+
+protected:
+    ~RecordStore() = default;
+};
+
+// Never  Allocates for an operation that is like an earlier one: its buffers keep their room.
+class KeyOperations {
+public:
+    explicit KeyOperations(RecordStore& store) : store_(store) {}
+
+    // Whether evaluate() takes it.
+    [[nodiscard]] static bool can_evaluate(const Operation& operation);
+    // Requires: its end is settled. Errors: those of look_up().
+    Status evaluate(const Operation& operation);
+    [[nodiscard]] const OperationResult& result() const { return result_; }
+
+protected:
+    // Looks up the key into `found_`, and keeps the record before if that is wanted.
+    // Returns: whether the operation may go on; `result_` has the reason if not.
+    Result<bool> admit(const Operation& operation, ByteView key);
+    void refuse(Code code) { result_.code = code; }
+    void keep_previous();
+    void release_room();
+
+    // ---- these require admit() ----
+    Status get(const Operation& operation);
+    Status put(const Operation& operation);
+    Status increment(const Operation& operation);
+    Status increment_float(const Operation& operation);
+    Status append(const Operation& operation);
+    Status set_range(const Operation& operation);
+    Status erase(const Operation& operation);
+    Status set_expiry(const Operation& operation);
+
+    Status move(const Operation& operation);
+
+    OperationResult result_;
+    Found found_;
+    Bytes value_;  // the value to write, where it is made from parts
+
+private:
+    [[nodiscard]] bool takes_expiry(const Operation& operation) const;
+    // Stores `value` with the operation's expiry and lease. Requires: not bytes of the engine.
+    void write(const Operation& operation, ByteView value, ValueKind kind = ValueKind::kString);
+
+    RecordStore& store_;
+    Bytes previous_;  // the value before, while it is shown
+    // Five kilobytes that few shards need.
+    std::unique_ptr<FloatText> float_text_;
+};
+
+}  // namespace kvstore::mvcc::internal

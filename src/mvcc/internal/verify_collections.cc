@@ -1,0 +1,90 @@
+#include "mvcc/internal/verify_collections.h"
+
+#include <string>
+
+#include "collection/table.h"
+#include "mvcc/internal/entries.h"
+#include "mvcc/page_key.h"
+
+namespace kvstore::mvcc::internal {
+namespace {
+
+class StoredPages final : public collection::Pages {
+public:
+    StoredPages(storage::View& view, ByteView owner) : view_(view), owner_(owner) {}
+    virtual ~StoredPages() = default;
+
+    std::optional<ByteView> read(collection::PageAddress page, unsigned height) override {
+        make_page_key(owner_, page, key_);
+        ByteView stored;
+        const Result<bool> found = view_.find(storage::Table::kCurrent, key_, &stored);
+        failure = found.status();
+        const auto record = found.ok() && *found ? decode_record(stored) : std::nullopt;
+        if (!record || record->kind != ValueKind::kPage) {
+            return std::nullopt;
+        }
+        return copies_.keep(height, record->value);
+    }
+    void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
+    void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
+    void erase(collection::PageAddress /*page*/) override {}
+    std::uint64_t random() override { return 0; }
+
+    Status failure;
+
+private:
+    storage::View& view_;
+    ByteView owner_;
+    Bytes key_;
+    PageCopies copies_;
+};
+
+Status count_mismatch(const char* what, std::uint64_t found, std::uint64_t expected) {
+    return {Code::kCorruption,
+            std::string(what) + ": " + std::to_string(found) + " found, " +
+                std::to_string(expected) + " expected"};
+}
+
+}  // namespace
+
+Status verify_collections(storage::View& view, const ShardState& state, Revision cleared_below) {
+    HiddenCounts hidden;
+    std::uint64_t reachable = 0;
+    std::uint64_t unmarked = 0;
+    std::uint64_t marked_id = 0;  // a marker comes right before its pages
+    const auto cursor = view.cursor(storage::Table::kCurrent);
+    for (cursor->seek({}); cursor->valid(); cursor->next()) {
+        const Record record = decode_record(cursor->value()).value_or(Record());
+        if (record.kind == ValueKind::kString || record.mod_revision < cleared_below) {
+            continue;
+        }
+        if (is_collection(record.kind)) {
+            StoredPages pages(view, cursor->key());
+            const std::optional<std::uint64_t> count = collection::verify(record.value, pages);
+            KVSTORE_TRY_OK(pages.failure);
+            if (!count || collection::length_of(record.value) == 0) {
+                return corruption("damaged or empty collection at key", cursor->key());
+            }
+            reachable += *count;
+            continue;
+        }
+        const std::optional<PageName> page = parse_page_key(cursor->key());
+        if (!page || (page->address.number == 0) != (record.expires_at_ms != 0)) {
+            return corruption("malformed page", cursor->key());
+        }
+        ++hidden.count;
+        if (page->address.number == 0) {
+            ++hidden.expiring_count;
+            marked_id = page->address.id;
+        }
+        unmarked += page->address.id != marked_id ? 1U : 0U;
+    }
+    KVSTORE_TRY_OK(cursor->status());
+    if (unmarked != reachable) {
+        return count_mismatch("pages without a drop marker", unmarked, reachable);
+    }
+    return hidden == state.hidden ? Status()
+                                  : count_mismatch("pages", hidden.count, state.hidden.count);
+}
+
+}  // namespace kvstore::mvcc::internal

@@ -1,0 +1,47 @@
+// What a program logs: the bytes that it has changed, and conditions on what it has read.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "base/hash.h"
+#include "mvcc/change.h"
+#include "mvcc/record.h"
+
+namespace kvstore::mvcc {
+
+// The `delta` of a kEdit. The new value is the first `front` bytes of the old one, the operation's
+// argument, and the last `back` bytes of the old one.
+struct Edit {
+    ValueKind kind = ValueKind::kString;
+    Change::Cause cause = Change::Cause::kNone;
+    bool is_erase = false;
+    std::size_t front = 0;
+    std::size_t back = 0;
+
+    // Bits 0-3 kind, 4-7 cause, 8 erase, 9-33 front, 34-58 back.
+    [[nodiscard]] constexpr std::int64_t pack() const {
+        return static_cast<std::int64_t>(static_cast<std::uint64_t>(kind) |
+                                         static_cast<std::uint64_t>(cause) << 4U |
+                                         static_cast<std::uint64_t>(is_erase) << 8U |
+                                         front << 9U | back << 34U);
+    }
+    [[nodiscard]] static constexpr Edit unpack(std::int64_t delta) {
+        constexpr std::uint64_t kFrontMask = (1U << 25U) - 1;
+        const auto bits = static_cast<std::uint64_t>(delta);
+        return {.kind = static_cast<ValueKind>(bits & 0xfU),
+                .cause = static_cast<Change::Cause>(bits >> 4U & 0xfU),
+                .is_erase = (bits >> 8U & 1U) != 0,
+                .front = bits >> 9U & kFrontMask,
+                .back = bits >> 34U};
+    }
+};
+
+// Of all that a program can see of a record. It leaves out revisions and stamps, which a leader
+// cannot predict. Never 0.
+[[nodiscard]] inline std::uint64_t fingerprint_of(const Record& record) {
+    const std::uint64_t seed = mix64(mix64(record.expires_at_ms) ^ record.lease);
+    return hash64(record.value, seed + static_cast<std::uint64_t>(record.kind)) | 1U;
+}
+
+}  // namespace kvstore::mvcc

@@ -1,0 +1,215 @@
+#include "mvcc/programs/pending_table.h"
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <utility>
+
+#include "base/planted_bug.h"
+#include "mvcc/internal/key_operations.h"
+#include "mvcc/programs/write_buffer.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+// Rows of applied entries are removed in bulk, once so many bytes were noted.
+constexpr std::size_t kPurgeBytesMin = 1U << 20U;
+
+// Revisions are known only after apply.
+bool tests_revision(const Condition& condition) {
+    switch (condition.kind) {
+        case ConditionKind::kNone:
+        case ConditionKind::kAbsent:
+        case ConditionKind::kPresent:
+        case ConditionKind::kValue:
+        case ConditionKind::kValueNot:
+        case ConditionKind::kAbsentOrValueNot: return false;
+        default: return true;
+    }
+}
+
+}  // namespace
+
+// A generation is what one turn has proposed.
+class PendingTable::Rows final : public internal::RecordStore {
+public:
+    struct Row {
+        OwnedState state;
+        bool is_known = false;
+        std::uint64_t generation = 0;
+    };
+
+    explicit Rows(Shard& shard) : shard_(shard) {}
+    virtual ~Rows() = default;
+
+    Row* find(ByteView key) {
+        fold();
+        const auto found = rows_.empty() ? rows_.end() : rows_.find(key);
+        return found != rows_.end() && found->second.generation > applied_ ? &found->second
+                                                                           : nullptr;
+    }
+
+    bool note(const Operation& operation, std::uint64_t now_ms, bool is_certain) {
+        const OperationTraits& traits = traits_of(operation.kind);
+        if (traits.target == Target::kRange) {
+            return false;
+        }
+        const bool has_two = traits.target == Target::kTwoKeys;
+        if (!traits.writes() && !has_two && operation.kind != OperationKind::kDeleteLeased) {
+            return true;
+        }
+        fold();
+        now_ms_ = now_ms;
+        if (is_certain && is_plain_put(operation)) {
+            Record record;
+            record.value = operation.argument;
+            put(operation.key, {}, record, {});
+        } else if (!is_certain || !internal::KeyOperations::can_evaluate(operation) ||
+                   tests_revision(operation.condition) || !operations_.evaluate(operation).ok()) {
+            set(operation.key, {}, /*is_known=*/false, open_);
+            if (has_two) {
+                set(operation.argument, {}, /*is_known=*/false, open_);
+            }
+        }
+        return true;
+    }
+
+    // Most workspaces are applied before anything else comes, so their rows are taken only then.
+    void keep(std::unique_ptr<Workspace> workspace) {
+        fold();
+        unfolded_ = std::move(workspace);
+        unfolded_generation_ = open_;
+    }
+
+    void on_placed(Index last) { placed_.emplace_back(open_++, last); }
+
+    void on_applied(Index index) {
+        for (; !placed_.empty() && placed_.front().second <= index; placed_.pop_front()) {
+            applied_ = placed_.front().first;
+        }
+        if (unfolded_generation_ <= applied_) {
+            unfolded_.reset();
+        }
+        if (noted_bytes_ >= purge_at_bytes_) {
+            boost::unordered::erase_if(
+                rows_, [this](const auto& row) { return row.second.generation <= applied_; });
+            noted_bytes_ = 0;
+            purge_at_bytes_ = std::max(kPurgeBytesMin, rows_.bucket_count() * sizeof(Row));
+        }
+    }
+
+    [[nodiscard]] std::uint64_t now_ms() const override { return now_ms_; }
+    Status look_up(ByteView key, internal::Found& found) override {
+        found.record = Record();
+        storage::Lookup lookup = storage::Lookup::kMustWait;
+        if (Row* const row = find(key); row == nullptr) {
+            lookup = shard_.find(key, now_ms_, &found.record);
+        } else if (row->is_known) {
+            // Whether this operation writes depends on the prediction, which may be wrong.
+            row->generation = open_;
+            found.record = row->state.record();
+            lookup = row->state.is_present && !found.record.has_expired(now_ms_)
+                         ? storage::Lookup::kFound
+                         : storage::Lookup::kAbsent;
+        }
+        found.stored = found.record.value;
+        found.exists = found.present = lookup == storage::Lookup::kFound;
+        return lookup != storage::Lookup::kMustWait ? Status()
+                                                    : Status(Code::kUnavailable, "unknown");
+    }
+    void put(ByteView key,
+             const internal::Found& /*old*/,
+             Record record,
+             Change::Cause /*cause*/) override {
+        OwnedState state;
+        state.assign(record);
+        set(key, std::move(state), /*is_known=*/true, open_);
+    }
+    void erase(ByteView key,
+               const internal::Found& /*old*/,
+               Change::Kind /*kind*/,
+               Change::Cause /*cause*/) override {
+        set(key, {}, /*is_known=*/true, open_);
+    }
+
+private:
+    void set(ByteView key, OwnedState state, bool is_known, std::uint64_t generation) {
+        noted_bytes_ += sizeof(Row) + key.size() + state.value.size();
+        if (planted_bug(PlantedBug::kProgramMispredicts) && state.head.kind == ValueKind::kString &&
+            generation % 4 == 0) {
+            state.value += '7';
+        }
+        const auto found = rows_.find(key);
+        Row& row = found != rows_.end() ? found->second : rows_[Bytes(key)];
+        row = {.state = std::move(state), .is_known = is_known, .generation = generation};
+    }
+
+    void fold() {
+        if (const std::unique_ptr<Workspace> workspace = std::move(unfolded_)) {
+            workspace->take_writes([this](ByteView key, OwnedState state) {
+                set(key, std::move(state), /*is_known=*/true, unfolded_generation_);
+            });
+        }
+    }
+
+    Shard& shard_;
+    internal::KeyOperations operations_{*this};
+    boost::unordered_flat_map<Bytes, Row, KeyHash, std::equal_to<>> rows_;
+    std::unique_ptr<Workspace> unfolded_;
+    std::uint64_t unfolded_generation_ = 0;
+    std::uint64_t open_ = 1;
+    std::uint64_t applied_ = 0;
+    std::deque<std::pair<std::uint64_t, Index>> placed_;
+    std::uint64_t now_ms_ = 0;
+    std::size_t noted_bytes_ = 0;
+    std::size_t purge_at_bytes_ = kPurgeBytesMin;
+};
+
+PendingTable::PendingTable(Shard& shard) : rows_(std::make_unique<Rows>(shard)) {}
+
+PendingTable::~PendingTable() = default;
+
+PendingTable::Answer PendingTable::find(ByteView key, Record& record) {
+    const Rows::Row* const row = rows_->find(key);
+    if (row == nullptr) {
+        return Answer::kUnchanged;
+    }
+    if (!row->is_known) {
+        return Answer::kUnknown;
+    }
+    record = row->state.record();
+    return row->state.is_present ? Answer::kFound : Answer::kAbsent;
+}
+
+bool PendingTable::note(const Operation& operation, std::uint64_t now_ms) {
+    return rows_->note(operation, now_ms, /*is_certain=*/true);
+}
+
+// A prepare changes no key, and a settle only keys that are locked until it is applied.
+bool PendingTable::note(const Command& command) {
+    const std::optional<Control>& control = command.control;
+    if (control && control->step == Step::kPrepare) {
+        return true;
+    }
+    const bool is_certain = command.conditions.empty() &&
+                            (!control || (control->step == Step::kNone && !control->has_flags()));
+    const auto note_one = [&](const Operation& operation) {
+        return rows_->note(operation, command.stamp.milliseconds(), is_certain);
+    };
+    return std::ranges::all_of(command.operations, note_one) &&
+           (is_certain || std::ranges::all_of(command.else_operations, note_one));
+}
+
+void PendingTable::note(std::unique_ptr<Workspace> workspace) {
+    rows_->keep(std::move(workspace));
+}
+
+void PendingTable::on_placed(Index last) {
+    rows_->on_placed(last);
+}
+
+void PendingTable::on_applied(Index index) {
+    rows_->on_applied(index);
+}
+
+}  // namespace kvstore::mvcc

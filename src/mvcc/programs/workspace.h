@@ -1,0 +1,203 @@
+// A write buffer over some records, on which programs run. It becomes one command: conditions on
+// what was read, and edits for what was written. docs/internals/programs.md has the protocol.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "async/task.h"
+#include "base/bytes.h"
+#include "base/callback.h"
+#include "base/status.h"
+#include "collection/pages.h"
+#include "mvcc/command.h"
+#include "mvcc/page_key.h"
+#include "mvcc/record.h"
+#include "storage/engine.h"
+
+namespace kvstore::mvcc {
+
+// A record that owns its value, or an absent one.
+struct OwnedState {
+    Record head;  // its value view is empty
+    Bytes value;
+    bool is_present = false;
+
+    void assign(const Record& record) {
+        value.assign(record.value);
+        head = record;
+        head.value = {};
+        is_present = true;
+    }
+    [[nodiscard]] Record record() const {
+        Record whole = head;
+        whole.value = value;
+        return whole;
+    }
+};
+
+struct ListedKey {
+    Bytes key;
+    ValueKind kind = ValueKind::kString;
+};
+
+// The records under a workspace. A function that answers kMustWait, false or nullopt stops the
+// program, and the source knows why. A source that runs on a fiber may also wait inside a call.
+class RecordSource {
+public:
+    // It may show a record that has expired. One that is not applied yet has mod_revision 0.
+    // The view lasts until the next call.
+    virtual storage::Lookup find(ByteView key, Record& record) = 0;
+    // The program needs a revision that find() could not tell.
+    virtual void ask_for_applied_state() {}
+    // The first `count_max` keys of a range. The source adds the condition that they stay.
+    virtual std::optional<std::vector<ListedKey>> list(ByteView /*from*/,
+                                                       ByteView /*to*/,
+                                                       std::size_t /*count_max*/) {
+        return std::nullopt;
+    }
+    virtual std::optional<std::uint64_t> count_keys() { return std::nullopt; }
+    // Whether one delete of a range covers all keys.
+    [[nodiscard]] virtual bool is_whole_keyspace() const { return false; }
+
+    // Turns the span or date of an operation into a time of these records.
+    virtual void settle_end(Operation& /*operation*/) {}
+    // The program has done so many more steps. One is about as long as a Lua instruction.
+    virtual bool keep_running(std::uint64_t steps) = 0;
+    // Runs `task`, either now or before the program runs again.
+    virtual bool wait_for(async::Task<void> /*task*/) { return false; }
+    // Errors: there is no room for a reply of so many bytes.
+    virtual Status make_room(std::size_t reply_bytes);
+
+protected:
+    ~RecordSource() = default;
+};
+
+// The commands that store what a workspace has written. They view the workspace and the plan.
+struct CommitPlan {
+    // To be applied first, in order. They hold the pages of new collections, under drop markers.
+    std::vector<Command> stages;
+    Command command;
+    std::deque<Bytes> keys;
+};
+
+// Runs on     Any thread, one at a time.
+// Invariants  after a stop, nothing more is read or written until roll_back()
+class Workspace {
+public:
+    // Of all that it has read and written.
+    static constexpr std::size_t kBytesMax = std::size_t{1} << 30U;
+    // Of the replies of one program, which may have to reach another node.
+    static constexpr std::size_t kReplyBytesMax = 56U << 20U;
+
+    struct Setting {
+        std::uint64_t now_ms = 0;   // by the time of the records
+        std::int64_t ahead_ms = 0;  // of that time, over the date
+        std::uint64_t seed = 0;
+        // The records are of several shards, and their ends are dates.
+        bool is_across_shards = false;
+    };
+
+    Workspace(RecordSource& source, Setting setting);
+    Workspace(const Workspace&) = delete;
+    Workspace& operator=(const Workspace&) = delete;
+    ~Workspace();
+
+    // ---- for a program ----
+
+    // Requires: the source is still there.
+    [[nodiscard]] RecordSource& source() const;
+    [[nodiscard]] std::uint64_t date_ms() const;
+    // How long ago the record was written.
+    [[nodiscard]] std::uint64_t age_ms(const Record& record) const;
+    [[nodiscard]] std::uint64_t random();
+
+    // Whether the program's output has to be discarded. It should end soon then.
+    [[nodiscard]] bool has_stopped() const;
+    void stop();
+    [[nodiscard]] bool is_too_large() const;
+    // Whether a move or copy of this program has met a damaged collection.
+    [[nodiscard]] bool has_missing_page() const;
+    // Returns: false if it has stopped, or is too large.
+    bool keep_running(std::uint64_t steps);
+
+    // The record's end is a date. The view lasts until the key is written. Nullopt: absent.
+    [[nodiscard]] std::optional<Record> find(ByteView key);
+    // Whether the key was not written since `mod_revision`; 0: it is absent.
+    [[nodiscard]] bool is_unchanged(ByteView key, Revision mod_revision);
+    [[nodiscard]] bool holds(const KeyCondition& condition);
+    // The first `count_max` keys of a range; empty `to`: to the last.
+    [[nodiscard]] std::vector<ListedKey> list(ByteView from, ByteView to, std::size_t count_max);
+    [[nodiscard]] std::uint64_t count_keys();
+
+    // Runs a client's operation on one key or two. The result lasts until the next call.
+    const OperationResult& apply(Operation operation);
+    // Requires: the source is a whole keyspace.
+    void erase_all();
+
+    // Whether the key's last write in this workspace was put_header(), so that the next can join it.
+    [[nodiscard]] bool can_extend(ByteView key);
+    enum class Header : std::uint8_t {
+        kExtends,   // requires can_extend()
+        kUpdates,   // keeps the expiry and the lease
+        kReplaces,  // drops them
+    };
+    void put_header(ByteView key, ValueKind kind, Bytes header, Header how);
+
+    // The view lasts until the next call. Nullopt: it has stopped, or the page is missing.
+    [[nodiscard]] std::optional<ByteView> read_page(ByteView owner, collection::PageAddress page);
+    void write_page(ByteView owner, collection::PageAddress page, ByteView node);
+    // For a page that has never existed.
+    void add_page(ByteView owner, collection::PageAddress page, ByteView node);
+    void erase_page(ByteView owner, collection::PageAddress page);
+
+    // ---- for whoever runs programs ----
+
+    void begin_program();
+    // Drops the writes since begin_program(), and ends a stop. What was read keeps its condition.
+    void roll_back();
+
+    [[nodiscard]] bool has_writes() const;
+    [[nodiscard]] bool has_erased_all() const;
+    [[nodiscard]] std::size_t written_bytes() const;
+    [[nodiscard]] std::vector<Bytes> read_keys() const;
+    // Moves out the last state of each written key.
+    void take_writes(Callback<void(ByteView key, OwnedState state)> take);
+
+    enum class Stages : std::uint8_t { kNone, kAllowed };
+    [[nodiscard]] CommitPlan plan(Stages stages) const;
+
+private:
+    class Buffer;
+    std::unique_ptr<Buffer> buffer_;
+};
+
+// The pages of one key in a workspace.
+class WorkspacePages final : public collection::Pages {
+public:
+    // `owner` outlives it.
+    WorkspacePages(Workspace& workspace, ByteView owner) : workspace_(workspace), owner_(owner) {}
+    virtual ~WorkspacePages() = default;
+
+    std::optional<ByteView> read(collection::PageAddress page, unsigned height) override;
+    void write(collection::PageAddress page, ByteView node) override {
+        workspace_.write_page(owner_, page, node);
+    }
+    void add(collection::PageAddress page, ByteView node) override {
+        workspace_.add_page(owner_, page, node);
+    }
+    void erase(collection::PageAddress page) override { workspace_.erase_page(owner_, page); }
+    std::uint64_t random() override;
+
+private:
+    Workspace& workspace_;
+    ByteView owner_;
+    PageCopies copies_;
+    bool has_read_ = false;
+};
+
+}  // namespace kvstore::mvcc

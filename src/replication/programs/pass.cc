@@ -1,0 +1,86 @@
+#include "replication/programs/pass.h"
+
+#include "base/coding.h"
+
+namespace kvstore::replication {
+namespace {
+
+// A batch ends with the program that passes one of these.
+constexpr std::size_t kBatchWrittenBytesMax = 1U << 20U;
+constexpr std::size_t kBatchReplyBytesMax = 2U << 20U;
+// A program that writes more needs stages, or an entry of its own.
+constexpr std::size_t kFastWrittenBytesMax = 2U << 20U;
+
+constexpr std::size_t kKeptRepliesBytesMax = 256U << 10U;
+// The replies of most writes are this short, and are always kept.
+constexpr std::size_t kShortReplyBytesMax = 64;
+
+void add_reply(Bytes& replies, Ending ending, ByteView reply) {
+    put_fixed(replies, ending);
+    put_length_prefixed(replies, reply);
+}
+
+}  // namespace
+
+Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassMode mode) {
+    Pass pass{.workspace = std::make_unique<mvcc::Workspace>(source, source.setting()),
+              .replies = {}};
+    mvcc::Workspace& workspace = *pass.workspace;
+    Bytes reply;
+    for (Decoder programs(batch); !programs.at_end();) {
+        const ByteView program = programs.length_prefixed();
+        if (!programs.ok()) {
+            break;
+        }
+        const std::size_t written_before = workspace.written_bytes();
+        reply.clear();
+        source.begin_program();
+        workspace.begin_program();
+        runner.run(program, workspace, reply);
+        Obstacle obstacle = source.obstacle();
+        KVSTORE_ASSERT(workspace.has_stopped() == (obstacle != Obstacle::kNone));
+        if (obstacle == Obstacle::kNone && mode != PassMode::kFirstAlone &&
+            workspace.written_bytes() > written_before + kFastWrittenBytesMax) {
+            obstacle = Obstacle::kSlow;
+        }
+        if (obstacle != Obstacle::kNone) {
+            workspace.roll_back();
+        }
+        if (pass.obstacle == Obstacle::kNone) {
+            pass.obstacle = obstacle;
+            if (obstacle == Obstacle::kNone) {
+                add_reply(pass.replies, Ending::kDone, reply);
+            } else if (obstacle == Obstacle::kOtherShard) {
+                add_reply(pass.replies, Ending::kNeedsOtherShards, {});
+            }
+        }
+        const bool looks_ahead = mode == PassMode::kLookAhead && pass.obstacle == Obstacle::kOnDisk;
+        if (mode == PassMode::kFirstAlone || (pass.obstacle != Obstacle::kNone && !looks_ahead) ||
+            source.steps() >= LeaderSource::kStepsMax ||
+            workspace.written_bytes() >= kBatchWrittenBytesMax ||
+            pass.replies.size() >= kBatchReplyBytesMax) {
+            break;
+        }
+    }
+    if (mode == PassMode::kLookAhead && pass.obstacle == Obstacle::kOnDisk) {
+        pass.replies.clear();
+    }
+    return pass;
+}
+
+Bytes replies_to_keep(ByteView replies) {
+    if (replies.size() <= kKeptRepliesBytesMax) {
+        return Bytes(replies);
+    }
+    Bytes kept;
+    for (Decoder all(replies); all.ok() && !all.at_end();) {
+        const auto ending = all.fixed<Ending>();
+        const ByteView reply = all.length_prefixed();
+        const bool fits = reply.size() <= kShortReplyBytesMax ||
+                          kept.size() + reply.size() <= kKeptRepliesBytesMax;
+        add_reply(kept, fits ? ending : Ending::kReplyLost, fits ? reply : ByteView());
+    }
+    return kept;
+}
+
+}  // namespace kvstore::replication

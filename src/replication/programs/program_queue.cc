@@ -1,0 +1,482 @@
+#include "replication/programs/program_queue.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "async/fiber.h"
+#include "base/assert.h"
+#include "base/planted_bug.h"
+#include "env/timer.h"
+#include "mvcc/claims.h"
+#include "mvcc/ledger/ledger.h"
+#include "replication/host.h"
+#include "replication/programs/leader_source.h"
+#include "replication/programs/pass.h"
+#include "replication/replica/awaited_proposal.h"
+
+namespace kvstore::replication {
+namespace {
+
+// Without programs for so long, writes no longer pay for the pending table.
+constexpr Duration kPendingTableIdleMax = std::chrono::seconds(1);
+// For earlier entries and for locks.
+constexpr Duration kProgramWaitMax = std::chrono::seconds(5);
+// A batch that meets locks for longer keeps new ones away.
+constexpr Duration kSharedLockWaitMax = std::chrono::milliseconds(50);
+constexpr Duration kProgramPollInterval = std::chrono::milliseconds(2);
+// Enough for a header and each level of a large tree.
+constexpr unsigned kFetchesMax = 8;
+constexpr std::size_t kFetchedRecordsBytesMax = 16U << 20U;
+constexpr unsigned kConflictsMax = 10;
+
+Status programs_stopping() {
+    return {Code::kUnavailable, "the shard's leader is starting or stopping"};
+}
+
+void tell_replies(Proposal& proposal, ByteView replies, const mvcc::CommandResult& result) {
+    proposal.on_operation(0, {.previous = std::nullopt, .text = replies});
+    proposal.on_command(result);
+}
+
+}  // namespace
+
+struct ProgramQueue::Batch {
+    Batch(NodeCount& its_count, ByteView its_programs)
+        : count(its_count), programs(its_programs) {
+        count += programs.size();
+    }
+    Batch(const Batch&) = delete;
+    Batch& operator=(const Batch&) = delete;
+    ~Batch() { count -= programs.size(); }
+
+    NodeCount& count;
+    const Bytes programs;
+    Proposal* proposal = nullptr;
+    std::optional<mvcc::Control> control;  // with a request id, and without views
+    bool is_always_logged = false;
+    std::uint64_t epoch = 0;
+    std::uint64_t locks_before = 0;  // the last command that waited for a lock when it came
+    unsigned conflicts = 0;
+};
+
+// The entry of a batch. Owns itself until it is told.
+class ProgramQueue::Logged final : public Proposal {
+public:
+    Logged(ProgramQueue& queue, BatchPtr batch, Bytes replies)
+        : queue_(queue), batch_(std::move(batch)), replies_(std::move(replies)) {
+        trace = batch_->proposal->trace;
+        if (batch_->control) {
+            queue_.logged_.insert(batch_->control->request);
+        }
+    }
+    virtual ~Logged() = default;
+
+    // Only a repeat has a text.
+    void on_operation(std::size_t /*at*/, const mvcc::OperationResult& result) override {
+        if (!result.text.empty()) {
+            replies_ = result.text;
+        }
+    }
+    void on_command(const mvcc::CommandResult& result) override {
+        const std::unique_ptr<Logged> self(this);
+        BatchPtr batch = take_batch();
+        if (!result.conditions_held || result.is_repeat) {
+            queue_.forget_pending();
+        }
+        if (!result.conditions_held) {
+            queue_.run_again(std::move(batch));
+        } else if (replies_.empty()) {
+            queue_.fail(std::move(batch), mvcc::done_without_outcome_status());
+        } else {
+            tell_replies(*batch->proposal, replies_, result);
+        }
+    }
+    void on_failed(const Status& why) override {
+        const std::unique_ptr<Logged> self(this);
+        BatchPtr batch = take_batch();
+        queue_.forget_pending();
+        if (why.code() == Code::kLocked && why.effect() == Effect::kNone) {
+            queue_.run_again(std::move(batch));
+        } else {
+            queue_.fail(std::move(batch), why);
+        }
+    }
+
+    BatchPtr take_batch() {
+        if (batch_->control) {
+            queue_.logged_.erase(queue_.logged_.find(batch_->control->request));
+        }
+        return std::move(batch_);
+    }
+
+private:
+    ProgramQueue& queue_;
+    BatchPtr batch_;
+    Bytes replies_;
+};
+
+ProgramQueue::ProgramQueue(GroupShared& shared,
+                           ShardId shard,
+                           LocalGroup& group,
+                           ProgramQueueOwner& owner,
+                           LockQueue& locks,
+                           const ShardClock& clock)
+    : shared_(shared),
+      shard_(shard),
+      group_(group),
+      owner_(owner),
+      locks_(locks),
+      clock_(clock),
+      progress_(shared.env.scheduler),
+      tasks_(shared.env.scheduler) {}
+
+ProgramQueue::~ProgramQueue() {
+    KVSTORE_ASSERT(waiting_.empty() && logged_.empty());
+}
+
+Status ProgramQueue::propose(const mvcc::Command& command, Proposal* proposal) {
+    const mvcc::Operation& run = command.operations.front();
+    if (proposal == nullptr || (command.control && !command.control->is_of_programs)) {
+        return {Code::kInvalidArgument, "malformed batch of programs"};
+    }
+    Batch& batch = *waiting_.emplace_back(
+        std::make_unique<Batch>(shared_.proposal_bytes, run.argument));
+    batch.proposal = proposal;
+    if (const std::optional<mvcc::Control>& control = command.control) {
+        batch.control = {.request = control->request,
+                         .fingerprint = control->fingerprint,
+                         .is_of_programs = true,
+                         .is_numbered = control->is_numbered};
+    }
+    batch.is_always_logged = run.delta == kAlwaysLogged;
+    batch.epoch = epoch_;
+    batch.locks_before = locks_.last_number();
+    start_serving(/*is_in_outcome=*/false);
+    return {};
+}
+
+// ---- what the group tells ----
+
+void ProgramQueue::note(const mvcc::Command& command) {
+    if (pending_ != nullptr && !is_proposing_ && !pending_->note(command)) {
+        forget_pending();
+    }
+}
+
+void ProgramQueue::forget_pending() {
+    pending_.reset();
+}
+
+void ProgramQueue::on_placed(Index last) {
+    last_placed_ = last;
+    if (pending_ != nullptr) {
+        pending_->on_placed(last);
+    }
+}
+
+void ProgramQueue::on_applied(Index index) {
+    if (pending_ != nullptr) {
+        pending_->on_applied(index);
+    }
+    if (is_serving_) {
+        progress_.set();
+    }
+}
+
+void ProgramQueue::tick() {
+    if (!is_serving_ && shared_.env.clock.now() - last_used_ > kPendingTableIdleMax) {
+        forget_pending();
+    }
+}
+
+void ProgramQueue::refuse_all(const Status& why) {
+    ++epoch_;
+    refusal_ = why;
+    last_placed_ = Index();
+    forget_pending();
+    progress_.set();
+    for (BatchPtr& batch : std::exchange(waiting_, {})) {
+        fail(std::move(batch), why);
+    }
+}
+
+async::Task<void> ProgramQueue::stop() {
+    co_await tasks_.close();
+}
+
+// ---- one batch after the other ----
+
+void ProgramQueue::start_serving(bool is_in_outcome) {
+    if (!std::exchange(is_serving_, true) && !tasks_.spawn(serve(is_in_outcome))) {
+        is_serving_ = false;
+        refuse_all(programs_stopping());
+    }
+}
+
+async::Task<void> ProgramQueue::serve(bool is_in_outcome) {
+    if (is_in_outcome) {
+        co_await async::yield(shared_.env.scheduler);
+    }
+    while (!waiting_.empty()) {
+        BatchPtr batch = std::move(waiting_.front());
+        waiting_.pop_front();
+        const Status ran = co_await run(&batch);
+        KVSTORE_ASSERT(ran.ok() == (batch == nullptr));
+        locks_.release_hold();
+        last_used_ = shared_.env.clock.now();
+        if (!ran.ok()) {
+            // Stages may have been logged, but nobody sees them.
+            fail(std::move(batch), Status(ran.code(), Effect::kNone, std::string(ran.message())));
+        }
+        if (!waiting_.empty()) {
+            co_await async::yield(shared_.env.scheduler);
+        }
+    }
+    is_serving_ = false;
+}
+
+void ProgramQueue::run_again(BatchPtr batch) {
+    Status why = check(*batch);
+    if (why.ok() && ++batch->conflicts > kConflictsMax) {
+        why = Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
+    }
+    if (!why.ok()) {
+        fail(std::move(batch), why);
+        return;
+    }
+    if (shared_.instruments) {
+        shared_.instruments->program_conflicts.add();
+    }
+    waiting_.push_front(std::move(batch));
+    start_serving(/*is_in_outcome=*/true);
+}
+
+// NOLINTNEXTLINE(readability-convert-member-functions-to-static): it ends a batch of this queue
+void ProgramQueue::fail(BatchPtr batch, const Status& why) {
+    batch->proposal->on_failed(why);
+}
+
+Status ProgramQueue::check(const Batch& batch) const {
+    if (batch.epoch != epoch_) {
+        return refusal_;
+    }
+    return group_.gate().is_closing() ? programs_stopping() : Status();
+}
+
+bool ProgramQueue::is_repeat(const Batch& batch) const {
+    if (!batch.control) {
+        return false;
+    }
+    const auto found = group_.shard().ledger().requests.find(batch.control->request);
+    return found &&
+           (!batch.control->is_numbered || found->fingerprint >= batch.control->fingerprint);
+}
+
+async::Task<Status> ProgramQueue::wait_until(const Batch* batch, Callback<bool()> holds) {
+    env::Clock& clock = shared_.env.clock;
+    const MonotonicTime end = clock.now() + kProgramWaitMax;
+    env::Timer timer(clock);
+    for (;;) {
+        KVSTORE_CO_TRY_OK(check(*batch));
+        if (holds()) {
+            co_return Status();
+        }
+        if (clock.now() >= end) {
+            co_return Status(Code::kUnavailable, "earlier writes of the shard have not finished");
+        }
+        progress_.reset();
+        timer.start(clock.now() + kProgramPollInterval, [this] { progress_.set(); });
+        co_await progress_;
+    }
+}
+
+// Keeps other commands with keys away, and starts an empty table once the earlier ones are applied.
+async::Task<Status> ProgramQueue::drain(const Batch* batch) {
+    locks_.hold();
+    if (!owner_.has_nothing_under_way()) {
+        co_await async::next_turn(shared_.env.scheduler);  // the log gets what this turn has gathered
+        Callback<bool()> is_applied = [this, last = last_placed_] {
+            return group_.shard().applied_index() >= last && !group_.shard().is_in_command();
+        };
+        KVSTORE_CO_TRY_OK(co_await wait_until(batch, std::move(is_applied)));
+    }
+    pending_ = std::make_unique<mvcc::PendingTable>(group_.shard());
+    co_return Status();
+}
+
+async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
+    const Batch& waiting = **batch;
+    const async::GateGuard in_group(group_.gate());
+    KVSTORE_CO_TRY_OK(check(waiting));
+    Callback<bool()> is_due = [this, &waiting] {
+        return owner_.is_caught_up() && !locks_.has_waiting_up_to(waiting.locks_before) &&
+               (!waiting.control || !logged_.contains(waiting.control->request));
+    };
+    if (!is_due()) {
+        KVSTORE_CO_TRY_OK(co_await wait_until(&waiting, std::move(is_due)));
+    }
+    if (is_repeat(waiting)) {
+        co_return log(*batch, /*replies=*/{}, /*command=*/{});  // the shard answers
+    }
+    const ProgramSite site =
+        shared_.ask_server != nullptr ? shared_.ask_server->program_site(shard_) : ProgramSite();
+    if (site.runner == nullptr) {
+        co_return programs_stopping();
+    }
+    const async::GateGuard in_runner(site.runner->gate());
+    KVSTORE_CO_TRY_OK(in_runner.is_inside() ? Status() : programs_stopping());
+    bool is_slow = false;
+    KVSTORE_CO_TRY_OK(co_await run_fast(batch, &site, &is_slow));
+    if (!is_slow) {
+        co_return Status();
+    }
+    runs_slow_program_ = true;
+    const Status ran = co_await run_slow(batch, &site);
+    runs_slow_program_ = false;
+    co_return ran;
+}
+
+async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch, const ProgramSite* site, bool* is_slow) {
+    env::Env& env = shared_.env;
+    const Batch* const waiting = batch->get();
+    const MonotonicTime began = env.clock.now();
+    std::vector<Bytes> fetched;
+    for (unsigned fetches = 0; !*is_slow;) {
+        KVSTORE_CO_TRY_OK(check(*waiting));
+        if (pending_ == nullptr) {
+            KVSTORE_CO_TRY_OK(co_await drain(waiting));
+        }
+        LeaderSource source(env, group_, clock_, *site, pending_.get());
+        const PassMode mode =
+            fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;
+        Pass pass = run_pass(*site->runner, source, waiting->programs, mode);
+        Obstacle obstacle = pass.obstacle;
+        if (!pass.replies.empty()) {
+            mvcc::CommitPlan plan = pass.workspace->plan(mvcc::Workspace::Stages::kNone);
+            if (!locks_.is_locked(plan.command)) {
+                co_return finish(*batch, std::move(pass), source, std::move(plan.command));
+            }
+            obstacle = Obstacle::kLocked;
+        }
+        if (obstacle == Obstacle::kOnDisk && fetches++ < kFetchesMax) {
+            // Also those of earlier attempts, which may have been evicted again.
+            std::ranges::move(source.keys_on_disk(), std::back_inserter(fetched));
+            std::ranges::sort(fetched);
+            fetched.erase(std::ranges::unique(fetched).begin(), fetched.end());
+            auto fetch = group_.shard().engine().prefetch(fetched, kFetchedRecordsBytesMax);
+            const Status brought = co_await std::move(fetch);
+            fetches = brought.ok() ? fetches : kFetchesMax;  // a load reports what is wrong
+        } else if (obstacle == Obstacle::kUnapplied) {
+            forget_pending();
+        } else if (obstacle == Obstacle::kTask) {
+            async::Task<void> task = *std::move(source.task());
+            co_await std::move(task);
+        } else if (obstacle == Obstacle::kLocked) {
+            const Duration waited = env.clock.now() - began;
+            KVSTORE_CO_TRY_OK(waited < kProgramWaitMax ? Status() : mvcc::locked_status());
+            if (waited > kSharedLockWaitMax) {
+                locks_.hold();
+            }
+            co_await env.clock.sleep(kProgramPollInterval);
+        } else if (obstacle == Obstacle::kNone) {
+            co_return Status(Code::kInvalidArgument, "malformed batch of programs");
+        } else {
+            *is_slow = true;
+        }
+    }
+    co_return Status();
+}
+
+async::Task<Status> ProgramQueue::run_slow(BatchPtr* batch, const ProgramSite* site) {
+    const Batch* const waiting = batch->get();
+    if (shared_.instruments) {
+        shared_.instruments->slow_programs.add();
+    }
+    KVSTORE_CO_TRY_OK(co_await drain(waiting));
+    LeaderSource source(shared_.env, group_, clock_, *site, /*pending=*/nullptr);
+    Pass pass;
+    Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
+        source.wait_on(fiber, [this, waiting] { return check(*waiting); });
+        pass = run_pass(*site->runner, source, waiting->programs, PassMode::kFirstAlone);
+    };
+    co_await async::Fiber::run(std::move(work));
+    KVSTORE_CO_TRY_OK(source.failure());
+    mvcc::CommitPlan plan = pass.workspace->plan(mvcc::Workspace::Stages::kAllowed);
+    if (const std::optional<Revision> listed = source.listed_revision()) {
+        plan.command.conditions.push_back(
+            {.condition = {.kind = mvcc::ConditionKind::kShardRevision,
+                           .revision = Revision(listed->value() + plan.stages.size())}});
+    }
+    Callback<bool()> is_unlocked = [this, &plan] {
+        return !locks_.is_locked(plan.command);
+    };
+    KVSTORE_CO_TRY_OK(co_await wait_until(waiting, std::move(is_unlocked)));
+    for (const mvcc::Command& stage : plan.stages) {
+        AwaitedProposal logged(shared_.env.scheduler);
+        KVSTORE_CO_TRY_OK(owner_.propose_now(stage, &logged));
+        KVSTORE_CO_TRY_OK(co_await logged.done());
+        KVSTORE_CO_TRY_OK(check(*waiting));
+    }
+    // The table would keep a copy of all that was written.
+    forget_pending();
+    co_return finish(*batch, std::move(pass), source, std::move(plan.command));
+}
+
+// ---- the outcome ----
+
+Status ProgramQueue::finish(BatchPtr& batch,
+                            Pass pass,
+                            const LeaderSource& source,
+                            mvcc::Command command) {
+    if (command.operations.empty() && !source.has_read_pending() && !batch->is_always_logged) {
+        const bool is_confirmed =
+            group_.can_read_now() || planted_bug(PlantedBug::kProgramReadsUnconfirmed);
+        if (is_confirmed) {
+            const BatchPtr done = std::move(batch);
+            tell_replies(*done->proposal, pass.replies, {.revision = group_.revision(), .stamp = {}});
+            return {};
+        }
+        KVSTORE_TRY_OK(tasks_.is_closing() ? programs_stopping() : Status());
+        tasks_.spawn(confirm_and_reply(std::move(batch), std::move(pass.replies)));
+        return {};
+    }
+    KVSTORE_TRY_OK(log(batch, std::move(pass.replies), std::move(command)));
+    if (pass.workspace->has_erased_all()) {
+        forget_pending();
+    } else if (pending_ != nullptr) {
+        pending_->note(std::move(pass.workspace));
+    }
+    return {};
+}
+
+// No other leader has committed anything before the reads, if this one still leads after them.
+async::Task<void> ProgramQueue::confirm_and_reply(BatchPtr batch, Bytes replies) {
+    const Revision revision = group_.revision();
+    Status confirmed = co_await group_.read_barrier(async::Deadline::never());
+    confirmed = confirmed.ok() ? check(*batch) : confirmed;
+    if (confirmed.ok()) {
+        tell_replies(*batch->proposal, replies, {.revision = revision, .stamp = {}});
+    } else {
+        fail(std::move(batch), confirmed);
+    }
+}
+
+Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) {
+    const Bytes note = batch->control ? replies_to_keep(replies) : Bytes();
+    command.control = batch->control;
+    if (command.control) {
+        command.control->note = note;
+    }
+    Logged* const logged =
+        std::make_unique<Logged>(*this, std::move(batch), std::move(replies)).release();
+    is_proposing_ = true;
+    Status taken = owner_.propose_now(command, logged);
+    is_proposing_ = false;
+    if (!taken.ok()) {
+        batch = std::unique_ptr<Logged>(logged)->take_batch();
+    }
+    return taken;
+}
+
+}  // namespace kvstore::replication

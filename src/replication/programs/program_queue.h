@@ -1,0 +1,125 @@
+// A leader's batches of programs. It runs one after the other, and proposes what each has written.
+//
+// A batch usually runs inside propose(), over the pending table, and never waits for earlier entries.
+// Otherwise it waits for its obstacle and runs again. If that takes too many attempts, or the first
+// program is slow, other commands with keys wait until it has run.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <set>
+
+#include "async/sync.h"
+#include "async/task.h"
+#include "base/id.h"
+#include "base/status.h"
+#include "mvcc/programs/pending_table.h"
+#include "replication/local_group.h"
+#include "replication/replica/group_shared.h"
+#include "replication/replica/lock_queue.h"
+#include "replication/replica/shard_clock.h"
+
+namespace kvstore::replication {
+
+class LeaderSource;
+struct Pass;
+
+// The group, as the queue sees it.
+class ProgramQueueOwner : public LockQueueOwner {
+public:
+    // It leads, and has applied an entry of its own term.
+    [[nodiscard]] virtual bool is_caught_up() const = 0;
+    // All that was proposed here is applied.
+    [[nodiscard]] virtual bool has_nothing_under_way() const = 0;
+
+protected:
+    ~ProgramQueueOwner() = default;
+};
+
+// Lifetime    Owned by its group. stop() before destruction, if it has taken a batch.
+// Runs on     The core of its group.
+// Invariants  a program has no effect before its entry is applied
+//             a batch sees every command that was proposed to the group before it
+class ProgramQueue {
+public:
+    ProgramQueue(GroupShared& shared,
+                 ShardId shard,
+                 LocalGroup& group,
+                 ProgramQueueOwner& owner,
+                 LockQueue& locks,
+                 const ShardClock& clock);
+    ProgramQueue(const ProgramQueue&) = delete;
+    ProgramQueue& operator=(const ProgramQueue&) = delete;
+    ~ProgramQueue();
+
+    // As Group::propose(). Requires: mvcc::is_batch(command); not called from inside an outcome.
+    Status propose(const mvcc::Command& command, Proposal* proposal);
+
+    // ---- what the group has proposed, with settled ends ----
+    void note(const mvcc::Operation& operation, std::uint64_t now_ms) {
+        if (pending_ != nullptr && !pending_->note(operation, now_ms)) [[unlikely]] {
+            forget_pending();
+        }
+    }
+    void note(const mvcc::Command& command);
+    [[nodiscard]] bool wants_notes() const { return pending_ != nullptr; }
+    // Something was proposed that cannot be noted, or was noted and then refused.
+    void forget_pending();
+    // All that was proposed stands in the log up to `last`.
+    void on_placed(Index last);
+    void on_applied(Index index);
+    void tick();
+
+    // Keys must not expire meanwhile, or the program's conditions would fail.
+    [[nodiscard]] bool runs_slow_program() const { return runs_slow_program_; }
+
+    // Requires: `why` has no effect.
+    void refuse_all(const Status& why);
+    // Requires: the group refuses proposals, and refuse_all() was called.
+    async::Task<void> stop();
+
+private:
+    struct Batch;
+    class Logged;
+    using BatchPtr = std::unique_ptr<Batch>;
+
+    void start_serving(bool is_in_outcome);
+    async::Task<void> serve(bool is_in_outcome);
+    // These take the batch away when they succeed.
+    async::Task<Status> run(BatchPtr* batch);
+    async::Task<Status> run_fast(BatchPtr* batch, const ProgramSite* site, bool* is_slow);
+    async::Task<Status> run_slow(BatchPtr* batch, const ProgramSite* site);
+    Status finish(BatchPtr& batch, Pass pass, const LeaderSource& source, mvcc::Command command);
+    async::Task<void> confirm_and_reply(BatchPtr batch, Bytes replies);
+    Status log(BatchPtr& batch, Bytes replies, mvcc::Command command);
+    void run_again(BatchPtr batch);
+    void fail(BatchPtr batch, const Status& why);
+
+    [[nodiscard]] Status check(const Batch& batch) const;
+    [[nodiscard]] bool is_repeat(const Batch& batch) const;
+    async::Task<Status> wait_until(const Batch* batch, Callback<bool()> holds);
+    async::Task<Status> drain(const Batch* batch);
+
+    GroupShared& shared_;
+    const ShardId shard_;
+    LocalGroup& group_;
+    ProgramQueueOwner& owner_;
+    LockQueue& locks_;
+    const ShardClock& clock_;
+
+    std::deque<BatchPtr> waiting_;
+    std::multiset<txn::RequestId> logged_;         // whose entries are not applied yet
+    std::unique_ptr<mvcc::PendingTable> pending_;  // null: proposals are not followed
+    Index last_placed_;
+    MonotonicTime last_used_;
+    std::uint64_t epoch_ = 0;  // rises with refuse_all()
+    Status refusal_;           // of the batches of earlier epochs
+    bool is_serving_ = false;
+    bool is_proposing_ = false;
+    bool runs_slow_program_ = false;
+    async::Event progress_;
+    async::Gate tasks_;
+};
+
+}  // namespace kvstore::replication
