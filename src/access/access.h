@@ -16,6 +16,7 @@
 
 #include "access/authorizer.h"
 #include "access/leases.h"
+#include "cluster/all_nodes.h"
 #include "kv/kv.h"
 #include "kv/shard/holders.h"
 
@@ -48,6 +49,7 @@ public:
     [[nodiscard]] const kv::Limits& limits() const { return kv_.limits(); }
     [[nodiscard]] const kv::Options& options() const { return kv_.options(); }
     [[nodiscard]] Level level() { return kv_.level(); }
+    [[nodiscard]] bool can_call_all_nodes() { return cluster::can_call_all_nodes(*kv_.view()); }
     [[nodiscard]] std::uint64_t now_ms() { return kv_.now_ms(); }
     [[nodiscard]] std::uint64_t age_ms(const kv::Keyspace& keyspace, ByteView key, Version stamp) {
         return kv_.age_ms(keyspace, key, stamp);

@@ -274,6 +274,14 @@ Status Authorizer::deny(const CallContext& context, std::string_view keyspace, c
         " on keys of this request in keyspace '" + std::string(keyspace) + "'");
 }
 
+Status Authorizer::deny_channel(const CallContext& context, Verb verb, ByteView channel) {
+    audit_.record_refusal(
+        context.caller.get(),
+        {.action = std::string(security::verb_name(verb)), .key = Bytes(channel)});
+    return permission_denied(
+        context, *callers_.rules().policy, verb, " on the channel of this request");
+}
+
 bool Authorizer::is_audited(const Keyspace& keyspace, Verb verb) const {
     const auto& audited = callers_.rules().policy->audited;
     const auto entry = audited.find(keyspace.info().name);

@@ -94,6 +94,11 @@ public:
                      Verb verb,
                      const security::KeyRange& range);
 
+    // ---- channels, whose patterns the Redis front end matches ----
+
+    // Audits a refusal with the channel in the place of a key, and returns its error.
+    Status deny_channel(const kv::CallContext& context, Verb verb, ByteView channel);
+
     // ---- for decisions that are made elsewhere in this module ----
 
     // Audits a refusal, and returns its error.

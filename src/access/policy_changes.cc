@@ -131,6 +131,11 @@ async::Task<Result<PolicySync::Written>> PolicySync::change_once(const security:
     }
     KVSTORE_CO_TRY_OK(edited);
     KVSTORE_CO_TRY_OK(security::check_policy(after));
+    if (kv_.level() < security::kChannelRulesLevel && after.has_channel_rules()) {
+        co_return Status(Code::kConflict,
+                         "permissions on channels need cluster version 3; upgrade every node, then "
+                         "run `kvstore cluster upgrade`");
+    }
     KVSTORE_CO_TRY_OK(check_keeps_a_way_in(after, caller->proof));
     if (after.stage.stage == security::Stage::kRequired &&
         before.stage.at(wall_ms()) != security::Stage::kRequired) {

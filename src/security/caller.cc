@@ -101,9 +101,12 @@ Rights rights_of(const Policy& policy, const Proof& proof) {
     std::vector<Assignment> claimed;
     switch (proof.kind) {
         case Proof::Kind::kNone:
-            grants = {{.verbs = kAllVerbs & ~verbs_of(Verb::kSecure, Verb::kAudit)}};
+            grants = {{.verbs = kAllVerbs & ~verbs_of(Verb::kSecure, Verb::kAudit)},
+                      channel_grant(kChannelVerbs)};
             break;
-        case Proof::Kind::kOwner: grants = {{.verbs = kAllVerbs}}; break;
+        case Proof::Kind::kOwner:
+            grants = {{.verbs = kAllVerbs}, channel_grant(kChannelVerbs)};
+            break;
         case Proof::Kind::kRelay: grants = {{.verbs = verbs_of(Verb::kRead)}}; break;
         case Proof::Kind::kPassword:
         case Proof::Kind::kCertificate:

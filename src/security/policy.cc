@@ -41,6 +41,24 @@ Status check_scope(const Scope& scope) {
     return check_count(scope.prefix.size(), kPrefixBytesMax, "bytes of a prefix");
 }
 
+Status check_channel_pattern(ByteView pattern) {
+    if (pattern.empty()) {
+        return bad_rule("a channel pattern is empty; use * for every channel");
+    }
+    return check_count(pattern.size(), kChannelPatternBytesMax, "bytes of a channel pattern");
+}
+
+Status check_channel_grant(const Grant& grant) {
+    if ((grant.verbs & kChannelVerbs) == 0) {
+        return grant.channel.empty() ? Status()
+                                     : bad_rule("only publish and subscribe accept a channel");
+    }
+    if ((grant.verbs & ~kChannelVerbs) != 0) {
+        return bad_rule("grant publish and subscribe separately from the other actions");
+    }
+    return check_channel_pattern(grant.channel);
+}
+
 Status check_assignments(const Policy& policy, std::span<const Assignment> assignments) {
     KVSTORE_TRY_OK(check_count(assignments.size(), kGrantsMax, "roles"));
     for (const Assignment& each : assignments) {
@@ -62,12 +80,18 @@ Status check_assignments(const Policy& policy, std::span<const Assignment> assig
 Status check_entry(const Policy& policy, const User& user) {
     KVSTORE_TRY_OK(check_count(user.passwords.size(), kPasswordsMax, "passwords"));
     std::size_t patterns = 0;
+    std::size_t channels = 0;
     for (const Selector& selector : user.selectors) {
         patterns += std::max<std::size_t>(selector.patterns.size(), 1);
         for (const Selector::Pattern& pattern : selector.patterns) {
             KVSTORE_TRY_OK(check_scope({.prefix = pattern.prefix}));
         }
+        channels += selector.channels.size();
+        for (const Bytes& channel : selector.channels) {
+            KVSTORE_TRY_OK(check_channel_pattern(channel));
+        }
     }
+    KVSTORE_TRY_OK(check_count(channels, kGrantsMax, "channel patterns"));
     KVSTORE_TRY_OK(check_count(patterns, kGrantsMax, "key patterns"));
     return check_assignments(policy, user.roles);
 }
@@ -79,6 +103,7 @@ Status check_entry(const Policy& policy, const ApiKey& key) {
 Status check_entry(const Policy& /*policy*/, const std::vector<Grant>& grants) {
     for (const Grant& grant : grants) {
         KVSTORE_TRY_OK(check_scope(grant.scope));
+        KVSTORE_TRY_OK(check_channel_grant(grant));
         if ((grant.verbs & ~kKeyVerbs) != 0 && !grant.scope.is_everything()) {
             return bad_rule("only list, read and write accept a keyspace or a prefix");
         }
@@ -144,12 +169,12 @@ bool has_administrator(const Policy& policy) {
 const Policy::Named<std::vector<Grant>>& built_in_roles() {
     using enum Verb;
     static const Policy::Named<std::vector<Grant>> kRoles{
-        {"reader", {{.verbs = verbs_of(kList, kRead)}}},
-        {"writer", {{.verbs = kKeyVerbs}}},
+        {"reader", {{.verbs = verbs_of(kList, kRead)}, channel_grant(verbs_of(kSubscribe))}},
+        {"writer", {{.verbs = kKeyVerbs}, channel_grant(kChannelVerbs)}},
         {"operator", {{.verbs = verbs_of(kObserve, kOperate)}}},
         {"auditor", {{.verbs = verbs_of(kObserve, kAudit)}}},
         {"backup", {{.verbs = verbs_of(kObserve, kBackup)}}},
-        {"admin", {{.verbs = kAllVerbs}}}};
+        {"admin", {{.verbs = kAllVerbs}, channel_grant(kChannelVerbs)}}};
     return kRoles;
 }
 
@@ -168,7 +193,11 @@ std::vector<Grant> Policy::grants_of(std::span<const Assignment> assignments) co
         const std::vector<Grant>* const role = find_role(assignment.role);
         const Verbs kept = assignment.scope.is_everything() ? kAllVerbs : kKeyVerbs;
         for (const Grant& grant : role != nullptr ? std::span(*role) : std::span<const Grant>()) {
-            if (auto scope = grant.scope.within(assignment.scope)) {
+            if ((grant.verbs & kChannelVerbs) != 0) {
+                if (assignment.scope.is_everything()) {
+                    grants.push_back(grant);
+                }
+            } else if (auto scope = grant.scope.within(assignment.scope)) {
                 grants.push_back({.verbs = grant.verbs & kept, .scope = *std::move(scope)});
             }
         }
@@ -186,6 +215,9 @@ std::vector<Grant> Policy::grants_of(const User& user) const {
             grants.push_back(
                 {.verbs = pattern.verbs & selector.commands & kKeyVerbs,
                  .scope = {.keyspace = std::string(kEveryDatabase), .prefix = pattern.prefix}});
+        }
+        for (const Bytes& channel : selector.channels) {
+            grants.push_back(channel_grant(kChannelVerbs, channel));
         }
     }
     return grants;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/level.h"
 #include "base/status.h"
 #include "crypto/password.h"
 #include "security/rights.h"
@@ -30,10 +31,14 @@ inline constexpr std::size_t kGrantsMax = 256;    // of one of them
 inline constexpr std::size_t kPasswordsMax = 4;   // of one user
 inline constexpr std::size_t kPasswordBytesMax = 512;
 inline constexpr std::size_t kPrefixBytesMax = 1024;
+inline constexpr std::size_t kChannelPatternBytesMax = 1024;
 inline constexpr std::size_t kPolicyBytesMax = 8U << 20U;
 
+// Programs below this cluster version cannot read a user or role that has channel patterns.
+inline constexpr Level kChannelRulesLevel{3};
+
 // A role, given to a user or a key. A scope that is not everything narrows the role's verbs on
-// keys, and leaves out its verbs on the cluster.
+// keys, and leaves out its verbs on the cluster and on channels.
 struct Assignment {
     std::string role;
     Scope scope{};
@@ -52,6 +57,7 @@ struct Selector {
     Verbs commands = 0;
     bool forbids_flush = false;  // -@dangerous
     std::vector<Pattern> patterns;
+    std::vector<Bytes> channels{};  // patterns, each with both verbs on channels
 
     friend bool operator==(const Selector&, const Selector&) = default;
 };
@@ -95,6 +101,8 @@ struct Policy {
     static Result<Policy> of_rows(std::span<const std::pair<Bytes, Bytes>> rows);
     // By key.
     [[nodiscard]] Rows rows() const;
+    // Whether its rows need kChannelRulesLevel.
+    [[nodiscard]] bool has_channel_rules() const;
 
     // Null: there is none of this name, also not built in.
     [[nodiscard]] const std::vector<Grant>* find_role(std::string_view name) const;

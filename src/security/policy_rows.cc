@@ -16,6 +16,26 @@ constexpr std::string_view kKeyRows = "security/key/";
 constexpr std::string_view kRevokedRows = "security/revoked/";
 constexpr std::string_view kAuditedRows = "security/audited/";
 constexpr std::uint64_t kRowLayout = 1;
+// Only for a user or role with channel patterns, so that older programs can read all others.
+constexpr std::uint64_t kChannelRowLayout = 2;
+
+std::uint64_t row_layout_of(const auto& /*record*/) {
+    return kRowLayout;
+}
+
+std::uint64_t row_layout_of(const User& user) {
+    const auto has_channels = [](const Selector& selector) {
+        return !selector.channels.empty();
+    };
+    return std::ranges::any_of(user.selectors, has_channels) ? kChannelRowLayout : kRowLayout;
+}
+
+std::uint64_t row_layout_of(const std::vector<Grant>& grants) {
+    const auto has_channel = [](const Grant& grant) {
+        return (grant.verbs & kChannelVerbs) != 0 || !grant.channel.empty();
+    };
+    return std::ranges::any_of(grants, has_channel) ? kChannelRowLayout : kRowLayout;
+}
 
 // One list of fields serves both directions: a RowWriter is given constant records.
 class RowWriter {
@@ -32,6 +52,7 @@ public:
     }
 
     Bytes stored;
+    std::uint64_t layout = kRowLayout;
 };
 
 class RowReader {
@@ -53,6 +74,8 @@ public:
         std::ranges::for_each(items, each);
     }
     [[nodiscard]] bool is_whole() const { return is_valid_ && decoder_.at_end(); }
+
+    std::uint64_t layout = kRowLayout;
 
 private:
     Decoder decoder_;
@@ -82,13 +105,20 @@ constexpr auto kUserFields = [](auto& row, auto& user) {
             row.number(pattern.verbs, 0, kKeyVerbs);
             row.text(pattern.prefix);
         });
+        if (row.layout == kChannelRowLayout) {
+            row.list(selector.channels, [&row](auto& channel) { row.text(channel); });
+        }
     });
 };
 constexpr auto kRoleFields = [](auto& row, auto& grants) {
     row.list(grants, [&row](auto& grant) {
-        row.number(grant.verbs, 0, kAllVerbs);
+        const bool has_channels = row.layout == kChannelRowLayout;
+        row.number(grant.verbs, 0, has_channels ? kAllVerbs | kChannelVerbs : kAllVerbs);
         row.text(grant.scope.keyspace);
         row.text(grant.scope.prefix);
+        if (has_channels) {
+            row.text(grant.channel);
+        }
     });
 };
 constexpr auto kKeyFields = [](auto& row, auto& key) {
@@ -105,17 +135,18 @@ constexpr auto kVersionFields = [](auto& row, auto& version) {
 
 Bytes write_row(const auto& record, auto fields) {
     RowWriter row;
-    row.number(kRowLayout, 0, 0);
+    row.layout = row_layout_of(record);
+    row.number(row.layout, 0, 0);
     fields(row, record);
     return std::move(row.stored);
 }
 
 bool read_row(ByteView stored, auto& record, auto fields) {
     RowReader row(stored);
-    std::uint64_t layout = 0;
-    row.number(layout, kRowLayout, kRowLayout);
+    row.number(row.layout, kRowLayout, kChannelRowLayout);
     fields(row, record);
-    return row.is_whole();
+    // A change of the rules compares rows with what it would write, so each has one form.
+    return row.is_whole() && row.layout == row_layout_of(record);
 }
 
 void add_rows(Rows& rows, std::string_view prefix, const auto& records, auto fields) {
@@ -187,6 +218,13 @@ Rows Policy::rows() const {
     }
     std::ranges::sort(rows);
     return rows;
+}
+
+bool Policy::has_channel_rules() const {
+    const auto has_channels = [](const auto& entry) {
+        return row_layout_of(entry.second) == kChannelRowLayout;
+    };
+    return std::ranges::any_of(users, has_channels) || std::ranges::any_of(roles, has_channels);
 }
 
 std::uint64_t version_of_row(ByteView stored) {

@@ -1,6 +1,7 @@
 #include "security/rights.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace kvstore::security {
@@ -110,9 +111,25 @@ std::vector<KeyRange> KeySet::gaps() const {
     return gaps;
 }
 
+std::vector<Bytes> channel_patterns_of(std::span<const Grant> grants, Verbs verbs) {
+    std::set<Bytes> patterns;
+    for (const Grant& grant : grants) {
+        if ((grant.verbs & verbs) == 0) {
+            continue;
+        }
+        if (grant.channel == kEveryChannel) {
+            return {grant.channel};
+        }
+        patterns.insert(grant.channel);
+    }
+    return {patterns.begin(), patterns.end()};
+}
+
 Rights::Rights(std::span<const Grant> grants)
     : in_databases_(rights_in(kEveryDatabase, grants)),
-      elsewhere_(rights_in(kEveryKeyspace, grants)) {
+      elsewhere_(rights_in(kEveryKeyspace, grants)),
+      publishes_(channel_patterns_of(grants, verbs_of(Verb::kPublish))),
+      subscribes_(channel_patterns_of(grants, verbs_of(Verb::kSubscribe))) {
     for (const Grant& grant : grants) {
         verbs_ |= grant.verbs;
         const std::string& name = grant.scope.keyspace;

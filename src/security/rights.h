@@ -1,4 +1,4 @@
-// What a caller may do: verbs on the cluster, and verbs on the keys of keyspaces.
+// What a caller may do: verbs on the cluster, on the keys of keyspaces, and on Redis channels.
 #pragma once
 
 #include <array>
@@ -26,9 +26,20 @@ enum class Verb : std::uint8_t {
     kSecure,
     kBackup,
     kAudit,
+    // On channels.
+    kPublish,
+    kSubscribe,  // receiving published messages
 };
-inline constexpr std::array<std::string_view, 8> kVerbNames{
-    "list", "read", "write", "observe", "operate", "secure", "backup", "audit"};
+inline constexpr std::array<std::string_view, 10> kVerbNames{"list",
+                                                             "read",
+                                                             "write",
+                                                             "observe",
+                                                             "operate",
+                                                             "secure",
+                                                             "backup",
+                                                             "audit",
+                                                             "publish",
+                                                             "subscribe"};
 
 [[nodiscard]] constexpr std::string_view verb_name(Verb verb) {
     return kVerbNames[static_cast<std::size_t>(verb)];
@@ -41,7 +52,11 @@ template <typename... Each>
     return ((Verbs{1} << static_cast<unsigned>(verbs)) | ...);
 }
 inline constexpr Verbs kKeyVerbs = verbs_of(Verb::kList, Verb::kRead, Verb::kWrite);
-inline constexpr Verbs kAllVerbs = (Verbs{1} << kVerbNames.size()) - 1;
+// Those on keys and on the cluster. Verbs on channels are granted apart, with a pattern.
+inline constexpr Verbs kAllVerbs = verbs_of(Verb::kPublish) - 1;
+inline constexpr Verbs kChannelVerbs = verbs_of(Verb::kPublish, Verb::kSubscribe);
+
+inline constexpr std::string_view kEveryChannel = "*";
 
 // No keyspace can have these names.
 inline constexpr std::string_view kEveryKeyspace = "*";
@@ -63,12 +78,18 @@ struct Scope {
     friend bool operator==(const Scope&, const Scope&) = default;
 };
 
+// It has either verbs on channels and a pattern, or neither.
 struct Grant {
     Verbs verbs = 0;
-    Scope scope{};  // of the verbs on keys
+    Scope scope{};    // of the verbs on keys
+    Bytes channel{};  // a pattern, as for PSUBSCRIBE
 
     friend bool operator==(const Grant&, const Grant&) = default;
 };
+
+[[nodiscard]] inline Grant channel_grant(Verbs verbs, ByteView pattern = kEveryChannel) {
+    return {.verbs = verbs, .channel = Bytes(pattern)};
+}
 
 struct KeyRange {
     Bytes from;  // inclusive
@@ -109,6 +130,9 @@ struct KeyRights {
     }
 };
 
+// The distinct patterns of the grants that have any of `verbs`; only kEveryChannel if it is among them.
+[[nodiscard]] std::vector<Bytes> channel_patterns_of(std::span<const Grant> grants, Verbs verbs);
+
 // The sum of some grants. Rights only add.
 //
 // Runs on  Any thread; immutable.
@@ -120,12 +144,18 @@ public:
     // Requires: a verb on the cluster.
     [[nodiscard]] bool has(Verb verb) const { return (verbs_ & verbs_of(verb)) != 0; }
     [[nodiscard]] const KeyRights& in(std::string_view keyspace) const;
+    // Returns: its distinct patterns. Requires: a verb on channels.
+    [[nodiscard]] std::span<const Bytes> channels(Verb verb) const {
+        return verb == Verb::kPublish ? publishes_ : subscribes_;
+    }
 
 private:
     Verbs verbs_ = 0;
     std::map<std::string, KeyRights, std::less<>> named_;
     KeyRights in_databases_;  // that are not named
     KeyRights elsewhere_;
+    std::vector<Bytes> publishes_;
+    std::vector<Bytes> subscribes_;
 };
 
 }  // namespace kvstore::security

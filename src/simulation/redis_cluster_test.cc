@@ -226,6 +226,38 @@ TEST_F(RedisCluster, APipelineOfReadsWaitsForOneBarrier) {
     }
 }
 
+TEST_F(RedisCluster, APipelineOfMessagesWaitsForOneRoundTrip) {
+    constexpr Duration kRoundTrip = milliseconds(40);
+    Member& near = fleet().at(0);
+    Member& far = fleet().at(1);
+    delay(near, far, kRoundTrip / 2);
+    delay(far, near, kRoundTrip / 2);
+    const auto publisher = connect(near);
+    const auto subscriber = connect(far);
+    ask(*subscriber, "SUBSCRIBE c;", 3);
+    const MonotonicTime began = world().now();
+
+    const RedisTexts replies = ask(*publisher, redis_times(300, "PUBLISH c m;"), 300);
+
+    EXPECT_EQ(replies, RedisTexts(300, ":1"));
+    EXPECT_LT(world().now() - began, 2 * kRoundTrip);
+    EXPECT_EQ(wait_for_replies(*subscriber, 900).size(), 900U);
+}
+
+TEST_F(RedisCluster, PublishWaitsOnceAndBrieflyForAPausedNode) {
+    const auto publisher = connect(fleet().at(0));
+    world().pause(*fleet().at(1).host);
+    const MonotonicTime began = world().now();
+
+    for (int i = 0; i < 5; ++i) {
+        EXPECT_THAT(ask(*publisher, "PUBLISH c m;", 1), ElementsAre(":0"));
+    }
+
+    EXPECT_GE(world().now() - began, milliseconds(100));
+    EXPECT_LT(world().now() - began, milliseconds(150));
+    world().resume(*fleet().at(1).host);
+}
+
 TEST_F(RedisCluster, AReadThatArrivesDuringABarrierSeesAWriteThatWasAcknowledgedMeanwhile) {
     EXPECT_EQ(read_behind_a_barrier_and_a_write(), "new");
 }

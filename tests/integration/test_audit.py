@@ -37,8 +37,8 @@ class Audit(SecurityTestCase):
         actions = [line.get("action", "") for line in self.lines(node, "admin")]
         self.assertTrue(any(action.endswith("admin(* *)") for action in actions), actions)
         self.assertEqual(actions[-2:], ["acl setuser bob on >(hidden) ~b* +@all", "acl setuser x (hidden)"])
-        root.pipeline([["ACL", "SETUSER", "x", "(~a*", "+@read)", *(sign + "hunter2" for sign in "~%+-&(")]])
-        self.assertEqual(self.lines(node, "admin")[-1]["action"], "acl setuser x (~a* +@read)" + " (hidden)" * 6)
+        root.pipeline([["ACL", "SETUSER", "x", "(~a*", "+@read)", *(sign + "hunter2" for sign in "~%+-(")]])
+        self.assertEqual(self.lines(node, "admin")[-1]["action"], "acl setuser x (~a* +@read)" + " (hidden)" * 5)
         root.pipeline([["ACL", "SETUSER", ">hunter2"], ["ACL", "SETUSER", "x", "(~a* >hunter2)", "~a* >hunter2"]])
         self.assertNotIn("hunter2", str(self.lines(node, "admin")))
         too_long = root.pipeline([["ACL", "SETUSER", "x", "(" + " " * (4 << 20) + ")", "~*", "+@all"]])

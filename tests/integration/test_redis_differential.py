@@ -147,6 +147,7 @@ NOT_ASKED = {
     **dict.fromkeys(
         ("subscribe", "psubscribe", "unsubscribe", "punsubscribe", "pubsub"), "test_redis_notifications.py has it"
     ),
+    **dict.fromkeys(("publish", "spublish", "ssubscribe", "sunsubscribe"), "test_redis_pubsub.py has it"),
 }
 
 

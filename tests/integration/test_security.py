@@ -202,7 +202,10 @@ class Logins(SecurityTestCase):
                 "clearselectors",
             )
         root("ACL", "SETUSER", "bob", "(%W~c* +@write)")
-        self.assertIn(b"user bob on ~a* %R~b* &* -@all +@read +@write (%W~c* &* -@all +@write)", root("ACL", "LIST"))
+        self.assertIn(
+            b"user bob on ~a* %R~b* resetchannels -@all +@read +@write (%W~c* resetchannels -@all +@write)",
+            root("ACL", "LIST"),
+        )
         with contextlib.closing(redis.Redis(port=node.resp_port, username="bob", password="two", db=3)) as bob:
             self.assertEqual(
                 (bob.acl_whoami(), bob.set("a", 1), bob.get("b"), bob.set("c", 1)), ("bob", True, None, True)

@@ -35,8 +35,8 @@ Result<Assignment> read_assignment(const json::object& from) {
 }
 
 Result<Grant> read_grant_item(const json::object& from) {
-    KVSTORE_TRY_OK(
-        http::check_only_members(from, {"verbs", "keyspace", "prefix", "prefix_base64"}));
+    KVSTORE_TRY_OK(http::check_only_members(
+        from, {"verbs", "keyspace", "prefix", "prefix_base64", "channel", "channel_base64"}));
     KVSTORE_TRY(const json::array* const verbs,
                 http::array_member(from, "verbs", security::kGrantsMax));
     Grant grant;
@@ -46,11 +46,23 @@ Result<Grant> read_grant_item(const json::object& from) {
         if (!verb) {
             return bad_request(json::serialize(name).substr(0, 64) +
                                " is not a valid action; expected list, read, write, observe, "
-                               "operate, secure, backup or audit");
+                               "operate, secure, backup, audit, publish or subscribe");
         }
         grant.verbs |= security::verbs_of(*verb);
     }
+    KVSTORE_TRY(const auto channel, http::bytes_member(from, "channel"));
+    const bool is_on_channels = (grant.verbs & security::kChannelVerbs) != 0;
+    if (channel && !is_on_channels) {
+        return bad_request("only publish and subscribe accept a channel");
+    }
+    grant.channel = is_on_channels ? channel.value_or(Bytes(security::kEveryChannel)) : Bytes();
     return grant;
+}
+
+std::vector<Grant>::iterator find_same_target(std::vector<Grant>& grants, const Grant& like) {
+    return std::ranges::find_if(grants, [&like](const Grant& grant) {
+        return grant.scope == like.scope && grant.channel == like.channel;
+    });
 }
 
 // An array of objects, or nothing.
@@ -90,8 +102,11 @@ json::array assignments_body(const std::vector<Assignment>& assignments) {
 json::array grants_body(const std::vector<Grant>& grants) {
     json::array list;
     for (const Grant& grant : grants) {
-        json::array& verbs =
-            list.emplace_back(scope_body(grant.scope)).as_object()["verbs"].emplace_array();
+        json::object& item = list.emplace_back(scope_body(grant.scope)).as_object();
+        if (!grant.channel.empty()) {
+            http::put_bytes(item, "channel", grant.channel);
+        }
+        json::array& verbs = item["verbs"].emplace_array();
         for (const std::string_view name : security::kVerbNames) {
             if ((grant.verbs & security::verbs_of(*security::parse_verb(name))) != 0) {
                 verbs.emplace_back(name);
@@ -319,7 +334,7 @@ Reply set_role(Call* call) {
         std::vector<Grant>& grants = policy.roles[name];
         grants.resize(Replaces ? 0 : grants.size());
         for (const Grant& each : revoked) {
-            const auto held = std::ranges::find(grants, each.scope, &Grant::scope);
+            const auto held = find_same_target(grants, each);
             if (held == grants.end() || (held->verbs & each.verbs) != each.verbs) {
                 return {Code::kNotFound,
                         "the role has no such grant; `kvstore role list` shows its grants"};
@@ -327,7 +342,7 @@ Reply set_role(Call* call) {
             held->verbs &= ~each.verbs;
         }
         for (const Grant& each : granted) {
-            const auto held = std::ranges::find(grants, each.scope, &Grant::scope);
+            const auto held = find_same_target(grants, each);
             (held != grants.end() ? *held : grants.emplace_back(each)).verbs |= each.verbs;
         }
         std::erase_if(grants, [](const Grant& grant) { return grant.verbs == 0; });
@@ -410,7 +425,7 @@ std::vector<Operation> user_operations() {
          .audits_details = true, .http = kLenient},
         {.name = "setRole", .permission = kSecure, .handler = set_role<true>,
          .route = "PUT /v1/security/roles/{name}", .help = "Replace all grants of a role",
-         .fields = {kRole, {"grants", kJson, "objects with `verbs`, `keyspace` and `prefix`"}},
+         .fields = {kRole, {"grants", kJson, "objects with `verbs`, and `keyspace` and `prefix`, or `channel`"}},
          .audits_details = true},
         {.name = "changeRole", .permission = kSecure, .handler = set_role<false>,
          .route = "PATCH /v1/security/roles/{name}", .help = "Add or remove grants of a role",

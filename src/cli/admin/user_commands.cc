@@ -22,6 +22,10 @@ constexpr FlagSpec kPrefixFlag{
     .name = "prefix",
     .value = "TEXT",
     .help = "only for keys with this prefix; --keyspace likewise selects one keyspace"};
+constexpr FlagSpec kChannelFlag{
+    .name = "channel",
+    .value = "PATTERN",
+    .help = "for publish and subscribe: only the Redis channels that match, such as 'news.*'"};
 constexpr FlagSpec kPasswordStdinFlag{
     .name = "password-stdin",
     .value = "",
@@ -69,6 +73,8 @@ std::string rights_text(const json::object& from, std::string_view name) {
         text += shown_member(*each, "prefix").empty()
                     ? ""
                     : " on " + shown_member(*each, "prefix") + "*";
+        const std::string channel = shown_member(*each, "channel");
+        text += channel.empty() ? "" : " on channels " + channel;
     }
     return text.empty() ? "-" : text;
 }
@@ -279,9 +285,13 @@ std::string roles_text(const json::object& response) {
 
 CommandTask change_role(ClientSession* session) {
     const std::string_view verb = session->row.last_word();
+    json::object grant = scope_of(session->arguments);
+    grant["verbs"] = listed_words(session->word(1));
+    if (const auto channel = session->arguments.value("channel")) {
+        set_bytes(grant, "channel", *channel);
+    }
     json::object body;
-    body[verb].emplace_array().emplace_back(scope_of(session->arguments)).as_object()["verbs"] =
-        listed_words(session->word(1));
+    body[verb].emplace_array().emplace_back(std::move(grant));
     return change_named(
         session, http::Method::kPatch, body, verb == "grant" ? "granted" : "revoked");
 }
@@ -309,19 +319,22 @@ Commands role_commands() {
         {.words = "role grant",
          .summary = "Add permissions to a role",
          .arguments = "NAME ACTIONS",
-         .flags = {kPrefixFlag},
+         .flags = {kPrefixFlag, kChannelFlag},
          .description = "Adds permissions to a role, and creates the role if necessary. ACTIONS is "
                         "a comma-separated list: list, read and write apply to keys; observe, "
-                        "operate, secure, backup and audit apply to the cluster.",
+                        "operate, secure, backup and audit apply to the cluster; publish and "
+                        "subscribe apply to Redis channels.",
          .examples = {{"Create a role for one prefix.",
-                       "kvstore role grant carts read,write --keyspace shop --prefix cart:"}},
+                       "kvstore role grant carts read,write --keyspace shop --prefix cart:"},
+                      {"Let it use some channels.",
+                       "kvstore role grant carts publish,subscribe --channel 'cart.*'"}},
          .handler = with_client<change_role, kPolicyTraits>()},
         {.words = "role revoke",
          .summary = "Remove permissions from a role",
          .arguments = "NAME ACTIONS",
-         .flags = {kPrefixFlag},
-         .description =
-             "Removes permissions. Give the same --keyspace and --prefix as for the grant.",
+         .flags = {kPrefixFlag, kChannelFlag},
+         .description = "Removes permissions. Give the same --keyspace, --prefix and --channel as "
+                        "for the grant.",
          .examples = {{"Make a role read-only.",
                        "kvstore role revoke carts write --keyspace shop --prefix cart:"}},
          .handler = with_client<change_role, kPolicyTraits>()},

@@ -104,6 +104,36 @@ Status apply_pattern(Selector& selector, ByteView rule) {
     return {};
 }
 
+bool has_every_channel(const Selector& selector) {
+    return std::ranges::count(selector.channels, security::kEveryChannel) > 0;
+}
+
+void add_channel(Selector& selector, ByteView pattern) {
+    if (pattern == security::kEveryChannel) {
+        selector.channels.clear();
+    }
+    if (!has_every_channel(selector) && std::ranges::count(selector.channels, pattern) == 0) {
+        selector.channels.emplace_back(pattern);
+    }
+}
+
+Status apply_channel(Selector& selector, ByteView rule) {
+    const ByteView pattern = rule.substr(1);
+    if (pattern.empty() || pattern.find_first_of(ByteView(" \t\r\n\0", 5)) != ByteView::npos) {
+        return refused_rule(rule, "Syntax error");
+    }
+    if (pattern != security::kEveryChannel && has_every_channel(selector)) {
+        return refused_rule(rule,
+                            "the user has every channel already; put resetchannels before the "
+                            "patterns that it should keep");
+    }
+    add_channel(selector, pattern);
+    if (selector.channels.size() > security::kGrantsMax) {
+        return refused_rule(rule, "a user has at most 256 channel patterns");
+    }
+    return {};
+}
+
 Status apply_to_selector(Selector& selector, ByteView rule) {
     const std::string word = lower_case(rule);
     if (word == "allcommands" || word == "nocommands") {
@@ -119,13 +149,14 @@ Status apply_to_selector(Selector& selector, ByteView rule) {
         selector.patterns.clear();
         return {};
     }
-    if (word == "allchannels" || word == "resetchannels" || word == "&*") {
+    if (word == "allchannels" || word.starts_with('&')) {
+        return apply_channel(selector, word == "allchannels" ? "&*" : rule);
+    }
+    if (word == "resetchannels") {
+        selector.channels.clear();
         return {};
     }
-    return refused_rule(rule,
-                        word.starts_with('&') ? "the only messages are keyspace events, and a user "
-                                                "gets those of the keys that it may read"
-                                              : "Syntax error");
+    return refused_rule(rule, "Syntax error");
 }
 
 Status apply_password(security::User& user, ByteView rule, const PasswordHashes& hashes) {
@@ -180,7 +211,7 @@ Status add_selector(security::User& user, ByteView text) {
 Status apply_to_user(security::User& user, ByteView rule, const PasswordHashes& hashes) {
     const std::string word = lower_case(rule);
     const bool takes_away = word.starts_with('-') || word == "nocommands" || word == "resetkeys" ||
-                            word == "clearselectors";
+                            word == "resetchannels" || word == "clearselectors";
     if (takes_away && !user.roles.empty()) {
         return refused_rule(rule,
                             "the user's roles would still apply; remove them with `kvstore user "
@@ -228,7 +259,9 @@ bool lets_flush(const Selector& selector) {
 
 Status apply_acl_rules(security::User& user,
                        std::span<const ByteView> rules,
-                       const PasswordHashes& hashes) {
+                       const PasswordHashes& hashes,
+                       Level level) {
+    const bool stores_channels = level >= security::kChannelRulesLevel;
     user.selectors.resize(std::max<std::size_t>(user.selectors.size(), 1));
     for (std::size_t at = 0; at < rules.size(); ++at) {
         Bytes rule(rules[at]);
@@ -238,9 +271,14 @@ Status apply_acl_rules(security::User& user,
             }
             rule.append(" ").append(rules[at]);
         }
-        KVSTORE_TRY_OK(apply_to_user(user, rule, hashes));
+        if (stores_channels || !equals_ignoring_case(rule, "resetchannels")) {
+            KVSTORE_TRY_OK(apply_to_user(user, rule, hashes));
+        }
     }
-    for (const Selector& selector : user.selectors) {
+    for (Selector& selector : user.selectors) {
+        if (!stores_channels && has_every_channel(selector)) {
+            selector.channels.clear();
+        }
         if (selector.forbids_flush && lets_flush(selector)) {
             return refused_rule("-@dangerous",
                                 "a user who may write every key may also flush them; give prefixes "
@@ -288,16 +326,29 @@ std::string acl_keys_text(const Selector& selector) {
     return text;
 }
 
+std::string acl_channels_text(const Selector& selector) {
+    std::string text;
+    for (const Bytes& channel : selector.channels) {
+        text += (text.empty() ? "&" : " &") + channel;
+    }
+    return text;
+}
+
 std::vector<Selector> acl_selectors(const security::Policy& policy, const security::User& user) {
     std::vector<Selector> selectors = user.selectors;
-    for (const security::Grant& grant : policy.grants_of(user.roles)) {
-        if (grant.scope.keyspace.ends_with('*')) {
+    const std::vector<security::Grant> grants = policy.grants_of(user.roles);
+    for (const security::Grant& grant : grants) {
+        if (grant.channel.empty() && grant.scope.keyspace.ends_with('*')) {
             selectors.push_back(
                 {.commands = grant.verbs,
                  .patterns = {{.verbs = security::kKeyVerbs, .prefix = grant.scope.prefix}}});
         }
     }
     selectors.resize(std::max<std::size_t>(selectors.size(), 1));
+    // Channels do not depend on a selector's commands, so those of the roles are shown in the first.
+    for (const Bytes& pattern : security::channel_patterns_of(grants, security::kChannelVerbs)) {
+        add_channel(selectors.front(), pattern);
+    }
     return selectors;
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/level.h"
 #include "base/status.h"
 #include "security/policy.h"
 
@@ -18,10 +19,12 @@ namespace kvstore::resp {
 // For each password behind `>` or `<`. One that the user has stands with its stored hash.
 using PasswordHashes = std::map<Bytes, crypto::PasswordHash, std::less<>>;
 
+// Below security::kChannelRulesLevel, the rules for all channels and for none have no effect.
 // Errors: kInvalidArgument that names the rule, but never a password. `user` may be half changed.
 Status apply_acl_rules(security::User& user,
                        std::span<const ByteView> rules,
-                       const PasswordHashes& hashes);
+                       const PasswordHashes& hashes,
+                       Level level = kNewestLevel);
 
 // For the audit log, each with a blank before it. A word that is no rule is hidden too, since it may
 // be a password without its sign.
@@ -31,7 +34,10 @@ Status apply_acl_rules(security::User& user,
 [[nodiscard]] std::string acl_commands_text(const security::Selector& selector);
 // "~a* %R~b*".
 [[nodiscard]] std::string acl_keys_text(const security::Selector& selector);
-// Its own, of which there is at least one, and what its roles grant in all Redis databases.
+// "&a* &b"; empty without channels.
+[[nodiscard]] std::string acl_channels_text(const security::Selector& selector);
+// Its own, of which there is at least one, and what its roles grant in all Redis databases and on
+// channels.
 [[nodiscard]] std::vector<security::Selector> acl_selectors(const security::Policy& policy,
                                                             const security::User& user);
 

@@ -22,6 +22,7 @@ std::vector<std::string_view> rules_of(std::string_view text) {
 
 std::string text_of(const kvstore::security::Selector& selector) {
     return kvstore::resp::acl_keys_text(selector) + " " +
+           kvstore::resp::acl_channels_text(selector) + " " +
            kvstore::resp::acl_commands_text(selector);
 }
 

@@ -83,7 +83,9 @@ enum class Permission : std::uint8_t {
     kReadPolicy,    // `audit` or `secure`
     kChangePolicy,  // `secure`
     // These are checked before the handler runs (internal/authorization.h).
-    kAllDatabases,  // `write` on all keys of every database
+    kAllDatabases,     // `write` on all keys of every database
+    kPublish,          // `publish` on the channel in its first argument
+    kObserveChannels,  // `observe`, or any permission on each channel after its subcommand
     kObserve,
     kOperate,
     kSecure,

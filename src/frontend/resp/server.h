@@ -12,6 +12,7 @@
 #include "async/task.h"
 #include "base/callback.h"
 #include "base/time.h"
+#include "cluster/all_nodes.h"
 #include "env/client_budget.h"
 #include "env/connection_moves.h"
 #include "env/network.h"
@@ -37,6 +38,8 @@ struct Options : Settings {
     Callback<void()> on_shutdown;
     // For ACL, SAVETOFILE and LOADFROMFILE. Without it, they are refused.
     const admin::Services* admin = nullptr;
+    // The node's way to all nodes, itself included. Required; it outlives the server.
+    cluster::AllNodes* all_nodes = nullptr;
 };
 
 class Hub;

@@ -217,6 +217,12 @@ async::Task<Status> Node::open_storage() {
 }
 
 async::Task<Status> Node::open_store() {
+    all_nodes_ = std::make_unique<cluster::AllNodes>(cluster::AllNodes::Parts{
+        .env = env_,
+        .registry = registry_,
+        .self = directory_.number,
+        .directory = cluster_ != nullptr ? &cluster_->directory() : nullptr,
+        .transport = cluster_ != nullptr ? &cluster_->transport() : nullptr});
     const LogMark opened{.cluster = cluster_id_of(directory_.cluster_id),
                          .store = directory_.store,
                          .sequence = host_->wal_statistics().last_sequence};
@@ -382,6 +388,7 @@ resp::Options Node::resp_options(env::Env& env) {
         };
     }
     options.admin = admin_.get();
+    options.all_nodes = all_nodes_.get();
     options.process_usage = config_.process_usage;
     return options;
 }

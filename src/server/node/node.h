@@ -15,6 +15,7 @@
 #include "backup/service.h"
 #include "base/callback.h"
 #include "base/status.h"
+#include "cluster/all_nodes.h"
 #include "env/env.h"
 #include "env/shared_budget.h"
 #include "frontend/grpc/service.h"
@@ -136,7 +137,8 @@ private:
     NodeOptions config_;
     Callback<void()> on_shutdown_;
     DataDirectory directory_;
-    std::unique_ptr<ClusterNode> cluster_;  // null: alone
+    std::unique_ptr<cluster::AllNodes> all_nodes_;  // outlives the transport
+    std::unique_ptr<ClusterNode> cluster_;          // null: alone
     std::unique_ptr<replication::Host> host_;
     std::unique_ptr<kv::Kv> kv_;
     access::AccessByCore access_;

@@ -12,6 +12,7 @@
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/session.h"
 #include "security/secrets.h"
 
@@ -54,10 +55,11 @@ async::Task<Status> set_user(AwaitedCall* call, admin::SecurityService* service)
     }
     const Arguments rules = call->arguments().subspan(3);
     KVSTORE_CO_TRY(const PasswordHashes hashes, co_await hash_passwords(service, name, rules));
+    const Level level = call->hub.access().level();  // the edit runs on the home core
     const auto edit = [&](security::Policy& policy) {
         const auto [user, is_new] = policy.users.try_emplace(name);
         user->second.is_disabled = user->second.is_disabled || is_new;
-        return apply_acl_rules(user->second, rules, hashes);
+        return apply_acl_rules(user->second, rules, hashes, level);
     };
     // Long rules take a while to read, so a caller without the right is refused first.
     const bool is_refused = call->hub.access().is_guarded() && !service->may_change();
@@ -97,15 +99,33 @@ async::Task<Result<std::shared_ptr<const security::Policy>>> shown_policy(
         auto open = std::make_shared<security::Policy>();
         open->users["default"].selectors = {
             {.commands = security::kAllVerbs,
-             .patterns = {{.verbs = security::kKeyVerbs, .prefix = {}}}}};
+             .patterns = {{.verbs = security::kKeyVerbs, .prefix = {}}},
+             .channels = {Bytes(security::kEveryChannel)}}};
         policy = std::move(open);
     }
     co_return policy;
 }
 
+// Until channel patterns can be stored, every user is shown with all channels, as older nodes do.
+std::vector<security::Selector> shown_selectors(AwaitedCall& call,
+                                                const security::Policy& policy,
+                                                const security::User& user) {
+    std::vector<security::Selector> selectors = acl_selectors(policy, user);
+    if (call.hub.access().level() < security::kChannelRulesLevel) {
+        for (security::Selector& selector : selectors) {
+            selector.channels = {Bytes(security::kEveryChannel)};
+        }
+    }
+    return selectors;
+}
+
 std::string selector_text(const security::Selector& selector) {
     const std::string keys = acl_keys_text(selector);
-    return keys + (keys.empty() ? "&* " : " &* ") + acl_commands_text(selector);
+    const std::string channels = acl_channels_text(selector);
+    std::string text = keys.empty() ? "" : keys + " ";
+    text += channels == "&*" ? "" : "resetchannels ";
+    text += channels.empty() ? "" : channels + " ";
+    return text + acl_commands_text(selector);
 }
 
 async::Task<Status> list_users(AwaitedCall* call, admin::SecurityService* service) {
@@ -115,7 +135,7 @@ async::Task<Status> list_users(AwaitedCall* call, admin::SecurityService* servic
     for (const auto& [name, user] : policy->users) {
         std::string line = "user " + name + (user.is_disabled ? " off" : " on");
         line += policy->version == 0 ? " nopass" : "";
-        const std::vector<security::Selector> selectors = acl_selectors(*policy, user);
+        const std::vector<security::Selector> selectors = shown_selectors(*call, *policy, user);
         for (const security::Selector& each : selectors) {
             line += &each == selectors.data() ? " " + selector_text(each)
                                               : " (" + selector_text(each) + ")";
@@ -128,7 +148,7 @@ async::Task<Status> list_users(AwaitedCall* call, admin::SecurityService* servic
 void reply_selector(ReplyWriter& reply, const security::Selector& selector) {
     reply.pair("commands", acl_commands_text(selector));
     reply.pair("keys", acl_keys_text(selector));
-    reply.pair("channels", "&*");
+    reply.pair("channels", acl_channels_text(selector));
 }
 
 async::Task<Status> show_user(AwaitedCall* call, admin::SecurityService* service) {
@@ -140,7 +160,7 @@ async::Task<Status> show_user(AwaitedCall* call, admin::SecurityService* service
         co_return Status();
     }
     const security::User& user = found->second;
-    const std::vector<security::Selector> selectors = acl_selectors(*policy, user);
+    const std::vector<security::Selector> selectors = shown_selectors(*call, *policy, user);
     reply.map(7);
     reply.bulk("flags");
     reply.set(policy->version == 0 ? 2 : 1);
@@ -205,9 +225,12 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
                 ? lacked
                 : security::Verb::kList;
     }
-    const std::optional<security::Verb> on_cluster =
-        cluster_verb_of(permission_of(*step.spec, arguments));
-    lacked = on_cluster && !rights.has(*on_cluster) ? on_cluster : lacked;
+    const Permission permission = permission_of(*step.spec, arguments);
+    if (!covers_channels(rights, permission, arguments)) {
+        const std::optional<security::Verb> on_cluster = cluster_verb_of(permission);
+        lacked = on_cluster && !rights.has(*on_cluster) ? on_cluster : lacked;
+        lacked = permission == Permission::kPublish ? security::Verb::kPublish : lacked;
+    }
     if (lacked) {
         call->reply.bulk(
             "This user has no permissions for this command: it lacks the permission '" +
@@ -220,11 +243,12 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
 
 void reply_refusal(ReplyWriter& reply, const security::AuditEvent& event, std::uint64_t now_ms) {
     const std::string_view other = event.action.starts_with("login") ? "auth" : "command";
+    const bool is_of_channel = event.keyspace.empty() && !event.key.empty();
     reply.map(7);
     reply.pair("count", 1);
-    reply.pair("reason", event.keyspace.empty() ? other : "key");
+    reply.pair("reason", is_of_channel ? "channel" : event.keyspace.empty() ? other : "key");
     reply.pair("context", "toplevel");
-    reply.pair("object", event.keyspace.empty() ? event.action : event.key);
+    reply.pair("object", event.keyspace.empty() && !is_of_channel ? event.action : event.key);
     reply.pair("username", event.user.empty() ? "default" : event.user);
     reply.bulk("age-seconds");
     reply.real(static_cast<double>(now_ms - std::min(now_ms, event.at_ms)) / 1000);

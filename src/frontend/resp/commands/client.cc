@@ -204,7 +204,8 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
     text += " db=" + std::to_string(session.client().database);
     text += " sub=" + std::to_string(session.subscriber().names(Topic::kChannel).size());
     text += " psub=" + std::to_string(session.subscriber().names(Topic::kPattern).size());
-    text += " ssub=0 multi=";
+    text += " ssub=" + std::to_string(session.subscriber().names(Topic::kShardChannel).size());
+    text += " multi=";
     text += queue.is_open() ? std::to_string(queue.size()) : "-1";
     text += " qbuf=" + std::to_string(session.connection().input().size());
     text += " qbuf-free=0 argv-mem=0 multi-mem=" + std::to_string(queue.byte_count());

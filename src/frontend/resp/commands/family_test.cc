@@ -106,7 +106,8 @@ constexpr std::string_view kIntroduction = R"(# Redis commands
 These are all commands that kvstore knows. [Redis clients](redis.md) describes the limits, and the differences from Redis.
 
 * **Arguments** counts the words after the name.
-* **Permission** applies in a cluster with [access rules](permissions.md). `list`, `read` and `write` are needed on the command's keys.
+* **Permission** applies in a cluster with [access rules](permissions.md). `list`, `read` and `write` are needed on the command's keys,
+  and `publish` on its channel.
   A write that returns, tests or copies stored data, such as GETSET, INCR or RENAME, also needs `read`.
 * A command with subcommands also has `HELP`, which lists them.
 )";
@@ -126,6 +127,8 @@ std::string_view permission_text(const CommandSpec& spec, Permission permission)
         case Permission::kReadPolicy: return "`audit` or `secure`";
         case Permission::kChangePolicy:
         case Permission::kSecure: return "`secure`";
+        case Permission::kPublish: return "`publish`";
+        case Permission::kObserveChannels: return "`observe`, or a permission on the channels";
         case Permission::kObserve: return "`observe`";
         case Permission::kOperate: return "`operate`";
         case Permission::kBackup: return "`backup`";

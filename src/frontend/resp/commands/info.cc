@@ -134,6 +134,7 @@ void add_stats(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("keyspace_misses", statistics.misses);
     lines.add("pubsub_channels", totals.channels.size());
     lines.add("pubsub_patterns", totals.patterns.size());
+    lines.add("pubsubshard_channels", totals.shard_channels.size());
     lines.add("total_error_replies", statistics.errors);
 }
 

@@ -1,14 +1,16 @@
-// SUBSCRIBE and related commands. The only messages are keyspace notifications.
+// PUBLISH, SUBSCRIBE and related commands. internal/messages/ carries messages between nodes.
+#include <algorithm>
 #include <array>
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/glob.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -38,7 +40,7 @@ Status subscribe_to(AwaitedCall& call, Session& session, Topic topic) {
     KVSTORE_TRY_OK(session.account()->make_room(bytes));
     for (const ByteView name : names) {
         call.hub.notifications().subscribe(session, topic, name);
-        confirm(call, name, session.subscriber().count());
+        confirm(call, name, session.subscriber().shown_count(topic));
     }
     session.account()->update();
     return {};
@@ -67,17 +69,99 @@ async::Task<Status> unsubscribe(AwaitedCall* call) {
     const Arguments names = call->arguments().subspan(1);
     for (const ByteView name : names) {
         call->hub.notifications().unsubscribe(session, Subject, name);
-        confirm(*call, name, own.count());
+        confirm(*call, name, own.shown_count(Subject));
     }
     if (names.empty() && own.names(Subject).empty()) {
-        confirm(*call, std::nullopt, own.count());
+        confirm(*call, std::nullopt, own.shown_count(Subject));
     }
     while (names.empty() && !own.names(Subject).empty()) {
         const ByteView name = *own.names(Subject).begin();
-        confirm(*call, name, own.count() - 1);
+        confirm(*call, name, own.shown_count(Subject) - 1);
         call->hub.notifications().unsubscribe(session, Subject, name);
     }
     co_return Status();
+}
+
+// ---- PUBLISH ----
+
+constexpr std::string_view kShardPublish = "spublish";
+
+Message message_of_request(const CommandSpec& spec, Arguments arguments) {
+    return {
+        .is_sharded = spec.name == kShardPublish, .channel = arguments[1], .text = arguments[2]};
+}
+
+async::Task<Status> publish_queued(AwaitedCall* call);
+
+// Sends all messages of a committed transaction together, and leaves each reply in its step's note.
+// Returns: the reply of the first.
+async::Task<Bytes> publish_all_queued(AwaitedCall* call) {
+    Publisher& publisher = call->hub.publisher();
+    const Bytes* first_reply = nullptr;
+    std::size_t waiting = 0;
+    async::Event all_done(call->hub.env().scheduler);
+    for (TransactionStep& step : call->slot->transaction->steps()) {
+        if (step.awaited != publish_queued) {
+            continue;
+        }
+        if (waiting > 0 && publisher.is_backed_up()) {
+            co_await all_done;
+        }
+        first_reply = first_reply != nullptr ? first_reply : &step.note;
+        step.note.clear();
+        ReplyWriter reply(step.note, call->reply.protocol(), &call->hub);
+        const Message message = message_of_request(*step.spec, step.arguments.views());
+        if (const Status sendable = publisher.check(message); !sendable.ok()) {
+            reply.status(sendable);
+            continue;
+        }
+        ++waiting;
+        all_done.reset();
+        publisher.publish(message, [reply, &waiting, &all_done](std::size_t receivers) mutable {
+            reply.integer(static_cast<std::int64_t>(receivers));
+            if (--waiting == 0) {
+                all_done.set();
+            }
+        });
+    }
+    if (waiting > 0) {
+        co_await all_done;
+    }
+    KVSTORE_ASSERT(first_reply != nullptr);
+    co_return *first_reply;
+}
+
+async::Task<Status> publish_queued(AwaitedCall* call) {
+    if (call->note.empty()) {
+        call->note = co_await publish_all_queued(call);
+    }
+    call->reply.raw(call->note);
+    co_return Status();
+}
+
+Outcome publish_command(Call& call) {
+    if (call.is_in_transaction()) {
+        return call.await(publish_queued);
+    }
+    Publisher& publisher = call.hub().publisher();
+    Pipeline& pipeline = call.session().pipeline();
+    // It starts only in an empty pipeline or right after another PUBLISH, so no earlier write is
+    // pending. That is why even an error must wait for this check.
+    const Slot* const last = pipeline.last();
+    if (last != nullptr && (last->spec->handler != publish_command || publisher.is_backed_up())) {
+        return Outcome::kNotNow;
+    }
+    const Message message = message_of_request(call.spec(), call.arguments());
+    if (const Status sendable = publisher.check(message); !sendable.ok()) {
+        call.reply().status(sendable);
+        return Outcome::kReplied;
+    }
+    Slot* const slot = &pipeline.push_running(call.spec());
+    publisher.publish(message, [slot](std::size_t receivers) {
+        slot->answer.reply.integer(static_cast<std::int64_t>(receivers));
+        slot->finish();
+    });
+    return Outcome::kSubmitted;
 }
 
 // ---- PUBSUB ----
@@ -99,35 +183,34 @@ bool may_see_channel(AwaitedCall& call, ByteView name) {
         name.substr(end + 3));
 }
 
-// Of all cores. With a pattern, only the names that match.
-async::Task<Audience> find_audience(AwaitedCall* call,
-                                    Topic topic,
-                                    std::optional<ByteView> pattern) {
-    Hub* const own = &call->hub;
-    std::vector<Audience> by_core(own->assembly().hubs.size());
-    const auto find = [&by_core, topic, pattern](Hub& hub) {
-        for (const auto& [name, sessions] : hub.notifications().index(topic)) {
-            if (!pattern || glob_matches(*pattern, name)) {
-                by_core[hub.env().cores.self().value()].emplace(name, sessions.size());
-            }
-        }
-    };
-    co_await own->call_on_all(find);
+// Of all cores of the nodes that respond; for keyspace channels, of this node only.
+async::Task<Audience> find_audience(AwaitedCall* call, SubscriptionQuery query) {
+    Bytes request = encode_subscription_query(query);
+    const BroadcastResult result =
+        co_await call->hub.broadcast(Broadcast::kSubscriptions, std::move(request));
     Audience all;
-    for (const Audience& audience : by_core) {
-        for (const auto& [name, count] : audience) {
-            if (topic == Topic::kPattern || may_see_channel(*call, name)) {
-                all[name] += count;
+    for (const Bytes& response : result.responses) {
+        const auto entries = decode_subscriber_counts(response);
+        if (!entries) {
+            continue;
+        }
+        for (const auto& [name, count] : *entries) {
+            if (query.topic == Topic::kPattern || may_see_channel(*call, name)) {
+                all[Bytes(name)] += count;
             }
         }
     }
     co_return all;
 }
 
+template <Topic Subject>
 async::Task<Status> list_channels(AwaitedCall* call) {
-    const Arguments arguments = call->arguments();
-    const auto pattern = arguments.size() > 2 ? std::optional(arguments[2]) : std::nullopt;
-    const Audience audience = co_await find_audience(call, Topic::kChannel, pattern);
+    SubscriptionQuery query{.topic = Subject};
+    if (call->arguments().size() > 2) {
+        query.kind = SubscriptionQuery::Kind::kMatching;
+        query.words.push_back(call->arguments()[2]);
+    }
+    const Audience audience = co_await find_audience(call, std::move(query));
     call->reply.array(audience.size());
     for (const auto& [name, count] : audience) {
         call->reply.bulk(name);
@@ -135,9 +218,15 @@ async::Task<Status> list_channels(AwaitedCall* call) {
     co_return Status();
 }
 
+template <Topic Subject>
 async::Task<Status> count_subscribers(AwaitedCall* call) {
-    const Audience audience = co_await find_audience(call, Topic::kChannel, std::nullopt);
     const Arguments names = call->arguments().subspan(2);
+    SubscriptionQuery query{.topic = Subject, .kind = SubscriptionQuery::Kind::kNamed};
+    // A name that is asked for twice would be counted twice.
+    query.words.assign(names.begin(), names.end());
+    std::ranges::sort(query.words);
+    query.words.erase(std::unique(query.words.begin(), query.words.end()), query.words.end());
+    const Audience audience = co_await find_audience(call, std::move(query));
     call->reply.array(2 * names.size());
     for (const ByteView name : names) {
         const auto found = audience.find(name);
@@ -148,24 +237,30 @@ async::Task<Status> count_subscribers(AwaitedCall* call) {
 }
 
 async::Task<Status> count_patterns(AwaitedCall* call) {
-    const Audience audience = co_await find_audience(call, Topic::kPattern, std::nullopt);
+    SubscriptionQuery query{.topic = Topic::kPattern};
+    const Audience audience = co_await find_audience(call, std::move(query));
     call->reply.integer(static_cast<std::int64_t>(audience.size()));
     co_return Status();
 }
 
+template <Topic Subject>
 Outcome pubsub_channels(Call& call) {
     if (call.size() > 3) {
         return call.fail("ERR unknown subcommand or wrong number of arguments for '" +
                          std::string(call[1]) + "'. Try PUBSUB HELP.");
     }
-    return call.await(list_channels);
+    return call.await(list_channels<Subject>);
 }
 
 // clang-format off
 constexpr auto kPubsubSubcommands = std::to_array<Subcommand>({
-    {"channels", -2, pubsub_channels, "Lists the channels with subscribers on this node"},
-    {"numpat", 2, awaited<count_patterns>, "Counts the patterns with subscribers on this node"},
-    {"numsub", -2, awaited<count_subscribers>, "Counts this node's subscribers of each channel"},
+    {"channels", -2, pubsub_channels<Topic::kChannel>, "Lists the channels with subscribers on any node"},
+    {"numpat", 2, awaited<count_patterns>, "Counts the patterns with subscribers on any node"},
+    {"numsub", -2, awaited<count_subscribers<Topic::kChannel>>, "Counts the subscribers of each channel on all nodes",
+     Permission::kObserveChannels},
+    {"shardchannels", -2, pubsub_channels<Topic::kShardChannel>, "Lists the shard channels with subscribers on any node"},
+    {"shardnumsub", -2, awaited<count_subscribers<Topic::kShardChannel>>, "Counts the subscribers of each shard channel on all nodes",
+     Permission::kObserveChannels},
     kHelp,
 });
 // clang-format on
@@ -175,16 +270,25 @@ constexpr auto kPubsubSubcommands = std::to_array<Subcommand>({
 CommandRows pubsub_commands() {
     constexpr CommandFlags kSubscribes =
         kAnyState | kFlagPubsub | kFlagNoscript | kFlagNoMulti | kFlagWhileSubscribed;
+    constexpr CommandFlags kPublishes = kAnyState | kFlagPubsub | kFlagFast | kFlagUnordered;
     // clang-format off
     return {
         {"psubscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kPattern>>,
-         "2.0.0", "Subscribes to keyspace events by channel pattern"},
+         "2.0.0", "Subscribes to messages and keyspace events by channel pattern"},
+        {"publish", 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, publish_command,
+         "2.0.0", "Sends a message to a channel's subscribers on all nodes"},
         {"pubsub", -2, kInstant, kAnyState | kFlagPubsub, kNoKeys, Permission::kObserve, run_subcommand,
-         "2.8.0", "Subcommands that report this node's subscriptions", kPubsubSubcommands},
+         "2.8.0", "Subcommands that report the cluster's subscriptions", kPubsubSubcommands},
         {"punsubscribe", -1, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<unsubscribe<Topic::kPattern>>,
          "2.0.0", "Ends subscriptions made by PSUBSCRIBE"},
+        {kShardPublish, 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, publish_command,
+         "7.0.0", "Sends a message to a shard channel's subscribers on all nodes"},
+        {"ssubscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kShardChannel>>,
+         "7.0.0", "Subscribes to the messages of SPUBLISH by channel name"},
         {"subscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kChannel>>,
-         "2.0.0", "Subscribes to keyspace events by channel name"},
+         "2.0.0", "Subscribes to messages and keyspace events by channel name"},
+        {"sunsubscribe", -1, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<unsubscribe<Topic::kShardChannel>>,
+         "7.0.0", "Ends subscriptions made by SSUBSCRIBE"},
         {"unsubscribe", -1, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<unsubscribe<Topic::kChannel>>,
          "2.0.0", "Ends subscriptions made by SUBSCRIBE"},
     };

@@ -1,6 +1,7 @@
 #include "frontend/resp/internal/authorization.h"
 
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/session.h"
 
 namespace kvstore::resp {
@@ -12,6 +13,26 @@ const kv::CallContext& identify(Session& session) {
         session.use_caller(session.hub().access().authenticator().admit(origin_of(session)));
     }
     return session.reads();
+}
+
+bool has_channels(access::Access& access,
+                  const kv::CallContext& context,
+                  Permission permission,
+                  Arguments arguments) {
+    const security::Rights* const rights = access.authenticator().find_rights(context);
+    return rights != nullptr && covers_channels(*rights, permission, arguments);
+}
+
+Status authorize_publish(access::Access& access,
+                         const kv::CallContext& context,
+                         Arguments arguments) {
+    KVSTORE_TRY_OK(access.authenticator().check(context));
+    // Below that version the command itself fails, and its error says more than a refusal.
+    if (arguments.size() < 2 || access.level() < security::kChannelRulesLevel ||
+        has_channels(access, context, Permission::kPublish, arguments)) {
+        return {};
+    }
+    return access.authorizer().deny_channel(context, security::Verb::kPublish, arguments[1]);
 }
 
 }  // namespace
@@ -35,6 +56,7 @@ Permission permission_of(const CommandSpec& spec, Arguments arguments) {
 
 std::optional<security::Verb> cluster_verb_of(Permission permission) {
     switch (permission) {
+        case Permission::kObserveChannels:
         case Permission::kObserve: return security::Verb::kObserve;
         case Permission::kOperate: return security::Verb::kOperate;
         case Permission::kSecure: return security::Verb::kSecure;
@@ -52,6 +74,13 @@ Status authorize(Session& session, const CommandSpec& spec, Arguments arguments)
     }
     if (permission == Permission::kAllDatabases) {
         return check_may_flush_all(access, context);
+    }
+    if (permission == Permission::kPublish) {
+        return authorize_publish(access, context, arguments);
+    }
+    if (permission == Permission::kObserveChannels &&
+        has_channels(access, context, permission, arguments)) {
+        return {};
     }
     const std::optional<security::Verb> verb = cluster_verb_of(permission);
     if (!verb) {

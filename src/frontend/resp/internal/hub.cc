@@ -50,6 +50,8 @@ Hub::Hub(access::Access& access,
       options_(std::move(options)),
       configuration_(options_, access.limits()),
       notifications_(access, options_.databases, options_.keyspace_events),
+      publisher_(*this, registry),
+      delivery_(access, notifications_, registry),
       assembly_(home != nullptr
                     ? home->assembly_
                     : std::make_shared<Assembly>(access.env(), turn_ms(), access.now_ms())),
@@ -68,6 +70,10 @@ Hub::Hub(access::Access& access,
       connections_open_(
           registry.add_gauge("kvstore_resp_connections_open", "Open Redis client connections.")) {
     assembly_->hubs[env().cores.self().value()] = this;
+    KVSTORE_ASSERT(options_.all_nodes != nullptr);
+    if (home == nullptr) {
+        serve_broadcasts(*this);
+    }
     // A pipeline whose replies are read stays far below the budget.
     options_.waiting_bytes_max = std::min(options_.waiting_bytes_max, budget.bytes_max() / 8);
     constexpr std::size_t kRunIdDigits = 40;
@@ -151,6 +157,10 @@ async::Task<void> Hub::stop() {
         co_await idle_;
     }
     co_await notifications_.stop();
+    co_await publisher_.stop();
+    if (access_.is_home()) {
+        co_await stop_serving_broadcasts(this);
+    }
 }
 
 void Hub::note_idle() {
@@ -530,7 +540,8 @@ Totals Hub::totals() {
             .commands = command_statistics_,
             .errors = errors_,
             .channels = hashes_of(notifications_.index(Topic::kChannel)),
-            .patterns = hashes_of(notifications_.index(Topic::kPattern))};
+            .patterns = hashes_of(notifications_.index(Topic::kPattern)),
+            .shard_channels = hashes_of(notifications_.index(Topic::kShardChannel))};
 }
 
 void Hub::reset_statistics() {

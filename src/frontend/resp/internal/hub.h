@@ -25,6 +25,9 @@
 #include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
+#include "frontend/resp/internal/messages/broadcast.h"
+#include "frontend/resp/internal/messages/delivery.h"
+#include "frontend/resp/internal/messages/publisher.h"
 #include "frontend/resp/internal/notifications.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
@@ -89,6 +92,7 @@ struct Totals {
     // Hashes of the names that have subscribers, since several cores may have one name.
     std::set<std::size_t> channels;
     std::set<std::size_t> patterns;
+    std::set<std::size_t> shard_channels;
 
     void add(const Totals& other);
 };
@@ -139,6 +143,24 @@ public:
     async::Task<void> call_on_all(Callback<void(Hub& hub)> work);
     // As RespServer::move_sessions().
     async::Task<std::size_t> move_sessions(env::CoreId from, env::CoreId to, env::MoveOrder order);
+
+    // ---- all cores of all nodes (messages/) ----
+
+    // Has every core of every node answer `request`, this one included.
+    // Suspends: until this node has answered, and until the others have or the subject's timeout
+    //           has passed. The task must end before stop() does, as those that hold a slot do.
+    async::Task<BroadcastResult> broadcast(Broadcast subject, Bytes request);
+    [[nodiscard]] Publisher& publisher() { return publisher_; }
+    [[nodiscard]] Delivery& delivery() { return delivery_; }
+    // Copies the message, and sends it after this core's earlier ones. It only queues, so any
+    // completion may call it. It checks no permission, and drops what Publisher::check() refuses.
+    void publish_later(bool is_sharded, ByteView channel, ByteView message) {
+        publisher_.publish_or_drop({.is_sharded = is_sharded, .channel = channel, .text = message});
+    }
+    // Of this core only.
+    [[nodiscard]] std::size_t count_receivers(bool is_sharded, ByteView channel) const {
+        return delivery_.count_receivers(is_sharded, channel);
+    }
 
     // ---- slots ----
 
@@ -247,6 +269,8 @@ private:
     Options options_;
     Configuration configuration_;
     Notifications notifications_;
+    Publisher publisher_;
+    Delivery delivery_;
     const std::shared_ptr<Assembly> assembly_;
     bool is_stopping_ = false;
     bool are_timers_over_ = false;  // another core may still ask for a pause or a timeout

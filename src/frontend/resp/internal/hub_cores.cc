@@ -25,6 +25,7 @@ void Totals::add(const Totals& other) {
     }
     channels.insert(other.channels.begin(), other.channels.end());
     patterns.insert(other.patterns.begin(), other.patterns.end());
+    shard_channels.insert(other.shard_channels.begin(), other.shard_channels.end());
 }
 
 // ---- commands for all cores ----

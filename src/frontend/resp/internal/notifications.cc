@@ -44,6 +44,9 @@ Notifications::Notifications(access::Access& access, unsigned databases, EventCl
 // ---- feeds ----
 
 bool Notifications::Database::may_match(Topic topic, ByteView name) const {
+    if (topic == Topic::kShardChannel) {
+        return false;
+    }
     if (topic == Topic::kChannel) {
         return name.starts_with(keyspace_prefix) || name.starts_with(keyevent_prefix);
     }
@@ -132,7 +135,7 @@ void Notifications::subscribe(Session& session, Topic topic, ByteView name) {
         return;
     }
     session.subscriber().add(topic, name);
-    Index& index = topic == Topic::kChannel ? channels_ : patterns_;
+    Index& index = indexes_[static_cast<std::size_t>(topic)];
     const auto [entry, is_first] = index.try_emplace(Bytes(name));
     entry->second.emplace(session.id(), &session);
     if (is_first) {
@@ -144,7 +147,7 @@ void Notifications::unsubscribe(Session& session, Topic topic, ByteView name) {
     if (!session.subscriber().names(topic).contains(name)) {
         return;
     }
-    Index& index = topic == Topic::kChannel ? channels_ : patterns_;
+    Index& index = indexes_[static_cast<std::size_t>(topic)];
     const auto entry = index.find(name);
     entry->second.erase(session.id());
     if (entry->second.empty()) {
@@ -155,7 +158,7 @@ void Notifications::unsubscribe(Session& session, Topic topic, ByteView name) {
 }
 
 void Notifications::unsubscribe_all(Session& session) {
-    for (const Topic topic : {Topic::kChannel, Topic::kPattern}) {
+    for (const Topic topic : kTopics) {
         const Subscriber::Names& names = session.subscriber().names(topic);
         while (!names.empty()) {
             unsubscribe(session, topic, *names.begin());
@@ -232,14 +235,16 @@ void Notifications::announce(const Database& database,
 void Notifications::publish(const Database& database, ByteView key, ByteView message) {
     constexpr std::size_t kBytesPerWork = 128;
     const std::size_t cost = 1 + ((channel_.size() + message.size()) / kBytesPerWork);
-    work_ += cost * (1 + patterns_.size());
-    if (const auto entry = channels_.find(channel_); entry != channels_.end()) {
+    const Index& channels = index(Topic::kChannel);
+    const Index& patterns = index(Topic::kPattern);
+    work_ += cost * (1 + patterns.size());
+    if (const auto entry = channels.find(channel_); entry != channels.end()) {
         work_ += cost * entry->second.size();
         for (const auto& [id, session] : entry->second) {
             session->subscriber().deliver(database.keyspace, key, {"message", channel_, message});
         }
     }
-    for (const auto& [pattern, sessions] : patterns_) {
+    for (const auto& [pattern, sessions] : patterns) {
         if (!glob_matches(pattern, channel_)) {
             continue;
         }

@@ -1,7 +1,8 @@
-// Keyspace notifications: who on this core has subscribed to what, and the messages that changes
-// become.
+// The subscriptions of one core, and the keyspace notifications that changes become. Published
+// messages reach the same subscribers through messages/delivery.h.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -55,7 +56,7 @@ public:
     void unsubscribe_all(Session& session);
 
     [[nodiscard]] const Index& index(Topic topic) const {
-        return topic == Topic::kChannel ? channels_ : patterns_;
+        return indexes_[static_cast<std::size_t>(topic)];
     }
 
     // Ends all feeds, and starts none again.
@@ -89,10 +90,9 @@ private:
     access::Access& access_;
     EventClasses classes_;
     std::vector<Database> databases_;
-    Index channels_;
-    Index patterns_;
-    Bytes channel_;         // of the message that is being published
-    std::size_t work_ = 0;  // of the events that are being announced
+    std::array<Index, kTopics.size()> indexes_;  // by topic
+    Bytes channel_;                              // of the message that is being published
+    std::size_t work_ = 0;                       // of the events that are being announced
     bool has_ended_ = false;
     async::Gate gate_;
 };

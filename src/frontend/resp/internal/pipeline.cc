@@ -449,6 +449,12 @@ Slot& Pipeline::push_barrier() {
     return slot;
 }
 
+Slot& Pipeline::push_running(const CommandSpec& spec) {
+    Slot& slot = push_slot(spec, Slot::State::kRunning);
+    hold(slot, request_bytes_);
+    return slot;
+}
+
 void Pipeline::finish_transaction(Slot& slot) {
     --pending_writes_;
     slot.state = Slot::State::kRunning;

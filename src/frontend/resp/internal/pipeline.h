@@ -81,6 +81,8 @@ public:
     std::size_t propose(const WritePlan& plan);
     // Adds a slot without a reply. No command starts until it is finished. Requires: empty().
     Slot& push_barrier();
+    // Adds a slot that the caller finishes. Later commands start meanwhile.
+    Slot& push_running(const CommandSpec& spec);
     // After kMustWait it first reads the watched keys of other keyspaces.
     Outcome propose(const CommandSpec& spec,
                     std::unique_ptr<Transaction> transaction,

@@ -461,6 +461,15 @@ void Session::enqueue(const CommandSpec& spec, Arguments arguments) {
         reject(&spec, error);
         return;
     }
+    // Otherwise the transaction would commit without its message.
+    if (spec.permission == Permission::kPublish) {
+        const Status sendable =
+            hub_.publisher().check({.channel = arguments[1], .text = arguments[2]});
+        if (!sendable.ok()) {
+            reject(&spec, error_text(sendable));
+            return;
+        }
+    }
     transaction_.add(spec, arguments);
     if (transaction_.byte_count() > hub_.options().request_bytes_max) {
         close_as_too_large();

@@ -11,14 +11,14 @@
 namespace kvstore::resp {
 
 void Subscriber::add(Topic topic, ByteView name) {
-    const bool is_new = (topic == Topic::kChannel ? channels_ : patterns_).emplace(name).second;
+    const bool is_new = names_[static_cast<std::size_t>(topic)].emplace(name).second;
     KVSTORE_ASSERT(is_new);
     byte_count_ += bytes_of(name);
     session_.note_mode();
 }
 
 void Subscriber::remove(Topic topic, ByteView name) {
-    Names& own = topic == Topic::kChannel ? channels_ : patterns_;
+    Names& own = names_[static_cast<std::size_t>(topic)];
     const auto subscribed = own.find(name);
     KVSTORE_ASSERT(subscribed != own.end());
     byte_count_ -= bytes_of(name);
@@ -26,7 +26,6 @@ void Subscriber::remove(Topic topic, ByteView name) {
     session_.note_mode();
 }
 
-// While no handler runs, the output ends with a whole reply, so a message need not wait for slots.
 void Subscriber::deliver(std::string_view keyspace,
                          ByteView key,
                          std::initializer_list<ByteView> words) {
@@ -39,6 +38,11 @@ void Subscriber::deliver(std::string_view keyspace,
         close_if_logged_out();
         return;
     }
+    send(words);
+}
+
+// While no handler runs, the output ends with a whole reply, so a message need not wait for slots.
+void Subscriber::send(std::initializer_list<ByteView> words) {
     env::Connection& connection = session_.connection();
     const std::size_t before = connection.output_size();
     ReplyWriter message = session_.writer(connection.output());

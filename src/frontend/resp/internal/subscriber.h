@@ -1,6 +1,7 @@
 // One connection as a subscriber: its channels and patterns, and the delivery of its messages.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
@@ -15,7 +16,9 @@ namespace kvstore::resp {
 
 class Session;
 
-enum class Topic : std::uint8_t { kChannel, kPattern };
+// The numbers are sent to other nodes.
+enum class Topic : std::uint8_t { kChannel = 0, kPattern = 1, kShardChannel = 2 };
+inline constexpr std::array kTopics{Topic::kChannel, Topic::kPattern, Topic::kShardChannel};
 
 // Lifetime  Owned by a session.
 // Runs on   One core.
@@ -32,17 +35,26 @@ public:
     explicit Subscriber(Session& session) : session_(session) {}
 
     [[nodiscard]] const Names& names(Topic topic) const {
-        return topic == Topic::kChannel ? channels_ : patterns_;
+        return names_[static_cast<std::size_t>(topic)];
     }
-    [[nodiscard]] std::size_t count() const { return channels_.size() + patterns_.size(); }
+    [[nodiscard]] std::size_t count() const {
+        return shown_count(Topic::kChannel) + shown_count(Topic::kShardChannel);
+    }
+    // The number in a confirmation: channels and patterns together, or the shard channels.
+    [[nodiscard]] std::size_t shown_count(Topic topic) const {
+        return topic == Topic::kShardChannel
+                   ? names(topic).size()
+                   : names(Topic::kChannel).size() + names(Topic::kPattern).size();
+    }
     [[nodiscard]] std::size_t byte_count() const { return byte_count_; }
     // For Notifications, which keeps its index in step. Requires: the name is new, or is present.
     void add(Topic topic, ByteView name);
     void remove(Topic topic, ByteView name);
 
-    // Sends a message about `key`, if the client may list that key. May disconnect the client, or
-    // evict any connection.
-    // Requires: no handler of this core is running.
+    // Sends a message. May disconnect the client, or evict any connection.
+    // Requires: no handler of this core is running, and the session is not closing.
+    void send(std::initializer_list<ByteView> words);
+    // Calls send() for a message about `key`, if the client may list that key.
     void deliver(std::string_view keyspace, ByteView key, std::initializer_list<ByteView> words);
     // Sends the error and closes the connection if its login is no longer valid.
     void close_if_logged_out();
@@ -52,9 +64,8 @@ private:
     bool exceeds_output_limits();
 
     Session& session_;
-    Names channels_;
-    Names patterns_;
-    std::size_t byte_count_ = 0;  // the sum of bytes_of() over all names
+    std::array<Names, kTopics.size()> names_;  // by topic
+    std::size_t byte_count_ = 0;               // the sum of bytes_of() over all names
     std::optional<MonotonicTime> above_soft_limit_since_;
 };
 

@@ -90,6 +90,7 @@ void RespFixture::start() {
     KVSTORE_ASSERT(kv.ok());
     kv_ = std::move(*kv);
     access_ = std::make_unique<access::Access>(*kv_);
+    options_.all_nodes = &all_nodes_;
     server_ = std::make_unique<RespServer>(*access_, *budget_, std::move(options_), registry_);
     auto listener = machine_.env().network.listen(
         env::Address{.host = machine_.name(), .port = kPort}, [this](env::Connection& connection) {

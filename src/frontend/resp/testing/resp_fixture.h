@@ -10,6 +10,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cluster/all_nodes.h"
 #include "env/network.h"
 #include "frontend/resp/server.h"
 #include "kv/kv.h"
@@ -73,6 +74,7 @@ protected:
     sim::World world_{1};
     sim::Host& machine_ = world_.add_host("n1");
     metrics::Registry registry_;
+    cluster::AllNodes all_nodes_{{.env = machine_.env(), .registry = registry_, .self = NodeId(1)}};
     std::unique_ptr<replication::LocalHost> host_;
     std::unique_ptr<kv::Kv> kv_;
     std::unique_ptr<access::Access> access_;

@@ -1,0 +1,101 @@
+#include "frontend/resp/internal/messages/broadcast.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "base/assert.h"
+#include "cluster/all_nodes.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/message_codec.h"
+#include "frontend/resp/internal/script_requests.h"
+
+namespace kvstore::resp {
+namespace {
+
+struct BroadcastRow {
+    Broadcast name;
+    cluster::Subject subject;
+    Duration timeout;  // for other nodes
+    async::Task<Bytes> (*answer)(Hub* hub, NodeId from, ByteView request);
+};
+
+async::Task<Bytes> answer_messages(Hub* hub, NodeId /*from*/, ByteView request) {
+    return hub->delivery().deliver(request);
+}
+
+async::Task<Bytes> answer_subscriptions(Hub* hub, NodeId from, ByteView request) {
+    const bool is_own = from == hub->options().all_nodes->self();
+    co_return hub->delivery().answer_query(
+        request, is_own ? Delivery::Asker::kThisNode : Delivery::Asker::kOtherNode);
+}
+
+async::Task<Bytes> answer_scripts(Hub* hub, NodeId /*from*/, ByteView request) {
+    co_return answer_script_request(*hub, request);
+}
+
+// clang-format off
+constexpr auto kBroadcastRows = std::to_array<BroadcastRow>({
+    {Broadcast::kMessages, cluster::Subject::kRedisMessages, std::chrono::milliseconds(100), answer_messages},
+    {Broadcast::kSubscriptions, cluster::Subject::kRedisSubscriptions, std::chrono::seconds(1), answer_subscriptions},
+    {Broadcast::kScript, cluster::Subject::kRedisScripts, std::chrono::seconds(1), answer_scripts},
+});
+// clang-format on
+
+async::Task<void> store_core_response(async::Task<Bytes> answer, Bytes* response) {
+    *response = co_await std::move(answer);
+}
+
+// It posts to the cores before it first suspends, which keeps the order of requests.
+async::Task<Bytes> answer_on_all_cores(Hub* home,
+                                       const BroadcastRow* row,
+                                       NodeId from,
+                                       ByteView request) {
+    const std::vector<Hub*>& hubs = home->assembly().hubs;
+    std::vector<Bytes> responses(hubs.size());
+    const auto answer_there = [&](env::Env* env) {
+        const std::uint32_t core = env->cores.self().value();
+        return store_core_response(row->answer(hubs[core], from, request), &responses[core]);
+    };
+    co_await env::run_on_all_cores(&home->env(), answer_there);
+    co_return encode_core_responses(responses);
+}
+
+}  // namespace
+
+void serve_broadcasts(Hub& home) {
+    for (const BroadcastRow& row : kBroadcastRows) {
+        home.options().all_nodes->serve(row.subject, [&home, &row](NodeId from, ByteView request) {
+            return answer_on_all_cores(&home, &row, from, request);
+        });
+    }
+}
+
+async::Task<void> stop_serving_broadcasts(Hub* home) {
+    for (const BroadcastRow& row : kBroadcastRows) {
+        co_await home->options().all_nodes->stop_serving(row.subject);
+    }
+}
+
+async::Task<BroadcastResult> Hub::broadcast(Broadcast subject, Bytes request) {
+    const auto* const row = std::ranges::find(kBroadcastRows, subject, &BroadcastRow::name);
+    KVSTORE_ASSERT(row != kBroadcastRows.end());
+    const auto deadline = async::Deadline::after(env().clock.now(), row->timeout);
+    const cluster::AllNodesResult nodes =
+        co_await options_.all_nodes->call(&env(), row->subject, std::move(request), deadline);
+    BroadcastResult result;
+    result.missing_nodes = nodes.missing.size();
+    for (const cluster::AllNodesResult::Response& node : nodes.responses) {
+        if (const auto cores = decode_core_responses(node.bytes)) {
+            for (const ByteView response : *cores) {
+                result.responses.emplace_back(response);
+            }
+        } else {
+            ++result.missing_nodes;
+        }
+    }
+    co_return result;
+}
+
+}  // namespace kvstore::resp

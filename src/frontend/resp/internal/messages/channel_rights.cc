@@ -1,0 +1,87 @@
+#include "frontend/resp/internal/messages/channel_rights.h"
+
+#include <algorithm>
+
+#include "base/coding.h"
+#include "frontend/resp/glob.h"
+#include "frontend/resp/internal/messages/message_codec.h"
+#include "security/policy.h"
+
+namespace kvstore::resp {
+namespace {
+
+constexpr char kPublishRightsFormat = 1;
+
+// No message has a longer channel, and matching one could take very long.
+bool pattern_covers_channel(ByteView pattern, ByteView channel) {
+    return pattern == security::kEveryChannel ||
+           (channel.size() <= kChannelBytesMax && glob_matches(pattern, channel));
+}
+
+}  // namespace
+
+ChannelPatterns find_channel_patterns(access::Access& access,
+                                      const kv::CallContext& context,
+                                      security::Verb verb) {
+    static const Bytes kEvery(security::kEveryChannel);
+    if (!access.is_guarded()) {
+        return {&kEvery, 1};
+    }
+    const security::Rights* const rights = access.authenticator().find_rights(context);
+    return rights != nullptr ? rights->channels(verb) : ChannelPatterns();
+}
+
+bool matches_channel(ChannelPatterns patterns, ByteView channel) {
+    return std::ranges::any_of(patterns, [channel](const Bytes& pattern) {
+        return pattern_covers_channel(pattern, channel);
+    });
+}
+
+bool covers_channels(const security::Rights& rights, Permission permission, Arguments arguments) {
+    const ChannelPatterns publishes = rights.channels(security::Verb::kPublish);
+    if (permission == Permission::kPublish) {
+        return matches_channel(publishes, arguments[1]);
+    }
+    const auto is_own = [&](ByteView channel) {
+        return !is_keyspace_channel(channel) &&
+               (matches_channel(publishes, channel) ||
+                matches_channel(rights.channels(security::Verb::kSubscribe), channel));
+    };
+    return permission == Permission::kObserveChannels &&
+           std::ranges::all_of(arguments.subspan(2), is_own);
+}
+
+Bytes publish_rights_of(access::Access& access, const kv::CallContext& context) {
+    return encode_publish_rights(find_channel_patterns(access, context, security::Verb::kPublish));
+}
+
+Bytes encode_publish_rights(ChannelPatterns patterns) {
+    if (std::ranges::count(patterns, security::kEveryChannel) > 0) {
+        return {};
+    }
+    Bytes rights(1, kPublishRightsFormat);
+    for (const Bytes& pattern : patterns) {
+        put_length_prefixed(rights, pattern);
+    }
+    return rights;
+}
+
+bool may_publish(ByteView rights, ByteView channel) {
+    if (rights.empty()) {
+        return true;
+    }
+    if (rights.front() != kPublishRightsFormat) {
+        return false;
+    }
+    bool is_covered = false;
+    for (Decoder decoder(rights.substr(1)); !decoder.at_end();) {
+        const ByteView pattern = decoder.length_prefixed();
+        if (!decoder.ok() || pattern.size() > security::kChannelPatternBytesMax) {
+            return false;
+        }
+        is_covered = is_covered || pattern_covers_channel(pattern, channel);
+    }
+    return is_covered;
+}
+
+}  // namespace kvstore::resp
