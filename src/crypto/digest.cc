@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/sha.h>
 
 #include "base/assert.h"
 #include "crypto/internal/octets.h"
@@ -15,6 +16,19 @@ Bytes sha256(ByteView message) {
     KVSTORE_ASSERT(done == 1);
     return digest;
 }
+
+// The EVP functions look up a provider on each call, which costs more than a short message.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+Bytes sha1(ByteView message) {
+    Bytes digest(SHA_DIGEST_LENGTH, '\0');
+    SHA_CTX context;
+    SHA1_Init(&context);
+    SHA1_Update(&context, message.data(), message.size());
+    SHA1_Final(octets(digest), &context);
+    return digest;
+}
+#pragma GCC diagnostic pop
 
 Bytes hmac_sha256(ByteView key, ByteView message) {
     Bytes digest(kDigestSize, '\0');

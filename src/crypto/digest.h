@@ -10,6 +10,9 @@ namespace kvstore::crypto {
 inline constexpr std::size_t kDigestSize = 32;
 
 [[nodiscard]] Bytes sha256(ByteView message);
+// 20 bytes. Only for names that a protocol prescribes, never for security. It bypasses OpenSSL's
+// providers, so it also works in FIPS mode.
+[[nodiscard]] Bytes sha1(ByteView message);
 // Requires: `key` has 14 bytes or more, the least that a FIPS provider takes.
 [[nodiscard]] Bytes hmac_sha256(ByteView key, ByteView message);
 

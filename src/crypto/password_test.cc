@@ -1,6 +1,7 @@
 #include "crypto/password.h"
 
 #include <gtest/gtest.h>
+#include <openssl/evp.h>
 
 #include "base/parse.h"
 #include "crypto/digest.h"
@@ -13,6 +14,14 @@ TEST(Digests, GiveThePublishedValues) {
     // RFC 4231, case 1.
     EXPECT_EQ(base64_encode(hmac_sha256(Bytes(20, '\x0b'), "Hi There")),
               "sDRMYdjbOFNcqK/OrwvxK4gdwgDJgz2nJuk3bC4yz/c=");
+}
+
+TEST(Digests, IncludeSha1EvenWhenOnlyFipsProvidersAreAllowed) {
+    ASSERT_EQ(EVP_default_properties_enable_fips(nullptr, 1), 1);
+    const Bytes digest = sha1("abc");
+    ASSERT_EQ(EVP_default_properties_enable_fips(nullptr, 0), 1);
+
+    EXPECT_EQ(base64_encode(digest), "qZk+NkcGgWq6PiVxeFDCbJzQ2J0=");
 }
 
 TEST(Passwords, AreHashedByScryptAsRfc7914Shows) {
