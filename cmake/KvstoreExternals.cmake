@@ -50,6 +50,8 @@ function(kvstore_link_jemalloc target)
 endfunction()
 
 kvstore_external(boost PACKAGE libboost1.81-dev HEADER boost/asio.hpp)
+kvstore_external(boost_context PACKAGE libboost-context1.81-dev HEADER boost/context/fiber.hpp
+                 LIBRARY libboost_context.a)
 kvstore_external(boost_json PACKAGE libboost-json1.81-dev HEADER boost/json.hpp
                  LIBRARY boost_json)
 kvstore_external(boost_url PACKAGE libboost-url1.81-dev HEADER boost/url.hpp LIBRARY libboost_url.a)
@@ -65,6 +67,9 @@ kvstore_external(protobuf PACKAGE libprotobuf-dev HEADER google/protobuf/message
                  LIBRARY protobuf)
 kvstore_external(csv PACKAGE libcsv-dev HEADER csv.h LIBRARY csv)
 kvstore_external(lz4 PACKAGE liblz4-dev HEADER lz4.h LIBRARY lz4)
+kvstore_external(lua PACKAGE liblua5.1-0-dev HEADER lua5.1/lua.hpp LIBRARY liblua5.1.a)
+kvstore_external(lua_bitop PACKAGE lua-bitop-dev HEADER lua5.1/lua-bitop.h LIBRARY liblua5.1-bitop.a)
+kvstore_external(lua_cjson PACKAGE lua-cjson-dev HEADER lua5.1/lua-cjson.h LIBRARY liblua5.1-cjson.a)
 kvstore_external(uring PACKAGE liburing-dev HEADER liburing.h LIBRARY uring)
 kvstore_external(yaml PACKAGE libyaml-cpp-dev HEADER yaml-cpp/yaml.h LIBRARY yaml-cpp)
 kvstore_external(pkcs11 PACKAGE libp11-kit-dev HEADER p11-kit-1/p11-kit/pkcs11.h)

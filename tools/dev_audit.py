@@ -26,7 +26,9 @@ PIP_AUDIT = "pip-audit==2.10.1"
 # A mirror may answer without advisories. It must know those of this version.
 PYTHON_CONTROL = "protobuf==4.21.1"
 # These are compiled into the server or copied into its image, so ldd misses them.
-NOT_LOADED = ("ca-certificates", "libboost1.81-dev", "libmurmurhash-dev")
+NOT_LOADED = (
+    "ca-certificates", "libboost1.81-dev", "libmurmurhash-dev", "liblua5.1-0-dev", "lua-bitop-dev", "lua-cjson-dev",
+)  # fmt: skip
 EXIT_VULNERABLE, EXIT_INCOMPLETE = 1, 3
 
 

@@ -10,7 +10,8 @@ from dev_common import BUILD, Failure, run, say
 # Enough for ./dev run and a release build.
 SERVER_PACKAGES = """
 clang-19 lld-19 cmake ninja-build make ccache pkg-config git python3 curl redis-tools openssl ca-certificates
-libboost1.81-dev libboost-json1.81-dev libboost-url1.81-dev libexpat1-dev
+libboost1.81-dev libboost-context1.81-dev libboost-json1.81-dev libboost-url1.81-dev libexpat1-dev
+liblua5.1-0-dev lua-bitop-dev lua-cjson-dev
 liburing-dev librocksdb-dev libzstd-dev liblz4-dev
 libisal-dev libmurmurhash-dev libxxhash-dev libjemalloc-dev libyaml-cpp-dev libedit-dev libssl-dev
 libcjose-dev libjansson-dev libcsv-dev zlib1g-dev libnghttp2-dev libprotobuf-dev protobuf-compiler grpc-proto

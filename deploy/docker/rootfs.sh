@@ -34,6 +34,11 @@ ldd "$program" | awk '$2 == "=>" && $3 ~ /^\// {print $3} $1 ~ /^\// {print $1}'
     fi
 done
 
+# Lua is linked statically, so ldd misses it.
+for package in liblua5.1-0-dev lua-bitop-dev lua-cjson-dev; do
+    credit "$package"
+done
+
 # For S3, key services and token issuers. OpenSSL looks in /usr/lib/ssl.
 install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
 mkdir -p "$root/usr/lib/ssl"

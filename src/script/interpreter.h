@@ -5,12 +5,22 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "base/bytes.h"
 #include "base/status.h"
 
 namespace kvstore::script {
+
+// The longest text that is compiled, also by loadstring().
+inline constexpr std::size_t kTextBytesMax = 4U << 20U;
+// The compiled scripts that an interpreter keeps. The newest one stays, however large it is.
+inline constexpr std::size_t kLoadedScriptsMax = 4096;
+inline constexpr std::size_t kLoadedBytesMax = 16U << 20U;
+
+// The name of a script: the SHA-1 of its text, as 40 digits in lower case.
+[[nodiscard]] std::string sha1_hex(ByteView text);
 
 // What the first line of a script declares: "#!lua flags=no-writes,allow-oom".
 struct Flags {
@@ -19,15 +29,24 @@ struct Flags {
     bool allow_oom = false;
 };
 
+// Decides how long the interpreter may work. It may switch stacks.
+class Watchdog {
+public:
+    // The script has done about `steps` more steps; one is about as long as a Lua instruction.
+    // Steps on large values take much longer, so a time limit must read the clock on each call.
+    // Returns: false: it must stop, and nothing more is called in this run.
+    virtual bool keep_running(std::uint64_t steps) = 0;
+
+protected:
+    ~Watchdog() = default;
+};
+
 // The server, as a script sees it. No function raises a Lua error, and each may switch stacks.
-class Host {
+class Host : public Watchdog {
 public:
     // Runs a command, and appends its reply, or its error, in RESP `protocol` (2 or 3).
     // Returns: false: the script must stop.
     virtual bool call(std::span<const ByteView> arguments, int protocol, Bytes& reply) = 0;
-    // The script has done about `steps` more steps; one is about as long as a Lua instruction.
-    // Returns: false: it must stop.
-    virtual bool keep_running(std::uint64_t steps) = 0;
     // For redis.acl_check_cmd(). Errors: the command is unknown, or its arity is wrong.
     virtual Result<bool> may_call(std::span<const ByteView> arguments) = 0;
     // `level` is from 0 (debug) to 3 (warning).
@@ -41,9 +60,9 @@ struct Invocation {
     std::string_view sha;  // 40 digits in lower case
     std::span<const ByteView> keys;
     std::span<const ByteView> arguments;
-    int protocol = 2;               // of the reply
-    std::uint64_t random_seed = 0;  // of math.random()
-    std::size_t reply_bytes_max = SIZE_MAX;
+    int protocol = 2;                        // of the reply
+    std::uint64_t random_seed = 0;           // of math.random()
+    std::size_t reply_bytes_max = SIZE_MAX;  // the memory limit bounds it too
 };
 
 enum class End : std::uint8_t {
@@ -54,7 +73,8 @@ enum class End : std::uint8_t {
     kReplyTooLarge,
 };
 
-// Runs on  One thread, one script at a time.
+// Runs on  One thread, one script at a time, with 1 MiB of free stack. During load() and run(),
+//          only the const functions may be called.
 // Never    Lets one script see what another has left, or catch its own stop.
 class Interpreter {
 public:
@@ -65,11 +85,15 @@ public:
     ~Interpreter();
 
     // Compiles a script and keeps it. It may drop others, so that their memory stays bounded.
-    // Errors: kInvalidArgument, whose message is the error of Redis without "ERR ".
-    Result<Flags> load(std::string_view sha, ByteView text);
+    // A crafted text takes minutes to compile, so pass a watchdog with a client's text.
+    // Errors: kInvalidArgument, whose message is the error of Redis without "ERR ", in one line.
+    //         kDeadlineExceeded: the watchdog stopped it.
+    Result<Flags> load(std::string_view sha, ByteView text, Watchdog* watchdog = nullptr);
     // Null: it is not loaded. Valid until the next load() or flush().
     [[nodiscard]] const Flags* find(std::string_view sha) const;
     void flush();
+    // What the Lua state holds now: libraries, scripts and garbage.
+    [[nodiscard]] std::size_t memory_bytes() const;
 
     // Appends the script's reply. Requires: find(invocation.sha).
     End run(const Invocation& invocation, Host& host, Bytes& reply);

@@ -1,0 +1,309 @@
+#include "script/interpreter.h"
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "crypto/digest.h"
+#include "script/internal/compiler.h"
+#include "script/internal/libraries.h"
+#include "script/internal/replies.h"
+#include "script/internal/sandbox.h"
+
+namespace kvstore::script {
+namespace {
+
+// Garbage is left to the incremental collector while the state is no larger than three times its
+// permanent size plus this.
+constexpr std::size_t kIdleGarbageBytes = 1U << 20U;
+constexpr std::size_t kCompileErrorBytesMax = 1024;
+
+// Turns an error into the text of its reply, while the failed function is still on the stack.
+int describe_error(lua_State* lua) {
+    StringBuilder text(lua);
+    if (lua_istable(lua, 1)) {
+        push_field(lua, 1, "err");
+        text.add(lua_isstring(lua, 2) != 0 ? until_zero(string_at(lua, 2)) : "ERR unknown error");
+    } else {
+        push_description(lua, 1);
+        text.add("ERR ");
+        text.add(until_zero(string_at(lua, 2)));
+    }
+    lua_Debug frame{};
+    for (int level = 1; lua_getstack(lua, level, &frame) != 0; ++level) {
+        lua_getinfo(lua, "Sl", &frame);
+        if (std::string_view(frame.what) != "C") {
+            text.add(" script: ");
+            text.add(Sandbox::of(lua).run().invocation->sha);
+            text.add(lua_pushfstring(lua, ", on %s:%d.", frame.source, frame.currentline));
+            break;
+        }
+    }
+    text.push();
+    return 1;
+}
+
+// Pops the value of KEYS or ARGV. Both exist already, so this allocates nothing.
+void set_run_variable(lua_State* lua, Slot name) {
+    push_slot(lua, Slot::kGlobals);
+    push_slot(lua, name);
+    lua_pushvalue(lua, -3);
+    lua_rawset(lua, -3);
+    lua_pop(lua, 2);
+}
+
+void push_list(lua_State* lua, std::span<const ByteView> items) {
+    lua_createtable(lua, static_cast<int>(items.size()), 0);
+    int index = 0;
+    for (const ByteView item : items) {
+        Sandbox::of(lua).spend(lua, 1);
+        push_string(lua, item);
+        lua_rawseti(lua, -2, ++index);
+    }
+}
+
+// Its arguments are the error handler and the script. Only a stop leaves it by an error.
+int run_script(lua_State* lua) {
+    Sandbox& sandbox = Sandbox::of(lua);
+    const Invocation& invocation = *sandbox.run().invocation;
+    push_list(lua, invocation.keys);
+    set_run_variable(lua, Slot::kKeysName);
+    push_list(lua, invocation.arguments);
+    set_run_variable(lua, Slot::kArgumentsName);
+    const int status = sandbox.protected_call(lua, 0, 1, 1);
+    if (status == 0) {
+        write_reply(lua);
+        return 0;
+    }
+    if (status != LUA_ERRRUN) {
+        push_string(lua, "ERR Error running script f_");
+        push_string(lua, invocation.sha);
+        push_string(lua, ", error in error handling");
+        lua_concat(lua, 3);
+    }
+    write_error_reply(lua, string_at(lua, -1));
+    return 0;
+}
+
+struct Compilation {
+    ByteView text;
+    int reference = LUA_NOREF;  // of the function, in the registry
+    std::size_t bytes = 0;
+};
+
+// Raises the compiler's error.
+int compile_script(lua_State* lua) {
+    Compilation& compilation = *static_cast<Compilation*>(lua_touserdata(lua, 1));
+    Sandbox& sandbox = Sandbox::of(lua);
+    const std::optional<std::size_t> bytes = compile(lua, compilation.text, "@user_script");
+    if (!bytes) {
+        raise_top(lua);
+    }
+    // The text stands for the constants that Lua had already.
+    compilation.bytes = *bytes + compilation.text.size();
+    // A table that fails to grow loses entries.
+    sandbox.defer_stop();
+    compilation.reference = luaL_ref(lua, LUA_REGISTRYINDEX);
+    sandbox.allow_stop(lua);
+    return 0;
+}
+
+Status compile_error(End end, std::string message) {
+    if (end == End::kStopped) {
+        return {Code::kDeadlineExceeded,
+                "Error compiling script (new function): it takes too long; simplify the script"};
+    }
+    std::ranges::replace_if(message, [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
+    return {Code::kInvalidArgument,
+            "Error compiling script (new function): " +
+                (end == End::kOutOfMemory ? "not enough memory" : message)};
+}
+
+template <typename Buffer>
+void free_if_large(Buffer& buffer) {
+    if (buffer.capacity() * sizeof(typename Buffer::value_type) > kKeptBufferBytesMax) {
+        Buffer().swap(buffer);
+    }
+}
+
+}  // namespace
+
+class Interpreter::State {
+public:
+    explicit State(std::size_t memory_bytes_max)
+        : sandbox_(memory_bytes_max), lua_(sandbox_.main_thread()) {
+        open_libraries(lua_);
+        lua_pushcfunction(lua_, &run_script);
+        pop_into_slot(lua_, Slot::kRunFunction);
+        lua_pushcfunction(lua_, &describe_error);
+        pop_into_slot(lua_, Slot::kErrorHandler);
+        KVSTORE_ASSERT(lua_gettop(lua_) == 0);
+        library_bytes_ = sandbox_.bytes();
+    }
+
+    Result<Flags> load(std::string_view sha, ByteView text, Watchdog* watchdog) {
+        if (const auto found = scripts_.find(sha); found != scripts_.end()) {
+            found->second.last_use = ++uses_;
+            return found->second.flags;
+        }
+        KVSTORE_TRY(const Flags flags, take_shebang(text));
+        Compilation compilation{.text = text};
+        sandbox_.begin(watchdog, 0);
+        std::string message;
+        if (lua_cpcall(lua_, &compile_script, &compilation) != 0) {
+            message = until_zero(string_at(lua_, -1).substr(0, kCompileErrorBytesMax));
+        }
+        const bool is_compiled = compilation.reference != LUA_NOREF;
+        if (is_compiled) {
+            make_room(compilation.bytes);
+            scripts_.emplace(
+                sha, Script{flags, compilation.reference, text.size(), compilation.bytes, ++uses_});
+            script_bytes_ += compilation.bytes;
+        }
+        const End end = finish();
+        if (!is_compiled) {
+            return compile_error(end, std::move(message));
+        }
+        return flags;
+    }
+
+    [[nodiscard]] const Flags* find(std::string_view sha) const {
+        const auto found = scripts_.find(sha);
+        return found == scripts_.end() ? nullptr : &found->second.flags;
+    }
+
+    [[nodiscard]] std::size_t memory_bytes() const { return sandbox_.bytes(); }
+
+    void flush() {
+        sandbox_.begin(/*watchdog=*/nullptr, 0);
+        while (!scripts_.empty()) {
+            drop(scripts_.begin());
+        }
+        finish();
+    }
+
+    End run(const Invocation& invocation, Host& host, Bytes& reply) {
+        const auto found = scripts_.find(invocation.sha);
+        KVSTORE_ASSERT(found != scripts_.end());
+        Script& script = found->second;
+        script.last_use = ++uses_;
+        const std::size_t reply_size = reply.size();
+        sandbox_.begin(&host, script.text_size);
+        Run& run = sandbox_.run();
+        run.number = uses_;
+        run.invocation = &invocation;
+        run.host = &host;
+        run.reply = &reply;
+        run.protocol = 2;
+        run.random_state = mix64(invocation.random_seed);
+        run.numbered_objects = 0;
+
+        push_slot(lua_, Slot::kRunFunction);
+        push_slot(lua_, Slot::kErrorHandler);
+        lua_rawgeti(lua_, LUA_REGISTRYINDEX, script.reference);
+        const int status = lua_pcall(lua_, 2, 0, 0);
+
+        free_if_large(run.call_arguments);
+        free_if_large(run.call_numbers);
+        free_if_large(run.call_reply);
+        End end = finish();
+        // Lua refuses tables of more than 2^26 entries with an ordinary error.
+        end = end == End::kReplied && status != 0 ? End::kOutOfMemory : end;
+        if (end != End::kReplied) {
+            reply.resize(reply_size);
+        }
+        return end;
+    }
+
+private:
+    struct Script {
+        Flags flags;
+        int reference = LUA_NOREF;
+        std::size_t text_size = 0;
+        std::size_t bytes = 0;  // an upper estimate
+        std::uint64_t last_use = 0;
+    };
+    struct HashSha {
+        using is_transparent = void;
+        std::size_t operator()(std::string_view sha) const { return hash64(sha); }
+    };
+    using Scripts = std::unordered_map<std::string, Script, HashSha, std::equal_to<>>;
+
+    void drop(Scripts::iterator script) {
+        luaL_unref(lua_, LUA_REGISTRYINDEX, script->second.reference);
+        script_bytes_ -= script->second.bytes;
+        scripts_.erase(script);
+    }
+
+    void make_room(std::size_t bytes) {
+        while (!scripts_.empty() &&
+               (scripts_.size() >= kLoadedScriptsMax || script_bytes_ + bytes > kLoadedBytesMax)) {
+            drop(std::ranges::min_element(
+                scripts_, {}, [](const auto& entry) { return entry.second.last_use; }));
+        }
+    }
+
+    End finish() {
+        lua_settop(lua_, 0);
+        if (sandbox_.bytes() > 3 * (library_bytes_ + script_bytes_) + kIdleGarbageBytes) {
+            for (const Slot name : {Slot::kKeysName, Slot::kArgumentsName}) {
+                lua_pushboolean(lua_, 0);
+                set_run_variable(lua_, name);
+            }
+            lua_pushboolean(lua_, 0);
+            pop_into_slot(lua_, Slot::kObjectNumbers);
+            sandbox_.release_garbage();
+        }
+        return sandbox_.finish();
+    }
+
+    Sandbox sandbox_;
+    lua_State* lua_;
+    Scripts scripts_;
+    std::size_t library_bytes_ = 0;
+    std::size_t script_bytes_ = 0;
+    std::uint64_t uses_ = 0;
+};
+
+std::string sha1_hex(ByteView text) {
+    constexpr std::string_view kHexDigits = "0123456789abcdef";
+    std::string digits;
+    digits.reserve(40);
+    for (const char byte : crypto::sha1(text)) {
+        digits += kHexDigits[static_cast<unsigned char>(byte) >> 4U];
+        digits += kHexDigits[static_cast<unsigned char>(byte) & 15U];
+    }
+    return digits;
+}
+
+Interpreter::Interpreter(std::size_t memory_bytes_max)
+    : state_(std::make_unique<State>(memory_bytes_max)) {}
+
+Interpreter::~Interpreter() = default;
+
+Result<Flags> Interpreter::load(std::string_view sha, ByteView text, Watchdog* watchdog) {
+    return state_->load(sha, text, watchdog);
+}
+
+const Flags* Interpreter::find(std::string_view sha) const {
+    return state_->find(sha);
+}
+
+void Interpreter::flush() {
+    state_->flush();
+}
+
+std::size_t Interpreter::memory_bytes() const {
+    return state_->memory_bytes();
+}
+
+End Interpreter::run(const Invocation& invocation, Host& host, Bytes& reply) {
+    return state_->run(invocation, host, reply);
+}
+
+}  // namespace kvstore::script
