@@ -163,6 +163,35 @@ public:
                        const mvcc::Command& command,
                        replication::Proposal* proposal);
 
+    // ---- programs (kv/programs/programs.h) ----
+    // Each carries what Authorizer::export_rights() gave, and its runner checks every key.
+
+    void set_program_runner(kv::ProgramRunner* runner) { kv_.programs().set_runner(runner); }
+    [[nodiscard]] Status check_programs(const kv::Keyspace& keyspace, std::string_view what) {
+        return kv_.programs().check_supported(keyspace, what);
+    }
+    Status submit_program(const kv::KeyspaceHandle& keyspace,
+                          const kv::ShardHandle& shard,
+                          kv::ProgramCall* call) {
+        return kv_.programs().submit(keyspace, shard, call);
+    }
+    async::Task<Result<Bytes>> run_program_across(kv::KeyspaceHandle keyspace,
+                                                  const kv::ProgramCall* call) {
+        return kv_.programs().run_across(std::move(keyspace), call);
+    }
+    async::Task<Result<std::optional<Bytes>>> read_program(kv::CallContext context,
+                                                           kv::ShardHandle shard,
+                                                           const std::vector<Bytes>* keys,
+                                                           const Bytes* program) {
+        return kv_.programs().read(std::move(context), std::move(shard), keys, program);
+    }
+    // Requires: the caller was shown the header of `owner` in this turn.
+    std::optional<ByteView> find_page(const kv::Keyspace& keyspace,
+                                      ByteView owner,
+                                      collection::PageAddress page) {
+        return reads_.find_page(keyspace, owner, page);
+    }
+
     // ---- coroutines ----
 
     // It shows no key and no value, so it needs no permission.

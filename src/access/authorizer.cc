@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "access/portable_rights.h"
 #include "base/clean_text.h"
 
 namespace kvstore::access {
@@ -258,6 +259,16 @@ Status Authorizer::authorize(const CallContext& context,
     KVSTORE_TRY_OK(check_range(context, keyspace.info().name, verb, range));
     audit_use(context, keyspace, verb, range.from);
     return {};
+}
+
+Result<Bytes> Authorizer::export_rights(const CallContext& context, const Keyspace& keyspace) {
+    const std::string& name = keyspace.info().name;
+    KVSTORE_TRY_OK(check_any(context, name, std::nullopt));
+    KVSTORE_TRY(const auto* const rights, check_rights(context, name));
+    const auto& audited = callers_.rules().policy->audited;
+    const auto entry = audited.find(name);
+    return encode_rights(*rights,
+                         entry != audited.end() ? std::optional(entry->second) : std::nullopt);
 }
 
 // ---- the audit log ----

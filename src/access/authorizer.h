@@ -99,7 +99,11 @@ public:
     // Audits a refusal with the channel in the place of a key, and returns its error.
     Status deny_channel(const kv::CallContext& context, Verb verb, ByteView channel);
 
-    // ---- for decisions that are made elsewhere in this module ----
+    // ---- for decisions that are made elsewhere ----
+
+    // For a program, which checks each of its keys where it runs (portable_rights.h). The caller
+    // needs some permission in the keyspace. Requires: the cluster is guarded.
+    Result<Bytes> export_rights(const kv::CallContext& context, const kv::Keyspace& keyspace);
 
     // Audits a refusal, and returns its error.
     Status deny(const kv::CallContext& context, std::string_view keyspace, const Lack& lack);

@@ -32,7 +32,10 @@ public:
             case Kind::kCreateRevision:
             case Kind::kModRevisionLess:
             case Kind::kModRevisionGreater:
-            case Kind::kValueNot: of_key(kRead, key); return;
+            case Kind::kValueNot:
+            case Kind::kAbsentOrValueNot: of_key(kRead, key); return;
+            case Kind::kFingerprint:
+            case Kind::kShardRevision: break;
             case Kind::kRange: of_range(kRead, key, condition.value); return;
         }
         of_node(key);
@@ -68,7 +71,9 @@ private:
         if (traits.target == mvcc::Target::kTwoKeys) {
             of_key(kWrite, operation.argument);
         }
-        note(mvcc::is_for_clients(operation), kOperate, key);
+        note(mvcc::is_for_clients(operation) && operation.kind != mvcc::OperationKind::kEdit,
+             kOperate,
+             key);
     }
 
     void note(bool is_granted, security::Verb verb, ByteView key) {

@@ -1,1 +1,1 @@
-kvstore_module(async DEPS base)
+kvstore_module(async DEPS base EXTERNAL boost_context)

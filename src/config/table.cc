@@ -233,6 +233,10 @@ Rows keyspace_rows() {
         row("resp.notify_keyspace_events", KVSTORE_FIELD(resp.keyspace_events), event_classes(),
             "Keyspace events to send to Redis subscribers, in the notation of Redis, such as KEA.",
             {.changed_by = "notify-keyspace-events"}),
+        row("resp.script_timeout", KVSTORE_FIELD(resp.script_timeout), duration(100ms, 30min),
+            "Time after which a Lua script is stopped. Other writes of its shard wait meanwhile."),
+        row("resp.script_bytes_max", KVSTORE_FIELD(resp.script_bytes_max), size(kMiB, kTiB),
+            "Memory that one Lua script may allocate."),
         row("quorum.repair_rate", KVSTORE_FIELD(host.quorum.repair_bytes_per_second), size(0, kTiB),
             "Rate limit for background repair of each quorum keyspace, in bytes per second. 0 "
             "means no limit."),

@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -103,6 +104,12 @@ class KeySet {
 public:
     KeySet() = default;
     explicit KeySet(std::vector<Bytes> prefixes);
+    // Takes what inside() has returned. Other ranges give a set that may lack some of their keys.
+    [[nodiscard]] static KeySet of_ranges(std::vector<KeyRange> ranges) {
+        KeySet set;
+        set.ranges_ = std::move(ranges);
+        return set;
+    }
 
     [[nodiscard]] bool empty() const { return ranges_.empty(); }
     [[nodiscard]] bool is_all() const { return covers({}, {}); }

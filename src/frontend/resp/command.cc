@@ -9,6 +9,7 @@
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
+#include "frontend/resp/programs/program_run.h"
 
 namespace kvstore::resp {
 namespace {
@@ -41,6 +42,12 @@ std::string database_name(unsigned database) {
     return database == 0 ? "default" : "redis/" + std::to_string(database);
 }
 
+Status long_collection_key_status() {
+    return {Code::kTooLarge,
+            "the key of a hash or set has at most " + std::to_string(mvcc::kCollectionKeyBytesMax) +
+                " bytes; use a shorter key"};
+}
+
 void OwnedArguments::assign(Arguments arguments) {
     std::size_t size = 0;
     for (const ByteView argument : arguments) {
@@ -66,11 +73,15 @@ access::Access& Call::access() {
 }
 
 const kv::KeyspaceHandle& Call::keyspace() const {
-    return session_.keyspace();
+    return session().keyspace();
+}
+
+unsigned Call::database() const {
+    return program_ != nullptr ? program_->head().database : session().client().database;
 }
 
 std::uint64_t Call::now_ms() {
-    return hub_.now_ms();
+    return program_ != nullptr ? program_->workspace().date_ms() : hub_.now_ms();
 }
 
 Outcome Call::ok() {
@@ -104,7 +115,8 @@ Outcome Call::verbatim(std::string_view text) {
 }
 
 bool Call::make_room(std::size_t bytes) {
-    const Status room = session_.account()->make_room(bytes);
+    const Status room = program_ != nullptr ? program_->workspace().source().make_room(bytes)
+                                            : session().account()->make_room(bytes);
     if (!room.ok()) {
         reply_.status(room);
     }
@@ -118,16 +130,16 @@ const LoadedRecord* Call::find_ahead(std::size_t at, ByteView key) {
         const KeySpec& keys = spec_.keys;
         // Keys on another core would be read at different moments.
         finds_ahead_ = spec_.kind == CommandKind::kRead && keys.first == 1 && keys.last == -1 &&
-                       keys.step == 1 && !session_.allows_stale_reads() &&
+                       keys.step == 1 && !session().allows_stale_reads() &&
                        keyspace()->shards().size() == 1 && !keyspace()->shards().front()->is_far();
         ahead_begin_ = ahead_end_ = at;
         if (finds_ahead_) {
             const Arguments rest = arguments_.subspan(1 + at);
             const kv::ReadRun run{.keys = rest.first(std::min(rest.size(), records.size())),
                                   .records = records,
-                                  .confirmations = session_.barrier().confirmations()};
+                                  .confirmations = session().barrier().confirmations()};
             ahead_end_ +=
-                hub_.access().find_all(session_.reads(), *keyspace(), run, spec_.read_verb());
+                hub_.access().find_all(session().reads(), *keyspace(), run, spec_.read_verb());
             finds_ahead_ = ahead_end_ == at + run.keys.size();
         }
     }
@@ -141,25 +153,30 @@ const LoadedRecord* Call::find_ahead(std::size_t at, ByteView key) {
 
 storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     storage::Lookup found = storage::Lookup::kAbsent;
+    if (program_ != nullptr) {
+        found = program_->find(key, spec_.read_verb(), record);
+        program_->count_lookup(found == storage::Lookup::kFound);
+        return found;
+    }
     const LoadedRecord* const known = !loaded_.empty() ? &loaded_[at]
                                       : size() > 2     ? find_ahead(at, key)
                                                        : nullptr;
     if (known == nullptr) {
         if (!hub_.is_only() && keyspace()->is_far(key) &&
-            !session_.pipeline().may_read_across(spec_, size())) {
+            !session().pipeline().may_read_across(spec_, size())) {
             return storage::Lookup::kMustWait;
         }
         found =
-            session_.allows_stale_reads()
-                ? hub_.access().find(session_.reads(), *keyspace(), key, record, spec_.read_verb())
+            session().allows_stale_reads()
+                ? hub_.access().find(session().reads(), *keyspace(), key, record, spec_.read_verb())
                 : hub_.access().find_newest(
-                      session_.reads(), *keyspace(), key, record, spec_.read_verb());
+                      session().reads(), *keyspace(), key, record, spec_.read_verb());
     } else if (known->has_value()) {
         *record = **known;
         found = storage::Lookup::kFound;
     }
     if (found == storage::Lookup::kFound && !spec_.has(kFlagNoTouch)) {
-        hub_.accesses().note(key, session_.client().last_used_ms, hub_.env().cores.self().value());
+        hub_.accesses().note(key, session().client().last_used_ms, hub_.env().cores.self().value());
     }
     Statistics& statistics = hub_.statistics();
     statistics.hits += found == storage::Lookup::kFound ? 1U : 0U;
@@ -168,11 +185,17 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
 }
 
 bool Call::must_load_together() const {
-    const kv::Keyspace& of = *keyspace();
-    if (of.shards().size() <= 1 || !loaded_.empty() || session_.allows_stale_reads()) {
+    if (program_ != nullptr) {
         return false;
     }
-    const KeyPositions positions(spec_, size());
+    const kv::Keyspace& of = *keyspace();
+    if (of.shards().size() <= 1 || !loaded_.empty() || session().allows_stale_reads()) {
+        return false;
+    }
+    const KeyPositions positions(spec_, arguments_);
+    if (positions.count() < 2) {
+        return false;
+    }
     const kv::KeyspaceShard& first = *of.shard_of(arguments_[positions.at(0)]);
     for (std::size_t i = 1; i < positions.count(); ++i) {
         if (!first.contains(arguments_[positions.at(i)])) {
@@ -195,19 +218,27 @@ Outcome Call::write(const mvcc::Operation& operation,
         plan_->steps[plan_->size] = {.spec = &spec_, .finisher = &finisher, .number = number};
         return Outcome::kSubmitted;
     }
+    if (program_ != nullptr) {
+        program_->write(operation, finisher, {.reply = reply_, .number = number});
+        return Outcome::kReplied;
+    }
     if (step_ != nullptr) {
         step_->plan(operation, finisher, number);
         return Outcome::kSubmitted;
     }
-    return session_.pipeline().propose(spec_, operation, finisher, number);
+    return session().pipeline().propose(spec_, operation, finisher, number);
 }
 
 Outcome Call::write(const mvcc::Command& command, const Finisher& finisher, std::int64_t number) {
     if (plan_ != nullptr) {
         return Outcome::kNotNow;
     }
+    if (program_ != nullptr) {
+        program_->write(command, finisher, {.reply = reply_, .number = number});
+        return Outcome::kReplied;
+    }
     if (step_ == nullptr) {
-        return session_.pipeline().propose(spec_, command, finisher, number);
+        return session().pipeline().propose(spec_, command, finisher, number);
     }
     // The conditions of a queued command would become those of the whole transaction.
     KVSTORE_ASSERT(command.conditions.empty() && command.else_operations.empty());
@@ -226,10 +257,29 @@ ByteView Call::keep(Bytes bytes) {
 }
 
 mvcc::Command& Call::scratch_command() {
-    return hub_.scratch_command();
+    return program_ != nullptr ? program_->scratch_command() : hub_.scratch_command();
+}
+
+Status Call::check_programs() {
+    // The name is built only for the error.
+    return access().check_programs(*keyspace(), {}).ok()
+               ? Status()
+               : access().check_programs(*keyspace(), upper_case(name()));
+}
+
+Outcome Call::run_as_program() {
+    KVSTORE_ASSERT(!is_in_transaction());
+    if (plan_ != nullptr) {
+        return Outcome::kNotNow;
+    }
+    if (const Status supported = check_programs(); !supported.ok()) {
+        return fail(error_text(supported));
+    }
+    return session().pipeline().run_program(spec_, arguments_);
 }
 
 Outcome Call::await(AwaitedHandler handler, Bytes note) {
+    KVSTORE_ASSERT(program_ == nullptr);
     if (plan_ != nullptr) {
         return Outcome::kNotNow;
     }
@@ -238,12 +288,12 @@ Outcome Call::await(AwaitedHandler handler, Bytes note) {
         step_->awaited = handler;
         return Outcome::kSubmitted;
     }
-    if (spec_.kind == CommandKind::kWrite && session_.has_request()) {
+    if (spec_.kind == CommandKind::kWrite && session().has_request()) {
         return fail("ERR this '" + std::string(name()) +
                     "' runs in several steps, so CLIENT REQUEST cannot deduplicate it; nothing was "
                     "done: send it without a request id");
     }
-    return session_.pipeline().await(spec_, arguments_, handler);
+    return session().pipeline().await(spec_, arguments_, handler);
 }
 
 }  // namespace kvstore::resp

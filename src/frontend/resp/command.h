@@ -12,6 +12,7 @@
 
 #include "access/access.h"
 #include "async/task.h"
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "frontend/resp/reply_writer.h"
 #include "frontend/resp/request_parser.h"
@@ -19,6 +20,7 @@
 namespace kvstore::resp {
 
 class Hub;
+class ProgramRun;
 class Session;
 class Call;
 class Slot;
@@ -54,6 +56,14 @@ inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
 inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
 // The flags below are internal, and COMMAND INFO does not show them.
+// May write, although COMMAND INFO does not say so.
+inline constexpr CommandFlags kFlagMayWrite = 1U << 20U;
+// Runs other commands, on any keys.
+inline constexpr CommandFlags kFlagScript = 1U << 21U;
+// Moves or copies a value, so it runs as a program wherever a collection may exist.
+inline constexpr CommandFlags kFlagMovesPages = 1U << 22U;
+// Runs as a program (programs/program_run.h). A read does so only if its pages are not at hand.
+inline constexpr CommandFlags kFlagProgram = 1U << 23U;
 // A RESP2 connection may run it while it has subscriptions.
 inline constexpr CommandFlags kFlagWhileSubscribed = 1U << 24U;
 // Gets no trace span, because it only prepares the command after it.
@@ -96,9 +106,12 @@ using Handler = Outcome (*)(Call& call);
 
 // The positions of a command's keys among its arguments. The name is at 0.
 struct KeySpec {
-    int first = 0;  // 0: it has no keys
+    int first = 0;  // 0: it has no keys at fixed places
     int last = 0;   // counts from the end if negative
     int step = 0;
+    int count_at = 0;  // if not 0: this argument is their number, and they follow it
+
+    [[nodiscard]] constexpr bool has_any() const { return first != 0 || count_at != 0; }
 };
 
 // One of several commands under a name, chosen by the first argument.
@@ -124,6 +137,8 @@ struct CommandSpec {
     std::string_view since;    // the Redis version for COMMAND DOCS; "7.0.0" for our own commands
     std::string_view summary;  // one line, for COMMAND DOCS and the manual
     std::span<const Subcommand> subcommands{};
+    // Runs it inside a program. A command on keys needs none: `handler` serves there too.
+    Handler in_program = nullptr;
 
     // CommandTable fills in the rest.
     std::string_view group{};
@@ -159,12 +174,24 @@ struct Answer {
     std::int64_t number = 0;
 };
 
+inline constexpr std::string_view kWrongType =
+    "WRONGTYPE Operation against a key holding the wrong kind of value";
+
 // Formats the outcome of the operations that one command planned.
 struct Finisher {
     // Called for each operation; `at` is its index. The result's views are valid during the call.
     void (*on_operation)(Answer& answer, std::size_t at, const mvcc::OperationResult& result);
     // Called after the last operation; may be null.
     void (*on_end)(Answer& answer, bool conditions_held) = nullptr;
+
+    // Only commands of one operation can meet the wrong type.
+    void finish(Answer& answer, std::size_t at, const mvcc::OperationResult& result) const {
+        if (result.code == Code::kWrongType) [[unlikely]] {
+            answer.reply.error(kWrongType, result.code);
+        } else {
+            on_operation(answer, at, result);
+        }
+    }
 };
 
 // OK, or null if the operation's condition did not hold.
@@ -211,14 +238,27 @@ class Call {
 public:
     Call(
         Hub& hub, Session& session, const CommandSpec& spec, Arguments arguments, ReplyWriter reply)
-        : hub_(hub), session_(session), spec_(spec), arguments_(arguments), reply_(reply) {}
+        : hub_(hub), session_(&session), spec_(spec), arguments_(arguments), reply_(reply) {}
+    Call(Hub& hub,
+         ProgramRun& program,
+         const CommandSpec& spec,
+         Arguments arguments,
+         ReplyWriter reply)
+        : hub_(hub), program_(&program), spec_(spec), arguments_(arguments), reply_(reply) {}
     Call(const Call&) = delete;
     Call& operator=(const Call&) = delete;
 
     [[nodiscard]] Hub& hub() { return hub_; }
-    [[nodiscard]] Session& session() { return session_; }
     [[nodiscard]] access::Access& access();
+    // Null outside a program. Inside one there is no connection: it may be on another node.
+    [[nodiscard]] ProgramRun* program() const { return program_; }
+    // Requires of both: it is outside a program.
+    [[nodiscard]] Session& session() const {
+        KVSTORE_DEBUG_ASSERT(session_ != nullptr);
+        return *session_;
+    }
     [[nodiscard]] const kv::KeyspaceHandle& keyspace() const;
+    [[nodiscard]] unsigned database() const;
     [[nodiscard]] std::uint64_t now_ms();
 
     [[nodiscard]] Arguments arguments() const { return arguments_; }
@@ -264,6 +304,11 @@ public:
     // An empty, reusable command in which to plan several operations.
     [[nodiscard]] mvcc::Command& scratch_command();
 
+    // Has the shard's leader call the handler again, inside a program.
+    Outcome run_as_program();
+    // Errors: the database or the cluster cannot run programs.
+    [[nodiscard]] Status check_programs();
+
     // ---- wait ----
 
     // Runs `handler` once everything before it on this connection was answered.
@@ -271,7 +316,7 @@ public:
     // its own position.
     Outcome await(AwaitedHandler handler, Bytes note = {});
 
-    [[nodiscard]] bool is_in_transaction() const { return step_ != nullptr; }
+    [[nodiscard]] bool is_in_transaction() const { return step_ != nullptr || program_ != nullptr; }
 
     // ---- for callers of handlers ----
 
@@ -284,7 +329,8 @@ private:
     const LoadedRecord* find_ahead(std::size_t at, ByteView key);
 
     Hub& hub_;
-    Session& session_;
+    Session* session_ = nullptr;
+    ProgramRun* program_ = nullptr;
     const CommandSpec& spec_;
     Arguments arguments_;
     ReplyWriter reply_;
@@ -303,6 +349,8 @@ inline mvcc::Operation operation_on(mvcc::OperationKind kind,
                                     ByteView argument = {}) {
     return {.kind = kind, .key = key, .argument = argument};
 }
+
+[[nodiscard]] Status long_collection_key_status();
 
 // Whether `text` is `word`, which is in lower case, in any case.
 [[nodiscard]] bool equals_ignoring_case(std::string_view text, std::string_view word);

@@ -17,6 +17,8 @@ public:
     static constexpr char kOnKeyevent = 'E';
     static constexpr char kGeneric = 'g';
     static constexpr char kString = '$';
+    static constexpr char kSet = 's';
+    static constexpr char kHash = 'h';
     static constexpr char kExpired = 'x';
     static constexpr char kNew = 'n';
 

@@ -9,13 +9,13 @@ namespace kvstore::resp {
 namespace {
 
 // What stands at one place of a pattern and is no star.
-struct Element {
+struct PatternPart {
     bool matches = false;
     std::size_t size = 1;  // in the pattern
 };
 
 // "[...]"; one that is not closed ends with the pattern.
-Element match_class(ByteView pattern, char c) {
+PatternPart match_class(ByteView pattern, char c) {
     std::size_t at = 1;
     const bool is_inverted = at < pattern.size() && pattern[at] == '^';
     at += is_inverted ? 1U : 0U;
@@ -42,13 +42,13 @@ Element match_class(ByteView pattern, char c) {
 class Classes {
 public:
     // `pattern` is the rest of one pattern in all calls, so its size names the class.
-    Element match(ByteView pattern, char c) {
+    PatternPart match(ByteView pattern, char c) {
         const auto byte = static_cast<unsigned char>(c);
         const auto found = long_.find(pattern.size());
         if (found != long_.end() && found->second.is_known[byte]) {
             return {.matches = found->second.matches[byte], .size = found->second.size};
         }
-        const Element element = match_class(pattern, c);
+        const PatternPart element = match_class(pattern, c);
         if (element.size >= kLongBytes) {
             Answers& answers = long_[pattern.size()];
             answers.size = element.size;
@@ -69,7 +69,7 @@ private:
     std::map<std::size_t, Answers> long_;
 };
 
-Element match_one(ByteView pattern, char c, Classes& classes) {
+PatternPart match_one(ByteView pattern, char c, Classes& classes) {
     switch (pattern.front()) {
         case '?': return {.matches = true, .size = 1};
         case '[': return classes.match(pattern, c);
@@ -99,7 +99,7 @@ bool glob_matches(ByteView pattern, ByteView text) {
             continue;
         }
         if (at < pattern.size()) {
-            const Element element = match_one(pattern.substr(at), text[in_text], classes);
+            const PatternPart element = match_one(pattern.substr(at), text[in_text], classes);
             if (element.matches) {
                 at += element.size;
                 ++in_text;

@@ -71,6 +71,9 @@ public:
     // Closes idle connections, and the others when all that has come of them is answered. Those
     // that are left after stop_timeout end without an answer.
     async::Task<void> stop();
+    // Until then it runs the scripts and commands on collections of all cores and nodes.
+    // Requires: all servers of the node are stopped. A node of one core need not call it.
+    async::Task<void> stop_programs();
 
 private:
     std::unique_ptr<Hub> hub_;

@@ -25,6 +25,9 @@ struct Settings {
     static constexpr std::size_t kRequestBytesPerSecond = 16U << 10U;
     // How long stop() waits until clients have been answered and have taken it.
     Duration stop_timeout = std::chrono::seconds(5);
+    // A script that passes one of these is stopped, and keeps none of its writes.
+    Duration script_timeout = std::chrono::seconds(30);
+    std::size_t script_bytes_max = 256U << 20U;
     // The first value of notify-keyspace-events.
     EventClasses keyspace_events;
 };

@@ -130,9 +130,8 @@ private:
             is_stopped = true;
             return nullptr;
         }
-        const bool is_present =
-            found == storage::Lookup::kFound &&
-            (setting.is_across_shards || !record.has_expired(setting.now_ms));
+        const bool is_present = found == storage::Lookup::kFound &&
+                                (setting.is_across_shards || !record.has_expired(setting.now_ms));
         if (entry == nullptr) {
             entry = &add(key, is_present ? &record : nullptr, /*was_read=*/true);
         } else if (entry->was_read = true; is_present) {
@@ -292,10 +291,11 @@ void Workspace::erase_all() {
     }
 }
 
-bool Workspace::can_extend(ByteView key) {
+bool Workspace::can_extend(ByteView key, collection::Event event) {
     const WriteBuffer::Entry* const entry = buffer_->find(key);
     const WriteBuffer::Write* const last = entry != nullptr ? buffer_->last_write(*entry) : nullptr;
-    return last != nullptr && last->is_header && collection::has_room_for_event(last->state.value);
+    return last != nullptr && last->is_header &&
+           collection::has_room_for_event(last->state.value, event);
 }
 
 void Workspace::put_header(ByteView key, ValueKind kind, Bytes header, Header how) {
@@ -337,8 +337,7 @@ std::optional<ByteView> Workspace::read_page(ByteView owner, collection::PageAdd
 
 void Workspace::write_page(ByteView owner, collection::PageAddress page, ByteView node) {
     make_page_key(owner, page, buffer_->page_key);
-    buffer_->store(
-        buffer_->page_key, page_state(node), Change::Cause::kNone, /*wants_merge=*/true);
+    buffer_->store(buffer_->page_key, page_state(node), Change::Cause::kNone, /*wants_merge=*/true);
 }
 
 void Workspace::add_page(ByteView owner, collection::PageAddress page, ByteView node) {
@@ -360,7 +359,7 @@ std::optional<ByteView> WorkspacePages::read(collection::PageAddress page, unsig
 std::uint64_t WorkspacePages::random() {
     constexpr std::uint64_t kFixedTag = 1;
     return has_read_ && planted_bug(PlantedBug::kPagesKeepChangeTag) ? kFixedTag
-                                                                         : workspace_.random();
+                                                                     : workspace_.random();
 }
 
 // ---- for whoever runs programs ----

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/callback.h"
 #include "base/status.h"
+#include "collection/header.h"
 #include "collection/pages.h"
 #include "mvcc/command.h"
 #include "mvcc/page_key.h"
@@ -140,7 +141,7 @@ public:
     void erase_all();
 
     // Whether the key's last write in this workspace was put_header(), so that the next can join it.
-    [[nodiscard]] bool can_extend(ByteView key);
+    [[nodiscard]] bool can_extend(ByteView key, collection::Event event);
     enum class Header : std::uint8_t {
         kExtends,   // requires can_extend()
         kUpdates,   // keeps the expiry and the lease

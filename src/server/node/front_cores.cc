@@ -173,6 +173,10 @@ async::Task<void> FrontCores::stop() {
         return stop_here(env);
     };
     co_await env::run_on_all_cores(&env_, stop_there);
+    const auto stop_programs_there = [this](env::Env* env) {
+        return resp_of(env->cores.self()).stop_programs();
+    };
+    co_await env::run_on_all_cores(&env_, stop_programs_there);
     // Only now, since a command on one core may use the hubs of all.
     const auto end_there = [this](env::CoreId core) {
         cores_[core.value()].reset();

@@ -212,7 +212,7 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
     }
     const auto lack = access::find_lack(keys, command);
     std::optional<security::Verb> lacked = lack ? std::optional(lack->verb) : std::nullopt;
-    const KeyPositions positions(*step.spec, arguments.size());
+    const KeyPositions positions(*step.spec, arguments);
     for (std::size_t i = 0; step.spec->kind != CommandKind::kWrite && i < positions.count(); ++i) {
         lacked = keys.of(step.spec->read_verb()).contains(arguments[positions.at(i)])
                      ? lacked

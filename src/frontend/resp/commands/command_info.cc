@@ -52,7 +52,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
 }
 
 void reply_key_specification(ReplyWriter& reply, const CommandSpec& spec) {
-    if (spec.keys.first == 0) {
+    if (!spec.keys.has_any()) {
         reply.array(0);
         return;
     }
@@ -60,15 +60,24 @@ void reply_key_specification(ReplyWriter& reply, const CommandSpec& spec) {
     reply.map(3);
     reply.bulk("flags");
     reply.set(1);
-    reply.simple(spec.has(kFlagWrite) ? "RW" : "RO");
+    reply.simple(spec.has(kFlagWrite | kFlagMayWrite) ? "RW" : "RO");
     reply.bulk("begin_search");
     reply.map(2);
     reply.pair("type", "index");
     reply.bulk("spec");
     reply.map(1);
-    reply.pair("index", spec.keys.first);
+    reply.pair("index", std::max(spec.keys.first, spec.keys.count_at));
     reply.bulk("find_keys");
     reply.map(2);
+    if (spec.keys.count_at != 0) {
+        reply.pair("type", "keynum");
+        reply.bulk("spec");
+        reply.map(3);
+        reply.pair("keynumidx", std::int64_t{0});
+        reply.pair("firstkey", 1);
+        reply.pair("keystep", 1);
+        return;
+    }
     reply.pair("type", "range");
     reply.bulk("spec");
     reply.map(3);
@@ -81,12 +90,17 @@ void reply_info(ReplyWriter& reply, const CommandSpec& spec) {
     reply.array(10);
     reply.bulk(spec.name);
     reply.integer(spec.arity);
-    reply.set(static_cast<std::size_t>(std::ranges::count_if(
-        kFlagNames, [&spec](const FlagName& flag) { return spec.has(flag.flag); })));
+    const bool has_movable_keys = spec.keys.count_at != 0;
+    const auto flag_count = static_cast<std::size_t>(std::ranges::count_if(
+        kFlagNames, [&spec](const FlagName& flag) { return spec.has(flag.flag); }));
+    reply.set(flag_count + (has_movable_keys ? 1 : 0));
     for (const FlagName& flag : kFlagNames) {
         if (spec.has(flag.flag)) {
             reply.simple(flag.name);
         }
+    }
+    if (has_movable_keys) {
+        reply.simple("movablekeys");
     }
     reply.integer(spec.keys.first);
     reply.integer(spec.keys.last);
@@ -200,13 +214,13 @@ Outcome command_getkeys(Call& call) {
     if (spec == nullptr) {
         return call.fail("ERR Invalid command specified");
     }
-    if (spec->keys.first == 0) {
+    if (!spec->keys.has_any()) {
         return call.fail("ERR The command has no key arguments");
     }
     if (!arity_suits(spec->arity, size)) {
         return call.fail("ERR Invalid number of arguments specified for command");
     }
-    const KeyPositions positions(*spec, size);
+    const KeyPositions positions(*spec, call.arguments().subspan(2));
     call.reply().array(positions.count());
     for (std::size_t i = 0; i < positions.count(); ++i) {
         call.reply().bulk(call[2 + positions.at(i)]);

@@ -30,7 +30,7 @@ Outcome ping_command(Call& call) {
     if (call.size() > 2) {
         return call.fail(wrong_arity_text("ping"));
     }
-    if (!call.session().takes_only_messages()) {
+    if (call.program() != nullptr || !call.session().takes_only_messages()) {
         return call.size() == 2 ? call.bulk(call[1]) : call.simple("PONG");
     }
     call.reply().array(2);
@@ -54,6 +54,16 @@ Outcome reset_command(Call& call) {
     }
     call.session().reset();
     return call.simple("RESET");
+}
+
+Outcome select_in_program(Call& call) {
+    const auto number = parse_int64(call[1]);
+    if (!number) {
+        return call.fail("ERR value is not an integer or out of range");
+    }
+    return *number == call.database()
+               ? call.ok()
+               : call.fail("ERR SELECT of another database inside a script is not supported");
 }
 
 Outcome select_command(Call& call) {
@@ -250,17 +260,17 @@ CommandRows connection_commands() {
         {"auth", -2, kInstant, kBeforeLogin, kNoKeys, Permission::kNone, auth_command,
          "1.0.0", "Logs in with a password, an API key or a token"},
         {"echo", 2, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kLogin, echo_command,
-         "1.0.0", "Returns its argument"},
+         "1.0.0", "Returns its argument", {}, echo_command},
         {"hello", -1, kInstant, kBeforeLogin, kNoKeys, Permission::kNone, hello_command,
          "6.0.0", "Chooses RESP2 or RESP3, optionally logs in, and describes the server"},
         {"ping", -1, kInstant, kFlagFast | kFlagWhileSubscribed, kNoKeys, Permission::kLogin, ping_command,
-         "1.0.0", "Returns PONG, or its argument"},
+         "1.0.0", "Returns PONG, or its argument", {}, ping_command},
         {"quit", -1, kInstant, kBeforeLogin | kFlagAtOnce | kFlagWhileSubscribed, kNoKeys, Permission::kNone, quit_command,
          "1.0.0", "Ends this connection after the pending replies"},
         {"reset", 1, kInstant, kBeforeLogin | kFlagAtOnce | kFlagWhileSubscribed, kNoKeys, Permission::kNone, reset_command,
          "6.2.0", "Returns this connection to its initial state"},
         {"select", 2, kInstant, kAnyState | kFlagFast | kFlagSelects, kNoKeys, Permission::kLogin, select_command,
-         "1.0.0", "Switches to database n: the keyspace redis/n, or default for 0"},
+         "1.0.0", "Switches to database n: the keyspace redis/n, or default for 0", {}, select_in_program},
     };
     // clang-format on
 }

@@ -3,7 +3,7 @@
 // A family is one file of this folder: its handlers, then a function that returns their rows. A new
 // command is a handler and a row in that file. The columns of a row are the fields of CommandSpec:
 //
-//     {name, arity, kind, flags, keys, permission, handler, since, summary[, subcommands]}
+//     {name, arity, kind, flags, keys, permission, handler, since, summary[, subcommands[, in_program]]}
 //
 // No code outside a family asks which command it has. Behaviour that differs between commands is a
 // flag or a field of the row.
@@ -23,6 +23,9 @@ using CommandRows = std::vector<CommandSpec>;
 // A new family needs a line here and one in kCommandFamilies.
 CommandRows string_commands();
 CommandRows lcs_commands();
+CommandRows hash_commands();
+CommandRows set_commands();
+CommandRows scripting_commands();
 CommandRows generic_commands();
 CommandRows expire_commands();
 CommandRows scan_commands();
@@ -48,6 +51,8 @@ struct CommandFamily {
 inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {string_commands, "string", "@string"},
     {lcs_commands, "string", "@string"},
+    {hash_commands, "hash", "@hash"},
+    {set_commands, "set", "@set"},
     {generic_commands, "generic", "@keyspace"},
     {expire_commands, "generic", "@keyspace"},
     {scan_commands, "generic", "@keyspace"},
@@ -57,6 +62,7 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {consistency_commands, "cluster", "@connection"},
     {pubsub_commands, "pubsub", "@pubsub"},
     {transaction_commands, "transactions", "@transaction"},
+    {scripting_commands, "scripting", "@scripting"},
     {server_commands, "server", ""},
     {acl_commands, "server", ""},
     {config_commands, "server", ""},
@@ -77,6 +83,9 @@ inline constexpr KeySpec kOneKey{.first = 1, .last = 1, .step = 1};
 inline constexpr KeySpec kTwoKeys{.first = 1, .last = 2, .step = 1};
 inline constexpr KeySpec kManyKeys{.first = 1, .last = -1, .step = 1};
 inline constexpr KeySpec kKeyAfterSubcommand{.first = 2, .last = 2, .step = 1};
+constexpr KeySpec keys_counted_at(int at) {
+    return {.count_at = at};
+}
 
 inline constexpr CommandFlags kReadsFast = kFlagReadonly | kFlagFast;
 inline constexpr CommandFlags kInspects = kReadsFast | kFlagNoTouch;
@@ -115,6 +124,12 @@ Outcome with_record(Call& call) {
         return Outcome::kMustWait;
     }
     return found == storage::Lookup::kFound ? Report(call, record) : Absent(call);
+}
+
+// A `Report` that refuses a collection.
+template <Outcome (*Report)(Call&, const mvcc::Record&)>
+Outcome of_string(Call& call, const mvcc::Record& record) {
+    return record.kind == mvcc::ValueKind::kString ? Report(call, record) : call.fail(kWrongType);
 }
 
 // The handler of a command that has subcommands. Their list ends with kHelp.

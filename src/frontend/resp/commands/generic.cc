@@ -9,6 +9,8 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/programs/table_reads.h"
 #include "frontend/resp/rdb_string.h"
 
 namespace kvstore::resp {
@@ -50,6 +52,9 @@ constexpr Finisher kReplyMovedNew = {
 
 // The source and the target may be in two shards.
 Outcome write_two_keys(Call& call, const Operation& operation, const Finisher& finisher) {
+    if (!call.is_in_transaction() && moves_by_program(call.session())) {
+        return call.run_as_program();
+    }
     mvcc::Command& command = call.scratch_command();
     command.operations.push_back(operation);
     return call.write(command, finisher);
@@ -133,6 +138,11 @@ async::Task<Status> copy_to_database(AwaitedCall* call) {
         co_return Status();
     }
     const kv::OwnedRecord& record = **found;
+    if (mvcc::is_collection(record.record.kind)) {
+        co_return Status(Code::kUnimplemented,
+                         "COPY of a hash or set to another database is not supported; use `kvstore "
+                         "export` and `kvstore import`");
+    }
     mvcc::Command command;
     command.operations.push_back(
         operation_on(OperationKind::kPut, call->arguments()[2], record.value));
@@ -249,7 +259,7 @@ Outcome type_command(Call& call) {
     if (found == storage::Lookup::kMustWait) {
         return Outcome::kMustWait;
     }
-    return call.simple(found == storage::Lookup::kFound ? "string" : "none");
+    return call.simple(found == storage::Lookup::kFound ? mvcc::kind_name(record.kind) : "none");
 }
 
 Outcome rename_command(Call& call) {
@@ -264,12 +274,12 @@ Outcome renamenx_command(Call& call) {
 }
 
 Outcome copy_command(Call& call) {
-    CopyOptions options{.replaces = false, .database = call.session().client().database};
+    CopyOptions options{.replaces = false, .database = call.database()};
     const auto error = take_copy_options(call.arguments(), call.hub().options().databases, options);
     if (!error.empty()) {
         return call.fail(error);
     }
-    if (options.database != call.session().client().database) {
+    if (options.database != call.database()) {
         return call.is_in_transaction()
                    ? call.fail("ERR COPY to another database is not supported inside MULTI")
                    : call.await(copy_to_database);
@@ -285,6 +295,9 @@ Outcome copy_command(Call& call) {
 }
 
 Outcome dump(Call& call, const mvcc::Record& record) {
+    if (mvcc::is_collection(record.kind)) {
+        return call.fail("ERR DUMP of a hash or set is not supported; use `kvstore export`");
+    }
     return call.bulk(dump_string(record.value));
 }
 
@@ -320,6 +333,9 @@ Outcome restore_command(Call& call) {
 // ---- OBJECT ----
 
 Outcome object_encoding(Call& call, const mvcc::Record& record) {
+    if (mvcc::is_collection(record.kind)) {
+        return call.bulk(encoding_of(record));
+    }
     if (record.value.size() <= kIntegerDigitsMax && parse_int64(record.value)) {
         return call.bulk("int");
     }
@@ -335,6 +351,10 @@ Outcome object_freq(Call& call, const mvcc::Record& /*record*/) {
 
 Outcome object_idletime(Call& call, const mvcc::Record& record) {
     constexpr std::uint64_t kMillisecondsPerSecond = 1000;
+    if (ProgramRun* const program = call.program()) {
+        return call.integer(static_cast<std::int64_t>(program->workspace().age_ms(record) /
+                                                      kMillisecondsPerSecond));
+    }
     const std::uint64_t written = call.access().age_ms(*call.keyspace(), call[2], record.version);
     const std::uint64_t read = call.hub().accesses().idle_ms(call[2], call.hub().turn_ms());
     return call.integer(
@@ -348,7 +368,7 @@ Outcome object_refcount(Call& call, const mvcc::Record& /*record*/) {
 // clang-format off
 constexpr auto kObjectSubcommands = std::to_array<Subcommand>({
     {"encoding", 3, with_record<object_encoding>,
-     "Returns int, embstr or raw: the name that Redis would use for a key's value"},
+     "Returns the name that Redis would use for the encoding of a key's value"},
     {"freq", 3, with_record<object_freq>,
      "Fails for a key that is present, because kvstore does not count accesses"},
     {"idletime", 3, with_record<object_idletime>,
@@ -363,7 +383,7 @@ constexpr auto kObjectSubcommands = std::to_array<Subcommand>({
 CommandRows generic_commands() {
     // clang-format off
     return {
-        {"copy", -3, kWrite, kGrows | kFlagUnordered, kTwoKeys, Permission::kKeys, copy_command,
+        {"copy", -3, kWrite, kGrows | kFlagUnordered | kFlagMovesPages, kTwoKeys, Permission::kKeys, copy_command,
          "6.2.0", "Writes a key's value and TTL to another key"},
         {"del", -2, kWrite, kFlagWrite, kManyKeys, Permission::kKeys, del_command,
          "1.0.0", "Deletes keys and counts those that existed"},
@@ -375,16 +395,16 @@ CommandRows generic_commands() {
          "2.2.3", "Subcommands that report a key's encoding and idle time", kObjectSubcommands},
         {"remove", -2, kWrite, kFlagWrite, kManyKeys, Permission::kKeys, del_command,
          "1.0.0", "Alias of DEL"},
-        {"rename", 3, kWrite, kFlagWrite, kTwoKeys, Permission::kKeys, rename_command,
+        {"rename", 3, kWrite, kFlagWrite | kFlagMovesPages, kTwoKeys, Permission::kKeys, rename_command,
          "1.0.0", "Moves a value to another key, replacing what is there"},
-        {"renamenx", 3, kWrite, kWritesFast, kTwoKeys, Permission::kKeys, renamenx_command,
+        {"renamenx", 3, kWrite, kWritesFast | kFlagMovesPages, kTwoKeys, Permission::kKeys, renamenx_command,
          "1.0.0", "Moves a value to another key unless that key exists"},
         {"restore", -4, kWrite, kGrows, kOneKey, Permission::kKeys, restore_command,
          "2.6.0", "Writes a key from the output of DUMP"},
         {"touch", -2, kRead, kReadsFast, kManyKeys, Permission::kKeyNames, exists_command,
          "3.2.1", "Counts the named keys that are present, and resets their idle time on this node"},
         {"type", 2, kRead, kInspects, kOneKey, Permission::kKeyNames, type_command,
-         "1.0.0", "Returns string for a key that is present, and otherwise none"},
+         "1.0.0", "Returns string, hash or set, or none for a key that is absent"},
         {"unlink", -2, kWrite, kWritesFast, kManyKeys, Permission::kKeys, del_command,
          "4.0.0", "Alias of DEL; the keys are deleted before the reply"},
     };

@@ -147,6 +147,10 @@ Outcome lcs_command(Call& call) {
     if (found == storage::Lookup::kMustWait || also_found == storage::Lookup::kMustWait) {
         return Outcome::kMustWait;
     }
+    if ((found == storage::Lookup::kFound && first.kind != mvcc::ValueKind::kString) ||
+        (also_found == storage::Lookup::kFound && second.kind != mvcc::ValueKind::kString)) {
+        return call.fail("ERR The specified keys must contain string values");
+    }
     const ByteView b = also_found == storage::Lookup::kFound ? second.value : ByteView();
     LcsOptions options;
     if (const auto error = take_options(call, options); !error.empty()) {

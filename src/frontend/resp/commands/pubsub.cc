@@ -10,8 +10,10 @@
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/program_run.h"
 
 namespace kvstore::resp {
 namespace {
@@ -164,6 +166,22 @@ Outcome publish_command(Call& call) {
     return Outcome::kSubmitted;
 }
 
+// The count is that of the core on which the script runs.
+Outcome publish_in_program(Call& call) {
+    const Message message = message_of_request(call.spec(), call.arguments());
+    if (!may_publish(call.program()->head().channel_rights, message.channel)) {
+        return call.fail(
+            "ERR The user executing the script can't publish to the channel mentioned in the "
+            "command");
+    }
+    if (const Status sendable = check_message(message); !sendable.ok()) {
+        return call.fail(error_text(sendable));
+    }
+    call.program()->publish(message.is_sharded, message.channel, message.text);
+    return call.integer(
+        static_cast<std::int64_t>(call.hub().count_receivers(message.is_sharded, message.channel)));
+}
+
 // ---- PUBSUB ----
 
 using Audience = std::map<Bytes, std::size_t, std::less<>>;  // subscribers by name
@@ -276,13 +294,13 @@ CommandRows pubsub_commands() {
         {"psubscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kPattern>>,
          "2.0.0", "Subscribes to messages and keyspace events by channel pattern"},
         {"publish", 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, publish_command,
-         "2.0.0", "Sends a message to a channel's subscribers on all nodes"},
+         "2.0.0", "Sends a message to a channel's subscribers on all nodes", {}, publish_in_program},
         {"pubsub", -2, kInstant, kAnyState | kFlagPubsub, kNoKeys, Permission::kObserve, run_subcommand,
          "2.8.0", "Subcommands that report the cluster's subscriptions", kPubsubSubcommands},
         {"punsubscribe", -1, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<unsubscribe<Topic::kPattern>>,
          "2.0.0", "Ends subscriptions made by PSUBSCRIBE"},
         {kShardPublish, 3, kInstant, kPublishes, kNoKeys, Permission::kPublish, publish_command,
-         "7.0.0", "Sends a message to a shard channel's subscribers on all nodes"},
+         "7.0.0", "Sends a message to a shard channel's subscribers on all nodes", {}, publish_in_program},
         {"ssubscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kShardChannel>>,
          "7.0.0", "Subscribes to the messages of SPUBLISH by channel name"},
         {"subscribe", -2, kInstant, kSubscribes, kNoKeys, Permission::kLogin, awaited<subscribe<Topic::kChannel>>,

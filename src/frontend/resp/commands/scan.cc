@@ -13,6 +13,7 @@
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/programs/program_run.h"
 
 namespace kvstore::resp {
 namespace {
@@ -26,7 +27,12 @@ constexpr std::size_t kRandomKeys = 1000;
 struct ScanOptions {
     std::int64_t count = kScanCountDefault;
     std::optional<ByteView> pattern;
-    bool wants_strings = true;
+    std::optional<ByteView> type;
+
+    [[nodiscard]] bool accepts(ByteView key, mvcc::ValueKind kind) const {
+        return (!type || equals_ignoring_case(*type, mvcc::kind_name(kind))) &&
+               (!pattern || glob_matches(*pattern, key));
+    }
 };
 
 // Empty: `options` are right. Otherwise the error.
@@ -48,7 +54,7 @@ std::string_view take_scan_options(Arguments arguments, ScanOptions& options) {
         } else if (word == "match") {
             options.pattern = arguments[at + 1];
         } else if (word == "type") {
-            options.wants_strings = equals_ignoring_case(arguments[at + 1], "string");
+            options.type = arguments[at + 1];
         } else {
             return kSyntaxError;
         }
@@ -103,8 +109,7 @@ async::Task<Status> scan(AwaitedCall* call) {
     auto page = co_await call->hub.access().scan(call->context, call->keyspace, std::move(request));
     KVSTORE_CO_TRY_OK(page.status());
     std::erase_if(page->rows, [&options](const mvcc::ScanRow& row) {
-        return !options.wants_strings ||
-               (options.pattern && !glob_matches(*options.pattern, row.key));
+        return !options.accepts(row.key, row.record.kind);
     });
     std::uint64_t next = page->cursor;
     if (page->has_more && next == 0) {
@@ -207,17 +212,69 @@ async::Task<Status> random_key(AwaitedCall* call) {
     co_return Status();
 }
 
+// ---- in scripts ----
+
+// The keys that the caller may list.
+std::vector<mvcc::ListedKey> list_in_program(Call& call,
+                                             const ScanOptions& options,
+                                             std::size_t count_max = SIZE_MAX) {
+    ProgramRun& program = *call.program();
+    const mvcc::ScanRequest range = walk(options.pattern);
+    std::vector<mvcc::ListedKey> found;
+    if (program.permits_range(security::Verb::kList, range.from, range.to)) {
+        found = program.workspace().list(range.from, range.to, count_max);
+    }
+    std::erase_if(found, [&options](const mvcc::ListedKey& listed) {
+        return !options.accepts(listed.key, listed.kind);
+    });
+    return found;
+}
+
+Outcome reply_keys(Call& call, const std::vector<mvcc::ListedKey>& found) {
+    call.reply().array(found.size());
+    for (const mvcc::ListedKey& listed : found) {
+        call.reply().bulk(listed.key);
+    }
+    return Outcome::kReplied;
+}
+
+Outcome keys_in_program(Call& call) {
+    return reply_keys(call, list_in_program(call, {.pattern = call[1], .type = std::nullopt}));
+}
+
+// A cursor would not be valid on the client's node, so one step returns all keys.
+Outcome scan_in_program(Call& call) {
+    ScanOptions options;
+    if (!parse_uint64(call[1])) {
+        return call.fail("ERR invalid cursor");
+    }
+    if (const std::string_view error = take_scan_options(call.arguments(), options);
+        !error.empty()) {
+        return call.fail(error);
+    }
+    call.reply().array(2);
+    call.reply().bulk("0");
+    return reply_keys(call, list_in_program(call, options));
+}
+
+Outcome random_key_in_program(Call& call) {
+    const std::vector<mvcc::ListedKey> found = list_in_program(call, {}, kRandomKeys);
+    return found.empty()
+               ? reply_null(call)
+               : call.bulk(found[call.program()->workspace().random() % found.size()].key);
+}
+
 }  // namespace
 
 CommandRows scan_commands() {
     // clang-format off
     return {
         {"keys", 2, kInstant, kFlagReadonly | kFlagUnordered, kNoKeys, Permission::kKeyNames, awaited<keys>,
-         "1.0.0", "Lists every key of this database that a glob pattern matches"},
+         "1.0.0", "Lists every key of this database that a glob pattern matches", {}, keys_in_program},
         {"randomkey", 1, kInstant, kFlagReadonly | kFlagUnordered, kNoKeys, Permission::kKeyNames, awaited<random_key>,
-         "1.0.0", "Picks a key of this database; the choice is uniform only in small databases"},
+         "1.0.0", "Picks a key of this database; the choice is uniform only in small databases", {}, random_key_in_program},
         {"scan", -2, kInstant, kFlagReadonly | kFlagUnordered, kNoKeys, Permission::kKeyNames, awaited<scan>,
-         "2.8.0", "Lists keys in key order, a page at a time; the cursor is valid on this node only"},
+         "2.8.0", "Lists keys in key order, a page at a time; the cursor is valid on this node only", {}, scan_in_program},
     };
     // clang-format on
 }

@@ -10,6 +10,7 @@
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/program_run.h"
 
 namespace kvstore::resp {
 namespace {
@@ -163,8 +164,12 @@ constexpr auto kSlowlogSubcommands = std::to_array<Subcommand>({
 constexpr std::size_t kKeyOverheadBytes = 64;
 
 Outcome reply_size(Call& call, const mvcc::Record& record) {
-    return call.integer(
-        static_cast<std::int64_t>(call[2].size() + record.value.size() + kKeyOverheadBytes));
+    // The pages of a large collection are not read.
+    constexpr std::size_t kPagedElementBytes = 32;
+    const std::size_t paged =
+        mvcc::pages_id_of(record) != 0 ? collection::length_of(record.value) : 0;
+    return call.integer(static_cast<std::int64_t>(
+        call[2].size() + record.value.size() + kKeyOverheadBytes + (paged * kPagedElementBytes)));
 }
 
 Outcome memory_usage(Call& call) {
@@ -208,6 +213,28 @@ Outcome dbsize_command(Call& call) {
     return count ? call.integer(static_cast<std::int64_t>(*count)) : call.await(count_keys);
 }
 
+Outcome dbsize_in_program(Call& call) {
+    ProgramRun& program = *call.program();
+    const bool may = program.permits_range(security::Verb::kList, {}, {});
+    return call.integer(static_cast<std::int64_t>(may ? program.workspace().count_keys() : 0));
+}
+
+Outcome flushdb_in_program(Call& call) {
+    ProgramRun& program = *call.program();
+    if (!flush_arguments_suit(call)) {
+        return call.syntax_error();
+    }
+    if (!program.workspace().source().is_whole_keyspace()) {
+        program.refuse(
+            {Code::kInvalidArgument,
+             "a database of several shards cannot be flushed in a script or transaction; "
+             "send FLUSHDB on its own"});
+    } else if (program.permits_range(security::Verb::kWrite, {}, {})) {
+        program.workspace().erase_all();
+    }
+    return call.ok();
+}
+
 Outcome flushdb_command(Call& call) {
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
@@ -234,9 +261,10 @@ Outcome flushall_command(Call& call) {
 
 Outcome time_command(Call& call) {
     constexpr std::int64_t kMicrosecondsPerSecond = 1'000'000;
-    const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
-                         call.hub().env().clock.wall_now().time_since_epoch())
-                         .count();
+    const auto since = call.program() != nullptr
+                           ? std::chrono::milliseconds(call.now_ms())
+                           : call.hub().env().clock.wall_now().time_since_epoch();
+    const auto now = std::chrono::duration_cast<std::chrono::microseconds>(since).count();
     call.reply().array(2);
     call.reply().bulk(std::to_string(now / kMicrosecondsPerSecond));
     call.reply().bulk(std::to_string(now % kMicrosecondsPerSecond));
@@ -289,11 +317,11 @@ CommandRows server_commands() {
         {"compactlog", 1, kInstant, kAdministers, kNoKeys, Permission::kOperate, awaited<save>,
          "7.0.0", "Alias of SAVE"},
         {"dbsize", 1, kInstant, kReadsFast | kFlagUnordered, kNoKeys, Permission::kAllKeyNames, dbsize_command,
-         "1.0.0", "Counts the keys of this database"},
+         "1.0.0", "Counts the keys of this database", {}, dbsize_in_program},
         {"flushall", -1, kWrite, kFlagWrite | kFlagUnordered, kNoKeys, Permission::kAllDatabases, flushall_command,
          "1.0.0", "Empties every Redis database, including the keyspace default"},
         {"flushdb", -1, kWrite, kFlagWrite, kNoKeys, Permission::kKeys, flushdb_command,
-         "1.0.0", "Empties this database"},
+         "1.0.0", "Empties this database", {}, flushdb_in_program},
         {"function", -2, kInstant, kFlagNoscript, kNoKeys, Permission::kLogin, run_subcommand,
          "7.0.0", "Compatibility only: no functions can be loaded", kFunctionSubcommands},
         {"lastsave", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kObserve, lastsave_command,
@@ -311,7 +339,7 @@ CommandRows server_commands() {
         {"swapdb", 3, kInstant, kFlagWrite | kFlagFast, kNoKeys, Permission::kLogin, swapdb_command,
          "4.0.0", "Not supported: always returns an error"},
         {"time", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kLogin, time_command,
-         "2.6.0", "Returns this node's clock as Unix seconds and microseconds"},
+         "2.6.0", "Returns this node's clock as Unix seconds and microseconds", {}, time_command},
     };
     // clang-format on
 }

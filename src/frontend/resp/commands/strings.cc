@@ -4,6 +4,7 @@
 #include <limits>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
@@ -23,6 +24,10 @@ constexpr std::string_view kTooLongHere =
     "ERR string exceeds maximum allowed size (proto-max-bulk-len); --limits-value-bytes-max of the "
     "server allows more";
 constexpr std::int64_t kStringBytesMax = 512LL << 20U;
+
+bool is_string(const mvcc::Record& record) {
+    return record.kind == mvcc::ValueKind::kString;
+}
 
 // ---- outcomes ----
 
@@ -63,6 +68,7 @@ struct StringOptions {
     mvcc::ExpiryMode expiry = mvcc::ExpiryMode::kClear;
     TimeForm form = TimeForm::kSeconds;
     ByteView time;
+    ByteView compared;
 };
 
 enum class OptionsOf : std::uint8_t { kSet, kGetex };
@@ -128,6 +134,14 @@ bool take_option(Call& call, std::size_t& at, OptionsOf of, StringOptions& optio
             options.condition = wanted;
             return is_free;
         }
+        const bool is_equal = equals_ignoring_case(word, "ifeq");
+        if ((is_equal || equals_ignoring_case(word, "ifne")) && at + 1 < call.size()) {
+            options.compared = call[++at];
+            return std::exchange(options.condition,
+                                 is_equal ? mvcc::ConditionKind::kValue
+                                          : mvcc::ConditionKind::kAbsentOrValueNot) ==
+                   mvcc::ConditionKind::kNone;
+        }
     }
     return take_expiry_option(call, at, of, options);
 }
@@ -192,7 +206,9 @@ std::optional<std::size_t> measure_values(Call& call) {
 Outcome get_command(Call& call) {
     mvcc::Record record;
     switch (call.find(0, call[1], &record)) {
-        case storage::Lookup::kFound: call.reply().bulk(record.value); break;
+        case storage::Lookup::kFound:
+            is_string(record) ? call.reply().bulk(record.value) : call.reply().error(kWrongType);
+            break;
         case storage::Lookup::kAbsent: call.reply().null(); break;
         case storage::Lookup::kMustWait: return Outcome::kMustWait;
     }
@@ -213,15 +229,18 @@ Outcome mget_command(Call& call) {
             if (!size) {
                 return Outcome::kMustWait;
             }
-            if (const Status room = call.session().account()->make_room(*size); !room.ok()) {
-                reply.resize(mark);
-                return call.fail(error_text(room));
+            const std::size_t written = reply.size() - mark;
+            if (!call.make_room(*size)) {
+                reply.erase(mark, written);
+                return Outcome::kReplied;
             }
             reply.reserve(mark + *size);
         }
         mvcc::Record record;
         switch (call.find(i - 1, call[i], &record)) {
-            case storage::Lookup::kFound: call.reply().bulk(record.value); break;
+            case storage::Lookup::kFound:
+                is_string(record) ? call.reply().bulk(record.value) : call.reply().null();
+                break;
             case storage::Lookup::kAbsent: call.reply().null(); break;
             case storage::Lookup::kMustWait: return Outcome::kMustWait;
         }
@@ -244,6 +263,9 @@ Outcome getrange_command(Call& call) {
         case storage::Lookup::kFound: break;
         case storage::Lookup::kAbsent: return call.bulk({});
         case storage::Lookup::kMustWait: return Outcome::kMustWait;
+    }
+    if (!is_string(record)) {
+        return call.fail(kWrongType);
     }
     const auto size = static_cast<std::int64_t>(record.value.size());
     const bool is_empty = size == 0 || (*from < 0 && *to < 0 && *from > *to);
@@ -270,7 +292,7 @@ Outcome set_command(Call& call) {
         }
     }
     Operation operation = operation_on(OperationKind::kPut, call[1], call[2]);
-    operation.condition.kind = options.condition;
+    operation.condition = {.kind = options.condition, .value = options.compared};
     operation.wants_previous = options.is_get;
     operation.expiry_mode = options.expiry;
     if (options.expiry == mvcc::ExpiryMode::kAt) {
@@ -300,7 +322,7 @@ Outcome mset_command(Call& call) {
 }
 
 Outcome msetnx_command(Call& call) {
-    if (call.is_in_transaction()) {
+    if (call.is_in_transaction() && call.program() == nullptr) {
         return call.fail("ERR MSETNX is not supported inside MULTI");
     }
     return set_many(call, mvcc::ConditionKind::kAbsent, kReplyHeld);
@@ -318,6 +340,32 @@ Outcome getdel_command(Call& call) {
     return call.write(operation, kReplyPrevious);
 }
 
+Outcome delete_if(Call& call, mvcc::ConditionKind kind, ByteView value) {
+    Operation operation = operation_on(OperationKind::kDelete, call[1]);
+    operation.condition = {.kind = kind, .value = value};
+    return call.write(operation, kReplyNumber);
+}
+
+Outcome delifeq_command(Call& call) {
+    return delete_if(call, mvcc::ConditionKind::kValue, call[2]);
+}
+
+Outcome delex_command(Call& call) {
+    if (call.size() == 2) {
+        return delete_if(call, mvcc::ConditionKind::kNone, {});
+    }
+    if (call.size() != 4) {
+        return call.fail(wrong_arity_text(call.name()));
+    }
+    if (equals_ignoring_case(call[2], "ifeq")) {
+        return delete_if(call, mvcc::ConditionKind::kValue, call[3]);
+    }
+    if (equals_ignoring_case(call[2], "ifne")) {
+        return delete_if(call, mvcc::ConditionKind::kValueNot, call[3]);
+    }
+    return call.fail("ERR Invalid condition. Use IFEQ or IFNE; digests are not supported");
+}
+
 Outcome getex_command(Call& call) {
     StringOptions options;
     for (std::size_t at = 2; at < call.size(); ++at) {
@@ -330,7 +378,8 @@ Outcome getex_command(Call& call) {
     if (options.expiry == mvcc::ExpiryMode::kAt) {
         const std::string error = wrong_time(call, options.time, options.form, operation);
         if (!error.empty()) {
-            const Operation look = operation_on(OperationKind::kGet, call[1]);
+            Operation look = operation_on(OperationKind::kGet, call[1]);
+            look.wants_previous = true;
             return call.write(look, kReplyWrongTime, error == kNotAnInteger ? 0 : 1);
         }
         operation.kind = OperationKind::kSetExpiry;
@@ -431,6 +480,10 @@ CommandRows string_commands() {
          "1.0.0", "Subtracts 1 from a counter"},
         {"decrby", 3, kWrite, kGrowsFast, kOneKey, Permission::kKeys, decrby_command,
          "1.0.0", "Subtracts an integer from a counter"},
+        {"delex", -2, kWrite, kWritesFast, kOneKey, Permission::kKeys, delex_command,
+         "8.4.0", "Deletes a key, optionally only if its value equals or differs from a given one"},
+        {"delifeq", 3, kWrite, kWritesFast, kOneKey, Permission::kKeys, delifeq_command,
+         "7.0.0", "Deletes a key if it has the given value, as in Valkey"},
         {"get", 2, kRead, kReadsFast, kOneKey, Permission::kKeys, get_command,
          "1.0.0", "Reads one value"},
         {"getdel", 2, kWrite, kWritesFast, kOneKey, Permission::kKeys, getdel_command,
@@ -463,7 +516,7 @@ CommandRows string_commands() {
          "1.0.0", "Creates a key unless it exists"},
         {"setrange", 4, kWrite, kGrows, kOneKey, Permission::kKeys, setrange_command,
          "2.2.0", "Writes bytes at an offset of a value, padding it with zeros if needed"},
-        {"strlen", 2, kRead, kReadsFast, kOneKey, Permission::kKeys, with_record<value_length, reply_integer<0>>,
+        {"strlen", 2, kRead, kReadsFast, kOneKey, Permission::kKeys, with_record<of_string<value_length>, reply_integer<0>>,
          "2.2.0", "Returns a value's size in bytes"},
         {"substr", 4, kRead, kFlagReadonly, kOneKey, Permission::kKeys, getrange_command,
          "1.0.0", "Alias of GETRANGE"},

@@ -56,6 +56,42 @@ Status check_queued(Call& call) {
     return {};
 }
 
+// Whether EXEC runs the queue as a program. Errors: it has to, and cannot.
+Result<bool> choose_program(Session& session) {
+    // A larger one takes the plain way if it can, whose limits are higher.
+    constexpr std::size_t kOptionalProgramBytesMax = 4U << 20U;
+    const TransactionQueue& queue = session.transaction();
+    if (!queue.has_any(kFlagProgram)) {
+        const bool prefers = queue.has_any(kFlagMovesPages)
+                                 ? moves_by_program(session)
+                                 : session.pipeline().has_programs() && !session.has_request();
+        return prefers && queue.has_keys() && queue.byte_count() <= kOptionalProgramBytesMax &&
+               queue.find_plain_write() == nullptr;
+    }
+    KVSTORE_TRY_OK(session.hub().access().check_programs(
+        *session.keyspace(), "a transaction with a script, hash or set"));
+    if (const CommandSpec* const plain = queue.find_plain_write()) {
+        return Status(
+            Code::kInvalidArgument,
+            upper_case(plain->name) +
+                " cannot share a transaction with a script, hash or set; send it on its own");
+    }
+    return true;
+}
+
+bool must_wait_for_earlier(Session& session, bool is_program) {
+    const TransactionQueue& queue = session.transaction();
+    const kv::Keyspace& keyspace = *session.keyspace();
+    // What one shard does not order waits for everything before it.
+    if (!queue.has_keys() || queue.is_unordered() || session.has_request() ||
+        (is_program && keyspace.is_dropped())) {
+        return true;
+    }
+    return is_program
+               ? !session.pipeline().may_start(route_of(keyspace, queue.steps(), queue.watched()))
+               : session.pipeline().has_programs() || queue.may_span_shards(keyspace);
+}
+
 Outcome multi_command(Call& call) {
     if (call.session().transaction().is_open()) {
         return call.fail("ERR MULTI calls can not be nested");
@@ -88,17 +124,20 @@ Outcome exec_command(Call& call) {
             "EXECABORT Transaction discarded: CLIENT REQUEST covers one database, so it cannot be "
             "combined with FLUSHALL or with WATCH in another database");
     }
-    // What one shard does not order waits for everything before it.
-    if (session.has_slots() &&
-        (!queue.has_keys() || queue.is_unordered() || session.has_request() ||
-         queue.may_span_shards(*session.keyspace()))) {
+    const Result<bool> is_program = choose_program(session);
+    if (!is_program.ok()) {
+        queue.close();
+        return call.fail("EXECABORT Transaction discarded: " +
+                         std::string(is_program.status().message()));
+    }
+    if (session.has_slots() && must_wait_for_earlier(session, *is_program)) {
         return Outcome::kNotNow;
     }
     if (const Status may = check_queued(call); !may.ok()) {
         queue.close();
         return call.fail(error_text(may));
     }
-    auto transaction = std::make_unique<Transaction>(call.hub(), session, queue);
+    auto transaction = std::make_unique<Transaction>(call.hub(), session, queue, *is_program);
     queue.close();
     if (leaves_database(call, *transaction)) {
         return call.fail(

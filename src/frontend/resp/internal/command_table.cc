@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 
@@ -125,7 +126,14 @@ std::string subcommand_error(const CommandSpec& spec, Arguments arguments) {
     return {};
 }
 
-KeyPositions::KeyPositions(const CommandSpec& spec, std::size_t size) {
+KeyPositions::KeyPositions(const CommandSpec& spec, Arguments arguments) {
+    const std::size_t size = arguments.size();
+    if (const auto count_at = static_cast<std::size_t>(spec.keys.count_at); count_at != 0) {
+        first_ = count_at + 1;
+        const std::uint64_t count = parse_uint64(arguments[count_at]).value_or(0);
+        count_ = count <= size - first_ ? count : 0;
+        return;
+    }
     if (spec.keys.first == 0) {
         return;
     }

@@ -33,7 +33,7 @@ public:
 // The positions of the keys in a request that suits the command.
 class KeyPositions {
 public:
-    KeyPositions(const CommandSpec& spec, std::size_t size);
+    KeyPositions(const CommandSpec& spec, Arguments arguments);
     [[nodiscard]] std::size_t count() const { return count_; }
     [[nodiscard]] std::size_t at(std::size_t number) const { return first_ + (number * step_); }
 

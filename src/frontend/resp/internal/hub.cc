@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "frontend/resp/programs/program_run.h"
 
 namespace kvstore::resp {
 namespace {
@@ -70,6 +71,7 @@ Hub::Hub(access::Access& access,
       connections_open_(
           registry.add_gauge("kvstore_resp_connections_open", "Open Redis client connections.")) {
     assembly_->hubs[env().cores.self().value()] = this;
+    access_.set_program_runner(this);
     KVSTORE_ASSERT(options_.all_nodes != nullptr);
     if (home == nullptr) {
         serve_broadcasts(*this);
@@ -152,15 +154,30 @@ async::Task<void> Hub::stop() {
     request_timer_.cancel();
     idle_timer_.cancel();
     are_timers_over_ = true;
+    scripts_.begin_stop();
     for_each_session([](Session& session) { session.close_now(); });
     if (session_count_ > 0 || taken_slot_count_ > 0) {
         co_await idle_;
+    }
+    if (is_only()) {
+        co_await stop_programs();
     }
     co_await notifications_.stop();
     co_await publisher_.stop();
     if (access_.is_home()) {
         co_await stop_serving_broadcasts(this);
     }
+}
+
+async::Task<void> Hub::stop_programs() {
+    access_.set_program_runner(/*runner=*/nullptr);
+    if (!programs_.is_closing()) {
+        co_await programs_.close();
+    }
+}
+
+void Hub::run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) {
+    ProgramRun(*this, workspace, program).run(reply);
 }
 
 void Hub::note_idle() {
@@ -244,7 +261,7 @@ bool Hub::send_read(Slot& slot, replication::ReadOrder order) {
         return false;
     }
     const Arguments arguments = slot.arguments.views();
-    const KeyPositions positions(*slot.spec, arguments.size());
+    const KeyPositions positions(*slot.spec, arguments);
     for (std::size_t i = 0; i < positions.count(); ++i) {
         scratch_keys_.push_back(arguments[positions.at(i)]);
     }
@@ -271,7 +288,7 @@ void Hub::answer_read(Slot& slot, std::span<const LoadedRecord> records) {
 
 async::Task<void> Hub::run_load(Slot* slot) {
     const Arguments arguments = slot->arguments.views();
-    const KeyPositions positions(*slot->spec, arguments.size());
+    const KeyPositions positions(*slot->spec, arguments);
     std::vector<Bytes> keys;
     keys.reserve(positions.count());
     for (std::size_t i = 0; i < positions.count(); ++i) {
@@ -577,6 +594,10 @@ async::Task<std::size_t> RespServer::move_sessions(env::CoreId from,
 
 async::Task<void> RespServer::stop() {
     return hub_->stop();
+}
+
+async::Task<void> RespServer::stop_programs() {
+    return hub_->stop_programs();
 }
 
 }  // namespace kvstore::resp

@@ -32,6 +32,7 @@
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
+#include "frontend/resp/programs/scripts.h"
 #include "frontend/resp/reply_writer.h"
 #include "frontend/resp/server.h"
 #include "kv/types/request_meter.h"
@@ -99,7 +100,7 @@ struct Totals {
 
 // Lifetime  Owned by the server. stop() before destruction.
 // Runs on   One core.
-class Hub final : public ErrorCounter, private access::RulesListener {
+class Hub final : public ErrorCounter, private access::RulesListener, private kv::ProgramRunner {
 public:
     // `home` is the home core's hub; null on the home core.
     Hub(access::Access& access,
@@ -113,12 +114,15 @@ public:
 
     std::unique_ptr<env::ConnectionHandler> accept(env::Connection& connection);
     async::Task<void> stop();
+    // As RespServer::stop_programs().
+    async::Task<void> stop_programs();
 
     [[nodiscard]] access::Access& access() { return access_; }
     [[nodiscard]] env::Env& env() { return access_.env(); }
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
+    [[nodiscard]] Scripts& scripts() { return scripts_; }
     // Whether the cluster takes commands over several shards, and request ids.
     [[nodiscard]] bool has_transactions() { return access_.level() > kFirstLevel; }
     // Whether a write takes effect inside its proposal.
@@ -256,6 +260,8 @@ private:
     std::vector<MovingSession> release_sessions(env::CoreId to, env::MoveOrder order);
     void adopt(MovingSession moving);
     void on_rules_changed() override;
+    void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override;
+    async::Gate& gate() override { return programs_; }
     void resume_sessions();
     void end_overdue_requests();
     void end_idle_sessions();
@@ -271,6 +277,8 @@ private:
     Notifications notifications_;
     Publisher publisher_;
     Delivery delivery_;
+    Scripts scripts_{*this};
+    async::Gate programs_{access_.env().scheduler};
     const std::shared_ptr<Assembly> assembly_;
     bool is_stopping_ = false;
     bool are_timers_over_ = false;  // another core may still ask for a pause or a timeout

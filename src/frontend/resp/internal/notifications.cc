@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "collection/header.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/session.h"
@@ -206,11 +207,29 @@ void Notifications::announce_put(const Database& database, const kv::WatchEvent&
         case Cause::kCopiedTo: say(EventClasses::kGeneric, "copy_to"); break;
         case Cause::kMovedFrom:
         case Cause::kNone:
+            if (mvcc::is_collection(event.record.kind)) {
+                announce_collection(database, event);
+                break;
+            }
             say(EventClasses::kString, "set");
             if (expires) {
                 say(EventClasses::kGeneric, "expire");
             }
             break;
+    }
+}
+
+void Notifications::announce_collection(const Database& database, const kv::WatchEvent& event) {
+    // A script can repeat a command millions of times.
+    constexpr std::uint32_t kRepeatsMax = 10'000;
+    const char of_type =
+        event.record.kind == mvcc::ValueKind::kHash ? EventClasses::kHash : EventClasses::kSet;
+    for (const collection::EventRun& run : collection::events_of(event.record.value)) {
+        const char of_event =
+            run.event == collection::Event::kRestore ? EventClasses::kGeneric : of_type;
+        for (std::uint32_t i = 0; i < std::min(run.count, kRepeatsMax); ++i) {
+            announce(database, of_event, collection::event_name(run.event), event.key);
+        }
     }
 }
 

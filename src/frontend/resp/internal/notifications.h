@@ -83,6 +83,7 @@ private:
     Progress on_events(unsigned database, std::span<const kv::WatchEvent> events) override;
     void on_gap(unsigned database) override;
     void announce_put(const Database& database, const kv::WatchEvent& event);
+    void announce_collection(const Database& database, const kv::WatchEvent& event);
     void announce(const Database& database, char event_class, std::string_view event, ByteView key);
     // On `channel_`, to the subscribers that may list `key`.
     void publish(const Database& database, ByteView key, ByteView message);

@@ -6,6 +6,7 @@
 #include "base/planted_bug.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/slot_program.h"
 
 namespace kvstore::resp {
 namespace {
@@ -87,6 +88,9 @@ void Pipeline::push_reply(ByteView reply) {
 }
 
 bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
+    if (programs_ > 0 && spec.kind != CommandKind::kInstant && !spec.has(kFlagEndsMulti)) {
+        return may_follow_programs(spec) && run_program(spec, arguments) == Outcome::kSubmitted;
+    }
     if (spec.kind == CommandKind::kRead && (pending_writes_ > 0 || reads_in_turn_ > 0)) {
         defer(spec, arguments);
         return true;
@@ -221,7 +225,8 @@ void Pipeline::defer(const CommandSpec& spec, Arguments arguments) {
     if (is_in_order && session_.keyspace()->shards().front()->is_far() &&
         !planted_bug(PlantedBug::kCoreReadsTheNewest)) {
         // An uncertain read before it may be a transaction that is not proposed yet.
-        if (uncertain_reads_ == 0 && hub_.send_read(slot, replication::ReadOrder::kInTurn)) {
+        if (uncertain_reads_ == 0 && !spec.has(kFlagProgram) &&
+            hub_.send_read(slot, replication::ReadOrder::kInTurn)) {
             slot.state = Slot::State::kRunning;
             slot.is_read_in_turn = true;
             ++reads_in_turn_;
@@ -236,7 +241,8 @@ void Pipeline::defer(const CommandSpec& spec, Arguments arguments) {
 }
 
 bool Pipeline::may_read_across(const CommandSpec& spec, std::size_t size) const {
-    const bool is_of_one_key = spec.keys.first == spec.keys.last || size == 2;
+    const bool is_of_one_key =
+        (spec.keys.first == spec.keys.last && spec.keys.count_at == 0) || size == 2;
     return spec.kind != CommandKind::kRead || (is_of_one_key && uncertain_reads_ == 0);
 }
 
@@ -273,7 +279,9 @@ void Pipeline::load(const CommandSpec& spec, Arguments arguments) {
 void Pipeline::load(Slot& slot) {
     slot.state = Slot::State::kRunning;
     hold_writes_behind(slot);
-    if (hub_.is_only() || !hub_.send_read(slot, replication::ReadOrder::kAtOnce)) {
+    if (slot.spec->has(kFlagProgram)) {
+        async::spawn(slot.program().read());
+    } else if (hub_.is_only() || !hub_.send_read(slot, replication::ReadOrder::kAtOnce)) {
         async::spawn(hub_.run_load(&slot));
     }
 }
@@ -413,6 +421,9 @@ Outcome Pipeline::propose(const CommandSpec& spec,
 
 Outcome Pipeline::propose_transaction(Slot& slot) {
     Transaction& transaction = *slot.transaction;
+    if (transaction.is_program()) {
+        return propose_program(slot);
+    }
     transaction.plan(session_);
     if (!transaction.has_command()) {
         slot.on_command({});

@@ -49,7 +49,8 @@ public:
     };
     // For the writes of a run. Requires: has_room().
     [[nodiscard]] Room room_for_writes(const Options& options) const {
-        return {.commands = uncertain_reads_ == 0 ? options.commands_waiting_max - size_ : 0,
+        return {.commands =
+                    uncertain_reads_ + programs_ == 0 ? options.commands_waiting_max - size_ : 0,
                 .bytes = options.waiting_bytes_max - held_bytes_ - expected_bytes_};
     }
     // Whether a read of `size` arguments may read the rows itself. On another core than the
@@ -88,6 +89,15 @@ public:
                     std::unique_ptr<Transaction> transaction,
                     Transaction::Comparison comparison);
 
+    // ---- programs (pipeline_programs.cc) ----
+
+    [[nodiscard]] bool has_programs() const { return programs_ > 0; }
+    [[nodiscard]] bool may_start(const ProgramRoute& route) const;
+    // Call::run_as_program(). Requires: the database can run programs.
+    Outcome run_program(const CommandSpec& spec, Arguments arguments);
+    // To be called right before the slot of a program is finished.
+    void on_program_done();
+
     // ---- progress of a slot ----
 
     // Plans and proposes the slot's transaction.
@@ -114,6 +124,9 @@ private:
     Slot& push_slot(const CommandSpec& spec, Slot::State state);
     Slot& push_read(const CommandSpec& spec, Arguments arguments, Slot::State state);
     Slot& push_write(const CommandSpec& spec);
+    [[nodiscard]] bool may_follow_programs(const CommandSpec& spec) const;
+    Outcome propose_program(Slot& slot);
+    void submit_program(Slot& slot, const ProgramRoute& route, txn::RequestId request);
     void pop_first();
     void drain();
     void defer(const CommandSpec& spec, Arguments arguments);
@@ -144,6 +157,9 @@ private:
     Slot* last_ = nullptr;
     std::size_t size_ = 0;
     std::size_t pending_writes_ = 0;
+    std::size_t programs_ = 0;     // among those
+    ShardId programs_shard_;       // of all of them; 0: they are of several
+    bool has_open_ended_ = false;  // one of them may use keys that it does not name
     std::size_t deferred_reads_ = 0;
     // Reads whose moment is not settled when the next command is parsed, since they may have to
     // wait for the disk or for another shard. Later writes wait, or such a read could see them.

@@ -25,6 +25,12 @@ void run_handler(Session& session, const Request& request, const LoadedRecord& r
     Call call(hub, session, *request.spec, request.arguments(), session.writer(output));
     call.use_loaded({&record, 1});
     const Outcome outcome = request.spec->handler(call);
+    if (outcome == Outcome::kMustWait) {
+        KVSTORE_ASSERT(request.spec->has(kFlagProgram));  // for its pages
+        output.resize(mark);
+        session.pipeline().load(*request.spec, request.arguments());
+        return;
+    }
     KVSTORE_ASSERT(outcome == Outcome::kReplied);  // reads do nothing else
     if (output.size() > mark && output[mark] == '-') {
         ++hub.statistics_of(*request.spec).failed_calls;
@@ -50,15 +56,18 @@ std::size_t reply_to_reads(Session& session, Requests requests, const LoadedReco
     for (const Request& request : requests) {
         const LoadedRecord& record = records[done++];
         // The commonest read of all is answered without the call of its handler.
-        if (request.spec == get && record && record->value.size() <= kShortValueBytesMax) {
+        if (request.spec == get && record && record->kind == mvcc::ValueKind::kString &&
+            record->value.size() <= kShortValueBytesMax) {
             end = store_bulk(end, record->value);
             accesses.note(first_key(request));
             ++hits;
             continue;
         }
         flush(std::exchange(end, replies.data()));
+        // Looking up its pages ends the views of the later records.
+        const bool has_pages = record && mvcc::pages_id_of(*record) != 0;
         run_handler(session, request, record);
-        if (!session.can_parse()) {
+        if (has_pages || session.has_slots() || !session.can_parse()) {
             break;
         }
     }

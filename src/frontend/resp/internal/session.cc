@@ -307,7 +307,11 @@ std::optional<std::size_t> Session::try_run(Requests requests, std::size_t begin
         writer(connection_.output()).status(*outage);
         return 1;
     }
-    return run_reads(*this, requests);
+    const std::size_t count = run_reads(*this, requests);
+    if (has_slots()) {
+        barrier_.revoke();
+    }
+    return count;
 }
 
 // Returns: false if the request has to wait.
@@ -426,8 +430,9 @@ bool Session::dispatch(const CommandSpec* spec, Arguments arguments) {
         return true;
     }
     // CLIENT PAUSE WRITE delays a write before it is queued, and an EXEC that has queued writes.
-    if (pause_ == Pause::kWrites && (spec->has(kFlagWrite) || (spec->kind == CommandKind::kWrite &&
-                                                               transaction_.has_writes()))) {
+    if (pause_ == Pause::kWrites &&
+        (spec->has(kFlagWrite | kFlagMayWrite) ||
+         (spec->kind == CommandKind::kWrite && transaction_.has_writes()))) {
         is_write_next_ = true;
         return false;
     }

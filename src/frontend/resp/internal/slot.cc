@@ -8,6 +8,7 @@
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/transaction.h"
+#include "frontend/resp/programs/slot_program.h"
 
 namespace kvstore::resp {
 namespace {
@@ -27,6 +28,13 @@ Slot::Slot(Hub& hub) : answer{.reply = ReplyWriter(reply, Protocol::kResp2, &hub
 
 Slot::~Slot() = default;
 
+SlotProgram& Slot::program() {
+    if (program_ == nullptr) {
+        program_ = std::make_unique<SlotProgram>(hub_, *this);
+    }
+    return *program_;
+}
+
 Session* Slot::listener() const {
     return session != nullptr && !session->is_evicted() ? session : nullptr;
 }
@@ -36,7 +44,7 @@ void Slot::on_operation(std::size_t at, const mvcc::OperationResult& result) {
     if (transaction != nullptr) {
         transaction->on_operation(listener(), at, result);
     } else if (listener() != nullptr) {
-        finisher->on_operation(answer, at, result);
+        finisher->finish(answer, at, result);
     }
 }
 
@@ -161,7 +169,8 @@ void Slot::count_outcome() {
     if (reply.size() > step_begin_ && reply[step_begin_] == '-') {
         ++hub_.statistics_of(*spec).failed_calls;
         kv::note_error(span, hub_.last_error());
-    } else if (spec->has(kFlagWrite) || (transaction != nullptr && transaction->has_written())) {
+    } else if (spec->has(kFlagWrite | kFlagMayWrite) ||
+               (transaction != nullptr && transaction->has_written())) {
         hub_.count_write();
     }
 }

@@ -18,6 +18,7 @@ namespace kvstore::resp {
 
 class Hub;
 class Session;
+class SlotProgram;
 class Transaction;
 
 // A command that was not answered yet, or was answered before its turn. One slot also stands for
@@ -58,6 +59,8 @@ public:
         step_ = step_begin_ = dropped_count_ = ok_steps_end_ = 0;
     }
 
+    [[nodiscard]] SlotProgram& program();
+
     // The reply is complete: takes its turn in the session, or, without one, is released.
     void finish();
     // The session that waits for the reply; null when it has closed or was evicted.
@@ -75,7 +78,7 @@ public:
     const CommandSpec* spec = nullptr;
     const Finisher* finisher = nullptr;
     OwnedArguments arguments;
-    kv::KeyspaceHandle keyspace;  // of a deferred read
+    kv::KeyspaceHandle keyspace;  // of a deferred read, or a program
     ShardId shard;                // of a write; 0: kv tells the session what it has seen
     Bytes reply;
     Answer answer;
@@ -90,9 +93,10 @@ private:
     void count_outcome();
 
     Hub& hub_;
-    std::vector<RunStep> steps_;     // empty: it is no run
-    std::size_t step_ = 0;           // whose outcome comes next
-    std::size_t step_begin_ = 0;     // of its reply
+    std::unique_ptr<SlotProgram> program_;  // made at its first use
+    std::vector<RunStep> steps_;            // empty: it is no run
+    std::size_t step_ = 0;                  // whose outcome comes next
+    std::size_t step_begin_ = 0;            // of its reply
     std::size_t dropped_count_ = 0;  // of the steps from there on that met a dropped keyspace
     // The steps before this one answer a plain put with OK, and none is the last. Such outcomes
     // are only counted, from `step_` on, until another one arrives.

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/programs/program_run.h"
 
 namespace kvstore::resp {
 
@@ -15,9 +16,8 @@ void TransactionQueue::add(const CommandSpec& spec, Arguments arguments) {
     step.spec = &spec;
     step.arguments.assign(arguments);
     has_keys_ = has_keys_ || spec.kind == CommandKind::kWrite ||
-                (spec.kind == CommandKind::kRead && spec.keys.first != 0);
-    has_writes_ = has_writes_ || spec.has(kFlagWrite);
-    is_unordered_ = is_unordered_ || spec.has(kFlagUnordered);
+                (spec.kind == CommandKind::kRead && spec.keys.has_any());
+    flags_ |= spec.flags;
     byte_count_ += step.arguments.byte_count() + sizeof(TransactionStep);
 }
 
@@ -50,7 +50,7 @@ bool TransactionQueue::may_span_shards(const kv::Keyspace& keyspace) const {
             return true;  // it writes all keys
         }
         const Arguments arguments = step.arguments.views();
-        const KeyPositions positions(*step.spec, arguments.size());
+        const KeyPositions positions(*step.spec, arguments);
         for (std::size_t i = 0; i < positions.count(); ++i) {
             if (is_elsewhere(arguments[positions.at(i)])) {
                 return true;
@@ -72,9 +72,53 @@ bool TransactionQueue::reaches_beyond(const kv::Keyspace& keyspace) const {
     return std::ranges::any_of(watched_, is_beyond) || std::ranges::any_of(steps_, flushes_all);
 }
 
+const CommandSpec* TransactionQueue::find_plain_write() const {
+    const auto found = std::ranges::find_if(steps_, [](const TransactionStep& step) {
+        return step.spec->kind == CommandKind::kWrite && !step.belongs_to_program();
+    });
+    return found != steps_.end() ? found->spec : nullptr;
+}
+
 void TransactionQueue::unwatch() {
     watched_.clear();
     watched_bytes_ = 0;
+}
+
+// ---- as a program ----
+
+bool TransactionStep::belongs_to_program() const {
+    return runs_in_programs(*spec) &&
+           (spec->keys.has_any() || spec->permission == Permission::kKeys ||
+            spec->permission == Permission::kAllKeyNames);
+}
+
+ProgramRoute route_of(const kv::Keyspace& keyspace,
+                      const std::deque<TransactionStep>& steps,
+                      const std::vector<WatchedKey>& watched) {
+    ProgramRoute route{.keyspace = keyspace};
+    for (const TransactionStep& step : steps) {
+        if (step.belongs_to_program()) {
+            route.add(*step.spec, step.arguments.views());
+        }
+    }
+    for (const WatchedKey& key : watched) {
+        if (key.keyspace.get() == &keyspace) {
+            route.add(key.key);
+        }
+    }
+    return route;
+}
+
+std::size_t Transaction::take_program_reply(std::size_t from, ByteView reply) {
+    while (from < steps_.size() && !steps_[from].belongs_to_program()) {
+        ++from;
+    }
+    if (from < steps_.size()) {
+        steps_[from].reply = reply;
+        hub_.count_call(*steps_[from].spec);
+        note_done(steps_[from]);
+    }
+    return from + 1;
 }
 
 // ---- plan ----
@@ -95,7 +139,7 @@ void TransactionStep::plan(const mvcc::Operation& operation,
     number = with_number;
 }
 
-Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue)
+Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue, bool is_program)
     : hub_(hub),
       keyspace_(session.keyspace()),
       request_(session.request()),
@@ -106,7 +150,8 @@ Transaction::Transaction(Hub& hub, Session& session, TransactionQueue& queue)
       queued_bytes_(queue.byte_count()),
       has_keys_(queue.has_keys()),
       is_unordered_(queue.is_unordered()),
-      has_writes_(queue.has_writes()) {}
+      has_writes_(queue.has_writes()),
+      is_program_(is_program) {}
 
 Transaction::Comparison Transaction::compare_elsewhere(const kv::CallContext& context) const {
     bool must_load = false;
@@ -159,7 +204,7 @@ void Transaction::plan_step(Session& session, TransactionStep& step) {
 
 void Transaction::plan_reads(Session& session, TransactionStep& step) {
     const Arguments arguments = step.arguments.views();
-    const KeyPositions positions(*step.spec, arguments.size());
+    const KeyPositions positions(*step.spec, arguments);
     const bool reads = step.spec->kind == CommandKind::kRead;
     for (std::size_t i = 0; reads && i < positions.count(); ++i) {
         command_.operations.push_back(
@@ -183,7 +228,7 @@ ByteView Transaction::first_key() const {
     }
     for (const TransactionStep& step : steps_) {
         const Arguments arguments = step.arguments.views();
-        const KeyPositions positions(*step.spec, arguments.size());
+        const KeyPositions positions(*step.spec, arguments);
         if (positions.count() > 0) {
             return arguments[positions.at(0)];
         }
@@ -207,7 +252,7 @@ void Transaction::on_operation(Session* session,
     const bool is_last = at + 1 == step.first_operation + step.operation_count;
     if (step.finisher != nullptr) {
         Answer answer{.reply = ReplyWriter(step.reply, protocol_, &hub_), .number = step.number};
-        step.finisher->on_operation(answer, at - step.first_operation, result);
+        step.finisher->finish(answer, at - step.first_operation, result);
         if (is_last && step.finisher->on_end != nullptr) {
             step.finisher->on_end(answer, true);
         }
@@ -248,7 +293,9 @@ void Transaction::run_steps_without_operations(Session& session) {
 }
 
 void Transaction::run_step(Session& session, TransactionStep& step) {
-    if (step.awaited == nullptr) {
+    if (is_program_ && step.belongs_to_program()) {
+        ReplyWriter(step.reply, protocol_, &hub_).error("ERR the leader sent no reply");
+    } else if (step.awaited == nullptr) {
         step.run(session, protocol_, &hub_);
         hub_.count_call(*step.spec);
     }

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/programs/program_route.h"
 
 namespace kvstore::resp {
 
@@ -35,6 +36,8 @@ public:
     bool is_done = false;
     std::forward_list<Bytes> kept;  // that the operations show
 
+    // If the transaction is a program, the other steps run on the client's node after it.
+    [[nodiscard]] bool belongs_to_program() const;
     // Calls its handler, which writes to `reply`. `errors` may be null.
     Outcome run(Session& session, Protocol protocol, ErrorCounter* errors);
     // For Call::write(): adds the operations to the transaction's.
@@ -47,6 +50,10 @@ struct WatchedKey {
     Bytes key;
     Revision mod_revision;  // 0: absent
 };
+
+[[nodiscard]] ProgramRoute route_of(const kv::Keyspace& keyspace,
+                                    const std::deque<TransactionStep>& steps,
+                                    const std::vector<WatchedKey>& watched);
 
 // The state of a connection between MULTI and EXEC.
 class TransactionQueue {
@@ -63,13 +70,16 @@ public:
     void unwatch();
     // Whether the shard orders it: it reads, writes or compares keys.
     [[nodiscard]] bool has_keys() const { return has_keys_ || !watched_.empty(); }
-    [[nodiscard]] bool has_writes() const { return has_writes_; }
-    // Whether it does things that the shard does not order (kFlagUnordered).
-    [[nodiscard]] bool is_unordered() const { return is_unordered_; }
+    [[nodiscard]] bool has_writes() const { return has_any(kFlagWrite | kFlagMayWrite); }
+    // Whether it does things that the shard does not order.
+    [[nodiscard]] bool is_unordered() const { return has_any(kFlagUnordered); }
     // Whether its keys, and the watched ones, may be in several shards of `keyspace`.
     [[nodiscard]] bool may_span_shards(const kv::Keyspace& keyspace) const;
     // Whether it watches or empties another keyspace, which is a step of its own.
     [[nodiscard]] bool reaches_beyond(const kv::Keyspace& keyspace) const;
+    [[nodiscard]] bool has_any(CommandFlags flags) const { return (flags_ & flags) != 0; }
+    // Null unless it has a write that no program can run.
+    [[nodiscard]] const CommandSpec* find_plain_write() const;
     [[nodiscard]] std::size_t size() const { return steps_.size(); }
     [[nodiscard]] std::size_t byte_count() const { return byte_count_ + watched_bytes_; }
     // Ends the transaction and forgets what was watched.
@@ -83,8 +93,7 @@ private:
     bool is_open_ = false;
     bool is_spoiled_ = false;
     bool has_keys_ = false;
-    bool has_writes_ = false;
-    bool is_unordered_ = false;
+    CommandFlags flags_ = 0;  // of all its commands
     std::size_t byte_count_ = 0;
     std::size_t watched_bytes_ = 0;
     std::deque<TransactionStep> steps_;
@@ -96,7 +105,7 @@ private:
 // Lifetime  Owned by its slot.
 class Transaction {
 public:
-    Transaction(Hub& hub, Session& session, TransactionQueue& queue);
+    Transaction(Hub& hub, Session& session, TransactionQueue& queue, bool is_program);
 
     // Compares the watched keys of other keyspaces with what stands there now. Those of its own
     // keyspace become conditions of its command.
@@ -114,6 +123,10 @@ public:
     [[nodiscard]] std::size_t byte_count() const { return queued_bytes_ + reply_bytes_; }
     // Charges the finished reply of a step, or drops it when no client waits for it.
     void count_reply(TransactionStep& step);
+
+    [[nodiscard]] bool is_program() const { return is_program_; }
+    // Gives `reply` to the first step of the program from `from` on. Returns: the step after it.
+    std::size_t take_program_reply(std::size_t from, ByteView reply);
 
     // Plans every step into command().
     void plan(Session& session);
@@ -163,6 +176,7 @@ private:
     bool has_keys_ = false;
     bool is_unordered_ = false;
     bool has_writes_ = false;
+    bool is_program_ = false;
     bool has_ended_ = false;
     bool conditions_held_ = true;
     bool has_awaited_ = false;

@@ -1,0 +1,109 @@
+// The commands of a connection that run as programs.
+//
+// Programs keep their order within a shard, and follow the plain writes before them. Nothing else
+// follows a program in order, so later commands on keys become programs too, or wait.
+#include <utility>
+
+#include "base/assert.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/pipeline.h"
+#include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/programs/slot_program.h"
+
+namespace kvstore::resp {
+namespace {
+
+// A larger plain command waits, since programs have lower limits.
+constexpr std::size_t kConvertedRequestBytesMax = 256U << 10U;
+
+}  // namespace
+
+// A script may use keys of any shard, so nothing for another shard may be under way beside it.
+bool Pipeline::may_start(const ProgramRoute& route) const {
+    if (uncertain_reads_ > 0 || route.is_spread) {
+        return empty();
+    }
+    if (route.keyspace.shards().size() == 1 || (!route.is_open_ended && !has_open_ended_)) {
+        return true;
+    }
+    return pending_writes_ == programs_ &&
+           (programs_ == 0 || programs_shard_ == route.shard()->id());
+}
+
+bool Pipeline::may_follow_programs(const CommandSpec& spec) const {
+    // A retry of a request must take the same way as its first attempt.
+    return spec.has(kFlagProgram) ||
+           (spec.keys.has_any() && !spec.has(kFlagUnordered) && !session_.has_request() &&
+            request_bytes_ <= kConvertedRequestBytesMax);
+}
+
+Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
+    const kv::KeyspaceHandle& keyspace = session_.keyspace();
+    if (keyspace->is_dropped()) {
+        push_write(spec).on_failed(keyspace->check_not_dropped());
+        return Outcome::kSubmitted;
+    }
+    ProgramRoute route{.keyspace = *keyspace};
+    route.add(spec, arguments);
+    if (!may_start(route)) {
+        return Outcome::kNotNow;
+    }
+    Slot& slot = push_write(spec);
+    if (spec.kind == CommandKind::kRead) {
+        expect(slot, request_bytes_ + read_bytes_);
+    }
+    slot.keyspace = keyspace;
+    SlotProgram& program = slot.program();
+    if (const Status begun = program.begin(); !begun.ok()) {
+        program.on_program_failed(begun);
+        return Outcome::kSubmitted;
+    }
+    program.add(arguments);
+    submit_program(
+        slot, route, spec.kind == CommandKind::kWrite ? session_.request() : txn::RequestId());
+    return Outcome::kSubmitted;
+}
+
+Outcome Pipeline::propose_program(Slot& slot) {
+    Transaction& transaction = *slot.transaction;
+    slot.keyspace = transaction.keyspace();
+    SlotProgram& program = slot.program();
+    Status begun = slot.keyspace->check_not_dropped();
+    begun = begun.ok() ? program.begin() : begun;
+    if (!begun.ok()) {
+        program.on_program_failed(begun);
+        return Outcome::kSubmitted;
+    }
+    for (const TransactionStep& step : transaction.steps()) {
+        if (step.belongs_to_program()) {
+            program.add(step.arguments.views());
+        }
+    }
+    submit_program(slot,
+                   route_of(*slot.keyspace, transaction.steps(), transaction.watched()),
+                   transaction.request());
+    return Outcome::kSubmitted;
+}
+
+void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::RequestId request) {
+    const kv::ShardHandle& shard = route.shard();
+    if (shard == nullptr) {
+        hold_writes_behind(slot);
+    }
+    const ShardId id = shard != nullptr ? shard->id() : ShardId();
+    programs_shard_ = programs_ == 0 || programs_shard_ == id ? id : ShardId();
+    has_open_ended_ = has_open_ended_ || route.is_open_ended;
+    ++programs_;
+    SlotProgram& program = slot.program();
+    program.is_counted = true;
+    program.request = request;
+    program.submit(shard);
+}
+
+void Pipeline::on_program_done() {
+    KVSTORE_ASSERT(programs_ > 0);
+    has_open_ended_ = --programs_ > 0 && has_open_ended_;
+}
+
+}  // namespace kvstore::resp

@@ -1,0 +1,94 @@
+// A Redis program and its reply as bytes. Numbers are varints, and texts stand behind their length.
+//
+//     program  flags (1 byte: 1 RESP3, 2 transaction, 4 memory engine, 8 rights follow), database
+//              with rights:       those on keys, those on channels
+//              in a transaction:  the number of watched keys, and each with its mod_revision
+//              then each command: the number of its arguments, and each
+//     reply    items: kind (1 byte), length (4 bytes), bytes
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/coding.h"
+#include "base/id.h"
+#include "frontend/resp/reply_writer.h"
+#include "frontend/resp/request_parser.h"
+
+namespace kvstore::resp {
+
+// Views its bytes.
+struct ProgramHead {
+    Protocol protocol = Protocol::kResp2;
+    bool is_transaction = false;
+    bool is_in_memory = false;  // so the memory limit applies
+    unsigned database = 0;
+    // Both are empty if the caller may do everything.
+    ByteView key_rights{};      // access/portable_rights.h
+    ByteView channel_rights{};  // internal/messages/channel_rights.h
+    std::vector<std::pair<ByteView, Revision>> watched{};
+};
+
+void put_program_head(Bytes& to, const ProgramHead& head);
+void put_program_command(Bytes& to, Arguments arguments);
+
+// Views the program, which may be any bytes.
+class ProgramReader {
+public:
+    explicit ProgramReader(ByteView program);
+
+    [[nodiscard]] const ProgramHead& head() const { return head_; }
+    // Nullopt: at the end, or it is malformed. The views last until the next call.
+    [[nodiscard]] std::optional<Arguments> next();
+    // Whether all was read, and was well-formed.
+    [[nodiscard]] bool is_done() const { return from_.at_end() && !has_empty_command_; }
+
+private:
+    static constexpr std::size_t kInlineArguments = 8;
+
+    Decoder from_;
+    ProgramHead head_;
+    std::array<ByteView, kInlineArguments> few_;
+    std::vector<ByteView> many_;
+    bool has_empty_command_ = false;
+};
+
+enum class ReplyItem : std::uint8_t {
+    kReply = 1,  // of one command, in RESP
+    // Instead of the replies. Nothing was written.
+    kError = 2,  // its text
+    kWatchFailed = 3,
+    kRefused = 4,  // for want of a permission: the verb (1 byte) and the key
+    // Beside the replies.
+    kMessage = 5,  // whether it is sharded (1 byte), the channel behind its length, the text
+    kDenied = 6,   // as kRefused, for a call of a script
+    kUsed = 7,     // as kRefused, for a permitted use that is audited
+    kLookups = 8,  // the numbers of hits and of misses
+    kScript = 9,   // the SHA-1 of a script that compiles; its offset and length in the program
+};
+
+// Returns: what end_item() needs. The item's bytes are appended to `to` between the two calls.
+[[nodiscard]] inline std::size_t begin_item(Bytes& to, ReplyItem kind) {
+    const std::array<char, 1 + sizeof(std::uint32_t)> head{static_cast<char>(kind)};
+    return to.append(head.data(), head.size()).size();
+}
+inline void end_item(Bytes& to, std::size_t begin) {
+    store_fixed(&to[begin - sizeof(std::uint32_t)], static_cast<std::uint32_t>(to.size() - begin));
+}
+inline void put_item(Bytes& to, ReplyItem kind, ByteView bytes = {}) {
+    const std::size_t begin = begin_item(to, kind);
+    end_item(to.append(bytes), begin);
+}
+// Nullopt: at the end, or it is malformed.
+[[nodiscard]] inline std::optional<std::pair<ReplyItem, ByteView>> take_item(Decoder& from) {
+    const auto kind = from.fixed<ReplyItem>();
+    const ByteView bytes = from.bytes(from.fixed<std::uint32_t>());
+    return from.ok() ? std::optional(std::pair(kind, bytes)) : std::nullopt;
+}
+
+}  // namespace kvstore::resp

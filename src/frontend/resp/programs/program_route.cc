@@ -1,0 +1,39 @@
+#include "frontend/resp/programs/program_route.h"
+
+#include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/session.h"
+
+namespace kvstore::resp {
+
+void ProgramRoute::add(ByteView key) {
+    const kv::ShardHandle& of_key = keyspace.shard_of(key);
+    is_spread = is_spread || (first != nullptr && first != &of_key);
+    first = first != nullptr ? first : &of_key;
+}
+
+void ProgramRoute::add(const CommandSpec& spec, Arguments arguments) {
+    is_open_ended = is_open_ended || spec.has(kFlagScript) || !spec.keys.has_any();
+    if (keyspace.shards().size() > 1) {
+        const KeyPositions positions(spec, arguments);
+        for (std::size_t i = 0; i < positions.count(); ++i) {
+            add(arguments[positions.at(i)]);
+        }
+    }
+}
+
+const kv::ShardHandle& ProgramRoute::shard() const {
+    static const kv::ShardHandle kSeveral;
+    if (is_spread) {
+        return kSeveral;
+    }
+    return first != nullptr ? *first : keyspace.shards().front();
+}
+
+bool moves_by_program(Session& session) {
+    const kv::Keyspace& keyspace = *session.keyspace();
+    return session.hub().access().check_programs(keyspace, {}).ok() &&
+           (!session.has_request() || keyspace.shards().size() == 1);
+}
+
+}  // namespace kvstore::resp

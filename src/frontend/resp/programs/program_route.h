@@ -1,0 +1,25 @@
+// Where a program goes, by the keys that it names.
+#pragma once
+
+#include "frontend/resp/command.h"
+
+namespace kvstore::resp {
+
+// Lifetime  Until the caller suspends. The keyspace is not dropped.
+struct ProgramRoute {
+    void add(ByteView key);
+    void add(const CommandSpec& spec, Arguments arguments);
+    // Null: it needs several.
+    [[nodiscard]] const kv::ShardHandle& shard() const;
+
+    const kv::Keyspace& keyspace;
+    const kv::ShardHandle* first = nullptr;
+    bool is_spread = false;
+    bool is_open_ended = false;  // it may use other keys too
+};
+
+// Whether RENAME and COPY of this connection run as programs, which can move the pages of a
+// collection. A program across shards takes no request id, and those commands always did.
+[[nodiscard]] bool moves_by_program(Session& session);
+
+}  // namespace kvstore::resp

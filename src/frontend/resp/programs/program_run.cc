@@ -1,0 +1,284 @@
+#include "frontend/resp/programs/program_run.h"
+
+#include <algorithm>
+
+#include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/internal/hub.h"
+
+namespace kvstore::resp {
+namespace {
+
+using security::Verb;
+
+constexpr std::uint64_t kCommandSteps = 100;
+// Of one program. A script can ask for any number.
+constexpr std::size_t kAuditedDenialsMax = 16;
+
+void put_key_item(Bytes& to, ReplyItem kind, Verb verb, ByteView key) {
+    const std::size_t begin = begin_item(to, kind);
+    put_fixed(to, verb);
+    end_item(to.append(key), begin);
+}
+
+}  // namespace
+
+ProgramRun::ProgramRun(Hub& hub, mvcc::Workspace& workspace, ByteView program)
+    : hub_(hub), workspace_(workspace), program_(program), reader_(program) {
+    if (!head().key_rights.empty()) {
+        rights_ = access::decode_rights(head().key_rights);
+    }
+}
+
+// ---- the program ----
+
+void ProgramRun::run(Bytes& reply) {
+    const std::size_t mark = reply.size();
+    const bool is_unchanged = std::ranges::all_of(head().watched, [this](const auto& watched) {
+        return workspace_.is_unchanged(watched.first, watched.second);
+    });
+    if (is_unchanged) {
+        run_commands(reply);
+    } else {
+        put_item(reply, ReplyItem::kWatchFailed);
+    }
+    if (workspace_.has_stopped()) {
+        return;
+    }
+    if (workspace_.is_too_large()) {
+        failure_ = "ERR the request reads and writes more than " +
+                   std::to_string(mvcc::Workspace::kBytesMax) +
+                   " bytes; nothing was done, divide it into several";
+    } else if (workspace_.has_missing_page()) {
+        note_damage();
+    } else if (const Status room = workspace_.source().make_room(reply.size() - mark +
+                                                                 messages_.size() + notes_.size());
+               !room.ok()) {
+        fail(error_text(room));
+    }
+    if (is_refused_ || !failure_.empty()) {
+        workspace_.roll_back();
+        reply.resize(mark);
+        if (failure_.empty() && lack_) {
+            put_key_item(reply, ReplyItem::kRefused, lack_->first, lack_->second);
+        } else {
+            put_item(reply, ReplyItem::kError, failure_.empty() ? error_text(refusal_) : failure_);
+        }
+        return;
+    }
+    reply.append(messages_).append(notes_);
+    if (hits_ + misses_ > 0) {
+        const std::size_t begin = begin_item(reply, ReplyItem::kLookups);
+        put_varint(reply, hits_);
+        put_varint(reply, misses_);
+        end_item(reply, begin);
+    }
+}
+
+void ProgramRun::run_commands(Bytes& reply) {
+    while (const std::optional<Arguments> arguments = reader_.next()) {
+        const CommandSpec* const spec = CommandTable::find(arguments->front());
+        if (spec == nullptr || !runs_in_programs(*spec) ||
+            !arity_suits(spec->arity, arguments->size())) {
+            fail("ERR the shard's leader does not know a command of this request");
+            return;
+        }
+        if (spec->has(kFlagDenyOom) && is_memory_full()) {
+            fail(std::string(kOutOfMemory));
+            return;
+        }
+        const std::size_t begin = begin_item(reply, ReplyItem::kReply);
+        run_handler(*spec, *arguments, {reply, head().protocol, /*errors=*/nullptr});
+        end_item(reply, begin);
+        if (!is_over() && reply.size() > mvcc::Workspace::kReplyBytesMax) {
+            if (const Status room = workspace_.source().make_room(reply.size()); !room.ok()) {
+                fail(error_text(room));
+            }
+        }
+        if (is_over()) {
+            return;
+        }
+    }
+    if (!reader_.is_done()) {
+        fail("ERR the request is malformed");
+    }
+}
+
+void ProgramRun::run_handler(const CommandSpec& spec, Arguments arguments, ReplyWriter reply) {
+    if (workspace_.keep_running(kCommandSteps + arguments.size())) {
+        Call call(hub_, *this, spec, arguments, reply);
+        (spec.in_program != nullptr ? spec.in_program : spec.handler)(call);
+    }
+}
+
+void ProgramRun::run_for_script(const CommandSpec& spec, Arguments arguments, ReplyWriter reply) {
+    const std::size_t mark = reply.bytes().size();
+    run_handler(spec, arguments, reply);
+    if (!std::exchange(is_refused_, false)) {
+        return;
+    }
+    reply.bytes().resize(mark);
+    if (const auto lack = std::exchange(lack_, std::nullopt)) {
+        if (++denial_count_ <= kAuditedDenialsMax) {
+            put_key_item(notes_, ReplyItem::kDenied, lack->first, lack->second);
+        }
+        reply.error(
+            "ERR The user executing the script can't access at least one of the keys mentioned in "
+            "the command arguments");
+    } else {
+        reply.status(refusal_);
+    }
+}
+
+void ProgramRun::refuse(const Status& why) {
+    if (!std::exchange(is_refused_, true)) {
+        refusal_ = why;
+    }
+}
+
+void ProgramRun::fail(std::string error) {
+    if (failure_.empty()) {
+        failure_ = std::move(error);
+    }
+}
+
+void ProgramRun::note_damage() {
+    if (!workspace_.has_stopped() && !workspace_.is_too_large()) {
+        fail(error_text({Code::kCorruption,
+                         "a page of the hash or set is missing or damaged; nothing was done. Run "
+                         "`kvstore verify-data`, and delete or restore the key"}));
+    }
+}
+
+bool ProgramRun::is_memory_full() {
+    return head().is_in_memory && hub_.access().is_memory_full();
+}
+
+// ---- permissions ----
+
+bool ProgramRun::may(Verb verb, ByteView key) const {
+    return !rights_ || rights_->keys.of(verb).contains(key);
+}
+
+void ProgramRun::deny(Verb verb, ByteView key) {
+    if (!std::exchange(is_refused_, true)) {
+        lack_.emplace(verb, key);
+    }
+}
+
+void ProgramRun::note_use(Verb verb, ByteView key) {
+    if (rights_ && rights_->is_audited(verb) && audited_.emplace(verb, key).second) {
+        put_key_item(notes_, ReplyItem::kUsed, verb, key);
+    }
+}
+
+bool ProgramRun::permits(Verb verb, ByteView key) {
+    may(verb, key) ? note_use(verb, key) : deny(verb, key);
+    return !is_refused_;
+}
+
+bool ProgramRun::permits_range(Verb verb, ByteView from, ByteView to) {
+    !rights_ || rights_->keys.of(verb).covers(from, to) ? note_use(verb, from) : deny(verb, from);
+    return !is_refused_;
+}
+
+// ---- keys ----
+
+storage::Lookup ProgramRun::find(ByteView key, Verb verb, mvcc::Record* record) {
+    // No key is longer or has that prefix, and a condition could not name it.
+    const bool can_exist = key.size() <= mvcc::kKeyBytesMax && !mvcc::is_page_key(key);
+    const std::optional<mvcc::Record> found =
+        permits(verb, key) && can_exist ? workspace_.find(key) : std::nullopt;
+    if (is_over()) {
+        return storage::Lookup::kMustWait;
+    }
+    if (!found) {
+        return storage::Lookup::kAbsent;
+    }
+    *record = *found;
+    return storage::Lookup::kFound;
+}
+
+bool ProgramRun::admits(const mvcc::Operation& operation) {
+    if (const auto lack = rights_ ? access::find_lack(rights_->keys, operation) : std::nullopt) {
+        deny(lack->verb, lack->key);
+    } else if (const Status within = hub_.access().check_limits(operation); !within.ok()) {
+        refuse(within);
+    }
+    return !is_over();
+}
+
+void ProgramRun::apply(const mvcc::Operation& operation,
+                       std::size_t at,
+                       const Finisher& finisher,
+                       Answer& answer) {
+    const mvcc::OperationTraits& traits = mvcc::traits_of(operation.kind);
+    note_use(traits.writes() ? Verb::kWrite : Verb::kRead, operation.key);
+    mvcc::Operation bounded = operation;
+    bounded.value_bytes_max = static_cast<std::uint32_t>(hub_.access().limits().value_bytes_max);
+    const mvcc::OperationResult& result = workspace_.apply(bounded);
+    if (traits.target == mvcc::Target::kTwoKeys) {
+        note_use(Verb::kWrite, operation.argument);
+        if (result.code == Code::kTooLarge) {
+            refuse(long_collection_key_status());
+        }
+    }
+    if (!is_over()) {
+        finisher.finish(answer, at, result);
+    }
+}
+
+void ProgramRun::write(const mvcc::Operation& operation, const Finisher& finisher, Answer answer) {
+    if (admits(operation)) {
+        apply(operation, 0, finisher, answer);
+    }
+    if (finisher.on_end != nullptr) {
+        finisher.on_end(answer, /*conditions_held=*/true);
+    }
+}
+
+// Requires: each condition is on a key that the command writes, and it has no second branch.
+void ProgramRun::write(const mvcc::Command& command, const Finisher& finisher, Answer answer) {
+    const auto is_admitted = [this](const mvcc::Operation& operation) {
+        return admits(operation);
+    };
+    if (!std::ranges::all_of(command.operations, is_admitted)) {
+        return;
+    }
+    const bool holds = std::ranges::all_of(
+        command.conditions, [this](const auto& condition) { return workspace_.holds(condition); });
+    for (std::size_t at = 0; holds && at < command.operations.size() && !is_over(); ++at) {
+        apply(command.operations[at], at, finisher, answer);
+    }
+    if (finisher.on_end != nullptr) {
+        finisher.on_end(answer, holds);
+    }
+}
+
+mvcc::Command& ProgramRun::scratch_command() {
+    scratch_.conditions.clear();
+    scratch_.operations.clear();
+    return scratch_;
+}
+
+// ---- for the client's node ----
+
+void ProgramRun::publish(bool is_sharded, ByteView channel, ByteView text) {
+    const std::size_t begin = begin_item(messages_, ReplyItem::kMessage);
+    put_fixed(messages_, static_cast<std::uint8_t>(is_sharded));
+    put_length_prefixed(messages_, channel);
+    end_item(messages_.append(text), begin);
+    if (messages_.size() > mvcc::Workspace::kReplyBytesMax) {
+        fail("ERR the script publishes more than " +
+             std::to_string(mvcc::Workspace::kReplyBytesMax) + " bytes; nothing was done");
+    }
+}
+
+void ProgramRun::note_script(std::string_view sha, ByteView text) {
+    const std::size_t begin = begin_item(notes_, ReplyItem::kScript);
+    put_length_prefixed(notes_, sha);
+    put_varint(notes_, static_cast<std::size_t>(text.begin() - program_.begin()));
+    put_varint(notes_, text.size());
+    end_item(notes_, begin);
+}
+
+}  // namespace kvstore::resp

@@ -1,0 +1,111 @@
+// One program while it runs: what its handlers use instead of a connection.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "access/portable_rights.h"
+#include "frontend/resp/command.h"
+#include "frontend/resp/programs/program_codec.h"
+#include "mvcc/programs/workspace.h"
+
+namespace kvstore::resp {
+
+// Lifetime  One attempt of one program.
+// Runs on   The core of the hub. Reads of collections touch only the workspace, on any thread.
+// Never     Has an effect outside its workspace and its reply.
+class ProgramRun {
+public:
+    ProgramRun(Hub& hub, mvcc::Workspace& workspace, ByteView program);
+
+    // As kv::ProgramRunner::run().
+    void run(Bytes& reply);
+
+    // ---- for handlers ----
+
+    [[nodiscard]] Hub& hub() { return hub_; }
+    [[nodiscard]] mvcc::Workspace& workspace() { return workspace_; }
+    [[nodiscard]] const ProgramHead& head() const { return reader_.head(); }
+
+    // If the caller lacks the permission, the command is refused and does nothing more.
+    [[nodiscard]] bool permits(security::Verb verb, ByteView key);
+    [[nodiscard]] bool permits_range(security::Verb verb, ByteView from, ByteView to);
+    // The same question without consequences.
+    [[nodiscard]] bool may(security::Verb verb, ByteView key) const;
+    // The command's reply becomes this error. Outside a script, the whole program fails.
+    // Requires: the command has not written anything.
+    void refuse(const Status& why);
+    // The program ends with this error, and keeps none of its writes.
+    void fail(std::string error);
+    // Fails it, unless a missing page is only the result of a stop.
+    void note_damage();
+    // Whether the command has to end, with any reply.
+    [[nodiscard]] bool is_over() const {
+        return is_refused_ || !failure_.empty() || workspace_.has_stopped() ||
+               workspace_.is_too_large();
+    }
+
+    // As the functions of Call.
+    storage::Lookup find(ByteView key, security::Verb verb, mvcc::Record* record);
+    void write(const mvcc::Operation& operation, const Finisher& finisher, Answer answer);
+    void write(const mvcc::Command& command, const Finisher& finisher, Answer answer);
+    [[nodiscard]] mvcc::Command& scratch_command();
+    void count_lookup(bool is_hit) { ++(is_hit ? hits_ : misses_); }
+
+    // The client's node publishes it after the commit.
+    void publish(bool is_sharded, ByteView channel, ByteView text);
+    // The client's node keeps it too. `text` is a part of the program.
+    void note_script(std::string_view sha, ByteView text);
+
+    // ---- for scripts ----
+
+    [[nodiscard]] bool is_memory_full();
+    // Appends the reply of a command that a script calls. Requires: the arity suits.
+    void run_for_script(const CommandSpec& spec, Arguments arguments, ReplyWriter reply);
+
+private:
+    void run_commands(Bytes& reply);
+    void run_handler(const CommandSpec& spec, Arguments arguments, ReplyWriter reply);
+    [[nodiscard]] bool admits(const mvcc::Operation& operation);
+    void apply(const mvcc::Operation& operation,
+               std::size_t at,
+               const Finisher& finisher,
+               Answer& answer);
+    void deny(security::Verb verb, ByteView key);
+    void note_use(security::Verb verb, ByteView key);
+
+    Hub& hub_;
+    mvcc::Workspace& workspace_;
+    const ByteView program_;
+    ProgramReader reader_;
+    std::optional<access::PortableRights> rights_;  // nullopt: all
+    mvcc::Command scratch_;
+
+    // ---- of the command that runs ----
+    bool is_refused_ = false;
+    Status refusal_;
+    std::optional<std::pair<security::Verb, Bytes>> lack_;
+
+    std::string failure_;
+    Bytes messages_;  // items that a failure drops
+    Bytes notes_;     // items that it keeps
+    std::set<std::pair<security::Verb, Bytes>> audited_;
+    std::size_t denial_count_ = 0;
+    std::uint64_t hits_ = 0;
+    std::uint64_t misses_ = 0;
+};
+
+// Whether a program can run it.
+[[nodiscard]] inline bool runs_in_programs(const CommandSpec& spec) {
+    return spec.in_program != nullptr ||
+           (spec.kind != CommandKind::kInstant && spec.keys.has_any());
+}
+
+inline constexpr std::string_view kOutOfMemory =
+    "OOM command not allowed when used memory > 'maxmemory'.";
+
+}  // namespace kvstore::resp

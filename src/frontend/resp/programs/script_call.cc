@@ -1,0 +1,179 @@
+#include "frontend/resp/programs/script_call.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "frontend/resp/internal/command_table.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/programs/program_run.h"
+
+namespace kvstore::resp {
+namespace {
+
+// A script may run several times, so only a few of its lines reach the log.
+constexpr std::size_t kScriptLogLinesMax = 100;
+constexpr std::size_t kScriptLogBytesMax = 1024;
+constexpr int kScriptNoticeLevel = 2;
+
+class ScriptHost final : public script::Host {
+public:
+    ScriptHost(ProgramRun& program, Scripts::Running& running)
+        : program_(program), running_(running) {}
+    virtual ~ScriptHost() = default;
+
+    void use_flags(const script::Flags& flags, bool is_read_only) {
+        is_read_only_ = is_read_only || flags.no_writes;
+        ignores_memory_limit_ = flags.has_shebang;
+    }
+
+    bool call(Arguments arguments, int protocol, Bytes& to) override {
+        ReplyWriter reply(to, protocol == 3 ? Protocol::kResp3 : Protocol::kResp2, nullptr);
+        const CommandSpec* const spec = CommandTable::find(arguments.front());
+        if (const std::string_view error = find_error(spec, arguments); !error.empty()) {
+            reply.error(error);
+            return true;
+        }
+        // As in Redis, a script that has begun to write may finish.
+        ignores_memory_limit_ = ignores_memory_limit_ || spec->has(kFlagWrite);
+        program_.run_for_script(*spec, arguments, reply);
+        return keep_running(0);
+    }
+
+    bool keep_running(std::uint64_t steps) override {
+        if (program_.workspace().keep_running(steps)) {
+            if (std::string why = running_.find_reason_to_stop(); !why.empty()) {
+                program_.fail(std::move(why));
+            }
+        }
+        return !program_.is_over();
+    }
+
+    Result<bool> may_call(Arguments arguments) override {
+        const CommandSpec* const spec = CommandTable::find(arguments.front());
+        if (spec == nullptr) {
+            return Status(Code::kInvalidArgument,
+                          "Invalid command passed to redis.acl_check_cmd()");
+        }
+        if (!arity_suits(spec->arity, arguments.size())) {
+            return Status(Code::kInvalidArgument, "Wrong number of args for redis.acl_check_cmd()");
+        }
+        if (spec->permission == Permission::kPublish) {
+            return may_publish(program_.head().channel_rights, arguments[1]);
+        }
+        const security::Verb verb =
+            spec->has(kFlagWrite) ? security::Verb::kWrite : spec->read_verb();
+        const KeyPositions positions(*spec, arguments);
+        bool may = runs_in_programs(*spec);
+        for (std::size_t i = 0; i < positions.count(); ++i) {
+            may = may && program_.may(verb, arguments[positions.at(i)]);
+        }
+        return may;
+    }
+
+    void log(int level, ByteView text) override {
+        if (level >= kScriptNoticeLevel && ++log_lines_ <= kScriptLogLinesMax) {
+            log_info("a script has logged a message",
+                     {{"text", std::string(text.substr(0, kScriptLogBytesMax))}});
+        }
+    }
+
+private:
+    [[nodiscard]] std::string_view find_error(const CommandSpec* spec, Arguments arguments) {
+        if (spec == nullptr) {
+            return "ERR Unknown Redis command called from script";
+        }
+        if (!arity_suits(spec->arity, arguments.size())) {
+            return "ERR Wrong number of args calling Redis command from script";
+        }
+        if (!runs_in_programs(*spec) || spec->has(kFlagScript)) {
+            return "ERR This Redis command is not allowed from script";
+        }
+        if (is_read_only_ && (spec->has(kFlagWrite) || spec->permission == Permission::kPublish)) {
+            return "ERR Write commands are not allowed from read-only scripts.";
+        }
+        const bool lacks_memory =
+            spec->has(kFlagDenyOom) && !ignores_memory_limit_ && program_.is_memory_full();
+        return lacks_memory ? kOutOfMemory : std::string_view();
+    }
+
+    ProgramRun& program_;
+    Scripts::Running& running_;
+    bool is_read_only_ = false;
+    bool ignores_memory_limit_ = false;
+    std::size_t log_lines_ = 0;
+};
+
+// Null: no core knows it, or the program has stopped.
+ScriptCache::Text find_text(ProgramRun& program, const std::string& sha) {
+    Scripts& scripts = program.hub().scripts();
+    ScriptCache::Text text = scripts.texts().find(sha);
+    if (text != nullptr || scripts.is_missing(sha)) {
+        return text;
+    }
+    if (!program.workspace().source().wait_for(scripts.fetch(sha))) {
+        program.workspace().stop();
+    }
+    return scripts.texts().find(sha);
+}
+
+void note_end(ProgramRun& program, script::End end) {
+    if (end == script::End::kOutOfMemory) {
+        program.fail("ERR the script needs more than " +
+                     std::to_string(program.hub().options().script_bytes_max) +
+                     " bytes of memory (resp.script_bytes_max); none of its writes was kept");
+    } else if (end == script::End::kReplyTooLarge) {
+        program.fail("ERR the script's reply has more than " +
+                     std::to_string(mvcc::Workspace::kReplyBytesMax) +
+                     " bytes; none of its writes was kept");
+    }
+}
+
+}  // namespace
+
+Outcome run_script(Call& call, const ScriptCall& script) {
+    ProgramRun& program = *call.program();
+    Scripts& scripts = call.hub().scripts();
+    const std::string sha =
+        script.is_sha ? lower_case(script.script) : script::sha1_hex(script.script);
+    const ScriptCache::Text cached = script.is_sha ? find_text(program, sha) : nullptr;
+    if (script.is_sha && (cached == nullptr || program.is_over())) {
+        return call.fail(kNoScript);
+    }
+    Scripts::Running running(scripts);
+    script::Interpreter& interpreter = running.interpreter();
+    ScriptHost host(program, running);
+    const script::Flags* const known = interpreter.find(sha);
+    const Result<script::Flags> flags =
+        known != nullptr ? *known
+                         : interpreter.load(sha, script.is_sha ? *cached : script.script, &host);
+    if (!flags.ok()) {
+        return call.fail(error_text(flags.status()));
+    }
+    if (!script.is_sha) {
+        scripts.texts().add(sha, script.script);
+        program.note_script(sha, script.script);
+    }
+    const bool declares_writes = flags->has_shebang && !flags->no_writes;
+    if (declares_writes && script.is_read_only) {
+        return call.fail("ERR Can not execute a script with write flag using *_ro command.");
+    }
+    if (declares_writes && !flags->allow_oom && program.is_memory_full()) {
+        return call.fail(
+            "OOM allow-oom flag is not set on the script, can not run it when used memory > "
+            "'maxmemory'");
+    }
+    host.use_flags(*flags, script.is_read_only);
+    const script::Invocation invocation{.sha = sha,
+                                        .keys = script.keys,
+                                        .arguments = script.arguments,
+                                        .protocol = static_cast<int>(call.reply().protocol()),
+                                        .random_seed = program.workspace().random(),
+                                        .reply_bytes_max = mvcc::Workspace::kReplyBytesMax};
+    note_end(program, interpreter.run(invocation, host, call.reply().bytes()));
+    return Outcome::kReplied;
+}
+
+}  // namespace kvstore::resp

@@ -1,0 +1,205 @@
+#include "frontend/resp/programs/scripts.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "async/fiber.h"
+#include "async/sync.h"
+#include "base/coding.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/script_requests.h"
+
+namespace kvstore::resp {
+namespace {
+
+// The first byte of a request.
+enum class ScriptRequest : std::uint8_t {
+    kLoad = 1,    // the text
+    kFetch = 2,   // a SHA-1; the response is a byte and the text
+    kExists = 3,  // each SHA-1 behind its length; the response has '1' or '0' for each
+    kFlush = 4,
+    kKill = 5,  // any response says that a script was running
+};
+
+// Long enough for the program that has waited to run again.
+constexpr Duration kMissingFor = std::chrono::seconds(1);
+constexpr std::size_t kMissingCountMax = 1024;
+constexpr std::size_t kIdleInterpretersMax = 2;
+// Scripts that end within a turn still run while the server stops.
+constexpr Duration kStoppingScriptTimeout = std::chrono::milliseconds(100);
+
+Bytes script_request(ScriptRequest kind, ByteView rest = {}) {
+    return static_cast<char>(kind) + Bytes(rest);
+}
+
+async::Task<void> wait_a_turn(async::Scheduler* scheduler) {
+    co_await async::next_turn(*scheduler);
+}
+
+// Lets other work run while a text compiles.
+class CompileWatchdog final : public script::Watchdog {
+public:
+    CompileWatchdog(async::Fiber& fiber, async::Scheduler& scheduler, Scripts::Running& running)
+        : fiber_(fiber), scheduler_(scheduler), running_(running) {}
+    virtual ~CompileWatchdog() = default;
+
+    bool keep_running(std::uint64_t /*steps*/) override {
+        fiber_.await(wait_a_turn(&scheduler_));
+        return running_.find_reason_to_stop().empty();
+    }
+
+private:
+    async::Fiber& fiber_;
+    async::Scheduler& scheduler_;
+    Scripts::Running& running_;
+};
+
+}  // namespace
+
+// ---- interpreters ----
+
+Scripts::Running::Running(Scripts& scripts)
+    : scripts_(scripts),
+      began_(scripts.hub_.env().clock.now()),
+      kills_before_(scripts.kill_count_) {
+    ++scripts_.running_count_;
+    if (scripts_.idle_.empty()) {
+        interpreter_ =
+            std::make_unique<script::Interpreter>(scripts_.hub_.options().script_bytes_max);
+    } else {
+        interpreter_ = std::move(scripts_.idle_.back());
+        scripts_.idle_.pop_back();
+    }
+}
+
+Scripts::Running::~Running() {
+    --scripts_.running_count_;
+    if (scripts_.idle_.size() < kIdleInterpretersMax) {
+        scripts_.idle_.push_back(std::move(interpreter_));
+    }
+}
+
+std::string Scripts::Running::find_reason_to_stop() const {
+    const Duration spent = scripts_.hub_.env().clock.now() - began_;
+    const Duration timeout = scripts_.hub_.options().script_timeout;
+    if (scripts_.kill_count_ != kills_before_) {
+        return "ERR Script killed by user with SCRIPT KILL...";
+    }
+    if (spent >= timeout) {
+        return "ERR the script was stopped after " +
+               std::to_string(timeout / std::chrono::milliseconds(1)) +
+               " ms (resp.script_timeout); none of its writes was kept";
+    }
+    if (scripts_.is_stopping_ && spent >= kStoppingScriptTimeout) {
+        return "ERR the script was stopped, because the server is stopping; none of its writes "
+               "was kept";
+    }
+    return {};
+}
+
+// ---- texts ----
+
+bool Scripts::is_missing(std::string_view sha) const {
+    const auto found = missing_until_.find(sha);
+    return found != missing_until_.end() && hub_.env().clock.now() < found->second;
+}
+
+async::Task<void> Scripts::fetch(std::string sha) {
+    Bytes request = script_request(ScriptRequest::kFetch, sha);
+    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    for (const Bytes& response : asked.responses) {
+        if (const ByteView text = ByteView(response).substr(1); script::sha1_hex(text) == sha) {
+            texts_.add(sha, text);
+            co_return;
+        }
+    }
+    if (missing_until_.size() >= kMissingCountMax) {
+        missing_until_.clear();
+    }
+    missing_until_.insert_or_assign(std::move(sha), hub_.env().clock.now() + kMissingFor);
+}
+
+async::Task<Result<std::string>> Scripts::load(Bytes text) {
+    std::string sha = script::sha1_hex(text);
+    Status compiled;
+    Callback<void(async::Fiber&)> compile = [&](async::Fiber& fiber) {
+        Running running(*this);
+        CompileWatchdog watchdog(fiber, hub_.env().scheduler, running);
+        compiled = running.interpreter().load(sha, text, &watchdog).status();
+    };
+    if (texts_.find(sha) == nullptr) {
+        co_await async::Fiber::run(std::move(compile));
+    }
+    KVSTORE_CO_TRY_OK(compiled);
+    Bytes request = script_request(ScriptRequest::kLoad, text);
+    static_cast<void>(co_await hub_.broadcast(Broadcast::kScript, std::move(request)));
+    co_return sha;
+}
+
+async::Task<std::vector<bool>> Scripts::exist(std::vector<std::string> shas) {
+    Bytes request = script_request(ScriptRequest::kExists);
+    for (const std::string& sha : shas) {
+        put_length_prefixed(request, sha);
+    }
+    BroadcastResult asked{.responses = {answer(request)}};
+    if (asked.responses.front().find('0') != Bytes::npos) {
+        asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    }
+    std::vector<bool> found(shas.size());
+    for (const Bytes& response : asked.responses) {
+        for (std::size_t i = 0; i < std::min(found.size(), response.size()); ++i) {
+            found[i] = found[i] || response[i] == '1';
+        }
+    }
+    co_return found;
+}
+
+async::Task<std::size_t> Scripts::flush() {
+    Bytes request = script_request(ScriptRequest::kFlush);
+    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    co_return asked.missing_nodes;
+}
+
+async::Task<bool> Scripts::kill() {
+    Bytes request = script_request(ScriptRequest::kKill);
+    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    co_return !asked.responses.empty();
+}
+
+Bytes Scripts::answer(ByteView request) {
+    Decoder from(request);
+    Bytes response;
+    switch (from.fixed<ScriptRequest>()) {
+        case ScriptRequest::kLoad:
+            if (from.rest().size() <= script::kTextBytesMax) {
+                texts_.add(script::sha1_hex(from.rest()), from.rest());
+            }
+            break;
+        case ScriptRequest::kFetch:
+            if (const ScriptCache::Text text = texts_.find(from.rest())) {
+                response = '1' + *text;
+            }
+            break;
+        case ScriptRequest::kExists:
+            while (from.ok() && !from.at_end()) {
+                response += texts_.find(from.length_prefixed()) != nullptr ? '1' : '0';
+            }
+            break;
+        case ScriptRequest::kFlush:
+            texts_.clear();
+            idle_.clear();
+            break;
+        case ScriptRequest::kKill:
+            ++kill_count_;
+            response = running_count_ > 0 ? "1" : "";
+            break;
+    }
+    return response;
+}
+
+Bytes answer_script_request(Hub& hub, ByteView request) {
+    return hub.scripts().answer(request);
+}
+
+}  // namespace kvstore::resp

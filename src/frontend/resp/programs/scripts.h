@@ -1,0 +1,82 @@
+// The scripts of one core: their texts, the interpreters, and the scripts that are running.
+//
+// A text reaches all cores of all nodes with SCRIPT LOAD. EVAL leaves it with the leader's core and
+// the client's. A core that lacks a text asks all others before it answers NOSCRIPT.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "async/task.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "frontend/resp/programs/script_cache.h"
+#include "frontend/resp/request_parser.h"
+#include "script/interpreter.h"
+
+namespace kvstore::resp {
+
+class Hub;
+
+// Lifetime  Owned by its hub.
+// Runs on   One core.
+class Scripts {
+public:
+    // An interpreter for one script or compilation, which may wait while others run.
+    class Running {
+    public:
+        explicit Running(Scripts& scripts);
+        Running(const Running&) = delete;
+        Running& operator=(const Running&) = delete;
+        ~Running();
+
+        [[nodiscard]] script::Interpreter& interpreter() { return *interpreter_; }
+        // Empty while it may go on. Otherwise the error.
+        [[nodiscard]] std::string find_reason_to_stop() const;
+
+    private:
+        Scripts& scripts_;
+        std::unique_ptr<script::Interpreter> interpreter_;
+        const MonotonicTime began_;
+        const std::uint64_t kills_before_;
+    };
+
+    explicit Scripts(Hub& hub) : hub_(hub) {}
+
+    [[nodiscard]] ScriptCache& texts() { return texts_; }
+    // Whether fetch() has just failed to find it.
+    [[nodiscard]] bool is_missing(std::string_view sha) const;
+    // Asks all cores of all nodes for a text.
+    async::Task<void> fetch(std::string sha);
+
+    // ---- SCRIPT; each reaches all cores of all nodes ----
+
+    // Returns: its SHA-1. Errors: kInvalidArgument: it does not compile.
+    async::Task<Result<std::string>> load(Bytes text);
+    async::Task<std::vector<bool>> exist(std::vector<std::string> shas);
+    // Returns: how many nodes did not answer.
+    async::Task<std::size_t> flush();
+    // Returns: whether a script was running.
+    async::Task<bool> kill();
+
+    // What the others ask. `request` may be any bytes. Returns: empty for no response.
+    Bytes answer(ByteView request);
+
+    // Stops the scripts that are slow, now and later.
+    void begin_stop() { is_stopping_ = true; }
+
+private:
+    Hub& hub_;
+    ScriptCache texts_;
+    std::map<std::string, MonotonicTime, std::less<>> missing_until_;
+    std::vector<std::unique_ptr<script::Interpreter>> idle_;
+    std::size_t running_count_ = 0;
+    std::uint64_t kill_count_ = 0;
+    bool is_stopping_ = false;
+};
+
+}  // namespace kvstore::resp

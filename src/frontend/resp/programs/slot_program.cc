@@ -1,0 +1,241 @@
+#include "frontend/resp/programs/slot_program.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/hash.h"
+#include "crypto/digest.h"
+#include "frontend/resp/internal/hub.h"
+#include "frontend/resp/internal/messages/channel_rights.h"
+#include "frontend/resp/internal/session.h"
+
+namespace kvstore::resp {
+namespace {
+
+constexpr std::size_t kKeptProgramBytesMax = 1024;
+
+// A repeat is given the first reply, so one user must not be able to match another's request.
+std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& context) {
+    ProgramReader reader(program);
+    Bytes named = context.caller != nullptr ? context.caller->proof.label() : "";
+    while (const std::optional<Arguments> arguments = reader.next()) {
+        put_program_command(named, *arguments);
+    }
+    const Bytes digest = crypto::sha256(named);
+    return Decoder(digest).big_endian64();
+}
+
+}  // namespace
+
+// ---- the way there ----
+
+Status SlotProgram::begin() {
+    Session& client = *slot_.session;
+    const kv::Keyspace& keyspace = *slot_.keyspace;
+    ProgramHead head{
+        .protocol = slot_.answer.reply.protocol(),
+        .is_transaction = slot_.transaction != nullptr,
+        .is_in_memory = keyspace.info().options.engine == replication::EngineKind::kMemory,
+        .database = client.client().database};
+    Bytes key_rights;
+    Bytes channel_rights;
+    if (access::Access& access = hub_.access(); access.is_guarded()) {
+        caller_.caller = client.reads().caller;
+        KVSTORE_TRY(key_rights, access.authorizer().export_rights(caller_, keyspace));
+        channel_rights = publish_rights_of(access, caller_);
+        head.key_rights = key_rights;
+        head.channel_rights = channel_rights;
+    }
+    if (slot_.transaction != nullptr) {
+        for (const WatchedKey& watched : slot_.transaction->watched()) {
+            if (watched.keyspace == slot_.keyspace) {
+                head.watched.emplace_back(watched.key, watched.mod_revision);
+            }
+        }
+    }
+    program.clear();
+    put_program_head(program, head);
+    sender = client.id();
+    session = client.reads().session;
+    program_trace = slot_.trace;
+    request = {};
+    next_step_ = 0;
+    return {};
+}
+
+std::vector<Bytes> SlotProgram::named_keys() const {
+    ProgramReader reader(program);
+    std::vector<Bytes> keys;
+    const auto add_key = [&keys](ByteView key) {
+        if (key.size() <= mvcc::kKeyBytesMax && !mvcc::is_page_key(key)) {
+            keys.emplace_back(key);
+        }
+    };
+    while (const std::optional<Arguments> arguments = reader.next()) {
+        const KeyPositions positions(*CommandTable::find(arguments->front()), *arguments);
+        for (std::size_t i = 0; i < positions.count(); ++i) {
+            add_key((*arguments)[positions.at(i)]);
+        }
+    }
+    for (const auto& [key, revision] : reader.head().watched) {
+        add_key(key);
+    }
+    return keys;
+}
+
+void SlotProgram::submit(const kv::ShardHandle& shard) {
+    if (request.is_set()) {
+        fingerprint = request_fingerprint(program, caller_);
+    }
+    if (shard == nullptr) {
+        async::spawn(run_across());
+    } else if (const Status taken = hub_.access().submit_program(slot_.keyspace, shard, this);
+               !taken.ok()) {
+        on_program_failed(taken);
+    }
+}
+
+async::Task<void> SlotProgram::run_across() {
+    const Result<Bytes> reply = co_await hub_.access().run_program_across(slot_.keyspace, this);
+    reply.ok() ? on_reply(*reply) : on_program_failed(reply.status());
+}
+
+async::Task<void> SlotProgram::read() {
+    Status begun = slot_.keyspace->check_not_dropped();
+    begun = begun.ok() ? begin() : begun;
+    if (!begun.ok()) {
+        on_program_failed(begun);
+        co_return;
+    }
+    add(slot_.arguments.views());
+    const std::vector<Bytes> keys = named_keys();
+    const kv::ShardHandle shard = slot_.keyspace->shard_of(keys.empty() ? ByteView() : keys[0]);
+    if (!std::ranges::all_of(keys, [&shard](const Bytes& key) { return shard->contains(key); })) {
+        submit(/*shard=*/nullptr);
+        co_return;
+    }
+    kv::CallContext context = slot_.session->reads();
+    const std::shared_ptr<env::ClientAccount> account = slot_.session->account();
+    env::ReadLoan loan(account.get());
+    context.loan = &loan;
+    context.trace = slot_.trace;
+    const auto reply = co_await hub_.access().read_program(context, shard, &keys, &program);
+    if (!reply.ok()) {
+        on_program_failed(reply.status());
+    } else if (reply->has_value()) {
+        on_reply(**reply);
+    } else {
+        submit(shard);
+    }
+}
+
+// ---- the way back ----
+
+void SlotProgram::end() {
+    if (std::exchange(is_counted, false) && slot_.session != nullptr) {
+        slot_.session->pipeline().on_program_done();
+    }
+    if (program.capacity() > kKeptProgramBytesMax) {
+        Bytes().swap(program);
+    }
+    session.reset();
+    caller_.caller.reset();
+}
+
+void SlotProgram::on_program_failed(const Status& why) {
+    // No reply tells which keys were written.
+    if (why.effect() == Effect::kUnknown && caller_.caller != nullptr &&
+        hub_.access().is_guarded()) {
+        for (const Bytes& key : named_keys()) {
+            hub_.access().authorizer().audit_use(
+                caller_, *slot_.keyspace, security::Verb::kWrite, key);
+        }
+    }
+    end();
+    slot_.on_failed(why);
+}
+
+void SlotProgram::on_reply(ByteView reply) {
+    bool is_answered = false;
+    Decoder items(reply);
+    while (const auto item = items.at_end() ? std::nullopt : take_item(items)) {
+        is_answered = take(item->first, item->second) || is_answered;
+    }
+    end();
+    if (slot_.transaction != nullptr && !is_answered) {
+        slot_.shard = ShardId();
+        slot_.on_command({});
+        return;
+    }
+    if (slot_.reply.empty()) {
+        slot_.answer.reply.status(
+            {Code::kCorruption, Effect::kUnknown, "the leader's reply is unreadable"});
+    } else if (slot_.spec->kind == CommandKind::kRead && slot_.session != nullptr) {
+        slot_.session->pipeline().note_read_size(slot_.reply.size());
+    }
+    slot_.finish();
+}
+
+bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
+    Decoder from(bytes);
+    switch (kind) {
+        case ReplyItem::kReply: take_reply(bytes); return false;
+        case ReplyItem::kError: slot_.answer.reply.error(bytes); return true;
+        case ReplyItem::kWatchFailed: slot_.answer.reply.null_array(); return true;
+        case ReplyItem::kRefused:
+        case ReplyItem::kDenied:
+        case ReplyItem::kUsed:
+            take_permission_item(kind, bytes);
+            return kind == ReplyItem::kRefused;
+        case ReplyItem::kMessage: {
+            const bool is_sharded = from.fixed<std::uint8_t>() != 0;
+            const ByteView channel = from.length_prefixed();
+            hub_.publish_later(is_sharded, channel, from.rest());
+            return false;
+        }
+        case ReplyItem::kLookups:
+            hub_.statistics().hits += from.varint();
+            hub_.statistics().misses += from.varint();
+            return false;
+        case ReplyItem::kScript: {
+            const ByteView sha = from.length_prefixed();
+            const std::size_t offset = std::min<std::size_t>(from.varint(), program.size());
+            const ByteView text = ByteView(program).substr(offset, from.varint());
+            // The first attempt of a request may have had another head.
+            if (hub_.scripts().texts().find(sha) == nullptr && script::sha1_hex(text) == sha) {
+                hub_.scripts().texts().add(sha, text);
+            }
+            return false;
+        }
+    }
+    return false;
+}
+
+void SlotProgram::take_permission_item(ReplyItem kind, ByteView bytes) {
+    Decoder from(bytes);
+    const auto verb = std::min(from.fixed<security::Verb>(), security::Verb::kOperate);
+    access::Access& access = hub_.access();
+    Status why(Code::kPermissionDenied, "permission denied");
+    if (access.is_guarded() && kind == ReplyItem::kUsed) {
+        access.authorizer().audit_use(caller_, *slot_.keyspace, verb, from.rest());
+    } else if (access.is_guarded()) {
+        why = access.authorizer().deny(
+            caller_, slot_.keyspace->info().name, {.verb = verb, .key = from.rest()});
+    }
+    if (kind == ReplyItem::kRefused) {
+        slot_.answer.reply.status(why);
+    }
+}
+
+void SlotProgram::take_reply(ByteView reply) {
+    if (reply.starts_with('-')) {
+        hub_.count_error(reply.substr(1, reply.find('\r') - 1), Code::kInvalidArgument);
+    }
+    if (slot_.transaction != nullptr) {
+        next_step_ = slot_.transaction->take_program_reply(next_step_, reply);
+    } else {
+        slot_.reply.assign(reply);
+    }
+}
+
+}  // namespace kvstore::resp

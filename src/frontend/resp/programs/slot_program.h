@@ -1,0 +1,51 @@
+// A slot's command or transaction as a program, on the client's core: from its bytes to its reply.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "async/task.h"
+#include "frontend/resp/command.h"
+#include "frontend/resp/programs/program_codec.h"
+#include "kv/programs/program_call.h"
+
+namespace kvstore::resp {
+
+// Lifetime  Owned by its slot, and used again with it.
+// Runs on   One core.
+class SlotProgram final : public kv::ProgramCall {
+public:
+    SlotProgram(Hub& hub, Slot& slot) : hub_(hub), slot_(slot) {}
+    virtual ~SlotProgram() = default;
+
+    // Begins the program, for the slot's keyspace and transaction. Requires: it has a session.
+    // Errors: those of access::Authorizer.
+    Status begin();
+    void add(Arguments arguments) { put_program_command(program, arguments); }
+    // Each of these three finishes the slot, perhaps within the call.
+    // `shard` is null if the program needs several.
+    void submit(const kv::ShardHandle& shard);
+    // For a read of collections. It goes to the leader only if this node has no replica.
+    async::Task<void> read();
+    void on_program_failed(const Status& why) override;
+
+    // Whether the pipeline counts it.
+    bool is_counted = false;
+
+private:
+    void on_reply(ByteView reply) override;
+    [[nodiscard]] std::vector<Bytes> named_keys() const override;
+    async::Task<void> run_across();
+    // Returns: whether it is the reply of the whole program.
+    bool take(ReplyItem kind, ByteView bytes);
+    void take_permission_item(ReplyItem kind, ByteView bytes);
+    void take_reply(ByteView reply);
+    void end();
+
+    Hub& hub_;
+    Slot& slot_;
+    kv::CallContext caller_;     // for the audit log; the connection may close first
+    std::size_t next_step_ = 0;  // of the transaction
+};
+
+}  // namespace kvstore::resp
