@@ -1,9 +1,10 @@
 #include "async/fiber.h"
 
-#include <boost/context/fiber.hpp>
-#include <boost/context/protected_fixedsize_stack.hpp>
 #include <cstddef>
 #include <memory>
+
+#include <boost/context/fiber.hpp>
+#include <boost/context/protected_fixedsize_stack.hpp>
 
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer)

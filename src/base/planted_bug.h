@@ -164,13 +164,13 @@ enum class PlantedBug : std::uint8_t {
     kKvPositionIgnoresCluster,  // a watch position of another history is accepted
     kKvUndoInfersExpiry,        // undo takes a deleted key for expired if its TTL has passed
     // ---- programs ----
-    kPagesLackDropMarker,  // a deleted collection leaves its pages behind
+    kPagesLackDropMarker,         // a deleted collection leaves its pages behind
     kProgramSkipsReadConditions,  // only written keys get a condition
-    kProgramIgnoresPending,  // a program reads the applied state alone
-    kProgramMispredicts,  // harmless: the leader expects wrong results of writes
-    kProgramRetriesUnnumbered,  // a retried batch gets a new number
-    kProgramReadsUnconfirmed,  // a program that only reads skips the barrier
-    kPagesKeepChangeTag,  // a write to a page leaves the change tag as it is
+    kProgramIgnoresPending,       // a program reads the applied state alone
+    kProgramMispredicts,          // harmless: the leader expects wrong results of writes
+    kProgramRetriesUnnumbered,    // a retried batch gets a new number
+    kProgramReadsUnconfirmed,     // a program that only reads skips the barrier
+    kPagesKeepChangeTag,          // a write to a page leaves the change tag as it is
 
     kCount,
 };

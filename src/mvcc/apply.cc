@@ -10,7 +10,11 @@
 namespace kvstore::mvcc::internal {
 
 Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
-    : KeyOperations(writer_), engine_(engine), state_(state), ledger_(ledger), writer_(engine, state, ledger) {}
+    : KeyOperations(writer_),
+      engine_(engine),
+      state_(state),
+      ledger_(ledger),
+      writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
     static constexpr std::array<Kind, 30> kKinds = {{

@@ -124,8 +124,9 @@ Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
         // The sink may call into the engine.
         const Bytes outcome(found->outcome);
         const Bytes note(found->note);
-        const auto appendix =
-            control.step != Step::kNone || control.is_of_programs ? std::optional<ByteView>(note) : std::nullopt;
+        const auto appendix = control.step != Step::kNone || control.is_of_programs
+                                  ? std::optional<ByteView>(note)
+                                  : std::nullopt;
         Retelling retelling(*sink, appendix, /*is_repeat=*/true);
         KVSTORE_TRY_OK(replay_outcome(outcome, &retelling));
     }

@@ -102,7 +102,8 @@ Status Applier::expire(const Operation& operation) {
     KVSTORE_TRY(const bool is_dropped_page, is_dropped(operation.key));
     KVSTORE_TRY_OK(writer_.look_up(operation.key, found_));
     result_.had_previous = found_.present;
-    const bool is_the_same = (!found_.present || is_dropped_page) && found_.record.mod_revision == operation.condition.revision;
+    const bool is_the_same = (!found_.present || is_dropped_page) &&
+                             found_.record.mod_revision == operation.condition.revision;
     if (!found_.exists || is_locked(operation.key) ||
         (!is_the_same && !planted_bug(PlantedBug::kMvccExpiresRewritten))) {
         refuse(Code::kConflict);

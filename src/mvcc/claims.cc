@@ -9,7 +9,7 @@ namespace kvstore::mvcc {
 
 void add_claims(const Operation& operation, std::vector<txn::Claim>& claims) {
     // A page changes only together with its header, whose claim covers it.
-    if (!is_for_clients(operation) || 
+    if (!is_for_clients(operation) ||
         (operation.kind == OperationKind::kEdit && is_page_key(operation.key))) {
         return;
     }

@@ -18,7 +18,8 @@ constexpr std::size_t kFoundBytesMax = 4U << 20U;
 struct DroppedPages {
     // Adds the pages of a drop marker, or the marker if it has none.
     Status add(storage::View& view, ExpiredKey marker) {
-        const ByteView prefix = ByteView(marker.key).substr(0, marker.key.size() - sizeof(Revision));
+        const ByteView prefix =
+            ByteView(marker.key).substr(0, marker.key.size() - sizeof(Revision));
         const std::size_t before = keys.size();
         const auto cursor = view.cursor(storage::Table::kCurrent);
         for (cursor->seek(marker.key + '\0');

@@ -192,8 +192,8 @@ std::optional<ByteView> Reads::find_page(const Keyspace& keyspace,
     const KeyspaceShard& shard = *keyspace.shard_of(owner);
     mvcc::make_page_key(owner, page, page_key_);
     mvcc::Record record;
-    const bool is_found =
-        !shard.is_far() && shard.group().find(page_key_, /*now_ms=*/0, &record) == storage::Lookup::kFound;
+    const bool is_found = !shard.is_far() && shard.group().find(page_key_, /*now_ms=*/0, &record) ==
+                                                 storage::Lookup::kFound;
     return is_found ? std::optional(record.value) : std::nullopt;
 }
 

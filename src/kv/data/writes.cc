@@ -154,8 +154,8 @@ async::Task<Result<CommandOutcome>> Writes::execute(CallContext context,
 }
 
 async::Task<Result<CommandOutcome>> Writes::execute_in_keyspace(const CallContext* context,
-                                                       KeyspaceHandle keyspace,
-                                                       const mvcc::Command* command) {
+                                                                KeyspaceHandle keyspace,
+                                                                const mvcc::Command* command) {
     const bool has_leases = std::ranges::any_of(command->operations, names_lease) ||
                             std::ranges::any_of(command->else_operations, names_lease);
     mvcc::Command changed;

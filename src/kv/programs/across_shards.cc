@@ -153,7 +153,8 @@ private:
     }
 
     async::Task<Status> fetch_from(ShardHandle shard, std::vector<Bytes>* keys) {
-        const std::size_t room = mvcc::Workspace::kBytesMax - std::min(bytes_, mvcc::Workspace::kBytesMax);
+        const std::size_t room =
+            mvcc::Workspace::kBytesMax - std::min(bytes_, mvcc::Workspace::kBytesMax);
         KVSTORE_CO_TRY(Records records, co_await reader_.get_many(&context_, shard, keys, room));
         for (std::size_t i = 0; i < keys->size(); ++i) {
             bytes_ += (*keys)[i].size() + (records[i] ? records[i]->value.size() : 0);

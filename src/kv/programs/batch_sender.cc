@@ -64,9 +64,9 @@ void BatchSender::gather() {
         const ProgramCall& call = *waiting_.front().call;
         if (senders_across_.contains(call.sender)) {
             passed.push_back(waiting_.front());
-        } else if (sent_.empty() || (batch_.size() + call.program.size() <= kBatchBytesMax &&
-                                     !call.request.is_set() &&
-                                     !sent_.front().call->request.is_set())) {
+        } else if (sent_.empty() ||
+                   (batch_.size() + call.program.size() <= kBatchBytesMax &&
+                    !call.request.is_set() && !sent_.front().call->request.is_set())) {
             sent_.push_back(waiting_.front());
             put_length_prefixed(batch_, call.program);
             trace = trace.is_set() ? trace : call.program_trace;

@@ -28,7 +28,9 @@ public:
 
     // Requires: the caller has entered the gate for it.
     void add(ProgramCall* call);
-    [[nodiscard]] bool is_obsolete() const { return call_count_ == 0 && sent_.empty() && shard_->is_gone(); }
+    [[nodiscard]] bool is_obsolete() const {
+        return call_count_ == 0 && sent_.empty() && shard_->is_gone();
+    }
 
 private:
     struct Waiting {

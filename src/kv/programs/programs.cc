@@ -82,7 +82,8 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
     auto sender = senders_.find(name);
     if (sender == senders_.end()) {
         std::erase_if(senders_, [](const auto& other) { return other.second->is_obsolete(); });
-        sender = senders_.emplace(name, std::make_unique<BatchSender>(*this, keyspace, shard)).first;
+        sender =
+            senders_.emplace(name, std::make_unique<BatchSender>(*this, keyspace, shard)).first;
     }
     sender->second->add(call);
     return {};

@@ -437,10 +437,11 @@ async::Task<Result<bool>> ShardReader::read_view(const CallContext* context,
     const std::uint64_t now_ms = hiding_time(core_.env(), shard->group(), began);
     Revision revision;
     RowsRead read_rows = [&] {
-        return shard->group().read([&](storage::View* view, const replication::ReplicaFacts& facts) {
-            revision = facts.revision;
-            return read(view, {.now_ms = now_ms, .cleared_below = facts.cleared_below});
-        });
+        return shard->group().read(
+            [&](storage::View* view, const replication::ReplicaFacts& facts) {
+                revision = facts.revision;
+                return read(view, {.now_ms = now_ms, .cleared_below = facts.cleared_below});
+            });
     };
     async::Task<Status> reading =
         minds_locks(*context, *shard)

@@ -58,7 +58,10 @@ public:
     Status apply_put(Version stamp, ByteView key, ByteView value, ApplySink* sink);
     // Removes what was found at `key`.
     // Requires: as put(), and old.exists. `kind` is kDelete or kExpire.
-    void erase(ByteView key, const Found& old, Change::Kind kind, Change::Cause cause = {}) override;
+    void erase(ByteView key,
+               const Found& old,
+               Change::Kind kind,
+               Change::Cause cause = {}) override;
     // Deletes all records at once. With history that is a clearing (clearing.h).
     // Requires: there are records. With history, none is of the command's own revision.
     void erase_all();

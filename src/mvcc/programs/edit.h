@@ -21,10 +21,9 @@ struct Edit {
 
     // Bits 0-3 kind, 4-7 cause, 8 erase, 9-33 front, 34-58 back.
     [[nodiscard]] constexpr std::int64_t pack() const {
-        return static_cast<std::int64_t>(static_cast<std::uint64_t>(kind) |
-                                         static_cast<std::uint64_t>(cause) << 4U |
-                                         static_cast<std::uint64_t>(is_erase) << 8U |
-                                         front << 9U | back << 34U);
+        return static_cast<std::int64_t>(
+            static_cast<std::uint64_t>(kind) | static_cast<std::uint64_t>(cause) << 4U |
+            static_cast<std::uint64_t>(is_erase) << 8U | front << 9U | back << 34U);
     }
     [[nodiscard]] static constexpr Edit unpack(std::int64_t delta) {
         constexpr std::uint64_t kFrontMask = (1U << 25U) - 1;

@@ -1,12 +1,13 @@
 // The state of a workspace: each key as it was read, and the writes in their order.
 #pragma once
 
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <utility>
 #include <vector>
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -30,8 +31,8 @@ public:
         Write* previous = nullptr;
         OwnedState state;
         Change::Cause cause = Change::Cause::kNone;
-        bool is_header = false;    // of a command on a collection
-        std::size_t number = 0;    // among all writes
+        bool is_header = false;     // of a command on a collection
+        std::size_t number = 0;     // among all writes
         std::uint64_t program = 0;  // that changed it last
     };
     struct Entry {

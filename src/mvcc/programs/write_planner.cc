@@ -46,7 +46,8 @@ public:
 
     CommitPlan run(Workspace::Stages stages) {
         add_conditions();
-        if (stages == Workspace::Stages::kAllowed && buffer_.written_bytes() > kStageBytesMax && !buffer_.has_erased_all()) {
+        if (stages == Workspace::Stages::kAllowed && buffer_.written_bytes() > kStageBytesMax &&
+            !buffer_.has_erased_all()) {
             find_staged_ids();
         }
         std::vector<Operation> edits;
@@ -214,7 +215,9 @@ private:
 
 }  // namespace
 
-CommitPlan plan_writes(const WriteBuffer& buffer, const Workspace::Setting& setting, Workspace::Stages stages) {
+CommitPlan plan_writes(const WriteBuffer& buffer,
+                       const Workspace::Setting& setting,
+                       Workspace::Stages stages) {
     return Planner(buffer, setting).run(stages);
 }
 

@@ -6,6 +6,8 @@
 
 namespace kvstore::mvcc {
 
-[[nodiscard]] CommitPlan plan_writes(const WriteBuffer& buffer, const Workspace::Setting& setting, Workspace::Stages stages);
+[[nodiscard]] CommitPlan plan_writes(const WriteBuffer& buffer,
+                                     const Workspace::Setting& setting,
+                                     Workspace::Stages stages);
 
 }  // namespace kvstore::mvcc

@@ -123,7 +123,8 @@ std::optional<mvcc::ScanPage> LeaderSource::scan(const mvcc::ScanRequest& reques
         return std::nullopt;
     }
     mvcc::ScanPage page;
-    ViewWork work = [&page, &request](storage::View* view, const ReplicaFacts& /*facts*/) -> Status {
+    ViewWork work = [&page, &request](storage::View* view,
+                                      const ReplicaFacts& /*facts*/) -> Status {
         KVSTORE_TRY(page, mvcc::Shard::scan(view, request));
         return {};
     };

@@ -42,8 +42,7 @@ void tell_replies(Proposal& proposal, ByteView replies, const mvcc::CommandResul
 }  // namespace
 
 struct ProgramQueue::Batch {
-    Batch(NodeCount& its_count, ByteView its_programs)
-        : count(its_count), programs(its_programs) {
+    Batch(NodeCount& its_count, ByteView its_programs) : count(its_count), programs(its_programs) {
         count += programs.size();
     }
     Batch(const Batch&) = delete;
@@ -140,8 +139,8 @@ Status ProgramQueue::propose(const mvcc::Command& command, Proposal* proposal) {
     if (proposal == nullptr || (command.control && !command.control->is_of_programs)) {
         return {Code::kInvalidArgument, "malformed batch of programs"};
     }
-    Batch& batch = *waiting_.emplace_back(
-        std::make_unique<Batch>(shared_.proposal_bytes, run.argument));
+    Batch& batch =
+        *waiting_.emplace_back(std::make_unique<Batch>(shared_.proposal_bytes, run.argument));
     batch.proposal = proposal;
     if (const std::optional<mvcc::Control>& control = command.control) {
         batch.control = {.request = control->request,
@@ -295,7 +294,8 @@ async::Task<Status> ProgramQueue::wait_until(const Batch* batch, Callback<bool()
 async::Task<Status> ProgramQueue::drain(const Batch* batch) {
     locks_.hold();
     if (!owner_.has_nothing_under_way()) {
-        co_await async::next_turn(shared_.env.scheduler);  // the log gets what this turn has gathered
+        co_await async::next_turn(
+            shared_.env.scheduler);  // the log gets what this turn has gathered
         Callback<bool()> is_applied = [this, last = last_placed_] {
             return group_.shard().applied_index() >= last && !group_.shard().is_in_command();
         };
@@ -337,7 +337,9 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     co_return ran;
 }
 
-async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch, const ProgramSite* site, bool* is_slow) {
+async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
+                                           const ProgramSite* site,
+                                           bool* is_slow) {
     env::Env& env = shared_.env;
     const Batch* const waiting = batch->get();
     const MonotonicTime began = env.clock.now();
@@ -434,7 +436,8 @@ Status ProgramQueue::finish(BatchPtr& batch,
             group_.can_read_now() || planted_bug(PlantedBug::kProgramReadsUnconfirmed);
         if (is_confirmed) {
             const BatchPtr done = std::move(batch);
-            tell_replies(*done->proposal, pass.replies, {.revision = group_.revision(), .stamp = {}});
+            tell_replies(
+                *done->proposal, pass.replies, {.revision = group_.revision(), .stamp = {}});
             return {};
         }
         KVSTORE_TRY_OK(tasks_.is_closing() ? programs_stopping() : Status());
