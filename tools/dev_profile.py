@@ -6,17 +6,16 @@ Code that no load runs is only optimized as in a release build. Add a load for e
 import contextlib
 import dataclasses
 import hashlib
-import itertools
 import os
 import pathlib
 import signal
-import socket
 import subprocess
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
 
 from dev_common import BUILD, ROOT, Failure, run, say
+from ports import free_ports
 
 FOLDER = BUILD / "profiles"
 TIMEOUT_SECONDS = 600
@@ -43,6 +42,13 @@ OTHER_LOADS = (
     (f"-P 16 DEL {KEY}", 20_000),
     ("SCAN 0 COUNT 100", 1_000),
 )
+PROGRAM_LOADS = (
+    ("-P 16 HSET hash:__rand_int__ field __rand_int__", 50_000),
+    ("-P 16 HGET hash:__rand_int__ field", 50_000),
+    ("-P 16 HINCRBY large field:__rand_int__ 1", 50_000),
+    ("-P 16 SADD members __rand_int__", 20_000),
+    ("-P 16 EVAL return(redis.call('incr',KEYS[1])) 1 counter:__rand_int__", 30_000),
+)
 
 
 def path_for_sources() -> pathlib.Path:
@@ -65,11 +71,9 @@ class Node:
 
 
 def new_nodes(*names: str) -> list[Node]:
-    nodes = [Node(name, {}) for name in names]
-    with contextlib.ExitStack() as stack:  # The sockets stay open meanwhile, so that all ports differ.
-        for node, protocol in itertools.product(nodes, ("http", "grpc", "resp", "peer")):
-            node.ports[protocol] = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-    return nodes
+    """Linux could give a port that it chose to another socket before the node listens, or while it restarts."""
+    protocols = ("http", "grpc", "resp", "peer")
+    return [Node(name, dict(zip(protocols, free_ports(len(protocols))))) for name in names]
 
 
 class Training:
@@ -140,7 +144,7 @@ def train(training: Training) -> None:
     alone = new_nodes("alone")
     with training.running(alone, "--cores", "2"):
         training.create_keyspaces(alone[0])
-        training.redis(alone[0], [*PLAIN_LOADS * 2, *OTHER_LOADS])
+        training.redis(alone[0], [*PLAIN_LOADS * 2, *OTHER_LOADS, *PROGRAM_LOADS])
         training.redis(alone[0], PLAIN_LOADS, SHARDED_DATABASE)
         training.stress(alone[0])
         training.cli(alone[0], "save")

@@ -2,41 +2,20 @@
 
 import contextlib
 import pathlib
-import random
 import signal
-import socket
 import subprocess
+import sys
 
 from support import BINARY, BROKEN_CONNECTION, RedisError, Server, ServerTestCase, clean_environment
 from waiting import TIMEOUT_SECONDS, WaitTimeout, assert_eventually, wait_until
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
+from ports import PORTS as PORTS, claim_port as claim_port, free_ports as free_ports  # noqa: E402, F401
 
 HEAL_SECONDS = TIMEOUT_SECONDS
 
 # What a request may raise while a cluster changes.
 TRANSIENT = (RedisError, *BROKEN_CONNECTION)
-
-
-# Below those that Linux gives to outgoing connections: a node that restarts finds its port free.
-PORTS = range(10000, 29000)
-
-
-def claim_port(port):
-    """Raises OSError if a test has the port already: it looks free while that test's node is down."""
-    with socket.socket(socket.AF_UNIX) as claim:
-        claim.bind(f"\0kvstore-test-port-{port}")
-        claim.detach()  # Linux frees the name when this process ends.
-
-
-def free_ports(count):
-    """Ports that nobody listens on now, and that no test is given again while this process lives."""
-    found = []
-    while len(found) < count:
-        port = random.choice(PORTS)
-        with contextlib.closing(socket.socket()) as one, contextlib.suppress(OSError):
-            one.bind(("127.0.0.1", port))
-            claim_port(port)
-            found.append(port)
-    return found
 
 
 class ClusterNode(Server):
