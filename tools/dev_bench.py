@@ -26,6 +26,9 @@ def bench(name, arguments):
         if "KVSTORE_BIN" not in os.environ:
             build("release", ["kvstore"])
         return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], env=RELEASE_SERVER, check=False)
+    if name == "redis":
+        provide_optimized_server()
+        return run([sys.executable, ROOT / "tests/perf/redis_programs.py", *arguments], check=False)
     if name == "peers":
         provide_optimized_server()
         tools = {"KVSTORE_LOAD": str(load_generator()), "KVSTORE_GO": new_enough_go()}

@@ -5,6 +5,7 @@ import argparse
 import base64
 import contextlib
 import dataclasses
+import hashlib
 import os
 import pathlib
 import random
@@ -36,6 +37,8 @@ WARM_UP_STEPS = 2
 PASSWORD = "of-the-benchmark"
 TEXT = random.Random(0).randbytes(KEYS).hex().encode()
 OK = b"+OK\r\n"
+SCRIPT = b"if redis.call('get', KEYS[1]) then return redis.call('set', KEYS[1], ARGV[1]) end"
+SCRIPT_SHA = hashlib.sha1(SCRIPT).hexdigest()
 
 # Makes the request for the key with this number.
 Command = Callable[[int, random.Random], Exchange]
@@ -77,6 +80,18 @@ def put_with_ttl(key: int, chance: random.Random) -> Exchange:
 
 def put_new(key: int, chance: random.Random) -> Exchange:
     return encode_command(b"SET", key_of(chance.randrange(KEYS, 10**12)), value_of(key)), OK
+
+
+def hget(key: int, _: random.Random) -> Exchange:
+    return encode_command(b"HGET", b"hash:%d" % key, b"text"), bulk_of(key)
+
+
+def hset(key: int, chance: random.Random) -> Exchange:
+    return encode_command(b"HSET", b"hash:%d" % key, b"number", chance.randrange(10**6)), b":0\r\n"
+
+
+def evalsha(key: int, chance: random.Random) -> Exchange:
+    return encode_command(b"EVALSHA", SCRIPT_SHA, 1, key_of(key), value_of(chance.randrange(KEYS))), OK
 
 
 def grpc_put(key: int, _: random.Random) -> Exchange:
@@ -127,6 +142,15 @@ def add_shards(servers: LockStep) -> bytes:
     return bytes(encode_command("SELECT", SHARDED_DATABASE))
 
 
+def add_hashes_and_script(servers: LockStep) -> bytes:
+    with servers.nodes[0].redis(timeout=60) as client:
+        client("SCRIPT", "LOAD", SCRIPT)
+        hashes = [("HSET", b"hash:%d" % key, "text", value_of(key), "number", 0) for key in range(KEYS)]
+        for at in range(0, KEYS, 1000):
+            client.pipeline(hashes[at:at + 1000])
+    return b""
+
+
 SCENARIOS = (
     Scenario([
         Case("get-16", get),
@@ -149,6 +173,7 @@ SCENARIOS = (
         Case("follower-set", put, leader=1, entry=1),
         Case("forwarded-set", put, leader=1),
     ], nodes=3),
+    Scenario([Case("hget", hget), Case("hset", hset), Case("evalsha", evalsha)], set_up=add_hashes_and_script),
 )  # fmt: skip
 NAMES = [case.name for scenario in SCENARIOS for case in scenario.cases]
 

@@ -75,10 +75,14 @@ class Endpoint:
         return 0, 0
 
 
-def drive(store: Store, verb: str, operations: int, clients: int = CLIENTS, **how: int) -> Sample:
+# The name of a test of redis-benchmark, or the words of a command.
+Load = str | list[str]
+
+
+def drive(store: Store, load: Load, operations: int, clients: int = CLIENTS, **how: int) -> Sample:
     """Background work that the commands cause counts too. With several ports, p99 is that of the worst."""
     count = len(store.ports)
-    words = ["--dbnum", str(store.database), "-t", verb]
+    words = ["--dbnum", str(store.database), *(["-t", load] if isinstance(load, str) else load)]
 
     def through(at: int) -> Sample:
         return measure(Endpoint(store.ports[at]), words, operations // count, (clients + at) // count, **how)
@@ -92,7 +96,7 @@ def drive(store: Store, verb: str, operations: int, clients: int = CLIENTS, **ho
     return Sample(rate, cpu, 0, max(part.p50 for part in parts), max(part.p99 for part in parts))
 
 
-def in_turn(options: argparse.Namespace, stores: Sequence[Store], verb: str, **how: int) -> list[Sample]:
+def in_turn(options: argparse.Namespace, stores: Sequence[Store], load: Load, **how: int) -> list[Sample]:
     """Returns: the medians of each store. A round that is too short is repeated, so the first ones only warm up."""
     samples: list[list[Sample]] = [[] for _ in stores]
     planned = [FIRST_PIPELINES * CLIENTS * how["pipeline"]] * len(stores)
@@ -100,7 +104,7 @@ def in_turn(options: argparse.Namespace, stores: Sequence[Store], verb: str, **h
         for at, store in enumerate(stores):
             is_long_enough = False
             while not is_long_enough:
-                sample = drive(store, verb, planned[at], **how)
+                sample = drive(store, load, planned[at], **how)
                 is_long_enough = planned[at] / sample.rate >= options.seconds
                 planned[at] = max(planned[at], int(sample.rate * options.seconds * ROUND_MARGIN))
             samples[at].append(sample)
