@@ -15,6 +15,7 @@ import dev_kubernetes
 import dev_lint
 import dev_package
 import dev_raft
+import dev_redis
 import dev_scan
 import dev_sim
 import dev_test
@@ -58,6 +59,11 @@ OUTSIDE_SUITES = {
     "grpc": OutsideSuite(
         ["api/kvstore", "src/frontend/grpc", "src/http", "tests/conformance/grpc", "tools/dev_grpc.py"],
         dev_grpc.packages,
+    ),
+    "redis": OutsideSuite(
+        ["src/collection", "src/script", "src/*/programs/*", "src/frontend/resp/commands", "tests/conformance/redis",
+         "tests/compat/redis_t0.txt", "tools/dev_redis.py"],
+        dev_redis.packages,
     ),
     "packages": OutsideSuite(
         ["clients", "lib", "deploy/debian", "tests/packages", "tools/package_*", "tools/dev_package.py",
@@ -125,6 +131,7 @@ def all_jobs(full: bool, without: Sequence[str] = FAULT_TESTS, settings: dict[st
         *fault_jobs(),
         *dev_counts.graph(),
         *dev_grpc.graph(),
+        *dev_redis.graph(),
         *dev_package.graph(),
         *dev_image.graph(),
         *dev_kubernetes.graph(),

@@ -1,4 +1,4 @@
-"""Random sessions of Redis clients: every command that the product has, with arguments good and bad.
+"""Random sessions of Redis clients: commands on strings, keys and the server, with arguments good and bad.
 
 A session is a list of `Turn`s: what one of its two connections sends at once, as one pipeline. The same
 session always comes of the same random numbers.
@@ -178,8 +178,8 @@ class Sessions:
 
     # ---- sessions ----
 
-    def command(self) -> Words:
-        makers = {
+    def weights(self) -> dict[Callable[[], Words], int]:
+        return {
             self.strings: 30,
             self.reads: 25,
             self.several: 12,
@@ -188,7 +188,13 @@ class Sessions:
             self.connection: 3,
             self.server: 1,
         }
+
+    def command(self) -> Words:
+        makers = self.weights()
         return self.chance.choices(list(makers), list(makers.values()))[0]()
+
+    def queued_makers(self) -> list[Callable[[], Words]]:
+        return [self.strings, self.strings, self.reads, self.several, self.expiry]
 
     def transaction(self) -> list[Words]:
         """MULTI to EXEC, of one shard or of any, with what may stand there."""
@@ -196,7 +202,7 @@ class Sessions:
         everywhere = self.letters
         if self.is_divided and self.chance.random() < 0.5:
             self.letters = bytes([self.letter])
-        makers = (self.strings, self.strings, self.reads, self.several, self.expiry)
+        makers = self.queued_makers()
         queued = [self.chance.choice(makers)() for _ in range(self.chance.randint(0, 6))]
         queued = [words for words in queued if words[0] != b"MSETNX"]  # NOT_ASKED has the reasons
         self.letters = everywhere

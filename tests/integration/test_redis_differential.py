@@ -4,6 +4,7 @@
     KVSTORE_COMMANDS=N    how many commands each test sends (1500 by default)
 
 What differs on purpose stands in UNLIKE, with the reason.
+tests/conformance/redis/test_long_runs.py sends 200,000 commands.
 """
 
 import contextlib
@@ -17,6 +18,7 @@ import time
 import unittest
 
 from cluster_support import ClusterTestCase, free_ports
+from redis_program_sessions import FORWARDERS, ProgramSessions
 from redis_sessions import DATABASES, SHARDS, Sessions
 from support import encode_command
 from waiting import WaitTimeout, wait_until
@@ -26,6 +28,8 @@ COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "1500"))
 PATIENCE_SECONDS = 60
 # By how much the end of a key may differ, since one server runs a command later than the other.
 SPAN_MS = 60_000
+SHOWN_CHARACTERS_MAX = 400
+READ_BY_TYPE = {b"string": "GET", b"hash": "HGETALL", b"set": "SMEMBERS"}
 
 
 # ---- replies: (type, value), values of arrays are lists of replies ----
@@ -92,6 +96,34 @@ def same_rows(theirs, ours):
     return in_any_order(theirs) == in_any_order(ours)
 
 
+def in_pairs(reply):
+    """A hash, with its fields in any order."""
+    kind, value = reply
+    return kind, sorted(zip(value[::2], value[1::2], strict=True)) if isinstance(value, list) else value
+
+
+def same_pairs(theirs, ours):
+    return in_pairs(theirs) == in_pairs(ours)
+
+
+def same_cursor_and_pairs(theirs, ours):
+    if theirs[0] != "*" or ours[0] != "*":
+        return theirs == ours
+    return theirs[1][0] == ours[1][0] and same_pairs(theirs[1][1], ours[1][1])
+
+
+def shape_of(reply):
+    """The reply without the contents of its strings."""
+    kind, value = reply
+    if isinstance(value, list):
+        return kind, [shape_of(element) for element in value]
+    return kind, None if type_of(reply) == "$" else value
+
+
+def same_shape(theirs, ours):
+    return shape_of(theirs) == shape_of(ours)
+
+
 def same_type_unless_busy(theirs, ours):
     is_busy = theirs == ("-", b"ERR Background append only file rewriting already in progress")
     return ours[0] == "+" if is_busy else same_type(theirs, ours)
@@ -117,6 +149,11 @@ UNLIKE = {
     "keys": (same_rows, "Redis has no order of keys"),
     "scan": (same_rows, "Redis has no order of keys"),
     "randomkey": (same_type, "chance"),
+    "hgetall": (same_pairs, "fields have no order"),
+    "hscan": (same_cursor_and_pairs, "fields have no order"),
+    **dict.fromkeys(("hkeys", "hvals"), (same_rows, "fields have no order")),
+    **dict.fromkeys(("smembers", "sscan", "sinter", "sunion", "sdiff"), (same_rows, "members have no order")),
+    **dict.fromkeys(("hrandfield", "srandmember", "spop"), (same_shape, "chance; scripts check what is picked")),
     "slowlog len": (same_type, "how slow a command was is chance, and single commands are not timed here"),
     "info": (same_type, "the servers have different things to say"),
     "command count": (same_type, "Redis has more commands"),
@@ -148,10 +185,14 @@ NOT_ASKED = {
         ("subscribe", "psubscribe", "unsubscribe", "punsubscribe", "pubsub"), "test_redis_notifications.py has it"
     ),
     **dict.fromkeys(("publish", "spublish", "ssubscribe", "sunsubscribe"), "test_redis_pubsub.py has it"),
+    **dict.fromkeys(("delex", "delifeq"), "Redis 7.0 lacks it; test_redis_programs.py has it"),
+    "dump of a hash or set": "not supported yet",
 }
 
 
 def rule_of(words):
+    if words[0] == b"EVAL" and len(words) > 3 and words[1] in FORWARDERS:
+        return rule_of(words[3:])
     name = words[0].decode(errors="replace").lower()
     with_subcommand = " ".join(word.decode(errors="replace").lower() for word in words[:2])
     return UNLIKE.get(with_subcommand, UNLIKE.get(name, (lambda theirs, ours: theirs == ours, "")))[0]
@@ -202,7 +243,7 @@ class RedisServer:
             self.process.wait(PATIENCE_SECONDS)
 
 
-class RedisDifferential(ClusterTestCase):
+class DifferentialCase(ClusterTestCase):
     def setUp(self):
         super().setUp()
         if shutil.which("redis-server") is None:
@@ -223,9 +264,10 @@ class RedisDifferential(ClusterTestCase):
         """Two connections to each server, as (theirs, ours)."""
         return [(self.connect(self.theirs.port), self.connect(ours.resp_port)) for _ in range(2)]
 
-    def compare(self, nodes, shards, commands):
-        chance = random.Random(SEED)
-        sessions = Sessions(chance, shards)
+    def compare(self, nodes, shards, commands, kind=Sessions, variant=0):
+        """Each variant of a seed has other sessions."""
+        chance = random.Random(SEED + (variant << 32))
+        sessions = kind(chance, shards)
         if shards > 1:
             ends = ",".join(chr(letter) for letter in SHARDS[1:])
             for database in DATABASES[1:]:
@@ -241,6 +283,8 @@ class RedisDifferential(ClusterTestCase):
                 restart_at += max(commands // 10, COMMANDS)
                 ours = self.restart(nodes, chance)
                 pairs = self.connect_all(ours)
+                # The other nodes of a cluster still have the scripts.
+                pairs[0][1].ask("SCRIPT", "FLUSH")
                 self.compare_data(pairs[0], f"KVSTORE_SEED={SEED}, restart after session {number}")
                 self.exchange(pairs[0])
                 for client in pairs[0]:
@@ -258,6 +302,8 @@ class RedisDifferential(ClusterTestCase):
     def exchange(self, pair):
         """Each restores what the other has dumped."""
         for _kind, key in pair[0].ask("KEYS", "*")[1]:
+            if pair[0].ask("TYPE", key)[1] != b"string":
+                continue
             dumped = [client.ask("DUMP", key) for client in pair]
             for client, other in zip(pair, reversed(dumped), strict=True):
                 restore = ("RESTORE", "moved", 0, other[1], "REPLACE")
@@ -273,9 +319,9 @@ class RedisDifferential(ClusterTestCase):
         for turn in turns:
             theirs, ours = (client.pipeline(turn.commands) for client in pairs[turn.connection])
             for words, one, other in zip(turn.commands, theirs, ours, strict=True):
-                said.append(f"{turn.connection} {words!r}: {other!r}")
+                said.append(f"{turn.connection} {words!r:.{SHOWN_CHARACTERS_MAX}}: {other!r:.{SHOWN_CHARACTERS_MAX}}")
                 if not judges[turn.connection].is_alike(words, one, other):
-                    self.fail(f"{where}:\n" + "\n".join(said) + f"\nand redis-server: {one!r}")
+                    self.fail(f"{where}:\n" + "\n".join(said) + f"\nin full: {other!r}\nredis-server: {one!r}")
         for pair in pairs:
             for client in pair:
                 client.ask("RESET")
@@ -294,18 +340,24 @@ class RedisDifferential(ClusterTestCase):
             wait_until(is_stable, "keys to expire")
         theirs, ours = data
         if not self.are_alike(theirs, ours):
+            alike = [key for key in theirs.keys() & ours.keys() if self.are_alike({0: theirs[key]}, {0: ours[key]})]
+            theirs, ours = ({key: one[key] for key in one if key not in alike} for one in data)
             self.fail(f"{where}\nthe data differ: redis-server {theirs!r}\nhere {ours!r}")
 
     @staticmethod
     def data_of(client):
-        """{(database, key): (value, its end)}"""
+        """{(database, key): ((type, value), its end)}"""
         data = {}
         for database in DATABASES:
             client.ask("SELECT", database)
-            for _kind, key in client.ask("KEYS", "*")[1]:
-                value, ends = client.pipeline([("GET", key), ("PEXPIRETIME", key)])
+            keys = [key for _kind, key in client.ask("KEYS", "*")[1]]
+            types = [name for _kind, name in client.pipeline([("TYPE", key) for key in keys])]
+            values = client.pipeline([(READ_BY_TYPE.get(name, "GET"), key) for key, name in zip(keys, types)])
+            ends = client.pipeline([("PEXPIRETIME", key) for key in keys])
+            for key, name, value, end in zip(keys, types, values, ends, strict=True):
                 if value != ("$", b"-1"):
-                    data[database, key] = value[1], ends[1]
+                    unordered = in_pairs(value) if name == b"hash" else in_any_order(value)
+                    data[database, key] = (name, unordered[1]), end[1]
         client.ask("SELECT", 0)
         return data
 
@@ -322,15 +374,15 @@ class RedisDifferential(ClusterTestCase):
         horizon = (time.time() + 10) * 1000
         return any(ends == -2 or 0 < ends < horizon for _value, ends in data.values())
 
-    # ---- the tests ----
 
+class RedisDifferential(DifferentialCase):
     def test_one_node(self):
         node = self.started("--default-engine", "memory")
         self.compare([node], 1, COMMANDS)
         # Each command that there is stands in sessions, or in a table here.
         names = {words[1][0][1].decode() for words in self.connect(node.resp_port).ask("COMMAND")[1]}
-        sessions = Sessions(random.Random(1))
-        turns = (turn for _ in range(500) for turn in sessions.session())
+        kinds = [Sessions(random.Random(1)), ProgramSessions(random.Random(1))]
+        turns = (turn for sessions in kinds for _ in range(500) for turn in sessions.session())
         asked = {words[0].decode().lower() for turn in turns for words in turn.commands}
         self.assertEqual(names - asked - set(NOT_ASKED), set())
 
@@ -342,6 +394,14 @@ class RedisDifferential(ClusterTestCase):
 
     def test_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS)
+
+
+class ProgramsDifferential(DifferentialCase):
+    def test_one_node(self):
+        self.compare([self.started()], 1, COMMANDS, ProgramSessions)
+
+    def test_three_nodes_with_several_shards(self):
+        self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, ProgramSessions)
 
 
 if __name__ == "__main__":

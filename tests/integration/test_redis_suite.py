@@ -1,9 +1,9 @@
-"""Redis' own tests of tier T0, against `kvstore server`.
+"""Redis' own tests, against `kvstore server`.
 
 The suite is Debian's source package of redis, fetched at test time and never kept. It runs in its
 external mode, against a server that is running already. Every test must pass but those that
 tests/compat/redis_t0.txt lists with the reason why they cannot yet; one of those that does pass
-must leave the list.
+must leave the list. tests/conformance/redis/test_long_runs.py runs all files in more configurations.
 
 KVSTORE_REDIS_SOURCE names a folder that holds the unpacked source already.
 """
@@ -35,6 +35,18 @@ FILES = [
     "unit/quit",
     "unit/info",
 ]
+# These send many more commands.
+PROGRAM_FILES = ["unit/type/hash", "unit/type/set", "unit/pubsub", "unit/pubsubshard", "unit/scripting"]
+# Only the long runs have time for these.
+SLOW_TESTS = ["SCAN regression test for issue #4906", "SDIFF fuzzing"]
+# (file, text, replacement), made in the copy that runs.
+EDITS = [
+    # Most tests run twice under one name, first with functions, which kvstore lacks.
+    ("unit/scripting", "foreach is_eval {0 1}", "foreach is_eval {1}"),
+    # The first block needs only one server.
+    ("unit/pubsubshard", '"pubsubshard external:skip"', '"pubsubshard"'),
+]
+SPLITS = "b,foo,key2,mykey1,mykey2,myset2,set2,set4,y,z"
 TAGS = (
     "-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory "
     "-needs:config-resetstat -large-memory -needs:pfdebug"
@@ -46,8 +58,11 @@ START_SECONDS = 20
 
 # Begins a line of the list that is about a cluster alone.
 ON_CLUSTER = "on a cluster: "
-# The fewest tests that the files hold; fewer means that the suite did not run.
+# Begins a line about a test that is not run, because its failure would disturb the tests after it.
+NOT_RUN = "not run: "
+# The fewest tests that the files hold; fewer means that the suite did not run to its end.
 TESTS_MIN = 200
+PROGRAM_TESTS_MIN = 280
 
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 RESULT = re.compile(r"^\[(ok|err|exception)\]: (.*)$")
@@ -95,13 +110,24 @@ def fetch_suite(folder):
     return sources[0].parent if sources else None
 
 
-def read_exceptions(on_cluster=False):
-    """{(file, test): reason} of the list: those everywhere, or those that are so on a cluster alone."""
+def copy_tests(source, folder):
+    shutil.copytree(source / "tests", folder / "tests")
+    shutil.copy(source / "runtest", folder)
+    for file, text, replacement in EDITS:
+        path = folder / "tests" / f"{file}.tcl"
+        if text.encode() not in path.read_bytes():
+            raise AssertionError(f"{file} no longer contains {text}; update EDITS")
+        path.write_bytes(path.read_bytes().replace(text.encode(), replacement.encode(), 1))
+    return folder
+
+
+def read_exceptions(prefix=""):
+    """{(file, test): reason} of the lines that begin with this prefix, or with none."""
     found = {}
     for line in EXCEPTIONS.read_text().splitlines():
-        if not line or line.startswith("#") or line.startswith(ON_CLUSTER) != on_cluster:
+        if not line.startswith(prefix + "unit/"):
             continue
-        test, reason = line.removeprefix(ON_CLUSTER).rsplit(" -- ", 1)
+        test, reason = line.removeprefix(prefix).rsplit(" -- ", 1)
         file, name = test.split(": ", 1)
         found[(file, name)] = reason
     return found
@@ -125,12 +151,15 @@ def parse_results(text):
 class SuiteCase(unittest.TestCase):
     """The server lives as long as one test; data is in a folder of its own."""
 
+    left_out = SLOW_TESTS
+
     @classmethod
     def setUpClass(cls):
         cls.suite = None
         if BIN and shutil.which("tclsh"):
             folder = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kvstore-redis-source-"))
-            cls.suite = fetch_suite(pathlib.Path(folder))
+            source = fetch_suite(pathlib.Path(folder))
+            cls.suite = source and copy_tests(source, pathlib.Path(folder) / "copy")
 
     def setUp(self):
         if not BIN:
@@ -190,14 +219,16 @@ class SuiteCase(unittest.TestCase):
                 server.kill()
                 server.wait()
 
-    def run_suite(self, port, in_database_0=True):
+    def run_suite(self, port, files, in_database_0=True):
         """Otherwise the suite works in database 9. The same tests run."""
         words = ["./runtest", "--host", "127.0.0.1", "--port", str(port)]
         # The suite listens 32 below its base port. By default that may be the port of another test.
         words += ["--baseport", str(free_ports(1)[0] + 32)]
         words += ["--singledb"] if in_database_0 else []
         words += ["--ignore-encoding", "--ignore-digest", "--durable", "--tags", TAGS + " -singledb:skip"]
-        for file in FILES:
+        for name in [*self.left_out, *(name for _file, name in read_exceptions(NOT_RUN))]:
+            words += ["--skiptest", name]
+        for file in files:
             words += ["--single", file]
         done = subprocess.run(
             words,
@@ -209,54 +240,65 @@ class SuiteCase(unittest.TestCase):
         )
         return done.stdout.decode(errors="replace")
 
-    def check(self, durability):
-        server, port = self.start_server(durability)
-        text = self.run_suite(port)
-        self.assertIsNone(server.poll(), "the server has ended:\n" + text[-4000:])
-        self.judge(text)
-
-    def judge(self, text, tolerated=()):
+    def judge(self, text, files, tolerated=()):
         passed, failed = parse_results(text)
         exceptions = read_exceptions()
-        self.assertGreaterEqual(len(passed) + len(failed), TESTS_MIN, text[-4000:])
         unexpected = sorted(failed - set(exceptions) - set(tolerated))
-        self.assertEqual(unexpected, [], "tests that must pass fail:\n" + text[-8000:])
-        stale = sorted(passed & set(exceptions))
+        details = [part[:1500] for part in COLOUR.sub("", text).split("\n[") if part.startswith(("err", "exception"))]
+        shown = "\n[".join(part for part in details if any(name in part for _file, name in unexpected))
+        self.assertEqual(unexpected, [], "tests that must pass fail:\n[" + shown)
+        least = TESTS_MIN + (PROGRAM_TESTS_MIN if PROGRAM_FILES[0] in files else 0)
+        self.assertGreaterEqual(len(passed | failed), least, text[-4000:])
+        # Several tests may have one name.
+        stale = sorted((passed - failed) & set(exceptions))
         self.assertEqual(stale, [], "these pass now: take them out of " + EXCEPTIONS.name)
 
+    def check(self, durability, files):
+        server, port = self.start_server(durability)
+        text = self.run_suite(port, files)
+        self.assertIsNone(server.poll(), "the server has ended:\n" + text[-4000:])
+        self.judge(text, files)
 
-class OneNode(SuiteCase):
-    def test_passes_what_needs_no_collections_with_durability_memory(self):
-        self.check("memory")
+    def server_holder(self):
+        holder = ClusterTestCase()
+        holder.setUp()
+        self.addCleanup(holder.doCleanups)
+        return holder
 
-    def test_passes_what_needs_no_collections_with_durability_always(self):
-        self.check("always")
+    def check_with_shards(self, files):
+        holder = self.server_holder()
+        node = holder.started("--default-engine", "memory", "--durability", "memory")
+        holder.cli(node, "keyspace", "create", "redis/9", "--split-at", SPLITS)
+        self.judge(self.run_suite(node.resp_port, files, in_database_0=False), files)
 
-    def test_passes_in_a_database_of_several_shards(self):
-        cluster = ClusterTestCase()
-        cluster.setUp()
-        self.addCleanup(cluster.doCleanups)
-        node = cluster.started("--default-engine", "memory", "--durability", "memory")
-        cluster.cli(node, "keyspace", "create", "redis/9", "--split-at", "b,foo,key2,mykey1,mykey2,y,z")
-        self.judge(self.run_suite(node.resp_port, in_database_0=False))
-
-
-class ThreeNodes(SuiteCase):
-    def test_passes_on_a_cluster_through_a_follower(self):
-        self.check_on_cluster(lambda node, leader: node is not leader)
-
-    @unittest.skipUnless(LONG, "what a follower passes its leader does: KVSTORE_LONG=1 runs it")
-    def test_passes_on_a_cluster_through_the_leader(self):
-        self.check_on_cluster(lambda node, leader: node is leader)
-
-    def check_on_cluster(self, is_wanted):
+    def check_on_cluster(self, is_wanted, files):
         """Through one node of three, chosen when all of them serve."""
         nodes = OneCluster.start(self)
         leader = OneCluster.leader(self, nodes)
         node = next(node for node in nodes if is_wanted(node, leader))
-        text = self.run_suite(node.resp_port)
+        text = self.run_suite(node.resp_port, files)
         self.assertEqual([n.name for n in nodes if not n.is_running()], [], "ended:\n" + text[-4000:])
-        self.judge(text, read_exceptions(on_cluster=True))
+        self.judge(text, files, read_exceptions(ON_CLUSTER))
+
+
+class OneNode(SuiteCase):
+    def test_passes_all_files_with_durability_memory(self):
+        self.check("memory", FILES + PROGRAM_FILES)
+
+    def test_passes_with_durability_always(self):
+        self.check("always", FILES)
+
+    def test_passes_in_a_database_of_several_shards(self):
+        self.check_with_shards(FILES)
+
+
+class ThreeNodes(SuiteCase):
+    def test_passes_on_a_cluster_through_a_follower(self):
+        self.check_on_cluster(lambda node, leader: node is not leader, FILES)
+
+    @unittest.skipUnless(LONG, "what a follower passes its leader does: KVSTORE_LONG=1 runs it")
+    def test_passes_on_a_cluster_through_the_leader(self):
+        self.check_on_cluster(lambda node, leader: node is leader, FILES)
 
 
 if __name__ == "__main__":

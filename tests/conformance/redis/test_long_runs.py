@@ -1,0 +1,65 @@
+"""The long forms of the tests of scripts, hashes and sets. `./dev ci redis` runs them.
+
+    KVSTORE_COMMANDS=N    commands of each of the four differential tests (50,000 by default)
+    KVSTORE_FIELDS=N      fields of the large hash (ten million by default)
+"""
+
+import os
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
+
+from program_support import TINY_BUDGET, ProgramTestCase  # noqa: E402
+from redis_program_sessions import ProgramSessions  # noqa: E402
+from redis_sessions import SHARDS  # noqa: E402
+from test_redis_differential import DifferentialCase  # noqa: E402
+from test_redis_suite import FILES, PROGRAM_FILES, SuiteCase  # noqa: E402
+
+COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "50000"))
+FIELDS = int(os.environ.get("KVSTORE_FIELDS", "10000000"))
+ALL_FILES = FILES + PROGRAM_FILES
+
+
+class UpstreamSuite(SuiteCase):
+    left_out = []
+
+    def test_one_node(self):
+        self.check("always", ALL_FILES)
+
+    def test_three_nodes(self):
+        self.check_on_cluster(lambda node, leader: node is not leader, ALL_FILES)
+
+    def test_several_shards(self):
+        self.check_with_shards(ALL_FILES)
+
+    def test_tiny_memory_budget(self):
+        node = self.server_holder().started(*TINY_BUDGET)
+        self.judge(self.run_suite(node.resp_port, ALL_FILES), ALL_FILES)
+
+
+class Differential(DifferentialCase):
+    def test_one_node(self):
+        self.compare([self.started(*TINY_BUDGET)], 1, COMMANDS, ProgramSessions, variant=1)
+
+    def test_one_node_with_several_shards(self):
+        node = self.started("--cores", "2", "--connection-placement", "spread")
+        self.compare([node], len(SHARDS), COMMANDS, ProgramSessions, variant=2)
+
+    def test_three_nodes(self):
+        self.compare(self.cluster(3, "--default-engine", "memory"), 1, COMMANDS, ProgramSessions, variant=3)
+
+    def test_three_nodes_with_several_shards(self):
+        self.compare(self.cluster(3), len(SHARDS), COMMANDS, ProgramSessions, variant=4)
+
+
+class LargeHash(ProgramTestCase):
+    def test_ten_million_fields_fit_a_small_memory_budget(self):
+        # The fields and values alone have 480 MB.
+        node = self.started("--lsm-memory-bytes", "64MiB", "--default-history", "0")
+        self.check_large_hash(node, FIELDS, resident_bytes_max=400 << 20)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,68 @@
+"""Steps that the tests of scripts, hashes and sets share."""
+
+# mypy: allow-untyped-calls
+import subprocess
+from typing import Any
+
+from cluster_support import ClusterNode, ClusterTestCase, leader_of, metric, shard_records, wait_settled
+from support import BINARY, Redis, RedisError, Server, clean_environment
+
+TINY_BUDGET = ("--lsm-memory-bytes", "1MiB", "--wal-segment-bytes", "1MiB")
+FIELDS_PER_COMMAND = 1000
+REPLY_SECONDS = 120
+# The most that a reply to HGETALL can hold, with fields of the size that check_large_hash() writes.
+FIELDS_IN_A_REPLY_MAX = 2_000_000
+
+
+class ProgramTestCase(ClusterTestCase):
+    def client(self, node: Server, database: int = 0) -> Redis:
+        redis: Redis = node.redis(timeout=REPLY_SECONDS)
+        self.addCleanup(redis.close)
+        redis("SELECT", database)
+        return redis
+
+    def make_leader(self, nodes: list[ClusterNode], leader: ClusterNode) -> None:
+        """Of `default`. It becomes the preferred leader, so that balancing does not move it again."""
+        wait_settled(*nodes)
+        shard = next(shard["id"] for shard in shard_records(leader) if shard["keyspace"] == "default")
+
+        def leads() -> Any:
+            leader.http("POST", f"/v1/cluster/shards/{shard}/leader", {"node": leader.name})
+            return leader_of(nodes) is leader
+
+        self.reach(leads, f"{leader.name} to lead")
+        wait_settled(*nodes)
+
+    def check_large_hash(self, node: Server, count: int, resident_bytes_max: int | None = None) -> None:
+        """Builds a hash beyond the node's memory budget, reads it after a crash, and deletes it."""
+
+        def pair(number: int) -> tuple[bytes, bytes]:
+            return b"field:%010d" % number, b"%032d" % number
+
+        redis = self.client(node)
+        for begin in range(0, count, FIELDS_PER_COMMAND):
+            words = (word for number in range(begin, begin + FIELDS_PER_COMMAND) for word in pair(number))
+            self.assertEqual(redis("HSET", "large", *words), FIELDS_PER_COMMAND)
+        if resident_bytes_max:
+            self.assertLess(node.memory_bytes(), resident_bytes_max)
+
+        redis = self.client(node.restart_after_kill())
+        self.assertEqual([redis("HLEN", "large"), redis("DBSIZE"), redis("KEYS", "*")], [count, 1, [b"large"]])
+        fields, values = zip(*map(pair, range(0, count, count // 200)))
+        self.assertEqual(redis("HMGET", "large", *fields), list(values))
+        self.assertEqual(redis("EVAL", "return redis.call('hget', 'large', ARGV[1])", 0, fields[-1]), values[-1])
+        self.assertGreater(metric(node, "kvstore_storage_cold_reads_total"), 0)
+        cursor, scanned = None, 0
+        while cursor != b"0":
+            cursor, page = redis("HSCAN", "large", cursor or 0, "COUNT", 5000)
+            scanned += len(page) // 2
+        self.assertEqual(scanned, count)
+        if count > FIELDS_IN_A_REPLY_MAX:
+            self.assertRaisesRegex(RedisError, "HSCAN", redis, "HGETALL", "large")
+
+        self.assertEqual(redis.pipeline([("DEL", "large"), ("HSET", "large", "a", 1), ("HLEN", "large")]), [1, 1, 1])
+        self.assertEqual(node.terminate(), 0)
+        verified = subprocess.run(
+            [BINARY, "verify-data", node.data_dir], env=clean_environment(), capture_output=True, text=True, check=False
+        )
+        self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)

@@ -1,0 +1,331 @@
+"""Scripts, hashes and sets under bad input, faults and access rules; SET IFEQ and its relatives."""
+
+import hashlib
+import random
+import unittest
+
+import grpc
+from cluster_support import metric
+from grpc_support import Grpc
+from program_support import TINY_BUDGET, ProgramTestCase
+from security_support import PLAIN, SecurityTestCase, grant
+from support import RedisError, encode_command
+from test_named import in_threads
+from test_redis_pubsub import next_text
+
+WRITES = "redis.call('set', 'written', 1) redis.call('hset', 'hash', 'a', 1) redis.call('publish', 'news', 'x') "
+ENDLESS = WRITES + "while true do end"
+INCREMENT = "return redis.call('incr', KEYS[1])"
+SLOW_PROGRAMS = "kvstore_programs_slow_total"
+# More than fit in a key's own record.
+PAGED = [f"member-{number}" for number in range(1000)]
+
+
+class ScriptCase(ProgramTestCase):
+    def start_slow_script(self, entry, leader, script):
+        """Returns: the connection that waits for its reply, once it runs on `leader`."""
+        before = metric(leader, SLOW_PROGRAMS)
+        redis = self.client(entry)
+        redis.send_raw(encode_command("EVAL", script, 0))
+        self.reach(lambda: metric(leader, SLOW_PROGRAMS) > before, "the script to run")
+        return redis
+
+    def assert_stopped(self, node, error, *scripts):
+        """Each script fails with the error, and none of its writes or messages takes effect."""
+        redis, subscriber = self.client(node), self.client(node)
+        subscriber("SUBSCRIBE", "news")
+        for script in scripts:
+            with self.subTest(script):
+                self.assertRaisesRegex(RedisError, error, redis, "EVAL", WRITES + script, 0)
+                self.assertEqual(redis("DEL", "written", "hash"), 0)
+                redis("EVAL", "redis.call('publish', 'news', 'next')", 0)
+                self.assertEqual(next_text(subscriber), b"next")
+
+
+class BadScripts(ScriptCase):
+    def test_an_endless_script_is_stopped_and_keeps_nothing(self):
+        node = self.started("--resp-script-timeout", "200ms")
+        self.assert_stopped(
+            node,
+            "resp.script_timeout",
+            "while true do end",
+            "while true do pcall(function() while true do end end) end",
+            "xpcall(function() while true do end end, function() while true do end end)",
+            "while true do coroutine.resume(coroutine.create(function() while true do end end)) end",
+            "local function again() return again() end again()",
+            "while true do redis.call('hincrby', 'hash', 'a', 1) end",
+            "string.find(string.rep('a', 3000), string.rep('a-', 8) .. 'b')",
+        )
+
+    def test_a_stopped_script_undoes_its_whole_transaction(self):
+        redis = self.client(self.started("--resp-script-timeout", "200ms"))
+
+        replies = redis.pipeline([["MULTI"], ["SET", "before", 1], ["EVAL", ENDLESS, 0], ["SET", "after", 1], ["EXEC"]])
+
+        self.assertIsInstance(replies[-1], RedisError)
+        self.assertEqual(redis("DBSIZE"), 0)
+
+    def test_a_script_that_allocates_without_end_is_stopped_and_keeps_nothing(self):
+        node = self.started("--resp-script-bytes-max", "8MiB")
+        self.assert_stopped(
+            node,
+            "resp.script_bytes_max",
+            "local t = {} while true do t[#t + 1] = {} end",
+            "local s = 'x' while true do s = s .. s end",
+            "return string.rep('x', 2^30)",
+            "local t = {} while true do pcall(function() t[#t + 1] = string.rep('x', 1e5) .. #t end) end",
+        )
+
+    def test_a_reply_that_is_too_large_keeps_nothing(self):
+        repeats = "local t = {string.rep('x', 2^20)} for i = 1, 20 do t = {t, t} end return t"
+        self.assert_stopped(self.started(), "reply has more than", repeats)
+
+    def test_recursion_and_the_sandbox_give_errors_and_change_no_later_script(self):
+        redis = self.client(self.started())
+        deep = "local t = {} for i = 1, 20000 do t = {t} end "
+        errors = {
+            "local function f() return 1 + f() end return f()": "stack overflow",
+            "local function f() string.gsub('a', 'a', f) end f()": "stack overflow",
+            "local t = setmetatable({}, {__index = function(t, k) return t[k] end}) return t.a": "stack overflow",
+            deep + "return cjson.encode(t)": "nesting",
+            "return cjson.decode(string.rep('[', 100000))": "nested",
+            "return unpack({}, 1, 2^31 - 1)": "too many results",
+            **{f"return {name}": "nonexistent global" for name in ("os", "io", "debug", "package", "require")},
+            **{f"return {name}": "nonexistent global" for name in ("dofile", "getfenv", "setfenv", "newproxy")},
+            "return loadstring(string.dump(function() end))()": "nil value",
+            "leak = 1": "readonly table",
+            "rawset(_G, 'leak', 1)": "readonly table",
+            "rawset(string, 'upper', string.lower)": "readonly table",
+            "getmetatable('').__index = {}": "readonly table",
+            "redis.call = nil": "readonly table",
+            "return redis.call('eval', 'return 1', 0)": "not allowed from script",
+            "return redis.call('config', 'set', 'maxmemory', 1)": "not allowed from script",
+            "return redis.call('subscribe', 'a')": "not allowed from script",
+            "return (": "Error compiling script",
+        }
+        for script, error in errors.items():
+            with self.subTest(script):
+                self.assertRaisesRegex(RedisError, error, redis, "EVAL", script, 0)
+        self.assertEqual(redis("EVAL", "return {('a'):upper(), redis.call('ping')}", 0), [b"A", "PONG"])
+        self.assertRaisesRegex(RedisError, "nonexistent global", redis, "EVAL", "return leak", 0)
+
+        for script in (deep + "return t", "local t = {} t[1] = t return t"):
+            redis.send_raw(encode_command("EVAL", script, 0))
+            while (line := redis.line()) == b"*1":
+                pass
+            self.assertEqual([line, redis("PING")], [b"-ERR reached lua stack limit", "PONG"])
+
+    def test_a_script_that_raises_an_error_keeps_its_earlier_writes(self):
+        redis = self.client(self.started())
+        self.assertRaisesRegex(RedisError, "on purpose", redis, "EVAL", WRITES + "error('on purpose')", 0)
+        self.assertEqual(redis("EXISTS", "written", "hash"), 2)
+
+    def test_a_node_stops_in_order_during_a_script(self):
+        node = self.started("--resp-script-timeout", "10m")
+        self.start_slow_script(node, node, ENDLESS)
+
+        self.assertEqual(node.terminate(), 0)
+
+        self.assertEqual(self.client(node.start())("DBSIZE"), 0)
+
+
+class ScriptsOnClusters(ScriptCase):
+    def led_cluster(self, *flags):
+        """The last node leads `default`."""
+        nodes = self.cluster(3, *flags)
+        self.make_leader(nodes, nodes[2])
+        return nodes
+
+    def test_during_a_slow_script_reads_go_on_writes_get_busy_and_any_node_can_kill_it(self):
+        entry, other, leader = self.led_cluster("--resp-script-timeout", "10m")
+        redis, other_database = self.client(other), self.client(other, 1)
+        redis("HSET", "hash", "a", "old")
+        self.assertRaisesRegex(RedisError, "^NOTBUSY", redis, "SCRIPT", "KILL")
+        running = self.start_slow_script(entry, leader, ENDLESS)
+
+        self.assertEqual([redis("GET", "written"), redis("HGET", "hash", "a")], [None, b"old"])
+        self.assertEqual(other_database("SET", "a", 1), "OK")
+        writes = {self.client(other): ("SET", "refused", 1), self.client(leader): ("SADD", "refused", 1)}
+        for writer, words in writes.items():
+            writer.send_raw(encode_command(*words))
+        for writer in writes:
+            self.assertRegex(str(writer.read()), "^BUSY .*SCRIPT KILL")
+        self.eventually(lambda: redis("SCRIPT", "KILL") == "OK")
+
+        self.assertRegex(str(running.read()), "killed by user")
+        self.assertEqual([redis("EXISTS", "written", "refused"), redis("HGET", "hash", "a")], [0, b"old"])
+        self.assertEqual(running("SET", "written", 2), "OK")
+
+    def test_a_script_whose_leader_is_killed_takes_effect_once(self):
+        entry, other, leader = self.led_cluster()
+        script = "redis.call('incr', 'first') for i = 1, 3e7 do end return redis.call('hincrby', 'hash', 'last', 1)"
+        running = self.start_slow_script(entry, leader, script)
+
+        leader.kill()
+
+        self.assertEqual(running.read(), 1)
+        redis = self.client(other)
+        self.assertEqual(self.eventually(lambda: [redis("GET", "first"), redis("HGET", "hash", "last")]), [b"1"] * 2)
+
+    def test_1000_concurrent_increments_count_1000_while_the_leader_is_killed(self):
+        nodes = self.led_cluster()
+        clients = [self.client(nodes[number % 2]) for number in range(20)]
+        counts = []
+
+        def increment(number):
+            for _ in range(50):
+                counts.append(count := clients[number]("EVAL", INCREMENT, 1, "counter"))
+                if count == 300:
+                    nodes[2].kill()
+
+        in_threads(len(clients), increment)
+
+        self.assertEqual(sorted(counts), list(range(1, 1001)))
+
+    def test_a_leader_that_lacks_a_script_fetches_it_or_says_noscript(self):
+        nodes = self.led_cluster()
+        redis = self.client(nodes[0])
+        sha = redis("SCRIPT", "LOAD", INCREMENT)
+        self.assertEqual(sha.decode(), hashlib.sha1(INCREMENT.encode()).hexdigest())
+
+        nodes[2].restart_after_kill()
+        self.make_leader(nodes, nodes[2])
+        self.assertEqual(redis("EVALSHA", sha, 1, "counter"), 1)
+
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.spawn()
+        for node in nodes:
+            node.wait_ready()
+        self.make_leader(nodes, nodes[2])
+        redis = self.client(nodes[0])
+        self.assertRaisesRegex(RedisError, "^NOSCRIPT", redis, "EVALSHA", sha, 1, "counter")
+        # Client libraries answer NOSCRIPT in this way.
+        self.assertEqual(redis.pipeline([("SCRIPT", "LOAD", INCREMENT), ("EVALSHA", sha, 1, "counter")]), [sha, 2])
+
+    def test_scripts_and_transactions_over_shards_are_atomic(self):
+        nodes = self.cluster(3, "--default-engine", "memory")
+        self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "g,n,t")
+        self.wait_healthy(*nodes)
+        keys = ("a", "h", "p", "u")
+        take = "return redis.call('hincrby', ARGV[1], 'balance', -7)"
+        transfer = "redis.call('hincrby', ARGV[2], 'balance', 7) " + take
+        total = "local n = 0 for _, k in ipairs(ARGV) do n = n + (redis.call('hget', k, 'balance') or 0) end return n"
+        clients = [self.client(node, 1) for node in nodes * 2]
+
+        def work(number):
+            redis = clients[number]
+            for _ in range(15):
+                source, target = random.sample(keys, 2)
+                in_multi = [["MULTI"], ["HINCRBY", target, "balance", 7], ["EVAL", take, 0, source], ["EXEC"]]
+                reply = redis.pipeline(in_multi if number % 2 else [["EVAL", transfer, 0, source, target]])[-1]
+                self.assertNotIsInstance(reply, RedisError)
+                self.assertEqual(redis("EVAL_RO", total, 0, *keys), 0)
+
+        in_threads(len(clients), work)
+
+
+class Collections(ProgramTestCase):
+    def test_a_hash_can_be_larger_than_the_memory_budget(self):
+        self.check_large_hash(self.started(*TINY_BUDGET), 50_000)
+
+    def test_small_hashes_keep_the_order_of_their_fields(self):
+        redis = self.client(self.started())
+        redis.pipeline([("HSET", "h", "z", 1, "a", 2, "m", 3), ("HDEL", "h", "a"), ("HSET", "h", "a", 4, "z", 5)])
+        self.assertEqual(redis("HGETALL", "h"), b"z 5 m 3 a 4".split())
+
+    def test_an_element_that_is_too_large_changes_nothing(self):
+        redis = self.client(self.started("--limits-value-bytes-max", "1MiB"))
+        large = bytes(2 << 20)
+        self.assertRaisesRegex(RedisError, "value_bytes_max", redis, "HSET", "h", "small", 1, "large", large)
+        self.assertRaisesRegex(RedisError, "value_bytes_max", redis, "SADD", "s", "small", large)
+        self.assertRaisesRegex(RedisError, "at most", redis, "SADD", "k" * 20_000, "small")
+        self.assertEqual(redis("DBSIZE"), 0)
+
+    def test_every_protocol_refuses_to_read_a_collection_as_a_string(self):
+        node = self.started()
+        redis, client = self.client(node), Grpc(node.grpc_port)
+        self.addCleanup(client.channel.close)
+        redis.pipeline([("HSET", "hash", "a", 1), ("SADD", "set", *PAGED), ("SET", "string", 1)])
+
+        for key in ("hash", "set"):
+            for name, *rest in ("GET",), ("INCR",), ("APPEND", "x"), ("GETSET", "x"), ("SETRANGE", 0, "x"), ("GETDEL",):
+                self.assertRaisesRegex(RedisError, "^WRONGTYPE", redis, name, key, *rest)
+            self.assertEqual(node.http("GET", f"/v1/keys/{key}").status, 409)
+            with self.assertRaises(grpc.RpcError) as refused:
+                client.Get(key=key.encode())
+            self.assertEqual(refused.exception.code(), grpc.StatusCode.FAILED_PRECONDITION)
+        for words in ("HSET", "set", "a", 1), ("SADD", "hash", "a"), ("HGET", "string", "a"), ("SCARD", "string"):
+            self.assertRaisesRegex(RedisError, "^WRONGTYPE", redis, *words)
+
+        self.assertEqual([redis("HGETALL", "hash"), redis("SCARD", "set")], [[b"a", b"1"], len(PAGED)])
+        self.assertEqual(redis("MGET", "hash", "set", "string"), [None, None, b"1"])
+
+    def test_a_quorum_keyspace_refuses_collections_and_scripts(self):
+        node = self.started()
+        self.cli(node, "keyspace", "create", "redis/2", "--replication", "quorum")
+        redis = self.client(node, 2)
+        for words in ("HSET", "h", "a", 1), ("SADD", "s", 1), ("EVAL", INCREMENT, 1, "n"):
+            self.assertRaisesRegex(RedisError, "quorum", redis, *words)
+        self.assertEqual(redis("EXISTS", "h", "s", "n"), 0)
+
+    def test_writes_that_compare_the_value(self):
+        redis = self.client(self.started())
+        steps = [
+            ("SET k a IFEQ a", None), ("SET k a IFNE a", "OK"), ("SET k b IFNE a", None), ("SET k b IFEQ x", None),
+            ("SET k b IFEQ a EX 1000", "OK"), ("SET k c IFEQ x GET", b"b"), ("SET k c IFEQ b GET KEEPTTL", b"b"),
+            ("PERSIST k", 1), ("SET k d IFNE x", "OK"), ("DELIFEQ k x", 0), ("DELEX k IFEQ x", 0),
+            ("DELEX k IFNE d", 0), ("GET k", b"d"), ("DELIFEQ k d", 1), ("DELEX k IFNE x", 0), ("DELEX k", 0),
+            ("SET k e", "OK"), ("DELEX k IFEQ e", 1), ("SET k f", "OK"), ("DELEX k IFNE x", 1), ("SET k g", "OK"),
+            ("DELEX k", 1),
+        ]  # fmt: skip
+        commands, expected = [text.split() for text, _ in steps], [reply for _, reply in steps]
+        in_scripts = [["EVAL", "return redis.call(unpack(ARGV))", 0, *words] for words in commands]
+
+        self.assertEqual(redis.pipeline(commands), expected)
+        self.assertEqual(redis.pipeline([["MULTI"], *commands, ["EXEC"]])[-1], expected)
+        self.assertEqual(redis.pipeline(in_scripts), expected)
+
+        redis("HSET", "h", "a", 1)
+        for text in ("SET h a IFEQ a", "SET h a IFNE a", "DELIFEQ h a", "DELEX h IFNE a"):
+            self.assertRaisesRegex(RedisError, "^WRONGTYPE|string type", redis, *text.split())
+        for text in ("SET k a IFEQ", "SET k a NX IFEQ a", "SET k a IFEQ a XX", "SET k a IFEQ a IFNE b", "DELEX k A b"):
+            self.assertRaisesRegex(RedisError, "^ERR", redis, *text.split())
+        self.assertEqual(redis("KEYS", "*"), [b"h"])
+
+
+class AccessRules(SecurityTestCase):
+    def test_the_leader_checks_each_call_of_a_script_for_its_caller(self):
+        nodes = self.cluster(3, *PLAIN)
+        self.secure(*nodes)
+        root = self.redis_as(nodes[0], self.admins[nodes[0]])
+        root.pipeline([("HSET", "secret", "a", 1), ("SADD", "secrets", "a"), ("SADD", "public", "a")])
+        channels = {"verbs": ["publish"], "channel": "own.*"}
+        ada = self.add_user(nodes[0], "ada", grant("read write", "own"), grant("read", "public"), channels)
+        forward = "return redis.call(unpack(ARGV))"
+        refused = (
+            "HGET secret a", "HSET secret a 2", "DEL secret", "TYPE secret", "SPOP public", "SMOVE public own a",
+            "SUNIONSTORE own secrets", "COPY secret own", "RENAME own-set secret", "KEYS *", "RANDOMKEY", "FLUSHDB",
+            "PUBLISH other x",
+        )  # fmt: skip
+
+        # Two of these nodes forward to the leader.
+        for node in nodes:
+            redis = self.eventually(lambda node=node: self.redis_as(node, ada))
+            self.eventually(lambda redis=redis: redis("EVAL", forward, 0, "SUNIONSTORE", "own-set", "public") == 1)
+            self.assertEqual(redis("EVAL", forward, 0, "PUBLISH", "own.news", "x"), 0)
+            for text in refused:
+                with self.subTest(text, node=node.name):
+                    self.assertRaisesRegex(RedisError, "NOPERM|can't", redis, "EVAL", forward, 0, *text.split())
+            for text in ("HGET secret a", "SPOP public", "SINTER own-set secrets", "SCRIPT KILL", "SCRIPT FLUSH"):
+                self.assertRaisesRegex(RedisError, "^NOPERM", redis, *text.split())
+            checks = "return {redis.acl_check_cmd('get', 'public'), redis.acl_check_cmd('set', 'public', 1)}"
+            self.assertEqual(redis("EVAL", checks, 0), [1, None])
+
+        self.assertEqual(sorted(root("KEYS", "*")), [b"own-set", b"public", b"secret", b"secrets"])
+        self.assertEqual([root("HGET", "secret", "a"), root("SCARD", "public")], [b"1", 1])
+
+
+if __name__ == "__main__":
+    unittest.main()
