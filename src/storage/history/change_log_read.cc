@@ -19,16 +19,10 @@ namespace {
 // Gathers changes in the order of their revisions. See LoggedChange for those that are too large.
 class ChangeList {
 public:
-    explicit ChangeList(ByteView hidden_prefix) : hidden_prefix_(hidden_prefix) {}
-
     void add(const history::Entry& entry) {
         if (changes.empty() || changes.back().revision != entry.revision) {
             first_ = changes.size();
             bytes_ = 0;
-            drops_hidden_ = false;
-        }
-        if (drops_hidden_ && is_hidden(entry.key)) {
-            return;
         }
         if (bytes_ > LoggedChange::kRevisionBytesMax) {
             widen(changes.back(), entry.key);
@@ -39,9 +33,6 @@ public:
                            .key = Bytes(entry.key),
                            .record = Bytes(entry.head)});
         bytes_ += LoggedChange::kOverheadBytes + entry.key.size() + entry.head.size();
-        if (bytes_ > LoggedChange::kRevisionBytesMax && !drops_hidden_) {
-            sum_up_hidden(entry.revision);
-        }
         if (bytes_ > LoggedChange::kRevisionBytesMax) {
             sum_up();
         }
@@ -58,54 +49,19 @@ private:
         }
     }
 
-    [[nodiscard]] bool is_hidden(ByteView key) const {
-        return !hidden_prefix_.empty() && key.starts_with(hidden_prefix_);
-    }
-
-    // The first change of the last revision behind its heading.
-    [[nodiscard]] std::size_t first_of_keys() const {
-        return first_ + (changes[first_].kind == history::kHeadingKind ? 1 : 0);
-    }
-
-    // A hidden key that follows needs no change of its own: the revision has one of the kind
-    // kChangeKindMax by then.
-    void sum_up_hidden(Revision revision) {
-        drops_hidden_ = true;
-        const auto first = static_cast<std::ptrdiff_t>(first_of_keys());
-        const auto hidden =
-            std::stable_partition(changes.begin() + first, changes.end(), [this](const auto& each) {
-                return !is_hidden(each.key);
-            });
-        if (hidden == changes.end()) {
-            return;
-        }
-        for (auto at = hidden; at != changes.end(); ++at) {
-            bytes_ -= LoggedChange::kOverheadBytes + at->key.size() + at->record.size();
-        }
-        changes.erase(hidden, changes.end());
-        changes.insert(changes.begin() + first,
-                       {.kind = history::kChangeKindMax,
-                        .revision = revision,
-                        .key = Bytes(hidden_prefix_),
-                        .record = Bytes(hidden_prefix_)});
-    }
-
     void sum_up() {
         LoggedChange all = changes.back();
         all.kind = history::kChangeKindMax;
         all.record = all.key;
-        for (const std::size_t kept = first_of_keys(); changes.size() > kept; changes.pop_back()) {
-            if (!is_hidden(changes.back().key)) {
-                widen(all, changes.back().key);
-            }
+        const std::size_t kept = first_ + (changes[first_].kind == history::kHeadingKind ? 1 : 0);
+        for (; changes.size() > kept; changes.pop_back()) {
+            widen(all, changes.back().key);
         }
         changes.push_back(std::move(all));
     }
 
-    ByteView hidden_prefix_;
     std::size_t first_ = 0;  // of the last revision
     std::size_t bytes_ = 0;
-    bool drops_hidden_ = false;
 };
 
 }  // namespace
@@ -367,8 +323,7 @@ async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuer
 }
 
 async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision from,
-                                                                       std::size_t bytes_max,
-                                                                       ByteView hidden_prefix) {
+                                                                       std::size_t bytes_max) {
     Reader reader(*this, Revision(std::max<std::uint64_t>(from.value(), 1) - 1));
     KVSTORE_CO_TRY_OK(reader.check());
     ChangeList list;
