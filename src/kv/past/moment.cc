@@ -2,6 +2,7 @@
 
 #include "base/parse.h"
 #include "env/retry.h"
+#include "mvcc/page_key.h"
 #include "txn/mark.h"
 
 namespace kvstore::kv {
@@ -139,6 +140,9 @@ async::Task<Result<Crossing>> ask_for_crossing(ShardReader* reader,
 
 Status add_early_write(const mvcc::Change& change, EarlyWrites& writes) {
     using Kind = mvcc::Change::Kind;
+    if (mvcc::is_page_key(change.key)) {
+        return {};
+    }
     if (change.kind == Kind::kDelete || change.kind == Kind::kExpire) {
         writes[change.key] = std::nullopt;
     } else if (change.kind != Kind::kMark) {

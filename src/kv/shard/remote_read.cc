@@ -16,6 +16,7 @@ constexpr std::uint64_t kInquiry = 4;
 constexpr std::uint64_t kReverse = 1;
 constexpr std::uint64_t kKeysOnly = 2;
 constexpr std::uint64_t kCountOnly = 4;
+constexpr std::uint64_t kShowsPages = 8;  // of level 3
 
 Status unreadable(std::string_view what) {
     return {Code::kCorruption, "an unreadable " + std::string(what) + " from another node"};
@@ -74,7 +75,8 @@ Bytes encode_remote_read(const RemoteRead& read) {
     }
     const mvcc::ScanRequest& scan = *read.scan;
     const std::uint64_t flags = (scan.reverse ? kReverse : 0) | (scan.keys_only ? kKeysOnly : 0) |
-                                (scan.count_only ? kCountOnly : 0);
+                                (scan.count_only ? kCountOnly : 0) |
+                                (scan.shows_pages ? kShowsPages : 0);
     put_fields(bytes, scan.from, scan.to, flags, scan.limit, scan.bytes_max, scan.as_of);
     return bytes;
 }
@@ -110,6 +112,7 @@ Result<RemoteRead> decode_remote_read(ByteView bytes) {
         scan.reverse = (flags & kReverse) != 0;
         scan.keys_only = (flags & kKeysOnly) != 0;
         scan.count_only = (flags & kCountOnly) != 0;
+        scan.shows_pages = (flags & kShowsPages) != 0;
     }
     if (!from.ok() || !from.at_end()) {
         return unreadable("read");

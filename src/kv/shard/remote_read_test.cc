@@ -27,6 +27,7 @@ RemoteRead read_of_range() {
     scan.reverse = true;
     scan.keys_only = true;
     scan.count_only = true;
+    scan.shows_pages = true;
     scan.limit = 17;
     scan.bytes_max = 4096;
     scan.as_of = Revision(3);
@@ -83,6 +84,7 @@ TEST(RemoteRead, AReadOfARangeArrivesWhole) {
     EXPECT_EQ(read->scan->from, "a");
     EXPECT_EQ(read->scan->to, "b");
     EXPECT_TRUE(read->scan->reverse && read->scan->keys_only && read->scan->count_only);
+    EXPECT_TRUE(read->scan->shows_pages);
     EXPECT_EQ(read->scan->limit, 17U);
     EXPECT_EQ(read->scan->bytes_max, 4096U);
     EXPECT_EQ(read->scan->as_of, Revision(3));
