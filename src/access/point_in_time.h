@@ -43,7 +43,8 @@ struct UndoStep {
     std::uint64_t seen_count = 0;
     std::uint64_t seen_bytes = 0;
     std::vector<Bytes> left_keys;  // the first few
-    std::optional<Bytes> next;     // none: this step was the last
+    // For PastCursor::next: a key, or a position within a large collection. None: it was the last.
+    std::optional<Bytes> next;
 };
 
 // Lifetime  Outlives its calls; the Access outlives it.

@@ -8,6 +8,8 @@
 
 #include "base/random.h"
 #include "base/time_text.h"
+#include "kv/programs/past_collection.h"
+#include "kv/testing/hashes.h"
 #include "kv/testing/three_shards_fixture.h"
 
 namespace kvstore::access {
@@ -326,6 +328,124 @@ TEST_F(KvAcross, AReadByTimeShowsATransactionWholeFromItsCommitOn) {
     EXPECT_EQ(shown_at(unsettled), "a=1 i=1 y=old z=1 ");
     EXPECT_EQ(shown_at(unsettled, {.reverse = true}), "z=1 y=old i=1 a=1 ");
     EXPECT_EQ(shown_at(unsettled, {.from = "z"}), "z=1 ");
+}
+
+// A scan returns three rows here, so a hash of 2,000 fields takes several steps of an undo.
+class KvPastHashes : public KvPast {
+protected:
+    KvPastHashes() { let_settle(); }
+
+    void put_hash(Bytes key, const kv::testing::HashFields& fields) {
+        ASSERT_TRUE(run(kv::testing::put_hash(kv_.get(), keyspace_, std::move(key), fields)).ok());
+    }
+    kv::testing::HashFields hash(Bytes key) {
+        return *run(kv::testing::load_hash(kv_.get(), keyspace_, std::move(key)));
+    }
+    std::size_t page_count() { return run(kv::testing::load_pages(kv_.get(), keyspace_))->size(); }
+
+    const kv::testing::HashFields small_ = kv::testing::numbered_fields(2, "old");
+    const kv::testing::HashFields large_ = kv::testing::numbered_fields(2'000, Bytes(40, 'v'));
+};
+
+TEST_F(KvPastHashes, AnUndoRestoresDeletedAndOverwrittenHashesOnce) {
+    put_hash("a", small_);
+    put_hash("i", large_);
+    put_hash("j", large_);
+    put("k", "text");
+    const std::size_t pages_before = page_count();
+    UndoOrder order{.prefix = "", .to_ms = pass_time(), .is_dry_run = true};
+    put("a", "wrong");
+    erase("i");
+    put_hash("j", kv::testing::numbered_fields(500, "wrong"));
+    put_hash("k", large_);
+    order.until_ms = pass_time();
+    let_settle();
+
+    EXPECT_EQ(undo(order), 4U);
+    EXPECT_EQ(value("i"), std::nullopt);
+    order.is_dry_run = false;
+    EXPECT_EQ(undo(order), 4U);
+
+    let_settle();
+    EXPECT_EQ(hash("a"), small_);
+    EXPECT_EQ(hash("i"), large_);
+    EXPECT_EQ(hash("j"), large_);
+    EXPECT_EQ(value("k"), "text");
+    EXPECT_EQ(page_count(), pages_before);
+    const PastCursor cursor = *run(past().begin_undo(order));
+    const UndoStep again = *run(past().undo(order, &cursor));
+    EXPECT_EQ(again.back_count + again.left_count, 0U);
+}
+
+TEST_F(KvPastHashes, AnUndoRestoresAHashAfterADeleteOfAllKeys) {
+    put_hash("i", large_);
+    const UndoOrder order{.prefix = "", .to_ms = pass_time()};
+    delete_all();
+
+    EXPECT_EQ(undo(order), 1U);
+
+    let_settle();
+    EXPECT_EQ(hash("i"), large_);
+}
+
+TEST_F(KvPastHashes, AStepThatEndsWithinAHashLeavesLaterKeysToTheNextAndMayBeRepeated) {
+    put_hash("i", large_);
+    put("j", "old");
+    const std::size_t pages_before = page_count();
+    const UndoOrder order{.prefix = "", .to_ms = pass_time()};
+    erase("i");
+    put("j", "new");
+    let_settle();
+    PastCursor cursor = *run(past().begin_undo(order));
+
+    UndoStep step = *run(past().undo(order, &cursor));
+    ASSERT_TRUE(step.next.has_value());
+    EXPECT_EQ(step.back_count + step.left_count + step.seen_count, 0U);
+    EXPECT_EQ(value("i"), std::nullopt);
+    cursor.next = *step.next;
+    for (int tries = 0; step.next && tries < 10; ++tries) {
+        step = *run(past().undo(order, &cursor));
+    }
+
+    EXPECT_EQ(step.back_count, 1U);
+    EXPECT_EQ(step.left_keys, std::vector<Bytes>{"j"});
+    EXPECT_EQ(hash("i"), large_);
+    EXPECT_EQ(page_count(), pages_before);
+}
+
+TEST_F(KvPastHashes, AKeyThatIsWrittenDuringTheCopyKeepsItsValueAndNoPageStays) {
+    put_hash("i", large_);
+    const mvcc::ScanRow old = scan({})->rows.front();
+    erase("i");
+    kv::PastCollection copy(
+        kv_->shard_reader(),
+        kv_->writes(),
+        {},
+        {.keyspace = keyspace_, .past = &old, .as_of = old.record.mod_revision, .replaced = {}});
+    ASSERT_EQ(*run(copy.step()), kv::PastCollection::Progress::kUnderWay);
+
+    put("i", "new");
+
+    EXPECT_EQ(*run(copy.step()), kv::PastCollection::Progress::kKeyChanged);
+    let_settle();
+    EXPECT_EQ(value("i"), "new");
+    EXPECT_EQ(page_count(), 0U);
+}
+
+TEST_F(KvPastHashes, ACopyWhosePagesWereDeletedWritesNoHeader) {
+    put_hash("i", large_);
+    const mvcc::ScanRow old = scan({})->rows.front();
+    erase("i");
+    kv::PastCollection copy(
+        kv_->shard_reader(),
+        kv_->writes(),
+        {},
+        {.keyspace = keyspace_, .past = &old, .as_of = old.record.mod_revision, .replaced = {}});
+    ASSERT_EQ(*run(copy.step()), kv::PastCollection::Progress::kUnderWay);
+
+    delete_all();
+
+    EXPECT_EQ(run(copy.step()).status().code(), Code::kUnavailable);
 }
 
 }  // namespace

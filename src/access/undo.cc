@@ -5,7 +5,9 @@
 
 #include "access/point_in_time.h"
 #include "base/planted_bug.h"
+#include "kv/programs/past_collection.h"
 #include "kv/shard/inquiry.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::access {
 namespace {
@@ -15,6 +17,8 @@ constexpr std::size_t kUndoPageBytes = 4U << 20U;
 // Other writes of a shard wait behind one batch.
 constexpr std::size_t kUndoBatchRows = 500;
 constexpr std::size_t kUndoBatchBytes = 512U << 10U;
+// Of the commands that copy pages, so that a step ends long before its deadline.
+constexpr std::size_t kUndoCopiesMax = 32;
 
 // Of one key; none: absent.
 struct KeyStates {
@@ -33,25 +37,36 @@ kv::LeaseId lease_in(const mvcc::ScanRow& row) {
     return mvcc::is_lease(row.record.lease) ? row.record.lease : 0;
 }
 
+bool has_same_value(const mvcc::ScanRow& one, const mvcc::ScanRow& other) {
+    return mvcc::is_collection(one.record.kind)
+               ? kv::is_same_collection(one, other)
+               : one.record.kind == other.record.kind && one.value == other.value;
+}
+
 bool looks_alike(const KeyStates::State& one, const KeyStates::State& other) {
     return revision_of(one) == revision_of(other) ||
-           (one && other && one->value == other->value && lease_in(*one) == lease_in(*other) &&
+           (one && other && has_same_value(*one, *other) && lease_in(*one) == lease_in(*other) &&
             one->record.expires_at_ms == other->record.expires_at_ms);
 }
 
-mvcc::Operation undoing_write(const Bytes& key, const KeyStates& states) {
-    mvcc::Operation write{
-        .kind = states.wanted ? mvcc::OperationKind::kPut : mvcc::OperationKind::kDelete,
-        .key = key,
-        .condition = {.kind = mvcc::ConditionKind::kModRevision,
-                      .revision = revision_of(states.now)}};
-    if (states.wanted) {
+// Views both arguments. It gives a wanted collection without pages the value to be written.
+Result<mvcc::Operation> undoing_write(const Bytes& key, KeyStates& states) {
+    mvcc::Operation write{.kind = mvcc::OperationKind::kDelete, .key = key};
+    if (states.wanted && mvcc::is_collection(states.wanted->record.kind)) {
+        if (!kv::has_pages(*states.wanted)) {
+            KVSTORE_TRY(states.wanted->value, kv::restored_value(*states.wanted));
+        }
+        write = kv::restoring_edit(*states.wanted, states.wanted->value);
+    } else if (states.wanted) {
+        write.kind = mvcc::OperationKind::kPut;
         write.argument = states.wanted->value;
         write.lease = lease_in(*states.wanted);
         write.expires_at_ms = states.wanted->record.expires_at_ms;
         write.expiry_mode =
             write.expires_at_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear;
     }
+    write.condition = {.kind = mvcc::ConditionKind::kModRevision,
+                       .revision = revision_of(states.now)};
     return write;
 }
 
@@ -71,22 +86,47 @@ public:
           cursor_(cursor) {}
 
     async::Task<Result<UndoStep>> run(UndoOrder order) {
-        const mvcc::ScanRequest range{.from = std::max(order.prefix, cursor_.next),
+        const mvcc::ScanRequest range{.from = std::max(order.prefix, mvcc::owner_of(cursor_.next)),
                                       .to = prefix_end(order.prefix),
                                       .limit = kUndoPageRows,
                                       .bytes_max = kUndoPageBytes};
         KVSTORE_CO_TRY_OK(co_await keep_history());
         KVSTORE_CO_TRY_OK(co_await read(range));
-        step_.seen_count = keys_.size();
+        for (const auto& [key, states] : keys_) {
+            seen_.push_back(key);
+        }
         std::erase_if(keys_,
                       [this](const auto& entry) { return stays(entry.first, entry.second); });
         KVSTORE_CO_TRY_OK(co_await leave_deleted_again());
         KVSTORE_CO_TRY_OK(co_await drop_ended());
-        KVSTORE_CO_TRY_OK(co_await write_all(&order));
+        const Status written = co_await write_all(&order);
+        if (!written.ok()) {
+            co_return step_.back_count + step_.removed_count > 0 ? written.with_unknown_effect()
+                                                                 : written;
+        }
+        count_keys();
         co_return std::move(step_);
     }
 
 private:
+    using Keys = std::map<Bytes, KeyStates>;
+
+    // A step that ends early leaves the later keys to the next one.
+    void count_keys() {
+        if (step_.next) {
+            const auto is_later = [end = mvcc::owner_of(*step_.next)](const Bytes& key) {
+                return key >= end;
+            };
+            for (std::vector<Bytes>* const keys : {&seen_, &ended_, &step_.left_keys}) {
+                std::erase_if(*keys, is_later);
+            }
+        }
+        step_.seen_count = seen_.size();
+        step_.ended_count = ended_.size();
+        step_.left_count = step_.left_keys.size();
+        step_.left_keys.resize(std::min(step_.left_keys.size(), UndoStep::kLeftKeysMax));
+    }
+
     [[nodiscard]] Result<const kv::Position::Place*> place_in(const kv::Moment& moment,
                                                               ShardId shard) {
         return moment.position.place_of(*keyspace_, shard, kv_.options());
@@ -134,11 +174,7 @@ private:
         co_return Status();
     }
 
-    void note_left(ByteView key) {
-        if (++step_.left_count <= UndoStep::kLeftKeysMax) {
-            step_.left_keys.emplace_back(key);
-        }
-    }
+    void note_left(ByteView key) { step_.left_keys.emplace_back(key); }
 
     // A TTL or lease that the mistake gave is part of it, also when it ends later. Only the history
     // shows whether the key expired, or a client deleted it first.
@@ -217,31 +253,79 @@ private:
                 (!alive[lease] || states.wanted->record.has_expired(kv_.now_ms()))) {
                 states.wanted.reset();
             }
+            if (!states.wanted && !states.now) {
+                ended_.push_back(key);
+            }
         }
-        step_.ended_count = std::erase_if(
-            keys_, [](const auto& entry) { return !entry.second.wanted && !entry.second.now; });
+        for (const Bytes& key : ended_) {
+            keys_.erase(key);
+        }
         co_return Status();
     }
 
     async::Task<Status> write_all(const UndoOrder* order) {
         for (auto next = keys_.begin(); next != keys_.end();) {
-            std::vector<mvcc::Operation> batch;
-            for (std::size_t bytes = 0; next != keys_.end() && batch.size() < kUndoBatchRows;
-                 ++next) {
-                const mvcc::Operation write = undoing_write(next->first, next->second);
-                bytes += write.key.size() + write.argument.size();
-                if (bytes > kUndoBatchBytes && !batch.empty()) {
-                    break;
-                }
-                batch.push_back(write);
-            }
-            const Status written = co_await write_batch(order, &batch);
-            if (!written.ok()) {
-                co_return step_.back_count + step_.removed_count > 0 ? written.with_unknown_effect()
-                                                                     : written;
+            if (needs_copy(*order, next->second)) {
+                KVSTORE_CO_TRY(const bool has_ended, co_await copy_back(&next->second));
+                next = has_ended ? std::next(next) : keys_.end();
+            } else {
+                KVSTORE_CO_TRY(const auto batch, take_batch(*order, next));
+                KVSTORE_CO_TRY_OK(co_await write_batch(order, &batch));
             }
         }
         co_return Status();
+    }
+
+    static bool needs_copy(const UndoOrder& order, const KeyStates& states) {
+        return !order.is_dry_run && states.wanted && kv::has_pages(*states.wanted);
+    }
+
+    // Moves `next` behind the batch.
+    Result<std::vector<mvcc::Operation>> take_batch(const UndoOrder& order, Keys::iterator& next) {
+        std::vector<mvcc::Operation> batch;
+        for (std::size_t bytes = 0; next != keys_.end() && batch.size() < kUndoBatchRows &&
+                                    !needs_copy(order, next->second);
+             ++next) {
+            KVSTORE_TRY(const mvcc::Operation write, undoing_write(next->first, next->second));
+            bytes += write.key.size() + write.argument.size();
+            if (bytes > kUndoBatchBytes && !batch.empty()) {
+                break;
+            }
+            if (write.kind == mvcc::OperationKind::kEdit && !order.is_dry_run) {
+                KVSTORE_TRY_OK(kv_.admission().check_room(*keyspace_));
+            }
+            batch.push_back(write);
+        }
+        return batch;
+    }
+
+    // Returns: false: this step ends here, and the next one continues the copy.
+    async::Task<Result<bool>> copy_back(const KeyStates* states) {
+        using Progress = kv::PastCollection::Progress;
+        const mvcc::ScanRow& wanted = *states->wanted;
+        KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
+        KVSTORE_CO_TRY_OK(access_.authorizer().authorize(
+            context_, *keyspace_, Verb::kWrite, std::span(&wanted.key, 1)));
+        KVSTORE_CO_TRY(const auto* const place,
+                       place_in(cursor_.moment, keyspace_->shard_of(wanted.key)->id()));
+        kv::PastCollection copy(kv_.shard_reader(),
+                                kv_.writes(),
+                                context_,
+                                {.keyspace = keyspace_,
+                                 .past = &wanted,
+                                 .as_of = place->revision,
+                                 .replaced = revision_of(states->now)});
+        KVSTORE_CO_TRY_OK(co_await copy.resume(cursor_.next));
+        Progress progress = Progress::kUnderWay;
+        for (; progress == Progress::kUnderWay && copy_count_ < kUndoCopiesMax; ++copy_count_) {
+            KVSTORE_CO_TRY(progress, co_await copy.step());
+        }
+        switch (progress) {
+            case Progress::kUnderWay: step_.next = copy.position(); break;
+            case Progress::kDone: ++step_.back_count; break;
+            case Progress::kKeyChanged: note_left(wanted.key); break;
+        }
+        co_return progress != Progress::kUnderWay;
     }
 
     async::Task<Status> write_batch(const UndoOrder* order,
@@ -256,12 +340,12 @@ private:
             const Result<kv::OperationOutcome>& done = outcome.operations[i];
             const Code code = done.ok() ? done->code : done.status().code();
             if (code == Code::kOk) {
-                ++((*batch)[i].kind == mvcc::OperationKind::kPut ? step_.back_count
-                                                                 : step_.removed_count);
+                ++((*batch)[i].kind == mvcc::OperationKind::kDelete ? step_.removed_count
+                                                                    : step_.back_count);
             } else if (code == Code::kConflict) {
                 note_left((*batch)[i].key);
             } else if (code == Code::kNoLease) {
-                ++step_.ended_count;
+                ended_.emplace_back((*batch)[i].key);
             } else {
                 co_return (done.ok() ? Status(code, "a key was refused") : done.status())
                     .with_unknown_effect();
@@ -276,7 +360,10 @@ private:
     const kv::KeyspaceHandle keyspace_;
     const std::vector<kv::ShardHandle> shards_;
     const PastCursor& cursor_;
-    std::map<Bytes, KeyStates> keys_;
+    Keys keys_;
+    std::vector<Bytes> seen_;
+    std::vector<Bytes> ended_;
+    std::size_t copy_count_ = 0;
     UndoStep step_;
 };
 

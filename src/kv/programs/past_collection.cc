@@ -1,0 +1,203 @@
+#include "kv/programs/past_collection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coding.h"
+#include "collection/restored_header.h"
+#include "mvcc/page_key.h"
+#include "mvcc/programs/edit.h"
+
+namespace kvstore::kv {
+namespace {
+
+// Other writes of the shard wait behind one step.
+constexpr std::size_t kCopiedPagesMax = 2'000;
+constexpr std::size_t kCopiedPageBytes = 512U << 10U;
+// Each step renews the marker for so long.
+constexpr std::uint64_t kCopyTimeoutMs = 600'000;
+
+mvcc::Operation page_edit(ByteView key, ByteView value) {
+    return {.kind = mvcc::OperationKind::kEdit,
+            .key = key,
+            .argument = value,
+            .delta = mvcc::Edit{.kind = mvcc::ValueKind::kPage}.pack()};
+}
+
+mvcc::Condition has_mod_revision(Revision revision) {
+    return {.kind = mvcc::ConditionKind::kModRevision, .revision = revision};
+}
+
+std::uint64_t pages_id_in(const mvcc::ScanRow& row) {
+    mvcc::Record record = row.record;
+    record.value = row.value;
+    return mvcc::pages_id_of(record);
+}
+
+Status damaged_past_status() {
+    return {Code::kCorruption, "a hash or set in the history is corrupt"};
+}
+
+Result<Bytes> restored_header_of(const mvcc::ScanRow& past, std::uint64_t id) {
+    std::optional<Bytes> header = collection::restored_header(past.value, id);
+    if (!header) {
+        return damaged_past_status();
+    }
+    return *std::move(header);
+}
+
+Result<std::uint64_t> page_number_of(ByteView key) {
+    const std::optional<mvcc::PageName> page = mvcc::parse_page_key(key);
+    if (!page) {
+        return damaged_past_status();
+    }
+    return page->address.number;
+}
+
+}  // namespace
+
+bool is_same_collection(const mvcc::ScanRow& one, const mvcc::ScanRow& other) {
+    return one.record.kind == other.record.kind &&
+           collection::is_same_state(one.value, other.value);
+}
+
+Result<Bytes> restored_value(const mvcc::ScanRow& past) {
+    KVSTORE_ASSERT(!has_pages(past));
+    return restored_header_of(past, /*id=*/1);
+}
+
+// Only a put ties a key to a lease, so a collection has none.
+mvcc::Operation restoring_edit(const mvcc::ScanRow& past, ByteView value) {
+    const std::uint64_t end_ms = past.record.expires_at_ms;
+    return {.kind = mvcc::OperationKind::kEdit,
+            .expiry_mode = end_ms != 0 ? mvcc::ExpiryMode::kAt : mvcc::ExpiryMode::kClear,
+            .key = past.key,
+            .argument = value,
+            .delta = mvcc::Edit{.kind = past.record.kind}.pack(),
+            .expires_at_ms = end_ms};
+}
+
+bool has_pages(const mvcc::ScanRow& row) {
+    return pages_id_in(row) != 0;
+}
+
+mvcc::Operation abandon_stages(ByteView marker, Revision mod_revision) {
+    mvcc::Operation expire = page_edit(marker, {});
+    expire.condition = has_mod_revision(mod_revision);
+    expire.expires_at_ms = 1;
+    return expire;
+}
+
+PastCollection::PastCollection(ShardReader& reader, Writes& writes, CallContext context, Goal goal)
+    : reader_(reader),
+      writes_(writes),
+      context_(std::move(context)),
+      goal_(std::move(goal)),
+      old_id_(pages_id_in(*goal_.past)),
+      new_id_(reader.core().env().entropy.next() | 1U) {
+    KVSTORE_ASSERT(old_id_ != 0);
+    context_.loan = nullptr;  // no page stays until the response is sent
+}
+
+Bytes PastCollection::page_key(std::uint64_t id, std::uint64_t number) const {
+    Bytes key;
+    mvcc::make_page_key(goal_.past->key, {.id = id, .number = number}, key);
+    return key;
+}
+
+Bytes PastCollection::marker_value(std::uint64_t next_page) const {
+    Bytes value;
+    put_fixed(value, next_page);
+    put_fixed(value, old_id_);
+    put_fixed(value, goal_.past->record.mod_revision.value());
+    return value;
+}
+
+Bytes PastCollection::position() const {
+    return page_key(new_id_, next_page_);
+}
+
+// A position comes from a client, so only the marker says how far the copy has come.
+async::Task<Status> PastCollection::resume(Bytes position) {
+    const std::optional<mvcc::PageName> page = mvcc::parse_page_key(position);
+    if (!page || page->owner != goal_.past->key) {
+        co_return Status();
+    }
+    KVSTORE_CO_TRY_OK(goal_.keyspace->check_not_dropped());
+    const ShardHandle shard = goal_.keyspace->shard_of(page->owner);
+    Bytes key = page_key(page->address.id, 0);
+    KVSTORE_CO_TRY(const auto marker, co_await reader_.get(&context_, shard, &key, Revision()));
+    const auto next_page = Decoder(marker ? marker->value : ByteView()).fixed<std::uint64_t>();
+    if (marker && marker->value == marker_value(next_page)) {
+        new_id_ = page->address.id;
+        next_page_ = next_page;
+        marker_revision_ = marker->record.mod_revision;
+    }
+    co_return Status();
+}
+
+// A transaction over shards may count at a moment, and still be later than the moment's revision.
+async::Task<Result<mvcc::ScanPage>> PastCollection::read_pages() {
+    return reader_.scan(&context_,
+                        goal_.keyspace->shard_of(goal_.past->key),
+                        {.from = page_key(old_id_, next_page_),
+                         .to = page_key(old_id_, UINT64_MAX),
+                         .limit = kCopiedPagesMax,
+                         .bytes_max = kCopiedPageBytes,
+                         .as_of = std::max(goal_.as_of, goal_.past->record.mod_revision),
+                         .shows_pages = true});
+}
+
+async::Task<Result<PastCollection::Progress>> PastCollection::step() {
+    KVSTORE_CO_TRY_OK(goal_.keyspace->check_not_dropped());
+    KVSTORE_CO_TRY_OK(reader_.proposer().admission().check_room(*goal_.keyspace));
+    KVSTORE_CO_TRY(mvcc::ScanPage old, co_await read_pages());
+    mvcc::Command command;
+    for (mvcc::ScanRow& page : old.rows) {
+        KVSTORE_CO_TRY(const std::uint64_t number, page_number_of(page.key));
+        page.key = page_key(new_id_, number);
+        command.operations.push_back(page_edit(page.key, page.value));
+    }
+    if (old.has_more) {
+        KVSTORE_CO_TRY(next_page_, page_number_of(old.next));
+    }
+    co_return co_await write(std::move(command), !old.has_more);
+}
+
+async::Task<Result<PastCollection::Progress>> PastCollection::write(mvcc::Command command,
+                                                                    bool is_last) {
+    const Bytes marker = page_key(new_id_, 0);
+    const bool is_staged = marker_revision_ != Revision();
+    command.conditions.push_back(
+        {.key = goal_.past->key, .condition = has_mod_revision(goal_.replaced)});
+    if (is_staged) {
+        command.conditions.push_back(
+            {.key = marker, .condition = has_mod_revision(marker_revision_)});
+        command.else_operations.push_back(abandon_stages(marker, marker_revision_));
+    }
+    KVSTORE_CO_TRY(const Bytes header, restored_header_of(*goal_.past, new_id_));
+    const Bytes progress = marker_value(next_page_);
+    mvcc::Operation mark = page_edit(marker, progress);
+    mark.expiry_mode = mvcc::ExpiryMode::kAfter;
+    mark.expires_at_ms = kCopyTimeoutMs;
+    if (is_last && is_staged) {
+        command.operations.push_back({.kind = mvcc::OperationKind::kEdit,
+                                      .key = marker,
+                                      .delta = mvcc::Edit{.is_erase = true}.pack()});
+    }
+    command.operations.push_back(is_last ? restoring_edit(*goal_.past, header) : mark);
+
+    KVSTORE_CO_TRY(const CommandOutcome outcome,
+                   co_await writes_.execute_in_keyspace(&context_, goal_.keyspace, &command));
+    if (outcome.conditions_held) {
+        marker_revision_ = outcome.revision;
+        co_return is_last ? Progress::kDone : Progress::kUnderWay;
+    }
+    if (is_staged && outcome.operations.front().code != Code::kOk) {
+        co_return Status(Code::kUnavailable,
+                         "restoring a large hash or set was interrupted; try again");
+    }
+    co_return Progress::kKeyChanged;
+}
+
+}  // namespace kvstore::kv

@@ -1,0 +1,70 @@
+// Writes a hash or set again as it was in the past.
+//
+// Its old pages may be half deleted by now, so they are copied from the history under a new id, as
+// a staged write. The drop marker's value says which state is being copied and how far the copy has
+// come, so that another request can continue it, through any node.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "kv/data/writes.h"
+#include "kv/shard/shard_reader.h"
+
+namespace kvstore::kv {
+
+// Whether both are the same state of a collection, also if one is a restored copy.
+[[nodiscard]] bool is_same_collection(const mvcc::ScanRow& one, const mvcc::ScanRow& other);
+
+// The value to write for a collection that has no pages. Errors: kCorruption.
+[[nodiscard]] Result<Bytes> restored_value(const mvcc::ScanRow& past);
+// Writes `value` as the record of that collection, with its kind and expiry. Views both.
+[[nodiscard]] mvcc::Operation restoring_edit(const mvcc::ScanRow& past, ByteView value);
+// Whether it is a collection that needs a PastCollection instead.
+[[nodiscard]] bool has_pages(const mvcc::ScanRow& row);
+
+// Makes the drop marker of a staged write expire now, if it still has `mod_revision`.
+[[nodiscard]] mvcc::Operation abandon_stages(ByteView marker, Revision mod_revision);
+
+// Lifetime  Within its arguments, while the caller keeps the Kv from stopping.
+// Runs on   The core of `reader`.
+class PastCollection {
+public:
+    struct Goal {
+        KeyspaceHandle keyspace;
+        const mvcc::ScanRow* past = nullptr;  // requires has_pages()
+        Revision as_of;                       // of its shard, at which `past` was read
+        Revision replaced;                    // the key's mod_revision now; 0: it is absent
+    };
+    enum class Progress : std::uint8_t { kUnderWay, kDone, kKeyChanged };
+
+    PastCollection(ShardReader& reader, Writes& writes, CallContext context, Goal goal);
+
+    // A page key that names the copy. owner_of() gives the collection's key.
+    [[nodiscard]] Bytes position() const;
+    // Continues the copy that had this position. Any other bytes leave it at its beginning.
+    // Requires: no step() yet. Errors: those of a read.
+    async::Task<Status> resume(Bytes position);
+    // Copies about half a megabyte. The last step writes the header.
+    // Errors: kUnavailable: the copy was dropped, or another request has continued it. kCompacted,
+    //         kCorruption, kMemoryFull; those of a write. The object is of no use afterwards.
+    async::Task<Result<Progress>> step();
+
+private:
+    [[nodiscard]] Bytes page_key(std::uint64_t id, std::uint64_t number) const;
+    [[nodiscard]] Bytes marker_value(std::uint64_t next_page) const;
+    async::Task<Result<mvcc::ScanPage>> read_pages();
+    // `command` has the pages.
+    async::Task<Result<Progress>> write(mvcc::Command command, bool is_last);
+
+    ShardReader& reader_;
+    Writes& writes_;
+    CallContext context_;
+    const Goal goal_;
+    const std::uint64_t old_id_;
+    std::uint64_t new_id_;
+    std::uint64_t next_page_ = 1;
+    Revision marker_revision_;  // 0: nothing is staged
+};
+
+}  // namespace kvstore::kv
