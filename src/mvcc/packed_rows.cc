@@ -56,7 +56,7 @@ Result<std::uint64_t> digest_of(const PackedRow& row) {
 
 Result<std::optional<Bytes>> pack_records(
     storage::View& view, Revision cleared_below, ByteView from, std::size_t bytes, Bytes& to) {
-    const ScanRequest request{.from = Bytes(from)};
+    const ScanRequest request{.from = Bytes(from), .shows_pages = true};
     const auto walk = internal::walk_current(view, request, cleared_below);
     for (const std::size_t end = to.size() + bytes;;) {
         KVSTORE_TRY(const bool any, walk->advance());

@@ -42,7 +42,7 @@ Result<std::vector<PackedRow>> unpack_rows(ByteView packed);
 // Errors: kCorruption: its record is unreadable.
 Result<std::uint64_t> digest_of(const PackedRow& row);
 
-// Appends about `bytes` of records from the key `from` on, also those that have run out.
+// Appends about `bytes` of records from the key `from` on, with pages and expired records.
 // Returns: the next key; nullopt: there is none. Errors: kCorruption, kIoError.
 Result<std::optional<Bytes>> pack_records(
     storage::View& view, Revision cleared_below, ByteView from, std::size_t bytes, Bytes& to);

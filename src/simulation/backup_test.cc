@@ -6,6 +6,7 @@
 #include <iterator>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "kv/lease/leases.h"
 #include "kv/past/moment.h"
 #include "kv/shard/excerpt.h"
+#include "kv/testing/hashes.h"
 #include "kv/txn/snapshot.h"
 #include "simulation/internal/backups/far_store.h"
 #include "simulation/internal/transactions/calls.h"
@@ -581,6 +583,85 @@ TEST_F(SimulatedBackups, EachJobGoesOnWhenAllNodesLosePowerInAnyPhase) {
         }
     }
     EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+}
+
+class SimulatedBackupsOfHashes : public SimulatedBackups {
+protected:
+    using HashWrite = kv::testing::HashWrite;
+
+    void put_hash(Bytes key, HashWrite how = HashWrite::kWhole) {
+        ASSERT_TRUE(run(kv::testing::put_hash(&kv(), shop(), std::move(key), large_, how)).ok());
+    }
+    // Null: the restore has failed.
+    kv::KeyspaceHandle restore(backup::BackupOrder order = {}) {
+        restored(std::move(order));
+        world_.run_for(seconds(5));
+        return kv().keyspaces().find("copy" + std::to_string(copy_count_));
+    }
+    bool has_hash(const kv::KeyspaceHandle& keyspace, Bytes key) {
+        return *run(kv::testing::load_hash(&kv(), keyspace, std::move(key))) == large_;
+    }
+    std::set<Bytes> page_owners(const kv::KeyspaceHandle& keyspace) {
+        std::set<Bytes> owners;
+        const auto pages = run(kv::testing::load_pages(&kv(), keyspace));
+        for (const auto& [key, node] : *pages) {
+            owners.insert(mvcc::owner_of(key));
+        }
+        return owners;
+    }
+
+    const kv::testing::HashFields large_ = kv::testing::numbered_fields(300, "secret");
+};
+
+TEST_F(SimulatedBackupsOfHashes, ARestoreHasThePagesOfItsKeysAndCountsNone) {
+    begin();
+    put_hash("a-in-base");
+    put_hash("b-deleted");
+    put_hash("c-staged", HashWrite::kStaged);
+    follow();
+    put_hash("z-in-changes");
+    write({.kind = mvcc::OperationKind::kDelete, .key = "b-deleted"});
+    const std::uint64_t time_ms = mark();
+
+    const kv::KeyspaceHandle whole = restore({.time_ms = time_ms});
+    ASSERT_NE(whole, nullptr) << ended_.trouble.to_string();
+    EXPECT_EQ(ended_.key_count, 2U);
+    EXPECT_TRUE(has_hash(whole, "a-in-base") && has_hash(whole, "z-in-changes"));
+    EXPECT_EQ(page_owners(whole), (std::set<Bytes>{"a-in-base", "z-in-changes"}));
+
+    const kv::KeyspaceHandle part = restore({.time_ms = time_ms, .prefix = "z"});
+    ASSERT_NE(part, nullptr) << ended_.trouble.to_string();
+    EXPECT_TRUE(has_hash(part, "z-in-changes"));
+    EXPECT_EQ(page_owners(part), std::set<Bytes>{"z-in-changes"});
+
+    EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
+    EXPECT_EQ(ended_.key_count, 2U);
+}
+
+TEST_F(SimulatedBackupsOfHashes, AnErasureRemovesPagesFromTheShardAndFromEveryRestore) {
+    begin();
+    follow();
+    put_hash("person:1");
+    put_hash("person:2", HashWrite::kStaged);
+    put_hash("z");
+    const std::uint64_t before_ms = mark();
+
+    const auto erased = run(admin::erase_range(&kv(), {}, shop(), "per", "pes"));
+
+    ASSERT_TRUE(erased.ok()) << erased.status().to_string();
+    EXPECT_EQ(erased->key_count, 1U);
+    EXPECT_EQ(page_owners(shop()), std::set<Bytes>{"z"});
+    ASSERT_TRUE(*run(backups().note_erasure("shop", "per", &erased->position)));
+    put_hash("person:3");
+    const kv::KeyspaceHandle before = restore({.time_ms = before_ms});
+    ASSERT_NE(before, nullptr) << ended_.trouble.to_string();
+    EXPECT_EQ(page_owners(before), std::set<Bytes>{"z"});
+
+    EXPECT_EQ(job({.kind = JobKind::kRewrite}), Code::kOk);
+    EXPECT_FALSE(is_stored("person:1") || is_stored("person:2"));
+    const kv::KeyspaceHandle after = restore({.time_ms = mark()});
+    ASSERT_NE(after, nullptr) << ended_.trouble.to_string();
+    EXPECT_TRUE(has_hash(after, "person:3") && has_hash(after, "z"));
 }
 
 }  // namespace

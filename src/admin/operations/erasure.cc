@@ -6,7 +6,10 @@
 
 #include "admin/internal/families.h"
 #include "base/reason.h"
+#include "kv/programs/past_collection.h"
 #include "kv/shard/excerpt.h"
+#include "mvcc/packed_rows.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::admin {
 namespace {
@@ -18,6 +21,57 @@ constexpr Duration kOldLogPause = std::chrono::milliseconds(100);
 // After a start, the archiver writes nothing for up to 23 seconds.
 constexpr Duration kArchiveTimeout = std::chrono::seconds(35);
 constexpr Duration kOldLogTimeout = std::chrono::seconds(30);
+constexpr Duration kPagesPause = std::chrono::milliseconds(50);
+constexpr Duration kPagesTimeout = std::chrono::seconds(30);
+
+// Requires: `first` is the first page of its id. Errors: kConflict: it has no drop marker.
+async::Task<Status> ensure_dropped(kv::Kv* kv,
+                                   const kv::CallContext* context,
+                                   kv::KeyspaceHandle keyspace,
+                                   mvcc::PackedRow first) {
+    const std::optional<mvcc::PageName> page = mvcc::parse_page_key(first.key);
+    const std::optional<mvcc::Record> marker = mvcc::decode_record(first.record);
+    if (!page || !marker || page->address.number != 0) {
+        co_return Status(Code::kConflict,
+                         "a large hash or set was written under the prefix during the erasure; "
+                         "stop the clients that write there, and erase again");
+    }
+    if (marker->has_expired(marker->version.milliseconds())) {
+        co_return Status();
+    }
+    // The marker of a staged write. The condition waits for a transaction that completes it.
+    const mvcc::Command abandon{
+        .conditions = {{.key = page->owner, .condition = {.kind = mvcc::ConditionKind::kAbsent}}},
+        .operations = {kv::abandon_stages(first.key, marker->mod_revision)}};
+    const auto outcome = co_await kv->writes().execute(*context, keyspace, &abandon);
+    co_return outcome.status();
+}
+
+// A delete only marks the pages of a collection, which the shard's leader then removes.
+// Returns: a revision at which the shard has none of `pages`. A restore skips the older pages, so
+//          no collection that lives on may have one.
+async::Task<Result<Revision>> wait_until_pages_gone(kv::Kv* kv,
+                                                    kv::KeyspaceHandle keyspace,
+                                                    ShardId shard,
+                                                    mvcc::PageRange pages) {
+    const MonotonicTime end = kv->env().clock.now() + kPagesTimeout;
+    const kv::ExcerptQuestion first_record{
+        .kind = kv::ExcerptQuestion::Kind::kRecords, .from = pages.from, .bytes = 1};
+    while (kv->env().clock.now() < end) {
+        const kv::CallContext context{.deadline = kv->deadline_after(kPagesTimeout)};
+        KVSTORE_CO_TRY(
+            const kv::Excerpt seen,
+            co_await kv::load_excerpt(&kv->shard_reader(), shard, first_record, context.deadline));
+        KVSTORE_CO_TRY(const auto rows, mvcc::unpack_rows(seen.rows));
+        if (rows.empty() || rows.front().key >= pages.to) {
+            co_return seen.point.revision;
+        }
+        KVSTORE_CO_TRY_OK(co_await ensure_dropped(kv, &context, keyspace, rows.front()));
+        co_await kv->env().clock.sleep(kPagesPause);
+    }
+    co_return Status(Code::kUnavailable,
+                     "large hashes or sets are still being deleted; erase again");
+}
 
 async::Task<Status> forget_past(kv::Kv* kv,
                                 kv::KeyspaceHandle keyspace,
@@ -128,6 +182,16 @@ async::Task<Result<Erased>> erase_range(
     auto taken = co_await kv->snapshots().take(context, keyspace, from, to);
     if (!taken.ok()) {
         co_return taken.status().with_unknown_effect();
+    }
+    if (kv->level() >= mvcc::kCollectionLevel) {
+        for (kv::Position::Place& place : taken->places) {
+            const Result<Revision> gone =
+                co_await wait_until_pages_gone(kv, keyspace, place.shard, mvcc::pages_of(from, to));
+            if (!gone.ok()) {
+                co_return gone.status().with_unknown_effect();
+            }
+            place.revision = *gone;
+        }
     }
     co_await kv->env().clock.sleep(kDeletesShown);
     const auto archived_by = async::Deadline::after(kv->env().clock.now(), kArchiveTimeout);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "mvcc/page_key.h"
+
 namespace kvstore::backup {
 
 Fingerprint fingerprint_of(const Seeds& seeds, const mvcc::PackedRow& row) {
@@ -30,8 +32,11 @@ bool ErasedKeys::contains(const mvcc::PackedRow& row) const {
         return false;
     }
     return std::ranges::any_of(by_size_, [&](const auto& entry) {
-        const auto found =
-            entry.second.find(fingerprint_of(seeds_, row.key.substr(0, entry.first)));
+        const Fingerprint prefix =
+            mvcc::is_page_key(row.key)
+                ? fingerprint_of(seeds_, mvcc::owner_of(row.key).substr(0, entry.first))
+                : fingerprint_of(seeds_, row.key.substr(0, entry.first));
+        const auto found = entry.second.find(prefix);
         return found != entry.second.end() && row.revision <= found->second;
     });
 }

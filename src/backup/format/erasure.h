@@ -24,6 +24,7 @@ public:
                std::size_t shard);
 
     [[nodiscard]] bool empty() const { return by_size_.empty(); }
+    // A page counts as the key of its collection.
     [[nodiscard]] bool contains(const mvcc::PackedRow& row) const;
     // The same rows, with stand-ins that keep the digests right. Errors: kCorruption.
     [[nodiscard]] Result<Bytes> blank_out(ByteView packed) const;

@@ -10,6 +10,7 @@
 #include "crypto/aead.h"
 #include "crypto/digest.h"
 #include "crypto/kdf.h"
+#include "mvcc/packed_rows.h"
 #include "security/secrets.h"
 
 namespace kvstore::backup {
@@ -17,6 +18,8 @@ namespace {
 
 constexpr std::string_view kObjectMagic = "kvsbak\n";
 constexpr std::uint8_t kObjectFormat = 1;
+// The same bytes. Older programs then ask for a newer one, instead of reporting corrupt records.
+constexpr std::uint8_t kCollectionsFormat = 2;
 constexpr std::size_t kObjectHashSize = 16;
 constexpr std::array<std::string_view, 7> kKindFolders{
     "none/", "keys/", "index/", "cuts/", "base/", "log/", "lists/"};
@@ -30,6 +33,20 @@ std::string hex_number(std::uint64_t number) {
     Bytes bytes;
     put_big_endian64(bytes, number);
     return security::hex_text(bytes);
+}
+
+std::uint8_t format_of(ObjectKind kind, ByteView content) {
+    if (kind != ObjectKind::kBase && kind != ObjectKind::kChanges) {
+        return kObjectFormat;
+    }
+    const auto is_of_collection = [](const mvcc::PackedRow& row) {
+        return row.kind == mvcc::PackedRow::Kind::kPut &&
+               mvcc::decode_record(row.record).value_or(mvcc::Record()).kind !=
+                   mvcc::ValueKind::kString;
+    };
+    const Result<std::vector<mvcc::PackedRow>> rows = mvcc::unpack_rows(content);
+    return rows.ok() && std::ranges::any_of(*rows, is_of_collection) ? kCollectionsFormat
+                                                                     : kObjectFormat;
 }
 
 Status damaged_object(const ObjectRef& ref, std::string_view how) {
@@ -70,7 +87,7 @@ SealedObject seal_object(
     KVSTORE_ASSERT(content.size() < kObjectBytesMax);
     KVSTORE_ASSERT(salt.size() == kObjectSaltSize);
     Bytes head(kObjectMagic);
-    put_fixed(head, kObjectFormat);
+    put_fixed(head, format_of(kind, content));
     put_fixed(head, kind);
     put_fixed(head, keys.empty() ? std::uint64_t{0} : keys.back().id);
     head += salt;
@@ -98,7 +115,8 @@ Result<Bytes> open_object(const ObjectRef& ref, ByteView stored, const DataKeys&
     if (object_hash(stored) != ref.hash || from.bytes(kObjectMagic.size()) != kObjectMagic) {
         return damaged_object(ref, "is corrupt, or was replaced by another object");
     }
-    if (from.fixed<std::uint8_t>() != kObjectFormat) {
+    if (const auto format = from.fixed<std::uint8_t>();
+        format != kObjectFormat && format != kCollectionsFormat) {
         return Status(Code::kUnimplemented,
                       "a newer kvstore has written this backup; use that version");
     }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/catalog/restores.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::backup {
 namespace {
@@ -27,13 +28,19 @@ Loader::Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal)
       sending_(kv.env().scheduler, goal_.keyspace->is_quorum() ? 1 : kLoadsAtOnce) {}
 
 void Loader::take(const mvcc::PackedRow& row) {
-    if (!row.key.starts_with(prefix_) || goal_.erased.contains(row)) {
+    const bool is_page = mvcc::is_page_key(row.key);
+    const bool is_wanted =
+        is_page ? mvcc::owner_of(row.key).starts_with(prefix_) : row.key.starts_with(prefix_);
+    if (!is_wanted || goal_.erased.contains(row)) {
         return;
     }
     mvcc::Record record = mvcc::decode_record(row.record).value_or(mvcc::Record());
     // A stamp from a clock that was ahead would stop the time of the new shard.
     record.version = std::min(record.version, began_);
-    if (record.expires_at_ms != 0) {
+    if (is_page && record.expires_at_ms != 0) {
+        // A drop marker. No staged write continues in the new keyspace, so its pages can go at once.
+        record.expires_at_ms = 1;
+    } else if (record.expires_at_ms != 0) {
         const std::uint64_t end_ms = record.expires_at_ms + static_cast<std::uint64_t>(later_ms_) -
                                      static_cast<std::uint64_t>(goal_.clock_ahead_ms);
         const bool has_wrapped = later_ms_ < goal_.clock_ahead_ms && end_ms > record.expires_at_ms;
@@ -49,7 +56,15 @@ void Loader::take(const mvcc::PackedRow& row) {
     mvcc::pack_record(batches_.back(), row.key, record);
     digest_ += mvcc::digest_of(row.key, record);
     ++batch_rows_;
-    ++key_count_;
+    key_count_ += is_page ? 0U : 1U;
+    has_collections_ = has_collections_ || record.kind != mvcc::ValueKind::kString;
+}
+
+Status Loader::check_level() const {
+    if (!has_collections_) {
+        return {};
+    }
+    return kv_.programs().check_supported(*goal_.keyspace, "restoring hashes or sets");
 }
 
 async::Task<Status> Loader::put_leaderless(const std::vector<mvcc::Operation>* writes) {
@@ -117,6 +132,7 @@ async::Task<Status> Loader::send_all(Merge* merge) {
         };
         const Status merged = co_await merge->step(std::move(sink));
         failure_ = failure_.ok() ? merged : failure_;
+        failure_ = failure_.ok() ? check_level() : failure_;
         for (Bytes& batch : std::exchange(batches_, {})) {
             if (step < first_step || !failure_.ok()) {
                 break;

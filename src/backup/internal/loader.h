@@ -23,11 +23,13 @@ public:
 
     // Steps that the record counts as done are merged again, and not sent.
     // Errors: kCorruption: the backup or the new shard has a wrong digest. kDiskFull, kMemoryFull.
+    //         kUnimplemented: it holds a collection, and the cluster is below level 3.
     async::Task<Status> fill(Merge* merge);
 
 private:
     // Runs off the core.
     void take(const mvcc::PackedRow& row);
+    [[nodiscard]] Status check_level() const;
     async::Task<Status> send_all(Merge* merge);
     async::Task<void> send_in_turn(Bytes batch, std::multiset<std::uint64_t>::iterator step);
     async::Task<Status> send(Bytes batch);
@@ -45,7 +47,8 @@ private:
     std::vector<Bytes> batches_;  // packed rows, each for one command
     std::size_t batch_rows_ = 0;
     std::uint64_t digest_ = 0;
-    std::uint64_t key_count_ = 0;
+    std::uint64_t key_count_ = 0;  // without pages
+    bool has_collections_ = false;
     async::Semaphore sending_;
     std::multiset<std::uint64_t> unsent_steps_;  // of the merge, once for each command under way
     Status failure_;

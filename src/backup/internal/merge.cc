@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "async/all_of.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::backup {
 
@@ -100,7 +101,8 @@ Status Merge::sift(ByteView packed, Sink& sink) {
         }
         KVSTORE_TRY(const std::uint64_t digest, mvcc::digest_of(row));
         digest_ += digest;
-        key_count_ += row.kind == mvcc::PackedRow::Kind::kPut ? 1 : 0;
+        key_count_ +=
+            row.kind == mvcc::PackedRow::Kind::kPut && !mvcc::is_page_key(row.key) ? 1U : 0U;
         if (row.kind == mvcc::PackedRow::Kind::kPut && sink) {
             sink(row);
         }

@@ -29,6 +29,7 @@ public:
     // Requires: not is_done(). Errors: kCorruption; those of the repository.
     async::Task<Status> step(Sink sink);
 
+    // Without pages.
     [[nodiscard]] std::uint64_t key_count() const { return key_count_; }
     // Of the plan's objects, each counted once.
     [[nodiscard]] std::uint64_t bytes_read() const { return bytes_read_; }

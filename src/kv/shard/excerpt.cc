@@ -39,9 +39,14 @@ Status pack_changes(const std::vector<mvcc::Change>& changes,
                     Excerpt& excerpt) {
     excerpt.through = question.after;
     std::size_t last_begins = 0;
+    bool is_too_large = false;
     for (const mvcc::Change& change : changes) {
-        if (change.revision > std::min(question.through, excerpt.through.next()) ||
-            change.kind == mvcc::Change::Kind::kTooMany) {
+        // A mark may precede kTooMany, so it does not show that its revision can be read.
+        if (change.kind == mvcc::Change::Kind::kMark) {
+            continue;
+        }
+        is_too_large = change.kind == mvcc::Change::Kind::kTooMany;
+        if (change.revision > std::min(question.through, excerpt.through.next()) || is_too_large) {
             break;
         }
         if (std::exchange(excerpt.through, change.revision) != change.revision) {
@@ -53,7 +58,6 @@ Status pack_changes(const std::vector<mvcc::Change>& changes,
     if (excerpt.through != question.after) {
         return {};
     }
-    const bool is_too_large = !changes.empty() && changes[0].kind == mvcc::Change::Kind::kTooMany;
     return {Code::kCompacted,
             is_too_large ? "one command changed more than 48 MiB" : "the history lacks a revision"};
 }
