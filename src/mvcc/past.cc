@@ -244,7 +244,8 @@ async::Task<Result<std::vector<Change>>> Past::changes(Revision from, std::size_
         KVSTORE_CO_TRY_OK(co_await views_.run(std::move(read)));
         co_return changes;
     }
-    KVSTORE_CO_TRY(auto logged, co_await shard_.engine().changes()->read_changes(from, bytes_max));
+    KVSTORE_CO_TRY(auto logged,
+                   co_await shard_.engine().changes()->read_changes(from, bytes_max, kPagePrefix));
     for (storage::LoggedChange& change : logged) {
         const bool goes_on = !changes.empty() && changes.back().revision == change.revision;
         const auto [kind, cause] = meaning_of(change.kind);

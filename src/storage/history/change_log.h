@@ -153,8 +153,11 @@ public:
                                                         Revision needed_floor,
                                                         Callback<Status()> go_on);
     // Whole revisions from `from` on, about `bytes_max` of them; none when it is still to come.
+    // In a revision that is too large, the keys with `hidden_prefix` are summed up first and apart:
+    // their change comes first, and has that prefix as its key and record. Empty: no key has it.
     async::Task<Result<std::vector<LoggedChange>>> read_changes(Revision from,
-                                                                std::size_t bytes_max);
+                                                                std::size_t bytes_max,
+                                                                ByteView hidden_prefix = {});
     // The newest revision that is known to have been made before `before_ms`.
     async::Task<Result<std::optional<Revision>>> revision_before(std::uint64_t before_ms);
     // The last revision made up to `time_ms`. Nullopt: it may be below the floor.

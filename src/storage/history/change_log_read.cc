@@ -1,6 +1,7 @@
 // Reading the files of a change log.
 #include <algorithm>
 #include <map>
+#include <span>
 #include <utility>
 
 #include "base/log.h"
@@ -19,10 +20,16 @@ namespace {
 // Gathers changes in the order of their revisions. See LoggedChange for those that are too large.
 class ChangeList {
 public:
+    explicit ChangeList(ByteView hidden_prefix = {}) : hidden_prefix_(hidden_prefix) {}
+
     void add(const history::Entry& entry) {
         if (changes.empty() || changes.back().revision != entry.revision) {
             first_ = changes.size();
             bytes_ = 0;
+            drops_hidden_ = false;
+        }
+        if (drops_hidden_ && is_hidden(entry.key)) {
+            return;
         }
         if (bytes_ > LoggedChange::kRevisionBytesMax) {
             widen(changes.back(), entry.key);
@@ -33,6 +40,9 @@ public:
                            .key = Bytes(entry.key),
                            .record = Bytes(entry.head)});
         bytes_ += LoggedChange::kOverheadBytes + entry.key.size() + entry.head.size();
+        if (bytes_ > LoggedChange::kRevisionBytesMax && !drops_hidden_) {
+            sum_up_hidden(entry.revision);
+        }
         if (bytes_ > LoggedChange::kRevisionBytesMax) {
             sum_up();
         }
@@ -49,19 +59,56 @@ private:
         }
     }
 
+    [[nodiscard]] bool is_hidden(ByteView key) const {
+        return !hidden_prefix_.empty() && key.starts_with(hidden_prefix_);
+    }
+
+    // The first change of the last revision behind its heading.
+    [[nodiscard]] std::size_t first_of_keys() const {
+        return first_ + (changes[first_].kind == history::kHeadingKind ? 1 : 0);
+    }
+
+    // A hidden key that follows needs no change of its own: the revision has one of the kind
+    // kChangeKindMax by then.
+    void sum_up_hidden(Revision revision) {
+        drops_hidden_ = true;
+        const auto first = static_cast<std::ptrdiff_t>(first_of_keys());
+        const auto is_dropped = [this](const LoggedChange& change) {
+            return is_hidden(change.key);
+        };
+        for (const LoggedChange& change : std::span(changes).subspan(first_)) {
+            if (is_dropped(change)) {
+                bytes_ -= LoggedChange::kOverheadBytes + change.key.size() + change.record.size();
+            }
+        }
+        const auto hidden = std::remove_if(changes.begin() + first, changes.end(), is_dropped);
+        if (hidden == changes.end()) {
+            return;
+        }
+        changes.erase(hidden, changes.end());
+        changes.insert(changes.begin() + first,
+                       {.kind = history::kChangeKindMax,
+                        .revision = revision,
+                        .key = Bytes(hidden_prefix_),
+                        .record = Bytes(hidden_prefix_)});
+    }
+
     void sum_up() {
         LoggedChange all = changes.back();
         all.kind = history::kChangeKindMax;
         all.record = all.key;
-        const std::size_t kept = first_ + (changes[first_].kind == history::kHeadingKind ? 1 : 0);
-        for (; changes.size() > kept; changes.pop_back()) {
-            widen(all, changes.back().key);
+        for (const std::size_t kept = first_of_keys(); changes.size() > kept; changes.pop_back()) {
+            if (!is_hidden(changes.back().key)) {
+                widen(all, changes.back().key);
+            }
         }
         changes.push_back(std::move(all));
     }
 
+    ByteView hidden_prefix_;
     std::size_t first_ = 0;  // of the last revision
     std::size_t bytes_ = 0;
+    bool drops_hidden_ = false;
 };
 
 }  // namespace
@@ -323,10 +370,11 @@ async::Task<Result<std::vector<PastRow>>> ChangeLog::find_past(history::PastQuer
 }
 
 async::Task<Result<std::vector<LoggedChange>>> ChangeLog::read_changes(Revision from,
-                                                                       std::size_t bytes_max) {
+                                                                       std::size_t bytes_max,
+                                                                       ByteView hidden_prefix) {
     Reader reader(*this, Revision(std::max<std::uint64_t>(from.value(), 1) - 1));
     KVSTORE_CO_TRY_OK(reader.check());
-    ChangeList list;
+    ChangeList list(hidden_prefix);
     Revision until = last_;  // falls to the revision that fills the answer
     std::uint64_t bytes = 0;
     for (const FilePtr& file : reader.files()) {

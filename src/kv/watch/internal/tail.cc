@@ -1,6 +1,7 @@
 #include "kv/watch/internal/tail.h"
 
 #include "env/retry.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::kv {
 namespace {
@@ -27,9 +28,34 @@ void keep_page(std::deque<PagePtr>& pages, PagePtr page, std::size_t bytes_max) 
     }
 }
 
+// Takes out the pages of collections. A revision that has nothing else keeps an empty mark, which
+// no watch wants, so that the revisions have no gap.
+void hide_collection_pages(std::vector<mvcc::Change>& changes) {
+    const auto is_hidden = [](const mvcc::Change& change) {
+        return mvcc::is_page_key(change.key);
+    };
+    for (auto first = changes.begin(); first != changes.end();) {
+        const Revision revision = first->revision;
+        const auto end = std::find_if(first, changes.end(), [revision](const auto& each) {
+            return each.revision != revision;
+        });
+        if (std::all_of(first, end, is_hidden)) {
+            *first = {.kind = mvcc::Change::Kind::kMark,
+                      .revision = revision,
+                      .key = {},
+                      .stored_record = {}};
+        }
+        first = end;
+    }
+    if (std::erase_if(changes, is_hidden) > 0) {
+        changes.shrink_to_fit();
+    }
+}
+
 }  // namespace
 
 Page::Page(std::vector<mvcc::Change> all) : changes(std::move(all)) {
+    hide_collection_pages(changes);
     for (const mvcc::Change& change : changes) {
         bytes += sizeof(change) + change.key.size() + change.stored_record.size();
     }

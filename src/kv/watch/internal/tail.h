@@ -19,7 +19,7 @@
 
 namespace kvstore::kv {
 
-// Whole revisions without a gap; at least one.
+// Whole revisions without a gap; at least one. It has no change of a collection's pages.
 struct Page {
     explicit Page(std::vector<mvcc::Change> all);
 
