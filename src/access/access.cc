@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/programs/element_programs.h"
+
 namespace kvstore::access {
 
 using kv::CallContext;
@@ -147,6 +149,7 @@ std::size_t Access::find_all(const CallContext& context,
     if (is_guarded()) {
         run.keys = run.keys.first(authorizer_.count_unaudited(context, verb, keyspace, run.keys));
     }
+    run.keys = {run.keys.begin(), std::ranges::find_if(run.keys, mvcc::is_page_key)};
     const std::size_t count = reads_.find_all(context, keyspace, run);
     for (std::size_t i = 0; verb == Verb::kList && i < count; ++i) {
         if (std::optional<mvcc::Record>& record = run.records[i]) {
@@ -165,6 +168,7 @@ bool Access::send_read(const CallContext& context,
         return authorizer_.may_read_unaudited(context, Verb::kRead, keyspace, key);
     };
     return (!is_guarded() || std::ranges::all_of(keys, is_readable)) &&
+           std::ranges::none_of(keys, mvcc::is_page_key) &&
            reads_.send_read(keyspace, keys, order, read);
 }
 
@@ -199,6 +203,9 @@ async::Task<Result<std::optional<kv::OwnedRecord>>> Access::get(CallContext cont
         !allowed.ok()) {
         return refused<std::optional<kv::OwnedRecord>>(std::move(allowed));
     }
+    if (mvcc::is_page_key(key)) [[unlikely]] {
+        return refused<std::optional<kv::OwnedRecord>>(check_limits({.key = key}));
+    }
     return reads_.get(std::move(context), std::move(keyspace), std::move(key), as_of);
 }
 
@@ -209,6 +216,9 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
                                                       Verb verb) {
     if (Status allowed = authorizer_.authorize(context, *keyspace, verb, keys); !allowed.ok()) {
         return refused<Records>(std::move(allowed));
+    }
+    if (const auto page = std::ranges::find_if(keys, mvcc::is_page_key); page != keys.end()) {
+        return refused<Records>(check_limits({.key = *page}));
     }
     auto task =
         reads_.get_many(std::move(context), std::move(keyspace), std::move(keys), values_bytes_max);
@@ -248,11 +258,38 @@ async::Task<Result<std::uint64_t>> Access::count_keys(CallContext context,
     co_return co_await reads_.count_keys(std::move(context), std::move(keyspace));
 }
 
+async::Task<Result<std::optional<kv::ElementPage>>> Access::scan_elements(
+    CallContext context, KeyspaceHandle keyspace, const kv::ElementScan* scan) {
+    KVSTORE_CO_TRY_OK(
+        authorizer_.authorize(context, *keyspace, Verb::kRead, std::span(&scan->key, 1)));
+    KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a hash or set"));
+    KVSTORE_CO_TRY_OK(check_limits({.key = scan->key}));
+    co_return co_await kv::scan_elements(
+        &kv_.shard_reader(), &writes_, std::move(context), std::move(keyspace), scan);
+}
+
 // ---- writes ----
+
+async::Task<Result<bool>> Access::write_elements(CallContext context,
+                                                 KeyspaceHandle keyspace,
+                                                 const kv::ElementWrite* write) {
+    KVSTORE_CO_TRY_OK(
+        authorizer_.authorize(context, *keyspace, Verb::kWrite, std::span(&write->key, 1)));
+    KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a hash or set"));
+    KVSTORE_CO_TRY_OK(check_limits({.key = write->key}));
+    co_return co_await kv::write_elements(
+        &kv_.shard_reader(), &writes_, std::move(context), std::move(keyspace), write);
+}
 
 async::Task<Result<kv::CommandOutcome>> Access::execute(CallContext context,
                                                         KeyspaceHandle keyspace,
                                                         const mvcc::Command* command) {
+    // Admission permits conditions on pages, because programs need them.
+    for (const mvcc::KeyCondition& condition : command->conditions) {
+        if (mvcc::is_page_key(condition.key)) [[unlikely]] {
+            return refused<kv::CommandOutcome>(check_limits({.key = condition.key}));
+        }
+    }
     return is_guarded() ? execute_guarded(std::move(context), std::move(keyspace), command)
                         : writes_.execute(std::move(context), std::move(keyspace), command);
 }

@@ -19,6 +19,7 @@
 #include "cluster/all_nodes.h"
 #include "kv/kv.h"
 #include "kv/shard/holders.h"
+#include "kv/types/elements.h"
 
 namespace kvstore::access {
 
@@ -213,6 +214,13 @@ public:
                                              mvcc::ScanRequest request);
     async::Task<Result<std::uint64_t>> count_keys(kv::CallContext context,
                                                   kv::KeyspaceHandle keyspace);
+    // As scan_elements() and write_elements() of kv.
+    async::Task<Result<std::optional<kv::ElementPage>>> scan_elements(kv::CallContext context,
+                                                                      kv::KeyspaceHandle keyspace,
+                                                                      const kv::ElementScan* scan);
+    async::Task<Result<bool>> write_elements(kv::CallContext context,
+                                             kv::KeyspaceHandle keyspace,
+                                             const kv::ElementWrite* write);
     // Outcomes have no previous record of a key that the caller may not read.
     async::Task<Result<kv::CommandOutcome>> execute(kv::CallContext context,
                                                     kv::KeyspaceHandle keyspace,

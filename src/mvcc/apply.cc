@@ -10,7 +10,11 @@
 namespace kvstore::mvcc::internal {
 
 Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
-    : KeyOperations(writer_), engine_(engine), state_(state), ledger_(ledger), writer_(engine, state, ledger) {}
+    : KeyOperations(writer_),
+      engine_(engine),
+      state_(state),
+      ledger_(ledger),
+      writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
     static constexpr std::array<Kind, 30> kKinds = {{
@@ -81,6 +85,20 @@ Result<std::optional<bool>> Applier::admit_command(ApplySink* sink) {
         return std::optional<bool>();
     }
     KVSTORE_TRY(const bool hold, all_hold(command_.conditions));
+    for (std::size_t i = 0; !hold && i < command_.conditions.size(); ++i) {
+        if (!compares_value(command_.conditions[i].condition)) {
+            continue;
+        }
+        KVSTORE_TRY_OK(writer_.look_up(command_.conditions[i].key, found_));
+        if (found_.present && is_collection(found_.record.kind)) {
+            const Status why(Code::kWrongType,
+                             "a condition compares the value of a key that holds a " +
+                                 std::string(kind_name(found_.record.kind)) +
+                                 "; nothing was done: compare the key's revision instead");
+            KVSTORE_TRY_OK(refuse_command(why, sink));
+            return std::optional<bool>();
+        }
+    }
     if (const auto& control = command_.control;
         control && (control->step != Step::kNone || control->is_of_programs) &&
         control->expects_held != hold) {

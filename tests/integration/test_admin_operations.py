@@ -14,7 +14,7 @@ Code = grpc.StatusCode
 METHODS = {"get", "put", "post", "patch", "delete"}
 # The paths of the contract that are no admin operations.
 OTHER_PATHS = ("/v1/keys/", "/v1/batch/", "/v1/transaction", "/v1/snapshot", "/v1/watch/", "/v1/leases", "/v1/undo",
-               "/v1/security/whoami")  # fmt: skip
+               "/v1/elements/", "/v1/security/whoami")  # fmt: skip
 VERBS = ("observe", "operate", "secure", "backup", "audit")
 # Values that pass the checks of their handlers. Other required fields get one of their type.
 VALUES = {"fingerprint": "0" * 64, "level": "all", "roles": [{"role": "reader"}]}

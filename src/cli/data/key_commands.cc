@@ -14,8 +14,10 @@
 #include "cli/client/lease_calls.h"
 #include "cli/client/time_flag.h"
 #include "cli/data/commands.h"
+#include "cli/data/summary.h"
 #include "cli/terminal/input.h"
 #include "cli/terminal/output.h"
+#include "cli/terminal/progress_bar.h"
 #include "cli/terminal/shown_text.h"
 #include "frontend/grpc/client.h"
 
@@ -55,8 +57,8 @@ CommandTask run_put(ClientSession* session) {
     if (session->format == OutputFormat::kJson) {
         write_output(json::serialize(written) + "\n");
     } else if (options->wants_previous) {
-        const auto old = bytes_of(written, "old_value");
-        write_output(old ? *old + "\n" : "");
+        const bool had_value = bytes_of(written, "old_value").has_value();
+        write_output(had_value ? value_or_summary(written, "old_") + "\n" : "");
     } else {
         write_output("OK\n");
     }
@@ -212,8 +214,10 @@ private:
                               .count_only = rest_.count_only};
         KVSTORE_CO_TRY(grpc::ClientPage found, co_await grpc_->scan(call_, std::move(scan)));
         ScanPage page{.count = found.count, .has_more = found.rest.has_value()};
-        for (auto& [key, value] : found.rows) {
-            page.text += row_text(session_, std::move(key), std::move(value));
+        for (auto& [key, value, type, length] : found.rows) {
+            page.text += row_text(session_,
+                                  std::move(key),
+                                  type.empty() ? std::move(value) : collection_text(type, length));
         }
         if (found.rest) {
             rest_.from = found.rest->start;
@@ -230,11 +234,11 @@ private:
         ScanPage page{.count = static_cast<std::uint64_t>(number_of(found, "count")),
                       .has_more = !rest_.cursor.empty()};
         for (const json::object* row : items_of(found, "keys")) {
-            page.text += session_.format == OutputFormat::kJson
-                             ? json::serialize(*row) + "\n"
-                             : row_text(session_,
-                                        bytes_of(*row, "key").value_or(""),
-                                        bytes_of(*row, "value").value_or(""));
+            page.text +=
+                session_.format == OutputFormat::kJson
+                    ? json::serialize(*row) + "\n"
+                    : row_text(
+                          session_, bytes_of(*row, "key").value_or(""), value_or_summary(*row));
         }
         co_return page;
     }
@@ -283,7 +287,7 @@ CommandTask run_incr(ClientSession* session) {
 }
 
 CommandTask run_ttl(ClientSession* session) {
-    KVSTORE_CO_TRY(const auto record, co_await session->api.get_record(session->word(0)));
+    KVSTORE_CO_TRY(const auto record, co_await load_any_record(&session->api, session->word(0)));
     if (!record) {
         write_output("-2\n");
         co_return ExitCode::kNotFound;

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "cli/client/client_command.h"
+#include "cli/data/summary.h"
 #include "cli/offline/directory_runtime.h"
 #include "cli/offline/embedded_node.h"
 #include "cli/terminal/input.h"
@@ -81,7 +82,7 @@ async::Task<Result<std::string>> do_scan(ApiClient* api, Words words) {
     std::string text;
     for (const json::object* const row : items_of(page, "keys")) {
         text += shown_on_terminal(bytes_of(*row, "key").value_or("")) + "\t" +
-                shown_on_terminal(bytes_of(*row, "value").value_or("")) + "\n";
+                shown_on_terminal(value_or_summary(*row)) + "\n";
     }
     const bool has_more = page.contains("cursor");
     co_return text + "(" + std::to_string(number_of(page, "count")) + " keys" +
@@ -98,7 +99,7 @@ async::Task<Result<std::string>> do_incr(ApiClient* api, Words words) {
 }
 
 async::Task<Result<std::string>> do_ttl(ApiClient* api, Words words) {
-    KVSTORE_CO_TRY(const auto record, co_await api->get_record(words[1]));
+    KVSTORE_CO_TRY(const auto record, co_await load_any_record(api, words[1]));
     if (!record) {
         co_return "-2";
     }

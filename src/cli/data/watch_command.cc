@@ -4,6 +4,7 @@
 #include "cli/client/client_command.h"
 #include "cli/client/watch_stream.h"
 #include "cli/data/commands.h"
+#include "cli/data/summary.h"
 #include "cli/data/watch_output.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/shown_text.h"
@@ -38,7 +39,8 @@ std::string change_line(const boost::json::object& event) {
     line = in_capitals(std::move(line));
     line += "\t" + shown_text(bytes_of(event, "key").value_or(""));
     if (is_put || is_clear) {
-        line += "\t" + shown_text(bytes_of(event, is_put ? "value" : "end").value_or(""));
+        line += "\t" +
+                shown_text(is_put ? value_or_summary(event) : bytes_of(event, "end").value_or(""));
     }
     return line + "\n";
 }

@@ -1,4 +1,7 @@
 // `kvstore export`: keys and values as lines of JSON, which `kvstore import` takes.
+#include <initializer_list>
+#include <utility>
+
 #include <boost/json/serialize.hpp>
 
 #include "cli/client/client_command.h"
@@ -11,44 +14,127 @@ namespace {
 
 namespace json = boost::json;
 
-// Empty for a key that expires as it is read: it would be gone before it was imported.
-std::string export_line(const json::object& row) {
-    if (row.contains("ttl_seconds") && number_of(row, "ttl_seconds") == 0) {
-        return {};
-    }
-    json::object line;
-    for (const std::string_view name :
-         {"key", "key_base64", "value", "value_base64", "ttl_seconds"}) {
-        if (const json::value* member = row.if_contains(name)) {
-            line[name] = *member;
+void copy_members(const json::object& from,
+                  std::initializer_list<std::string_view> names,
+                  json::object& to) {
+    for (const std::string_view name : names) {
+        if (const json::value* member = from.if_contains(name)) {
+            to[name] = *member;
         }
     }
-    return json::serialize(line) + "\n";
 }
+
+// Lifetime  One run of the command.
+class Exporter {
+public:
+    explicit Exporter(ClientSession& session) : session_(session), bar_(session.env.clock.now()) {}
+
+    // Errors: those of ApiClient and flush().
+    async::Task<Status> add_page(const json::object* page) {
+        for (const json::object* row : items_of(*page, "keys")) {
+            ++progress_.item_count;
+            if (row->contains("value_type") && !is_expiring(*row)) {
+                KVSTORE_CO_TRY_OK(co_await add_collection(row));
+            } else {
+                add_string(*row);
+            }
+        }
+        co_return flush();
+    }
+    [[nodiscard]] bool has_lost_output() const { return has_lost_output_; }
+
+private:
+    // A key that expires as it is read would be gone before it was imported.
+    static bool is_expiring(const json::object& row) {
+        return row.contains("ttl_seconds") && number_of(row, "ttl_seconds") == 0;
+    }
+
+    void add_string(const json::object& row) {
+        if (!is_expiring(row)) {
+            json::object line;
+            copy_members(row, {"key", "key_base64", "value", "value_base64", "ttl_seconds"}, line);
+            text_ += json::serialize(line) + "\n";
+        }
+    }
+
+    // One line for each page of elements. The first replaces the key, and the others add to it.
+    async::Task<Status> add_collection(const json::object* row) {
+        const Bytes key = bytes_of(*row, "key").value_or("");
+        std::string cursor = "0";
+        do {
+            Target target = session_.api.target("/v1/elements/" + http::percent_encode(key));
+            const auto page = co_await session_.api.read(target.add("cursor", cursor));
+            if (page.status().reason() == Reason::kKeyNotFound) {
+                break;
+            }
+            if (page.status().code() == Code::kWrongType) {  // a string has replaced it
+                KVSTORE_CO_TRY(const auto record, co_await session_.api.get_record(key));
+                if (record) {
+                    add_string(*record);
+                }
+                break;
+            }
+            KVSTORE_CO_TRY_OK(page.status());
+            add_elements(*row, *page, /*continues=*/cursor != "0");
+            KVSTORE_CO_TRY_OK(flush());
+            cursor = bytes_of(*page, "cursor").value_or("0");
+        } while (cursor != "0");
+        co_return Status();
+    }
+
+    void add_elements(const json::object& row, const json::object& page, bool continues) {
+        if (items_of(page, "items").empty()) {
+            return;
+        }
+        json::object line;
+        copy_members(row, {"key", "key_base64"}, line);
+        line["value_type"] = bytes_of(page, "type").value_or("");
+        if (continues) {
+            line["continues"] = true;
+        } else {
+            copy_members(row, {"ttl_seconds"}, line);
+        }
+        copy_members(page, {"items"}, line);
+        text_ += json::serialize(line) + "\n";
+    }
+
+    // Errors: kIoError.
+    Status flush() {
+        if (!write_output(text_)) {
+            has_lost_output_ = true;
+            return {Code::kIoError, "cannot write to stdout; the export is incomplete"};
+        }
+        progress_.byte_count += std::exchange(text_, {}).size();
+        bar_.show(session_.env.clock.now(), progress_);
+        return {};
+    }
+
+    ClientSession& session_;
+    ProgressBar bar_;
+    Progress progress_;
+    std::string text_;
+    bool has_lost_output_ = false;
+};
 
 CommandTask run_export(ClientSession* session) {
     ScanOptions options;
     options.prefix = session->arguments.value("prefix").value_or("");
     options.from = session->arguments.value("from").value_or("");
     options.to = session->arguments.value("to").value_or("");
-    ProgressBar bar(session->env.clock.now());
-    Progress progress;
+    Exporter exporter(*session);
     do {
         const auto page = co_await session->api.scan_page(options);
         if (!page.ok()) {
             co_return report_failure(*session, page.status());
         }
-        std::string text;
-        for (const json::object* row : items_of(*page, "keys")) {
-            text += export_line(*row);
-        }
-        if (!write_output(text)) {
-            write_error("kvstore export: cannot write to stdout; the export is incomplete\n");
+        const Status added = co_await exporter.add_page(&*page);
+        if (exporter.has_lost_output()) {
+            write_error("kvstore export: " + std::string(added.message()) + "\n");
             co_return ExitCode::kError;
         }
-        progress.item_count += static_cast<std::uint64_t>(number_of(*page, "count"));
-        progress.byte_count += text.size();
-        bar.show(session->env.clock.now(), progress);
+        if (!added.ok()) {
+            co_return report_failure(*session, added);
+        }
         options.cursor = bytes_of(*page, "cursor").value_or("");
     } while (!options.cursor.empty());
     co_return ExitCode::kOk;
@@ -66,6 +152,7 @@ Commands export_commands() {
                        kConsistencyFlag},
              .description =
                  "Prints one JSON object for each key, in the format that `import` reads. "
+                 "A large hash or set takes several objects. "
                  "The output is not a consistent snapshot if clients write meanwhile; use "
                  "`backup` for that.",
              .examples = {{"Save the keys of the keyspace `default` to a file.",

@@ -6,6 +6,7 @@
 #include <deque>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -41,6 +42,9 @@ struct Item {
     std::string text;  // as the request holds it
     std::size_t line = 0;
     std::size_t lane = 0;
+    // Of a hash or set, which takes a request of its own. `text` is then the whole body.
+    std::optional<Bytes> collection_key{};
+    bool continues = false;
 };
 using Batch = std::vector<Item>;
 
@@ -131,7 +135,13 @@ Status read_record(Import& import, Piece& piece) {
     Item& item = piece.items.emplace_back();
     item.lane = hash64(next->record->key) % import.lanes.size();
     item.line = next->line;
-    append_item(item.text, *next->record);
+    if (std::optional<ImportElements>& elements = next->record->elements) {
+        item.text = std::move(elements->body);
+        item.collection_key = std::move(next->record->key);
+        item.continues = elements->continues;
+    } else {
+        append_item(item.text, *next->record);
+    }
     piece.item_bytes += item.text.size();
     return {};
 }
@@ -181,6 +191,10 @@ Batch take_batch(Import& import, Lane& lane) {
     Batch batch;
     std::size_t bytes = 0;
     while (!lane.waiting.empty() && batch.size() < import.batch_items && bytes < kBatchBytesMax) {
+        if (!batch.empty() &&
+            (batch.front().collection_key || lane.waiting.front().collection_key)) {
+            break;
+        }
         bytes += lane.waiting.front().text.size();
         batch.push_back(std::move(lane.waiting.front()));
         lane.waiting.pop_front();
@@ -223,10 +237,34 @@ bool is_refusal(const Status& why) {
            (why.code() == Code::kInvalidArgument || why.code() == Code::kTooLarge);
 }
 
+// No request IDs: those of a large import would evict the IDs of other clients from the shards.
+constexpr RetryOptions kImportRetry{.mode = RetryMode::kBackoff, .kind = RequestKind::kWrite};
+
+async::Task<void> send_elements(Import* import, ApiClient* api, Item item) {
+    const std::string path = "/v1/elements/" + http::percent_encode(*item.collection_key);
+    http::ClientRequest request{.method = item.continues ? http::Method::kPost : http::Method::kPut,
+                                .target = api->target(path).text(),
+                                .body = std::move(item.text)};
+    const auto answer = co_await api->call_json(std::move(request), kImportRetry);
+    const Status why = answer.status();
+    if (why.ok()) {
+        import->written += item.continues ? 0U : 1U;
+    } else if (why.reason() == Reason::kKeyNotFound) {
+        complain(*import,
+                 item.line,
+                 "it continues a key that does not exist: the key has expired, or its first "
+                 "record was not imported");
+    } else if (is_refusal(why) || why.code() == Code::kWrongType ||
+               why.code() == Code::kUnimplemented) {
+        complain(*import, item.line, why.message());
+    } else {
+        import->first_failed_line = std::min(import->first_failed_line, item.line);
+        fail(*import, why);
+    }
+}
+
 // A batch that is refused is halved until the record is found that it is refused for.
 async::Task<void> send_batch(Import* import, ApiClient* api, Batch whole) {
-    // No request IDs: those of a large import would evict the IDs of other clients from the shards.
-    constexpr RetryOptions kRetry{.mode = RetryMode::kBackoff, .kind = RequestKind::kWrite};
     std::vector<std::span<const Item>> parts{std::span(whole)};  // the next one last
     while (!parts.empty()) {
         const std::span<const Item> batch = parts.back();
@@ -234,7 +272,7 @@ async::Task<void> send_batch(Import* import, ApiClient* api, Batch whole) {
         http::ClientRequest request{.method = http::Method::kPost,
                                     .target = api->target("/v1/batch/put").text(),
                                     .body = body_of(batch)};
-        const auto answer = co_await api->call_json(std::move(request), kRetry);
+        const auto answer = co_await api->call_json(std::move(request), kImportRetry);
         if (answer.ok()) {
             count_results(*import, *answer, batch);
         } else if (!is_refusal(answer.status())) {
@@ -248,10 +286,6 @@ async::Task<void> send_batch(Import* import, ApiClient* api, Batch whole) {
             parts.push_back(batch.first(batch.size() / 2));
         }
     }
-    import->bar.show(import->session.env.clock.now(),
-                     {.item_count = import->written,
-                      .byte_count = import->bytes_read,
-                      .bytes_total = import->reader.bytes_total()});
 }
 
 // One connection: sends what its lane holds, until the input or the import ends.
@@ -260,7 +294,14 @@ async::Task<void> run_sender(Import* import, Lane* lane) {
     while (import->failure.ok()) {
         if (!lane->waiting.empty()) {
             Batch batch = take_batch(*import, *lane);
-            co_await send_batch(import, &api, std::move(batch));
+            auto sending = batch.front().collection_key
+                               ? send_elements(import, &api, std::move(batch.front()))
+                               : send_batch(import, &api, std::move(batch));
+            co_await std::move(sending);
+            import->bar.show(import->session.env.clock.now(),
+                             {.item_count = import->written,
+                              .byte_count = import->bytes_read,
+                              .bytes_total = import->reader.bytes_total()});
         } else if (import->is_read) {
             break;
         } else {
@@ -332,7 +373,8 @@ Commands import_commands() {
              "keyspace. The input is JSON Lines, a JSON array, or CSV with a header line, and may "
              "be compressed with gzip.\n"
              "A record has the fields key and value (or key_base64 and value_base64), and "
-             "optionally ttl_seconds. If a key has several records, the last one wins. Invalid "
+             "optionally ttl_seconds. A hash or set has value_type and items instead of a value. "
+             "If a key has several records, the last one wins. Invalid "
              "records are reported and skipped, and the exit code is 1.",
          .examples = {{"Load a file that `export` wrote.", "kvstore import all.ndjson"},
                       {"Load one record.", R"(echo '{"key":"a","value":"1"}' | kvstore import -)"}},

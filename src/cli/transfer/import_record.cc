@@ -67,6 +67,38 @@ bool is_of_etcd(const json::object& record) {
            base64_decode(std::string_view(key->as_string())).has_value();
 }
 
+// Other records may use the name 'value_type' for their own purposes.
+bool is_of_collection(const json::object& record) {
+    const json::value* const type = record.if_contains("value_type");
+    return type != nullptr && (*type == "hash" || *type == "set") &&
+           bytes_of(record, "value").value_or("").empty();
+}
+
+// The server checks the elements.
+Result<ImportElements> elements_of(const json::object& record,
+                                   std::optional<std::uint64_t> ttl_seconds) {
+    const json::value* const items = record.if_contains("items");
+    if (items == nullptr || !items->is_array()) {
+        return usage_error(
+            "a hash or set needs the array 'items'; `kvstore export` prints it, but a scan shows "
+            "only a summary");
+    }
+    const json::value* const continues = record.if_contains("continues");
+    if (continues != nullptr && !continues->is_bool()) {
+        return usage_error("'continues' must be true or false");
+    }
+    ImportElements elements{.body = R"({"type":)" + json::serialize(record.at("value_type")),
+                            .continues = truth_of(record, "continues")};
+    if (ttl_seconds && elements.continues) {
+        return usage_error("'ttl_seconds' belongs in the first record of a hash or set");
+    }
+    if (ttl_seconds) {
+        elements.body += R"(,"ttl_seconds":)" + std::to_string(*ttl_seconds);
+    }
+    elements.body += R"(,"items":)" + json::serialize(*items) + "}";
+    return elements;
+}
+
 void append_bytes(std::string& to, std::string_view name, ByteView bytes) {
     const auto count = [bytes](auto is_such) {
         return static_cast<std::size_t>(std::ranges::count_if(bytes, is_such));
@@ -178,7 +210,14 @@ Result<ImportRecord> import_record_of(const json::object& from) {
                 builder.set(*field, no_number ? json::serialize(value) : std::to_string(seconds)));
         }
     }
+    const bool has_elements = is_of_collection(from);
+    if (has_elements && !bytes_of(from, "value")) {
+        KVSTORE_TRY_OK(builder.set(ImportField::kValue, ""));
+    }
     KVSTORE_TRY(ImportRecord record, builder.finish());
+    if (has_elements) {
+        KVSTORE_TRY(record.elements, elements_of(from, record.ttl_seconds));
+    }
     if (const json::value* const keyspace = from.if_contains("keyspace");
         keyspace != nullptr && keyspace->is_string()) {
         record.keyspace = keyspace->as_string();

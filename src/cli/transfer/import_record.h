@@ -13,11 +13,18 @@
 
 namespace kvstore::cli {
 
+// Some elements of a hash or set.
+struct ImportElements {
+    std::string body;        // of a request to /v1/elements/{key}
+    bool continues = false;  // it adds to the key of an earlier record
+};
+
 struct ImportRecord {
     Bytes key;
     Bytes value;
     std::optional<std::uint64_t> ttl_seconds;
-    std::string keyspace{};  // that the record names; empty: none
+    std::string keyspace{};                    // that the record names; empty: none
+    std::optional<ImportElements> elements{};  // instead of `value`
 };
 
 enum class ImportField : std::uint8_t { kKey, kKeyBase64, kValue, kValueBase64, kTtlSeconds };
@@ -44,6 +51,7 @@ private:
 Result<ImportRecord> import_record_of(const boost::json::object& from);
 
 // Appends the record as an item of POST /v1/batch/put, with binary values in their shorter form.
+// It leaves out `elements`.
 void append_item(std::string& to, const ImportRecord& record);
 
 }  // namespace kvstore::cli

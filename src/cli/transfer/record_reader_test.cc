@@ -11,6 +11,8 @@
 #include <gtest/gtest.h>
 #include <zlib.h>
 
+#include <boost/json/parse.hpp>
+
 #include "cli/transfer/import_record.h"
 
 namespace kvstore::cli {
@@ -262,6 +264,34 @@ TEST(ImportItem, TakesTheShorterForm) {
               R"({"key":"a","value":"\"1\"\nxxxxxxxxxxxxxxxxxxxx","ttl_seconds":5})");
     EXPECT_EQ(item("\xff", "\0\0\0"s),
               R"({"key_base64":"/w==","value_base64":"AAAA","ttl_seconds":5})");
+}
+
+Result<ImportRecord> parsed_record(std::string_view line) {
+    return import_record_of(boost::json::parse(line).as_object());
+}
+
+TEST(ImportedCollections, BecomeRequestsForElements) {
+    const auto first =
+        parsed_record(R"({"key":"s","value_type":"set","ttl_seconds":5,"items":[{"name":"a"}]})");
+    ASSERT_TRUE(first.ok() && first->elements);
+    EXPECT_EQ(first->elements->body, R"({"type":"set","ttl_seconds":5,"items":[{"name":"a"}]})");
+    EXPECT_FALSE(first->elements->continues);
+
+    const auto more =
+        parsed_record(R"({"key":"s","value_type":"set","continues":true,"items":[]})");
+    ASSERT_TRUE(more.ok() && more->elements);
+    EXPECT_TRUE(more->elements->continues);
+}
+
+TEST(ImportedCollections, AreRejectedAsSummaries) {
+    const auto summary = parsed_record(R"({"key":"h","value":"","value_type":"hash","length":3})");
+    EXPECT_THAT(std::string(summary.status().message()), HasSubstr("only a summary"));
+}
+
+TEST(ImportedCollections, AreNotStringsWithALabelOfThatName) {
+    const auto text = parsed_record(R"({"key":"a","value":"9f86","value_type":"hash"})");
+    ASSERT_TRUE(text.ok());
+    EXPECT_FALSE(text->elements);
 }
 
 }  // namespace

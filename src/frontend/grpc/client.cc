@@ -88,7 +88,10 @@ async::Task<Result<ClientPage>> Client::scan(ClientCall call, ClientScan scan) {
     for (v1::ScanResponse& reply : replies) {
         page.count += reply.count();
         for (v1::Record& record : *reply.mutable_records()) {
-            page.rows.emplace_back(record.key(), std::move(*record.mutable_value()));
+            page.rows.push_back({.key = record.key(),
+                                 .value = std::move(*record.mutable_value()),
+                                 .value_type = record.value_type(),
+                                 .length = record.length()});
         }
     }
     if (replies.back().has_rest()) {

@@ -39,8 +39,15 @@ struct ClientScan {
     bool count_only = false;
 };
 
+struct ClientRow {
+    Bytes key;
+    Bytes value;
+    std::string value_type;  // empty for a string
+    std::uint64_t length = 0;
+};
+
 struct ClientPage {
-    std::vector<std::pair<Bytes, Bytes>> rows;
+    std::vector<ClientRow> rows;
     std::uint64_t count = 0;
     std::optional<ClientRange> rest;
 };

@@ -3,6 +3,7 @@
 #include "base/parse.h"
 #include "frontend/rest/internal/json_cost.h"
 #include "kv/lease/leases.h"
+#include "kv/types/summary.h"
 
 namespace kvstore::rest {
 namespace {
@@ -56,18 +57,30 @@ http::Response precondition_failed(const kv::OperationOutcome& outcome) {
         http::problem_body(412, "conflict", "the condition does not hold; nothing was changed");
     if (current) {
         body["current_mod_revision"] = current->record.mod_revision.value();
-        http::put_bytes(body, "current_value", current->value);
+        put_value(body, "current_", current->value, current->record.kind);
     } else if (!outcome.had_previous) {
         body["current_mod_revision"] = 0;
     }
     return problem_response(412, std::move(body));
 }
 
+void put_value(json::object& to, std::string_view prefix, ByteView value, mvcc::ValueKind kind) {
+    const std::string start(prefix);
+    http::put_bytes(to, start + "value", kv::shown_value(kind, value));
+    if (!mvcc::is_collection(kind)) {
+        return;
+    }
+    to[start + "value_type"] = mvcc::kind_name(kind);
+    if (const auto length = kv::collection_length(value)) {
+        to[start + "length"] = *length;
+    }
+}
+
 void put_record(json::object& to,
                 ByteView value,
                 const mvcc::Record& record,
                 std::uint64_t now_ms) {
-    http::put_bytes(to, "value", value);
+    put_value(to, /*prefix=*/"", value, record.kind);
     to["create_revision"] = record.create_revision.value();
     to["mod_revision"] = record.mod_revision.value();
     to["version_count"] = record.version_count;

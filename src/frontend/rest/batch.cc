@@ -74,6 +74,9 @@ json::object item_result(const kv::Keyspace& keyspace,
         return result;
     }
     result["effect"] = "none";
+    if (code == Code::kWrongType) {
+        result["detail"] = kv::needs_string_status().message();
+    }
     if (outcome->previous) {
         result["current_mod_revision"] = outcome->previous->record.mod_revision.value();
     }
@@ -114,6 +117,11 @@ http::Response records_response(const http::Request& request,
         result["found"] = record.has_value();
         if (record) {
             put_record(result, record->value, record->record, now_ms);
+        }
+        if (record && mvcc::is_collection(record->record.kind)) {
+            result.erase("value");
+            result["error"] = code_name(Code::kWrongType);
+            result["detail"] = kv::check_is_string(record->record.kind).message();
         }
         response.body += i > 0 ? "," : "";
         response.body += json::serialize(result);

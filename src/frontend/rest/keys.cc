@@ -30,6 +30,9 @@ http::Response record_response(const http::Request& request,
                                const mvcc::Record& record,
                                const Etag& etag,
                                std::uint64_t now_ms) {
+    if (mvcc::is_collection(record.kind)) {
+        return problem(kv::check_is_string(record.kind));
+    }
     http::Response response;
     const auto none_match = request.header("If-None-Match");
     const bool has_tag = etag.revision != Revision();  // a quorum keyspace has none
@@ -132,7 +135,7 @@ json::object write_body(const kv::Keyspace& keyspace,
                       {"version", std::to_string(outcome.stamp.raw())}};
     if (wants_previous) {
         if (operation.previous) {
-            http::put_bytes(body, "old_value", operation.previous->value);
+            put_value(body, "old_", operation.previous->value, operation.previous->record.kind);
         } else {
             body["old_value"] = nullptr;
         }

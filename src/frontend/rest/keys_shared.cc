@@ -145,6 +145,7 @@ Status operation_status(const kv::OperationOutcome& outcome) {
         case Code::kConflict:
         case Code::kNotFound: return {};
         case Code::kInvalidArgument: return {Code::kWrongType, "the value is not a 64-bit integer"};
+        case Code::kWrongType: return kv::needs_string_status();
         case Code::kOutOfRange: return {outcome.code, "the sum would not fit in 64 bits"};
         case Code::kTooLarge: return {outcome.code, "the result would be too large"};
         default: return {outcome.code, std::string(code_name(outcome.code))};

@@ -33,6 +33,9 @@ constexpr std::string_view kKeyInPath = "~key ~key_base64 ~?key";
 constexpr std::string_view kUnusedValue = "~value ~value_base64";
 constexpr std::string_view kLegacyWrite = "?key key key_base64 expected expected_base64";
 constexpr std::string_view kKeyList = "+ keys []key []key_base64";
+constexpr std::string_view kElementWrite =
+    "+ Kvstore-Session: ?keyspace ?consistency ?max_staleness "
+    "type items []name []name_base64 []value []value_base64";
 // Members of the conditions, operations, roles and grants, which their routes check.
 constexpr std::string_view kNestedMembers =
     "present mod_revision version_count op type previous role verbs";
@@ -153,6 +156,11 @@ const std::vector<Route>& RestService::routes() {
             {kData,
              "?revision ?position ?at ?prefix ?from ?to ?limit ?reverse ?keys_only ?count_only",
              "?cursor"}),
+        row("GET /v1/elements/{name}", kKeys, &S::get_elements, kRefused,
+            {kData, "?cursor ?limit"}),
+        row("PUT /v1/elements/{name}", kKeys, &S::put_elements, kRefused,
+            {kElementWrite, "ttl_seconds"}),
+        row("POST /v1/elements/{name}", kKeys, &S::add_elements, kRefused, {kElementWrite}),
         row("POST /v1/batch/put", kKeys, &S::batch_put, kWarned,
             {kData,
              "+ ?lease items []key []key_base64 []value []value_base64 []ttl_seconds []lease",

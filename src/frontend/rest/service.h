@@ -78,6 +78,11 @@ private:
     Reply list_keys(http::Request request, kv::CallContext context);
     Reply undo(http::Request request, kv::CallContext context);
 
+    // ---- the elements of hashes and sets ----
+    Reply get_elements(http::Request request, kv::CallContext context);
+    Reply put_elements(http::Request request, kv::CallContext context);
+    Reply add_elements(http::Request request, kv::CallContext context);
+
     // ---- batches ----
     Reply batch_put(http::Request request, kv::CallContext context);
     Reply batch_get(http::Request request, kv::CallContext context);

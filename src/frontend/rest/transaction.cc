@@ -161,6 +161,7 @@ Result<mvcc::Operation> read_operation(const json::object& from, TransactionPlan
     }
     KVSTORE_TRY(const auto previous, bool_member(from, "previous"));
     operation.wants_previous = previous.value_or(false) && operation.kind != OperationKind::kGet;
+    mvcc::accept_any_previous(operation);
     return operation;
 }
 
@@ -209,6 +210,9 @@ Status read_transaction(const http::Request& request,
     KVSTORE_TRY_OK(read_list(body, "conditions", read_condition, plan, command.conditions));
     KVSTORE_TRY_OK(read_list(body, "operations", read_operation, plan, command.operations));
     KVSTORE_TRY_OK(read_list(body, "otherwise", read_operation, plan, command.else_operations));
+    if (plan.is_all_or_nothing) {
+        mvcc::require_string_reads(command);
+    }
     if (command.conditions.empty() && command.operations.empty()) {
         return invalid(R"(the body needs 'operations', such as [{"op":"get","key":"a"}])");
     }
@@ -257,7 +261,11 @@ json::object result_of(const mvcc::Operation& operation,
     }
     json::object& record = is_read ? result : result["previous"].emplace_object();
     put_record(record, outcome.previous->value, outcome.previous->record, now_ms);
-    if (outcome.lacks_value) {
+    if (const mvcc::ValueKind kind = outcome.previous->record.kind;
+        is_read && mvcc::is_collection(kind)) {
+        record.erase("value");
+        put_failure(result, kv::check_is_string(kind));
+    } else if (outcome.lacks_value) {
         record.erase("value");
         const Status why(Code::kTooLarge,
                          "the response has no room for the value; request fewer values");

@@ -15,6 +15,7 @@
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/service.h"
 #include "http/feed.h"
+#include "kv/types/summary.h"
 
 namespace kvstore::rest {
 namespace {
@@ -35,7 +36,8 @@ std::string_view type_of(mvcc::Change::Kind kind) {
 }
 
 bool has_large_value(const kv::WatchEvent& event) {
-    return event.kind == mvcc::Change::Kind::kPut && event.record.value.size() > kPieceBytes;
+    return event.kind == mvcc::Change::Kind::kPut &&
+           kv::shown_value(event.record.kind, event.record.value).size() > kPieceBytes;
 }
 
 // Without a large value.

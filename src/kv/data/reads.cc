@@ -56,7 +56,7 @@ void add_rows(mvcc::ScanPage page, mvcc::ScanRequest& request, mvcc::ScanPage& a
 
 storage::Lookup Reads::find(Keyspace& keyspace, ByteView key, mvcc::Record* record) {
     // What does not answer is told by get().
-    if (keyspace.is_dropped() || core_.is_refusing()) {
+    if (keyspace.is_dropped() || core_.is_refusing() || mvcc::is_page_key(key)) {
         return storage::Lookup::kMustWait;
     }
     replication::Group& group = keyspace.shard_of(key)->group();
@@ -79,7 +79,8 @@ storage::Lookup Reads::find(const CallContext& context,
                             ByteView key,
                             mvcc::Record* record) {
     // What does not answer is told by get().
-    if (keyspace.is_dropped() || core_.is_refusing() || context.at != nullptr) {
+    if (keyspace.is_dropped() || core_.is_refusing() || context.at != nullptr ||
+        mvcc::is_page_key(key)) {
         return storage::Lookup::kMustWait;
     }
     const KeyspaceShard& shard = *keyspace.shard_of(key);
@@ -192,8 +193,8 @@ std::optional<ByteView> Reads::find_page(const Keyspace& keyspace,
     const KeyspaceShard& shard = *keyspace.shard_of(owner);
     mvcc::make_page_key(owner, page, page_key_);
     mvcc::Record record;
-    const bool is_found =
-        !shard.is_far() && shard.group().find(page_key_, /*now_ms=*/0, &record) == storage::Lookup::kFound;
+    const bool is_found = !shard.is_far() && shard.group().find(page_key_, /*now_ms=*/0, &record) ==
+                                                 storage::Lookup::kFound;
     return is_found ? std::optional(record.value) : std::nullopt;
 }
 

@@ -10,6 +10,7 @@
 #include "base/planted_bug.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/page_key.h"
+#include "mvcc/previous.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -23,9 +24,8 @@ constexpr std::size_t kKeptRoomMax = 256U << 10U;
 
 // Whether it computes with, compares or returns the old value.
 bool needs_string(const Operation& operation) {
-    const ConditionKind test = operation.condition.kind;
-    return operation.wants_previous || test == ConditionKind::kValue ||
-           test == ConditionKind::kValueNot || test == ConditionKind::kAbsentOrValueNot ||
+    return (operation.wants_previous && !accepts_any_previous(operation)) ||
+           compares_value(operation.condition) ||
            (operation.kind >= OperationKind::kIncrement &&
             operation.kind <= OperationKind::kSetRange);
 }

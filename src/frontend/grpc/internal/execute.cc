@@ -64,7 +64,10 @@ template <Mode Atomicity>
 async::Task<Result<http::CallEnd>> answer_execute(Shared* shared, http::Exchange* exchange) {
     v1::ExecuteRequest request;
     KVSTORE_CO_TRY_OK(co_await read_only_request(exchange, &request));
-    KVSTORE_CO_TRY(const mvcc::Command command, command_of(request, shared->access.limits()));
+    KVSTORE_CO_TRY(mvcc::Command command, command_of(request, shared->access.limits()));
+    if constexpr (Atomicity == Mode::kAllOrNothing) {
+        mvcc::require_string_reads(command);
+    }
     env::ReadLoan loan(exchange->head().account);
     KVSTORE_CO_TRY(Target target,
                    co_await target_of(&shared->access, &request.call(), exchange, &loan));

@@ -78,6 +78,7 @@ private:
         v1::InteractResponse reply;
         for (std::size_t i = 0; i < keys.size(); ++i) {
             if (std::optional<kv::OwnedRecord>& found = records[i]) {
+                KVSTORE_CO_TRY_OK(kv::check_is_string(found->record.kind));
                 put_record(keys[i], std::move(found->value), found->record, *reply.add_records());
             }
         }

@@ -31,6 +31,7 @@ async::Task<Result<http::CallEnd>> change_key(Shared* shared, http::Exchange* ex
         .kind = kIsPut ? mvcc::OperationKind::kPut : mvcc::OperationKind::kDelete,
         .wants_previous = request.previous(),
         .key = request.key()};
+    mvcc::accept_any_previous(operation);
     if constexpr (kIsPut) {
         operation.argument = request.value();
         KVSTORE_CO_TRY_OK(set_lifetime(request.ttl_ms(), request.lease(), operation));
@@ -91,7 +92,9 @@ bool try_get(Shared& shared, const http::Request& head, ByteView message, Bytes&
     mvcc::Record record;
     const storage::Lookup found =
         shared.access.find(target.context, *target.keyspace, request.key(), &record);
-    if (found == storage::Lookup::kMustWait || !ReplyRoom(head).take(record.value.size()).ok()) {
+    if (found == storage::Lookup::kMustWait ||
+        (found == storage::Lookup::kFound && mvcc::is_collection(record.kind)) ||
+        !ReplyRoom(head).take(record.value.size()).ok()) {
         return false;
     }
     v1::GetResponse answer;
@@ -122,6 +125,7 @@ async::Task<Status> get(Shared* shared, http::Exchange* exchange) {
     }
     v1::GetResponse reply;
     if (found) {
+        KVSTORE_CO_TRY_OK(kv::check_is_string(found->record.kind));
         put_record(request.key(), std::move(found->value), found->record, *reply.mutable_record());
     }
     reply.set_session(target.session());

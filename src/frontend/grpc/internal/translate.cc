@@ -37,6 +37,7 @@ Status failure_of(Code code) {
     switch (code) {
         case Code::kConflict: return {code, "the condition does not hold; nothing was changed"};
         case Code::kInvalidArgument: return {Code::kWrongType, "the value is not a 64-bit integer"};
+        case Code::kWrongType: return kv::needs_string_status();
         case Code::kNoLease: return mvcc::no_lease_status();
         case Code::kOutOfRange: return {code, "the sum would not fit in 64 bits"};
         case Code::kTooLarge: return {code, "the value would exceed limits.value_bytes_max"};
@@ -199,8 +200,12 @@ Result<mvcc::Operation> operation_of(const v1::Operation& operation) {
             made.kind = mvcc::OperationKind::kPut;
             made.argument = operation.put().value();
             KVSTORE_TRY_OK(set_lifetime(operation.put().ttl_ms(), operation.put().lease(), made));
+            mvcc::accept_any_previous(made);
             return made;
-        case v1::Operation::kRemove: made.kind = mvcc::OperationKind::kDelete; return made;
+        case v1::Operation::kRemove:
+            made.kind = mvcc::OperationKind::kDelete;
+            mvcc::accept_any_previous(made);
+            return made;
         case v1::Operation::kIncrement:
             made.kind = mvcc::OperationKind::kIncrement;
             made.expiry_mode = mvcc::ExpiryMode::kKeep;
@@ -237,7 +242,12 @@ mvcc::ScanRequest bounds_of(const v1::Range& range) {
 
 void put_record(ByteView key, Bytes value, const mvcc::Record& record, v1::Record& to) {
     to.set_key(key.data(), key.size());
-    to.set_value(std::move(value));
+    if (mvcc::is_collection(record.kind)) {
+        to.set_value_type(std::string(mvcc::kind_name(record.kind)));
+        to.set_length(kv::collection_length(value).value_or(0));
+    } else {
+        to.set_value(std::move(value));
+    }
     to.set_revision(record.mod_revision.value());
     to.set_create_revision(record.create_revision.value());
     to.set_version_count(record.version_count);
@@ -267,6 +277,10 @@ void put_outcome(const mvcc::Operation& operation,
     to.set_stand_in(outcome.is_stand_in);
     to.set_revision(outcome.changed ? revision.value() : 0);
     if (!outcome.previous || !(is_read || operation.wants_previous)) {
+        return;
+    }
+    if (is_read && mvcc::is_collection(outcome.previous->record.kind)) {
+        put_error(kv::check_is_string(outcome.previous->record.kind), *to.mutable_error());
         return;
     }
     if (outcome.lacks_value ||

@@ -44,7 +44,8 @@ v1::Event::Kind kind_of(mvcc::Change::Kind kind) {
 }
 
 std::size_t size_of(const kv::WatchEvent& event) {
-    return kEventOverhead + event.key.size() + event.record.value.size();
+    return kEventOverhead + event.key.size() +
+           kv::shown_value(event.record.kind, event.record.value).size();
 }
 
 std::size_t size_of(const kv::WatchBatch& batch) {

@@ -214,7 +214,10 @@ void ProgramRun::apply(const mvcc::Operation& operation,
     const mvcc::OperationTraits& traits = mvcc::traits_of(operation.kind);
     note_use(traits.writes() ? Verb::kWrite : Verb::kRead, operation.key);
     mvcc::Operation bounded = operation;
-    bounded.value_bytes_max = static_cast<std::uint32_t>(hub_.access().limits().value_bytes_max);
+    if (traits.growth == mvcc::Growth::kValue) {
+        bounded.value_bytes_max =
+            static_cast<std::uint32_t>(hub_.access().limits().value_bytes_max);
+    }
     const mvcc::OperationResult& result = workspace_.apply(bounded);
     if (traits.target == mvcc::Target::kTwoKeys) {
         note_use(Verb::kWrite, operation.argument);

@@ -28,6 +28,13 @@ inline constexpr std::string_view kJsonType = "application/json";
                                      std::string_view title,
                                      std::string_view detail);
 [[nodiscard]] http::Response key_not_found(ByteView key);
+
+// Adds `value`, and for a hash or set its summary: `value_type` and `length` beside an empty value.
+// Each name begins with `prefix`.
+void put_value(boost::json::object& to,
+               std::string_view prefix,
+               ByteView value,
+               mvcc::ValueKind kind);
 // 412, with what is there instead, if the caller may read it.
 [[nodiscard]] http::Response precondition_failed(const kv::OperationOutcome& outcome);
 

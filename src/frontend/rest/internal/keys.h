@@ -12,6 +12,7 @@
 #include "http/message.h"
 #include "kv/lease/leases.h"
 #include "kv/types/position.h"
+#include "kv/types/summary.h"
 
 namespace kvstore::rest {
 
@@ -73,6 +74,7 @@ struct KeyWrite {
                              .argument = value,
                              .condition = condition.view()};
         lifetime.give_to(made);
+        mvcc::accept_any_previous(made);
         return made;
     }
 };
@@ -86,7 +88,7 @@ Result<std::optional<kv::Position>> position_of(const http::Request& request,
                                                 std::string_view rival = "revision");
 
 // An operation's error that is no failed condition; ok otherwise. It changed nothing.
-// Returns: kWrongType (no integer), kOutOfRange (overflow), kTooLarge, ...
+// Returns: kWrongType (no integer, or no string), kOutOfRange (overflow), kTooLarge, ...
 [[nodiscard]] Status operation_status(const kv::OperationOutcome& outcome);
 
 // Adds `level` and `warning` to the answer to a write, if the keyspace is a quorum keyspace.

@@ -1,0 +1,92 @@
+// /v1/elements/{key}, and how the other routes treat hashes and sets.
+#include <set>
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "frontend/rest/testing/rest_fixture.h"
+
+namespace kvstore::rest {
+namespace {
+
+class RestCollections : public testing::RestFixture {
+protected:
+    void SetUp() override {
+        options_.level = kNewestLevel;
+        start();
+        wait_for_shard_levels();
+        ASSERT_EQ(put("/v1/elements/h", fields(0, kFieldCount)).status, 200);
+    }
+
+    // The body of a write of the fields from `first` on and before `end`.
+    static std::string fields(int first, int end) {
+        boost::json::array items;
+        for (int i = first; i < end; ++i) {
+            items.push_back(boost::json::object{{"name", std::to_string(i)}, {"value", "v"}});
+        }
+        return boost::json::serialize(boost::json::object{{"type", "hash"}, {"items", items}});
+    }
+
+    static constexpr int kFieldCount = 2000;  // enough for pages
+};
+
+TEST_F(RestCollections, AreReadInPagesAfterTheyWereWrittenInParts) {
+    ASSERT_EQ(post("/v1/elements/h", fields(kFieldCount, kFieldCount + 500)).status, 200);
+    std::multiset<std::string> names;
+    std::string cursor = "0";
+    do {
+        const testing::Answer page = get("/v1/elements/h?limit=300&cursor=" + cursor);
+        ASSERT_EQ(page.status, 200) << page.body;
+        const boost::json::value items = page.at("items");
+        EXPECT_LE(items.as_array().size(), 300U);
+        for (const boost::json::value& item : items.as_array()) {
+            names.emplace(item.at("name").as_string());
+        }
+        cursor = page.has("cursor") ? page.text("cursor") : "0";
+    } while (cursor != "0");
+    EXPECT_EQ(names.size(), kFieldCount + 500U);
+    EXPECT_EQ(std::set(names.begin(), names.end()).size(), names.size());
+}
+
+TEST_F(RestCollections, AreAddedToOnlyIfTheyExistWithThatType) {
+    testing::expect_problem(post("/v1/elements/none", fields(0, 1)), 404, "key not found");
+    testing::expect_problem(
+        post("/v1/elements/h", R"({"type":"set","items":[{"name":"a"}]})"), 409, "wrong type");
+    EXPECT_EQ(put("/v1/elements/h", fields(0, 0)).status, 400);
+    EXPECT_EQ(get("/v1/elements/h").number("length"), kFieldCount);
+}
+
+TEST_F(RestCollections, AreListedAsSummariesWithoutTheirPages) {
+    const boost::json::value keys = get("/v1/keys").at("keys");
+    ASSERT_EQ(keys.as_array().size(), 1U);
+    EXPECT_EQ(keys.at(0).at("value"), "");
+    EXPECT_EQ(keys.at(0).at("value_type"), "hash");
+    EXPECT_EQ(keys.at(0).at("length"), kFieldCount);
+    EXPECT_EQ(put("/v1/keys/h", boost::json::serialize(keys.at(0))).status, 400);
+}
+
+TEST_F(RestCollections, AreNotTakenForStrings) {
+    testing::expect_problem(get("/v1/keys/h"), 409, "wrong type");
+    testing::expect_problem(get("/Get?key=h"), 409, "wrong type");
+    testing::expect_problem(post("/v1/keys/h/increment"), 409, "wrong type");
+    testing::expect_problem(put("/v1/keys/h", R"({"value":"1","expected":""})"), 409, "wrong type");
+    const char* const compare = R"({"conditions":[{"key":"h","value":""}],
+                                    "otherwise":[{"op":"delete","key":"h"}]})";
+    testing::expect_problem(post("/v1/transaction", compare), 409, "wrong type");
+    const char* const read = R"({"all_or_nothing":true,
+                                 "operations":[{"op":"get","key":"h"},{"op":"delete","key":"h"}]})";
+    testing::expect_problem(post("/v1/transaction", read), 409, "wrong type");
+    EXPECT_EQ(get("/v1/elements/h").number("length"), kFieldCount);
+}
+
+TEST_F(RestCollections, GiveTheirSummaryAsThePreviousValue) {
+    const testing::Answer replaced = put("/v1/keys/h?prev=true", R"({"value":"1"})");
+    EXPECT_EQ(replaced.text("old_value"), "");
+    EXPECT_EQ(replaced.text("old_value_type"), "hash");
+    EXPECT_EQ(replaced.number("old_length"), kFieldCount);
+    EXPECT_EQ(get("/v1/keys/h").text("value"), "1");
+}
+
+}  // namespace
+}  // namespace kvstore::rest

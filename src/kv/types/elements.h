@@ -1,0 +1,47 @@
+// The elements of a hash or set, as export and import read and write them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "base/bytes.h"
+#include "mvcc/record.h"
+
+namespace kvstore::kv {
+
+struct OwnedElement {
+    Bytes name;
+    Bytes value;  // empty in a set
+};
+
+// An element that stays in the collection is returned at least once, whatever else changes.
+struct ElementScan {
+    Bytes key;
+    std::uint64_t cursor = 0;  // 0: the start
+    // A page has about so many elements or bytes. A small collection is returned whole.
+    std::size_t limit = 1000;
+    std::size_t bytes_max = 1U << 20U;
+};
+
+struct ElementPage {
+    mvcc::ValueKind kind = mvcc::ValueKind::kHash;
+    std::uint64_t length = 0;  // of the whole collection
+    std::vector<OwnedElement> elements;
+    std::uint64_t cursor = 0;  // of the next page; 0: this is the last
+};
+
+struct ElementWrite {
+    enum class Mode : std::uint8_t {
+        kReplace,  // ends whatever the key held
+        kAdd,      // to an existing collection, which keeps its expiry
+    };
+
+    Bytes key;
+    Mode mode = Mode::kReplace;
+    mvcc::ValueKind kind = mvcc::ValueKind::kHash;
+    std::vector<OwnedElement> elements;
+    std::uint64_t ttl_ms = 0;  // of kReplace; 0: it does not expire
+};
+
+}  // namespace kvstore::kv
