@@ -16,6 +16,8 @@ type Record struct {
 	Version        uint64    // 1 at first, and one more with each put
 	ExpiresAt      time.Time // zero: never
 	Lease          uint64    // 0: none
+	ValueType      string    // "hash" or "set", whose Value is empty; "": a string
+	Length         uint64    // the number of elements of a hash or set
 }
 
 // A Result is what one operation has done.
@@ -122,6 +124,8 @@ func recordOf(r *kvpb.Record) Record {
 		CreateRevision: r.GetCreateRevision(),
 		Version:        r.GetVersionCount(),
 		Lease:          r.GetLease(),
+		ValueType:      r.GetValueType(),
+		Length:         r.GetLength(),
 	}
 	if ms := r.GetExpiresAtMs(); ms != 0 {
 		record.ExpiresAt = time.UnixMilli(int64(ms))

@@ -91,6 +91,8 @@ void parse(std::string_view message, Record& record) {
             record.expires_at.emplace(Milliseconds(field.number()));
         }
         field.read(7, record.lease);
+        field.read(8, record.value_type);
+        field.read(9, record.length);
     }
 }
 

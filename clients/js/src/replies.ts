@@ -17,6 +17,7 @@ export function recordOf(record: pb.Record = create(pb.RecordSchema)): KVRecord 
     version: record.versionCount,
     expiresAt: record.expiresAtMs ? new Date(Number(record.expiresAtMs)) : null,
     lease: record.lease,
+    ...(record.valueType ? { valueType: record.valueType, length: record.length } : {}),
   };
 }
 

@@ -99,6 +99,10 @@ export interface KVRecord {
   expiresAt: Date | null;
   /** 0n: none. */
   lease: bigint;
+  /** "hash" or "set", whose `value` is empty. Absent for a string. */
+  valueType?: string;
+  /** The number of elements of a hash or set. */
+  length?: bigint;
 }
 
 export interface Written {

@@ -428,7 +428,12 @@ type Record struct {
 	// Unix time in milliseconds, or 0 if the key does not expire.
 	ExpiresAtMs uint64 `protobuf:"varint,6,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
 	// 0 if the key has no lease.
-	Lease         uint64 `protobuf:"varint,7,opt,name=lease,proto3" json:"lease,omitempty"`
+	Lease uint64 `protobuf:"varint,7,opt,name=lease,proto3" json:"lease,omitempty"`
+	// Empty for a string. "hash" or "set" marks a summary, whose `value` is empty. Scans, watches and
+	// previous records show summaries; a read of such a key fails with REASON_WRONG_TYPE.
+	ValueType string `protobuf:"bytes,8,opt,name=value_type,json=valueType,proto3" json:"value_type,omitempty"`
+	// The number of elements of a hash or set. 0 in a scan of keys only.
+	Length        uint64 `protobuf:"varint,9,opt,name=length,proto3" json:"length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -508,6 +513,20 @@ func (x *Record) GetExpiresAtMs() uint64 {
 func (x *Record) GetLease() uint64 {
 	if x != nil {
 		return x.Lease
+	}
+	return 0
+}
+
+func (x *Record) GetValueType() string {
+	if x != nil {
+		return x.ValueType
+	}
+	return ""
+}
+
+func (x *Record) GetLength() uint64 {
+	if x != nil {
+		return x.Length
 	}
 	return 0
 }
@@ -1250,7 +1269,7 @@ const file_kvstore_v1_types_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12-\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x17.kvstore.v1.ConsistencyR\x05level\x12\x19\n" +
 	"\bstand_in\x18\x03 \x01(\bR\astandIn\x12\x18\n" +
-	"\awarning\x18\x04 \x01(\tR\awarning\"\xd4\x01\n" +
+	"\awarning\x18\x04 \x01(\tR\awarning\"\x8b\x02\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1a\n" +
@@ -1258,7 +1277,10 @@ const file_kvstore_v1_types_proto_rawDesc = "" +
 	"\x0fcreate_revision\x18\x04 \x01(\x04R\x0ecreateRevision\x12#\n" +
 	"\rversion_count\x18\x05 \x01(\x04R\fversionCount\x12\"\n" +
 	"\rexpires_at_ms\x18\x06 \x01(\x04R\vexpiresAtMs\x12\x14\n" +
-	"\x05lease\x18\a \x01(\x04R\x05lease\"_\n" +
+	"\x05lease\x18\a \x01(\x04R\x05lease\x12\x1d\n" +
+	"\n" +
+	"value_type\x18\b \x01(\tR\tvalueType\x12\x16\n" +
+	"\x06length\x18\t \x01(\x04R\x06length\"_\n" +
 	"\x05Range\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\fR\x05start\x12\x10\n" +

@@ -1,6 +1,6 @@
 """What calls return."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal
 
 from ._errors import KVStoreError
@@ -18,6 +18,10 @@ class Record:
     expires_at: float | None = None
     """In seconds since 1970."""
     lease: int | None = None
+    value_type: str = field(default="", repr=False)
+    """Either "hash" or "set", whose value is empty. Empty for a string."""
+    length: int = field(default=0, repr=False)
+    """The number of elements of a hash or set."""
 
 
 @dataclass(slots=True)
@@ -59,7 +63,12 @@ class Event:
     """Of "clear", which deletes the keys from `key` up to this one. Empty: up to the last key."""
     more: bool = False
     """Whether the next event belongs to the same transaction."""
+    value_type: str = field(default="", repr=False)
+    """Either "hash" or "set", whose value is empty. Empty for a string."""
+    length: int = field(default=0, repr=False)
+    """The number of elements of a hash or set."""
 
 
 def record_of(record: types_pb2.Record) -> Record:
-    return Record(record.key, record.value, record.revision, record.expires_at_ms / 1000 or None, record.lease or None)
+    expires_at, lease = record.expires_at_ms / 1000 or None, record.lease or None
+    return Record(record.key, record.value, record.revision, expires_at, lease, record.value_type, record.length)

@@ -208,6 +208,7 @@ class Watch:
                 record, kind = each.record, KINDS.get(each.kind, "unknown")
                 position = reply.position if each is self._held[-1] else before
                 event = Event(kind, record.key, record.value, record.revision, position, each.end, each.more)
+                event.value_type, event.length = record.value_type, record.length
                 self._ready.append(event)
             self._progress = "" if self._held else reply.position
             self._held.clear()

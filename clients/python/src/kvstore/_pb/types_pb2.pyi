@@ -156,22 +156,26 @@ class Range(_message.Message):
     def __init__(self, prefix: _Optional[bytes] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., cursor: _Optional[int] = ...) -> None: ...
 
 class Record(_message.Message):
-    __slots__ = ["create_revision", "expires_at_ms", "key", "lease", "revision", "value", "version_count"]
+    __slots__ = ["create_revision", "expires_at_ms", "key", "lease", "length", "revision", "value", "value_type", "version_count"]
     CREATE_REVISION_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
+    LENGTH_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_TYPE_FIELD_NUMBER: _ClassVar[int]
     VERSION_COUNT_FIELD_NUMBER: _ClassVar[int]
     create_revision: int
     expires_at_ms: int
     key: bytes
     lease: int
+    length: int
     revision: int
     value: bytes
+    value_type: str
     version_count: int
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., revision: _Optional[int] = ..., create_revision: _Optional[int] = ..., version_count: _Optional[int] = ..., expires_at_ms: _Optional[int] = ..., lease: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., revision: _Optional[int] = ..., create_revision: _Optional[int] = ..., version_count: _Optional[int] = ..., expires_at_ms: _Optional[int] = ..., lease: _Optional[int] = ..., value_type: _Optional[str] = ..., length: _Optional[int] = ...) -> None: ...
 
 class Test(_message.Message):
     __slots__ = ["present", "revision", "value", "version_count"]
