@@ -56,7 +56,7 @@ void add_rows(mvcc::ScanPage page, mvcc::ScanRequest& request, mvcc::ScanPage& a
 
 storage::Lookup Reads::find(Keyspace& keyspace, ByteView key, mvcc::Record* record) {
     // What does not answer is told by get().
-    if (keyspace.is_dropped() || core_.is_refusing()) {
+    if (keyspace.is_dropped() || core_.is_refusing() || mvcc::is_page_key(key)) {
         return storage::Lookup::kMustWait;
     }
     replication::Group& group = keyspace.shard_of(key)->group();
@@ -79,7 +79,8 @@ storage::Lookup Reads::find(const CallContext& context,
                             ByteView key,
                             mvcc::Record* record) {
     // What does not answer is told by get().
-    if (keyspace.is_dropped() || core_.is_refusing() || context.at != nullptr) {
+    if (keyspace.is_dropped() || core_.is_refusing() || context.at != nullptr ||
+        mvcc::is_page_key(key)) {
         return storage::Lookup::kMustWait;
     }
     const KeyspaceShard& shard = *keyspace.shard_of(key);
