@@ -1,13 +1,17 @@
 // Whatever bytes stand in a log: a command or kCorruption. A command is the same when it is encoded
 // again, and whatever it asks for leaves a sound shard.
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
 #include "base/assert.h"
 #include "mvcc/command.h"
+#include "mvcc/page_key.h"
+#include "mvcc/programs/edit.h"
 #include "mvcc/shard.h"
 #include "mvcc/testing/map_engine.h"
 #include "mvcc/testing/run_now.h"
+#include "mvcc/testing/shard_fixture.h"
 
 namespace {
 
@@ -44,6 +48,30 @@ void apply_twice(ByteView input, std::uint64_t history_ms) {
     KVSTORE_ASSERT(kvstore::mvcc::Shard::verify(view.get()).ok());
 }
 
+// What programs log needs level 3, and records to edit.
+void apply_edits(const Command& command) {
+    namespace mvcc = kvstore::mvcc;
+    const auto is_edit = [](const Operation& operation) {
+        return operation.kind == mvcc::OperationKind::kEdit && operation.lease == 0;
+    };
+    if (command.control || !command.else_operations.empty() ||
+        !std::ranges::all_of(command.operations, is_edit)) {
+        return;
+    }
+    mvcc::testing::ShardFixture fixture;
+    fixture.run_one(
+        {.kind = mvcc::OperationKind::kRaiseLevel, .delta = mvcc::kCollectionLevel.value()});
+    fixture.put("a", "the old value of the key");
+    const Command unstamped{.conditions = command.conditions, .operations = command.operations};
+    fixture.run(unstamped);
+    fixture.run(unstamped);
+    // A shard stores headers and pages as they come, so verify() may find those damaged.
+    const auto is_of_string = [](const Operation& operation) {
+        return mvcc::Edit::unpack(operation.delta).kind == mvcc::ValueKind::kString;
+    };
+    KVSTORE_ASSERT(fixture.verify().ok() || !std::ranges::all_of(command.operations, is_of_string));
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -63,6 +91,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (is_small(command.operations) && is_small(command.else_operations)) {
         apply_twice(input, 0);
         apply_twice(input, 1000);
+        apply_edits(command);
     }
     return 0;
 }

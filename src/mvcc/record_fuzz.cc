@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/keys.h"
+#include "mvcc/page_key.h"
 #include "mvcc/record.h"
 
 namespace {
@@ -43,6 +44,18 @@ void fuzz_entries(ByteView input) {
     }
 }
 
+void fuzz_page_key(ByteView key) {
+    const auto page = kvstore::mvcc::parse_page_key(key);
+    KVSTORE_ASSERT(kvstore::mvcc::owner_of(key) == (page ? ByteView(page->owner) : key));
+    if (page) {
+        Bytes again;
+        kvstore::mvcc::make_page_key(page->owner, page->address, again);
+        KVSTORE_ASSERT(again == key);
+        const auto range = kvstore::mvcc::pages_of(page->owner, page->owner + '\0');
+        KVSTORE_ASSERT(key >= range.from && key < range.to);
+    }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -50,5 +63,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const ByteView input(reinterpret_cast<const char*>(data), size);
     fuzz_record(input);
     fuzz_entries(input);
+    fuzz_page_key(Bytes(kvstore::mvcc::kPagePrefix) + Bytes(input));
     return 0;
 }

@@ -1,0 +1,30 @@
+// Any bytes give rights that can be asked about any key. Malformed bytes permit nothing.
+#include <cstddef>
+#include <cstdint>
+
+#include "access/portable_rights.h"
+#include "base/assert.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    using kvstore::Bytes;
+    using kvstore::access::decode_rights;
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): libFuzzer's bytes are unsigned
+    const kvstore::ByteView input(reinterpret_cast<const char*>(data), size);
+    if (input.empty()) {
+        return 0;
+    }
+    const kvstore::access::PortableRights rights = decode_rights(input);
+    bool permits = false;
+    for (const kvstore::security::KeySet& set : rights.keys.sets) {
+        permits = set.contains("k") || set.covers("a", "b") || !set.empty() || permits;
+    }
+    if (!permits) {
+        return 0;
+    }
+    for (const Bytes& malformed : {Bytes(input) + '\0', Bytes(input.substr(0, size - 1))}) {
+        for (const kvstore::security::KeySet& set : decode_rights(malformed).keys.sets) {
+            KVSTORE_ASSERT(set.empty());
+        }
+    }
+    return 0;
+}

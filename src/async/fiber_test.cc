@@ -1,0 +1,94 @@
+#include "async/fiber.h"
+
+#include <memory>
+#include <string>
+
+#include <gtest/gtest.h>
+
+#include "async/sync.h"
+
+namespace kvstore::async {
+namespace {
+
+class Fibers : public testing::Test {
+protected:
+    static Task<void> run_and_mark(Callback<void(Fiber&)> work, std::string* order) {
+        co_await Fiber::run(std::move(work));
+        *order += '.';
+    }
+    static Task<void> wait_a_turn(Scheduler* scheduler) { co_await next_turn(*scheduler); }
+    static Task<std::unique_ptr<int>> give_later(Scheduler* scheduler, int number) {
+        co_await next_turn(*scheduler);
+        co_return std::make_unique<int>(number);
+    }
+    static Task<int> give_now(int number) { co_return number; }
+
+    void start(Callback<void(Fiber&)> work) { spawn(run_and_mark(std::move(work), &order)); }
+    void run() {
+        while (scheduler.run_turn()) {
+        }
+    }
+
+    Scheduler scheduler;
+    std::string order;
+};
+
+TEST_F(Fibers, WorkThatAwaitsNothingEndsAtOnce) {
+    start([this](Fiber& /*fiber*/) { order += 'a'; });
+
+    EXPECT_EQ(order, "a.");
+}
+
+TEST_F(Fibers, AwaitReturnsTheResultAndLetsTheCoreGoOn) {
+    start(
+        [this](Fiber& fiber) { order += std::to_string(*fiber.await(give_later(&scheduler, 7))); });
+    order += 'x';
+
+    run();
+
+    EXPECT_EQ(order, "x7.");
+}
+
+TEST_F(Fibers, EachKeepsItsOwnStack) {
+    for (const char first : {'a', 'A'}) {
+        start([this, first](Fiber& fiber) {
+            for (char mark = first; mark < first + 3; ++mark) {
+                fiber.await(wait_a_turn(&scheduler));
+                order += mark;
+            }
+        });
+    }
+
+    run();
+
+    EXPECT_EQ(order, "aAbBc.C.");
+}
+
+TEST_F(Fibers, ManyTasksThatNeverSuspendDoNotOverflowTheStack) {
+    int sum = 0;
+
+    start([&sum](Fiber& fiber) {
+        for (int i = 0; i < 200'000; ++i) {
+            sum += fiber.await(give_now(1));
+        }
+    });
+
+    EXPECT_EQ(sum, 200'000);
+}
+
+TEST_F(Fibers, OneCanAwaitAnother) {
+    start([this](Fiber& outer) {
+        outer.await(Fiber::run([this](Fiber& inner) {
+            inner.await(wait_a_turn(&scheduler));
+            order += 'i';
+        }));
+        order += 'o';
+    });
+
+    run();
+
+    EXPECT_EQ(order, "io.");
+}
+
+}  // namespace
+}  // namespace kvstore::async

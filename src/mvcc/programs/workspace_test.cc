@@ -1,0 +1,585 @@
+// Workspaces, their plans and the pending table, against a shard that applies what they log.
+#include "mvcc/programs/workspace.h"
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "base/planted_bug.h"
+#include "base/random.h"
+#include "collection/table.h"
+#include "mvcc/programs/edit.h"
+#include "mvcc/programs/pending_table.h"
+#include "mvcc/testing/shard_fixture.h"
+
+namespace kvstore::mvcc {
+namespace {
+
+// A shard, under a pending table if there is one.
+class ShardRecords final : public RecordSource {
+public:
+    explicit ShardRecords(testing::ShardFixture& fixture) : fixture_(fixture) {}
+    virtual ~ShardRecords() = default;
+
+    storage::Lookup find(ByteView key, Record& record) override {
+        using Answer = PendingTable::Answer;
+        switch (pending != nullptr ? pending->find(key, record) : Answer::kUnchanged) {
+            case Answer::kFound: return storage::Lookup::kFound;
+            case Answer::kAbsent: return storage::Lookup::kAbsent;
+            case Answer::kUnknown: return storage::Lookup::kMustWait;
+            case Answer::kUnchanged: break;
+        }
+        return fixture_.shard().find(key, /*now_ms=*/0, &record);
+    }
+    [[nodiscard]] bool is_whole_keyspace() const override { return true; }
+    bool keep_running(std::uint64_t /*steps*/) override { return true; }
+
+    std::unique_ptr<PendingTable> pending;
+
+private:
+    testing::ShardFixture& fixture_;
+};
+
+class ProgramShard : public ::testing::Test, protected testing::ShardFixture {
+protected:
+    static constexpr std::array<ByteView, 4> kKeys{"a", "b", "c", "d"};
+    static constexpr collection::NodeSizes kSizes{.page_max = 64, .root_leaf_max = 96};
+
+    ProgramShard() {
+        run_one({.kind = OperationKind::kRaiseLevel, .delta = kCollectionLevel.value()});
+    }
+
+    std::unique_ptr<Workspace> begin() {
+        auto workspace = std::make_unique<Workspace>(
+            source_, Workspace::Setting{.now_ms = now_ms(), .seed = random_.next()});
+        workspace->begin_program();
+        return workspace;
+    }
+    // Returns: whether its conditions held.
+    bool commit(const Command& command) {
+        const testing::Outcome outcome = run(command);
+        EXPECT_TRUE(outcome.refusal.ok()) << outcome.refusal.to_string();
+        for (const testing::Outcome::Told& told : outcome.operations) {
+            EXPECT_EQ(told.result.code, Code::kOk);
+        }
+        return outcome.command.conditions_held;
+    }
+    bool commit(const Workspace& workspace) {
+        return commit(workspace.plan(Workspace::Stages::kNone).command);
+    }
+
+    // Sets the fields `from` to `to` (exclusive), or deletes them if `text` is empty. A key of
+    // another kind is replaced.
+    static void change_hash(
+        Workspace& workspace, ByteView key, std::uint64_t from, std::uint64_t to, ByteView text) {
+        using Header = Workspace::Header;
+        constexpr auto kEvent = collection::Event::kHset;
+        const std::optional<Record> old = workspace.find(key);
+        const bool is_hash = old && old->kind == ValueKind::kHash;
+        const Bytes header(is_hash ? old->value : ByteView());
+        WorkspacePages pages(workspace, key);
+        collection::Table table(header, pages, kSizes);
+        for (std::uint64_t i = from; i < to; ++i) {
+            text.empty() ? table.erase(std::to_string(i)) : table.put(std::to_string(i), text);
+        }
+        const bool is_empty = table.size() == 0;
+        const bool extends = is_hash && workspace.can_extend(key, kEvent);
+        workspace.put_header(key,
+                             ValueKind::kHash,
+                             table.finish(kEvent, extends),
+                             extends ? Header::kExtends : Header::kUpdates);
+        EXPECT_FALSE(table.has_failed());
+        if (is_empty) {
+            workspace.apply({.kind = OperationKind::kDelete, .key = key});
+        }
+    }
+    void store_hash(ByteView key, std::uint64_t size, ByteView text) {
+        const auto workspace = begin();
+        change_hash(*workspace, key, 0, size, text);
+        ASSERT_TRUE(commit(*workspace));
+    }
+
+    // All that a program can see.
+    static std::string describe(Workspace& workspace) {
+        std::string text;
+        for (const ByteView key : kKeys) {
+            const std::optional<Record> record = workspace.find(key);
+            if (!record) {
+                continue;
+            }
+            text += Bytes(key) + " until " + std::to_string(record->expires_at_ms) + ":";
+            const Bytes stored(record->value);
+            if (record->kind == ValueKind::kString) {
+                text += stored + "\n";
+                continue;
+            }
+            WorkspacePages pages(workspace, key);
+            collection::Table table(stored, pages, kSizes);
+            table.visit([&text](collection::Element element) {
+                text += " " + Bytes(element.name) + "=" + Bytes(element.value);
+                return true;
+            });
+            text += table.has_failed() ? " damaged\n" : "\n";
+        }
+        return text;
+    }
+    std::string describe() { return describe(*begin()); }
+
+    ByteView any_key() { return kKeys.at(random_.below(kKeys.size())); }
+    // Its argument lasts until the next call.
+    Operation any_operation() {
+        using enum OperationKind;
+        constexpr std::array kKinds{
+            kPut, kPut, kAppend, kSetRange, kIncrement, kDelete, kSetExpiry, kMove, kCopy};
+        Operation operation{.kind = kKinds.at(random_.below(kKinds.size())), .key = any_key()};
+        text_.assign(random_.between(1, 40), static_cast<char>('1' + random_.below(2)));
+        const bool has_two_keys = operation.kind == kMove || operation.kind == kCopy;
+        operation.argument = has_two_keys ? any_key() : ByteView(text_);
+        if (operation.kind == kSetRange || operation.kind == kIncrement) {
+            operation.delta = static_cast<std::int64_t>(random_.below(50));
+        }
+        if (operation.kind == kSetExpiry || (operation.kind == kPut && random_.chance(1, 4))) {
+            operation.expiry_mode = ExpiryMode::kAt;
+            operation.expires_at_ms = now_ms() + random_.below(3'000);
+        }
+        return operation;
+    }
+    void write_at_random(Workspace& workspace) {
+        for (std::uint64_t left = random_.between(1, 4); left > 0; --left) {
+            if (random_.chance(1, 2)) {
+                workspace.apply(any_operation());
+                continue;
+            }
+            const ByteView key = any_key();
+            const std::uint64_t from = random_.below(20);
+            const std::uint64_t to = from + random_.below(30);
+            const Bytes text(random_.chance(1, 3) ? 0 : random_.between(1, 20), 'v');
+            change_hash(workspace, key, from, to, text);
+        }
+    }
+
+    // As a leader does, in small batches, until that changes nothing.
+    void expire() {
+        for (Revision before; before != revision();) {
+            before = revision();
+            const auto expired = Shard::expired(shard().view().get(), now_ms(), 7);
+            ASSERT_TRUE(expired.ok());
+            Command command;
+            for (const ExpiredKey& key : *expired) {
+                command.operations.push_back({.kind = OperationKind::kExpire,
+                                              .key = key.key,
+                                              .condition = {.kind = ConditionKind::kModRevision,
+                                                            .revision = key.mod_revision}});
+            }
+            if (!command.operations.empty()) {
+                run(command);
+            }
+        }
+    }
+    std::string damage() {
+        const Status verified = verify();
+        return verified.ok() ? "" : verified.to_string();
+    }
+
+    Random random_{1};
+    ShardRecords source_{*this};
+
+private:
+    Bytes text_;
+};
+
+// ---- plans and savepoints ----
+
+using ProgramWorkspace = ProgramShard;
+
+// Each round is a batch of random programs, some of which are rolled back.
+TEST_F(ProgramWorkspace, ItsPlanLeavesTheShardAsTheProgramsSawIt) {
+    for (int round = 0; round < 400 && !HasFailure(); ++round) {
+        SCOPED_TRACE(round);
+        const auto workspace = begin();
+        for (std::uint64_t left = random_.between(1, 4); left > 0; --left) {
+            workspace->begin_program();
+            // Only then, since other programs should also write keys that were not read yet.
+            const bool rolls_back = random_.chance(1, 4);
+            const std::string before = rolls_back ? describe(*workspace) : "";
+            write_at_random(*workspace);
+            if (random_.chance(1, 30)) {
+                workspace->erase_all();
+                write_at_random(*workspace);
+            }
+            if (rolls_back) {
+                workspace->roll_back();
+                ASSERT_EQ(describe(*workspace), before);
+            }
+        }
+        const std::string seen = describe(*workspace);
+        ASSERT_EQ(seen.find("damaged"), std::string::npos) << seen;
+
+        ASSERT_TRUE(commit(*workspace));
+
+        ASSERT_EQ(describe(), seen);
+        if (round % 8 == 0) {
+            ASSERT_EQ(damage(), "");
+            set_now_ms(now_ms() + 1'000);
+            compact(revision());
+            sweep();
+            expire();
+            ASSERT_EQ(state().hidden.expiring_count, 0U);
+        }
+    }
+}
+
+TEST_F(ProgramWorkspace, ARolledBackProgramKeepsOnlyItsConditions) {
+    const auto workspace = begin();
+    change_hash(*workspace, "a", 0, 50, "value");
+    workspace->roll_back();
+
+    const CommitPlan plan = workspace->plan(Workspace::Stages::kNone);
+
+    EXPECT_TRUE(plan.command.operations.empty());
+    EXPECT_EQ(plan.command.conditions.size(), 1U);
+}
+
+TEST_F(ProgramWorkspace, LogsOnlyTheBytesThatHaveChanged) {
+    put("a", Bytes(10'000, 'v'));
+    const auto workspace = begin();
+    workspace->apply(
+        {.kind = OperationKind::kSetRange, .key = "a", .argument = "x", .delta = 5'000});
+
+    const CommitPlan plan = workspace->plan(Workspace::Stages::kNone);
+
+    ASSERT_EQ(plan.command.operations.size(), 1U);
+    EXPECT_LE(plan.command.operations[0].argument.size(), 16U);
+}
+
+// ---- conditions ----
+
+class ProgramConditions : public ProgramShard {
+protected:
+    // Returns: whether a program that has read "a" still commits after `change`.
+    bool commits_after(Callback<void()> change) {
+        const auto workspace = begin();
+        static_cast<void>(workspace->find("a"));
+        workspace->apply({.kind = OperationKind::kPut, .key = "b", .argument = "copy"});
+        change();
+        return commit(*workspace);
+    }
+    // Only the change tag of the header tells of it.
+    bool commits_after_a_change_in_a_page() {
+        store_hash("a", 50, "1111");
+        store_hash("a", 1, "2222");
+        return commits_after([this] { store_hash("a", 1, "3333"); });
+    }
+    bool holds(Condition condition) {
+        return commit(Command{.conditions = {{.key = "a", .condition = condition}}});
+    }
+};
+
+TEST_F(ProgramConditions, FailWhenAKeyThatWasOnlyReadChanges) {
+    EXPECT_FALSE(commits_after([this] { put("a", "1"); }));
+    EXPECT_FALSE(commits_after([this] { put("a", "2"); }));
+    EXPECT_FALSE(commits_after([this] { put_until("a", "2", now_ms() + 5); }));
+    EXPECT_FALSE(commits_after([this] { erase("a"); }));
+    EXPECT_EQ(value("b"), std::nullopt);
+}
+
+TEST_F(ProgramConditions, FailWhenAPageChanges) {
+    EXPECT_FALSE(commits_after_a_change_in_a_page());
+}
+
+TEST_F(ProgramConditions, HoldWhenTheSameValueIsWrittenAgain) {
+    put("a", "1");
+
+    EXPECT_TRUE(commits_after([this] { put("a", "1"); }));
+}
+
+TEST_F(ProgramConditions, HoldForAnExpiredRecordUntilItIsDeleted) {
+    put_until("a", "1", now_ms() + 5);
+    EXPECT_TRUE(commits_after([this] { set_now_ms(now_ms() + 10); }));
+
+    put_until("a", "1", now_ms() + 5);
+    EXPECT_FALSE(commits_after([this] {
+        set_now_ms(now_ms() + 10);
+        expire();
+    }));
+}
+
+TEST_F(ProgramConditions, FailWhenAWatchedKeyIsWrittenWithTheSameValue) {
+    put("a", "1");
+    const auto workspace = begin();
+    ASSERT_TRUE(workspace->is_unchanged("a", revision()));
+
+    put("a", "1");
+
+    EXPECT_FALSE(commit(*workspace));
+}
+
+TEST_F(ProgramConditions, AShardRevisionFailsAfterAnyWrite) {
+    const Condition unchanged{.kind = ConditionKind::kShardRevision, .revision = revision()};
+    EXPECT_TRUE(holds(unchanged));
+
+    put("other", "1");
+
+    EXPECT_FALSE(holds(unchanged));
+}
+
+TEST_F(ProgramConditions, AbsentOrValueNotHoldsForNoCollection) {
+    const Condition differs{.kind = ConditionKind::kAbsentOrValueNot, .value = "1"};
+    EXPECT_TRUE(holds(differs));
+    put("a", "1");
+    EXPECT_FALSE(holds(differs));
+    put("a", "2");
+    EXPECT_TRUE(holds(differs));
+    store_hash("a", 1, "v");
+    EXPECT_FALSE(holds(differs));
+}
+
+TEST_F(ProgramConditions, AnEditThatDoesNotFitItsRecordIsRefused) {
+    put("a", "12345");
+    for (const Edit edit : {Edit{.front = 3, .back = 3},
+                            Edit{.kind = ValueKind::kPage},
+                            Edit{.kind = static_cast<ValueKind>(7)},
+                            Edit{.cause = Change::Cause::kMovedFrom}}) {
+        const auto told = run_one({.kind = OperationKind::kEdit, .key = "a", .delta = edit.pack()});
+
+        EXPECT_EQ(told.result.code, Code::kInvalidArgument);
+        EXPECT_EQ(value("a"), "12345");
+    }
+}
+
+// ---- drop markers ----
+
+using DropMarker = ProgramShard;
+
+TEST_F(DropMarker, RemovesThePagesHoweverTheCollectionEnds) {
+    for (const Operation& end :
+         {Operation{.kind = OperationKind::kDelete, .key = "a"},
+          Operation{.kind = OperationKind::kPut, .key = "a", .argument = "string"},
+          Operation{.kind = OperationKind::kDeleteRange, .key = "a", .argument = "b"},
+          Operation{.kind = OperationKind::kSetExpiry,
+                    .expiry_mode = ExpiryMode::kAt,
+                    .key = "a",
+                    .expires_at_ms = now_ms() + 35}}) {
+        store_hash("a", 50, "value");
+        ASSERT_GT(state().hidden.count, 7U);
+        ASSERT_EQ(state().key_count, 1U);
+
+        run(end);
+        EXPECT_EQ(damage(), "");
+        set_now_ms(now_ms() + 10);
+        reopen();
+        expire();
+
+        EXPECT_EQ(state().hidden, HiddenCounts());
+        EXPECT_EQ(damage(), "");
+    }
+}
+
+TEST_F(DropMarker, SparesANewCollectionUnderTheSameKey) {
+    store_hash("a", 50, "old");
+    erase("a");
+    store_hash("a", 50, "new");
+    const std::string before = describe();
+
+    expire();
+
+    EXPECT_EQ(describe(), before);
+    EXPECT_EQ(state().hidden.expiring_count, 0U);
+    EXPECT_EQ(damage(), "");
+}
+
+// ---- staged writes ----
+
+// The stages of a new hash of about 1.5 MB are applied, and its last command is not.
+class StagedWrite : public ProgramShard {
+protected:
+    static constexpr std::uint64_t kAfterTheTimeoutMs = 11 * 60'000;
+
+    void SetUp() override {
+        change_hash(*workspace_, "a", 0, 150, Bytes(10'000, 'v'));
+        plan_ = workspace_->plan(Workspace::Stages::kAllowed);
+        ASSERT_GT(plan_.stages.size(), 1U);
+        for (Command& stage : plan_.stages) {
+            Operation& marker = stage.operations.front();
+            marker.expiry_mode = ExpiryMode::kAt;  // as the leader does
+            marker.expires_at_ms += now_ms();
+            ASSERT_TRUE(commit(stage));
+            ASSERT_EQ(damage(), "");
+        }
+    }
+
+    std::unique_ptr<Workspace> workspace_ = begin();
+    CommitPlan plan_;
+};
+
+TEST_F(StagedWrite, AppearsWithItsLastCommand) {
+    expire();
+    EXPECT_EQ(describe(), "");
+
+    ASSERT_TRUE(commit(plan_.command));
+
+    EXPECT_TRUE(describe() == describe(*workspace_));
+    EXPECT_EQ(plan_.command.operations.size(), 2U);
+    EXPECT_EQ(state().hidden.expiring_count, 0U);
+    EXPECT_EQ(damage(), "");
+}
+
+TEST_F(StagedWrite, LeavesNothingAndCannotEndAfterItsTimeout) {
+    set_now_ms(now_ms() + kAfterTheTimeoutMs);
+    EXPECT_FALSE(commit(plan_.stages.back()));
+    EXPECT_FALSE(commit(plan_.command));
+
+    expire();
+
+    EXPECT_EQ(state().record_count(), 0U);
+}
+
+TEST_F(StagedWrite, KeepsItsPagesWhileItsLastCommandIsPrepared) {
+    Control control{
+        .step = Step::kPrepare, .id = {.coordinator = 1, .number = 1}, .deciding = ShardId(9)};
+    plan_.command.control = control;
+    ASSERT_TRUE(commit(plan_.command));
+
+    set_now_ms(now_ms() + kAfterTheTimeoutMs);
+    expire();
+    control.step = Step::kSettle;
+    ASSERT_TRUE(commit(Command{.control = control}));
+
+    EXPECT_EQ(damage(), "");
+    EXPECT_TRUE(describe() == describe(*workspace_));
+}
+
+// ---- the pending table ----
+
+// A leader whose proposed entries wait in `log_`.
+class ProgramPendingTable : public ProgramShard {
+protected:
+    ProgramPendingTable() { source_.pending = std::make_unique<PendingTable>(shard()); }
+
+    PendingTable& pending() { return *source_.pending; }
+    void place(Command command) {
+        command.stamp = Version(now_ms(), 0);
+        encode_command(command, log_.emplace_back());
+        pending().on_placed(Index(shard().applied_index().value() + log_.size()));
+    }
+    void apply_next() {
+        Command command;
+        ASSERT_TRUE(decode_command(log_.front(), command).ok());
+        EXPECT_TRUE(run(command).command.conditions_held);
+        log_.pop_front();
+        pending().on_applied(shard().applied_index());
+    }
+    PendingTable::Answer answer_for(ByteView key) {
+        Record record;
+        return pending().find(key, record);
+    }
+
+    std::deque<Bytes> log_;
+};
+
+TEST_F(ProgramPendingTable, PredictsWhatPlainWritesAndProgramsLeave) {
+    for (int round = 0; round < 200 && !HasFailure(); ++round) {
+        SCOPED_TRACE(round);
+        for (std::uint64_t left = random_.between(1, 8); left > 0; --left) {
+            if (random_.chance(1, 2)) {
+                const Operation operation = any_operation();
+                ASSERT_TRUE(pending().note(operation, now_ms()));
+                place({.operations = {operation}});
+            } else {
+                auto workspace = begin();
+                write_at_random(*workspace);
+                ASSERT_FALSE(workspace->has_stopped());
+                const CommitPlan plan = workspace->plan(Workspace::Stages::kNone);
+                pending().note(std::move(workspace));  // it keeps what the plan views
+                place(plan.command);
+            }
+            if (random_.chance(1, 4)) {
+                apply_next();
+            }
+        }
+        const std::string predicted = describe();
+
+        while (!log_.empty() && !HasFailure()) {
+            apply_next();
+        }
+
+        for (const ByteView key : kKeys) {
+            ASSERT_EQ(answer_for(key), PendingTable::Answer::kUnchanged);
+        }
+        ASSERT_EQ(describe(), predicted);
+        set_now_ms(now_ms() + 500);
+    }
+    EXPECT_EQ(damage(), "");
+}
+
+TEST_F(ProgramPendingTable, DoesNotKnowTheKeysOfAConditionalCommandUntilItIsApplied) {
+    const Command command{
+        .conditions = {{.key = "c", .condition = {.kind = ConditionKind::kAbsent}}},
+        .operations = {{.kind = OperationKind::kPut, .key = "a"}},
+        .else_operations = {{.kind = OperationKind::kDelete, .key = "b"}}};
+    ASSERT_TRUE(pending().note(command));
+    place(command);
+    EXPECT_EQ(answer_for("a"), PendingTable::Answer::kUnknown);
+    EXPECT_EQ(answer_for("b"), PendingTable::Answer::kUnknown);
+    EXPECT_EQ(answer_for("c"), PendingTable::Answer::kUnchanged);
+
+    apply_next();
+
+    EXPECT_EQ(answer_for("a"), PendingTable::Answer::kUnchanged);
+}
+
+TEST_F(ProgramPendingTable, CannotFollowADeleteOfARange) {
+    EXPECT_FALSE(pending().note(Operation{.kind = OperationKind::kDeleteRange}, now_ms()));
+}
+
+#if defined(KVSTORE_PLANTED_BUGS)
+
+TEST_F(ProgramConditions, AMissingConditionOnAReadIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kProgramSkipsReadConditions);
+
+    EXPECT_TRUE(commits_after([this] { put("a", "1"); }));
+}
+
+TEST_F(ProgramConditions, AChangeTagThatStaysIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kPagesKeepChangeTag);
+
+    EXPECT_TRUE(commits_after_a_change_in_a_page());
+}
+
+TEST_F(ProgramPendingTable, AWrongPredictionFailsTheConditionsOfItsReader) {
+    const ScopedPlantedBug planted(PlantedBug::kProgramMispredicts);
+    const Operation write{.kind = OperationKind::kPut, .key = "a", .argument = "1"};
+    int wrong_count = 0;
+    for (int i = 0; i < 4; ++i) {
+        ASSERT_TRUE(pending().note(write, now_ms()));
+        place({.operations = {write}});
+        const auto reader = begin();
+        const bool is_right = reader->find("a").value_or(Record()).value == "1";
+        wrong_count += is_right ? 0 : 1;
+
+        apply_next();
+
+        EXPECT_EQ(commit(*reader), is_right);
+    }
+    EXPECT_EQ(wrong_count, 1);
+}
+
+TEST_F(DropMarker, VerifyFindsPagesWithoutOne) {
+    const ScopedPlantedBug planted(PlantedBug::kPagesLackDropMarker);
+    store_hash("a", 50, "value");
+
+    erase("a");
+
+    EXPECT_NE(damage().find("pages without a drop marker"), std::string::npos);
+}
+
+#endif
+
+}  // namespace
+}  // namespace kvstore::mvcc
