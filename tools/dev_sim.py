@@ -25,6 +25,7 @@ STORM_SEEDS = 300
 CI_MINUTES = 40
 SEEDS_OF_WORKLOAD = {
     "ci": 500, "full-disks": 1, "cores": 40, "transactions": 90, "quorum": 300, "backup": 20, "leader-leases": 20,
+    "programs": 20,
 }  # fmt: skip
 
 

@@ -57,6 +57,14 @@ enum class Transactions : std::uint8_t {
     kAllOrNothing,  // as kOnly, on three shards or more, and many transactions are all-or-nothing
 };
 
+// Whether there are Redis clients that use scripts, hashes and sets.
+enum class Programs : std::uint8_t {
+    kBySeed,  // in about a quarter of the runs that have the plain clients
+    kNo,
+    kYes,
+    kOnly,  // instead of the plain clients; Options::clients and Options::pause are about them
+};
+
 struct Options {
     // In the end; some may join later. 0: the seed decides, mostly for three.
     std::uint32_t nodes = 0;
@@ -74,6 +82,7 @@ struct Options {
     std::uint32_t keyspaces = 0;
     Mix mix;
     Transactions transactions = Transactions::kBySeed;
+    Programs programs = Programs::kBySeed;
     bool is_of_quorum = false;   // clients of a quorum keyspace take the place of the plain ones
     bool is_of_backups = false;  // or those of a keyspace that is archived and restored
     bool has_leader_leases = false;

@@ -14,10 +14,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/coding.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "base/random.h"
 #include "http/testing/http_fixture.h"
+#include "replication/replica/awaited_proposal.h"
 #include "sim/world.h"
 #include "simulation/internal/fleet.h"
 
@@ -393,6 +395,149 @@ TEST_F(RedisCluster, ADeposedLeaderServesNoStaleValue) {
     }
     EXPECT_THAT(replies, ElementsAre("new"));
 }
+
+// ---- programs ----
+
+// Spaces separate arguments, so scripts use tabs.
+constexpr std::string_view kScriptThatReadsA = "EVAL return(redis.call('GET','a')) 0;";
+
+class RedisPrograms : public RedisCluster {
+protected:
+    // The follower's batch is committed, but the leader is gone before its reply arrives.
+    // Returns: the reply to the increment, and the field afterwards.
+    RedisTexts increment_with_a_lost_reply() {
+        Member& old_leader = leader();
+        Member& sender = follower();
+        const auto client = connect(sender);
+        delay(old_leader, sender, seconds(60));
+
+        client->send(redis_arrays("HINCRBY h f 1;"));
+        world().run_for(milliseconds(100));
+        EXPECT_THAT(ask(*connect(old_leader), "HGET h f;", 1), ElementsAre("1"));
+        cut_off(old_leader);
+
+        return ask(*client, "HGET h f;", 2);
+    }
+
+    // Returns: the reply of a leader that cannot reach a majority.
+    std::string read_by_script_without_a_majority() {
+        const Member& lonely = leader();
+        const auto client = connect(lonely);
+        EXPECT_THAT(ask(*client, kScriptThatReadsA, 1), ElementsAre("old"));
+        cut_off(lonely);
+        const RedisTexts replies = ask(*client, kScriptThatReadsA, 1);
+        return replies.empty() ? "" : replies.front();
+    }
+
+    // Each script runs while the SET before it is not applied yet.
+    // Returns: how many scripts have read another value.
+    std::size_t count_wrong_reads_of_pending_writes() {
+        const auto client = connect(leader());
+        ask(*client, kScriptThatReadsA, 1);  // starts the pending table
+        std::size_t wrong = 0;
+        for (int round = 0; round < 24; ++round) {
+            const std::string value = std::to_string(round);
+            const RedisTexts replies =
+                ask(*client, "SET a " + value + ";" + std::string(kScriptThatReadsA), 2);
+            wrong += replies != RedisTexts{"+OK", value} ? 1U : 0U;
+            if (round % 5 == 0) {
+                ask(*client, "SET b 1;", 1);  // kProgramMispredicts strikes every fourth entry
+            }
+        }
+        return wrong;
+    }
+
+    void expect_that_all_nodes_serve() {
+        for (const auto& member : fleet().members()) {
+            EXPECT_THAT(ask(*connect(*member), "HSET s f v;DEL s;", 2), ElementsAre(":1", ":1"));
+        }
+    }
+};
+
+TEST_F(RedisPrograms, ABatchThatIsRetriedOnANewLeaderRunsOnce) {
+    EXPECT_THAT(increment_with_a_lost_reply(), ElementsAre(":1", "1"));
+}
+
+TEST_F(RedisPrograms, AScriptThatOnlyReadsNeedsAMajority) {
+    EXPECT_THAT(read_by_script_without_a_majority(), StartsWith("-"));
+}
+
+TEST_F(RedisPrograms, AScriptSeesWritesThatAreNotAppliedYet) {
+    EXPECT_EQ(count_wrong_reads_of_pending_writes(), 0U);
+}
+
+TEST_F(RedisPrograms, AWatchedKeyAboveTheLimitLeavesTheShardUsable) {
+    const auto client = connect(leader());
+    ask(*client, "WATCH " + std::string(mvcc::kKeyBytesMax + 1, 'k') + ";", 1);
+
+    ask(*client, "MULTI;HSET h f v;EXEC;", 3);
+
+    expect_that_all_nodes_serve();
+}
+
+TEST_F(RedisPrograms, AProgramThatIsTooLargeFailsAlone) {
+    const std::string_view pipeline =
+        "EVAL for\ti=1,32\tdo\tredis.call('SETRANGE','k'..i,1000000,'x')end 0;HSET h f v;";
+
+    EXPECT_THAT(ask(*connect(leader()), pipeline, 2), ElementsAre(StartsWith("-"), ":1"));
+}
+
+async::Task<Status> propose_batch(kv::Kv* kv, Bytes batch) {
+    replication::AwaitedProposal proposal(kv->env().scheduler);
+    const mvcc::Command command{
+        .operations = {{.kind = mvcc::OperationKind::kRun, .argument = batch}}};
+    KVSTORE_CO_TRY_OK(kv->keyspaces().default_keyspace()->group().propose(command, &proposal));
+    co_return co_await proposal.done();
+}
+
+TEST_F(RedisPrograms, ALeaderAnswersEveryDamagedBatch) {
+    using std::string_view_literals::operator""sv;
+    Bytes valid;
+    put_length_prefixed(valid, "\0\0\4\4HSET\1h\1f\1v"sv);
+    put_length_prefixed(valid, "\2\0\1\1w\0\3\4SADD\1m\1x\3\4EVAL\11return(1)\0010"sv);
+    Member& member = leader();
+    ASSERT_TRUE(world().block_on(*member.host, propose_batch(&member.node->kv(), valid)).ok());
+    ASSERT_THAT(ask(*connect(member), "HGET h f;SCARD m;", 2), ElementsAre("v", ":1"));
+    Random random(1);
+
+    for (int round = 0; round < 300; ++round) {
+        Bytes batch = valid;
+        batch[random.below(batch.size())] = static_cast<char>(random.below(round % 2 ? 16 : 256));
+        batch.resize(random.chance(1, 4) ? random.below(batch.size()) : batch.size());
+        const Status ran = world().block_on(*member.host, propose_batch(&member.node->kv(), batch));
+        EXPECT_TRUE(ran.ok() || ran.code() == Code::kInvalidArgument) << ran.to_string();
+    }
+
+    expect_that_all_nodes_serve();
+}
+
+#if defined(KVSTORE_PLANTED_BUGS)
+
+TEST_F(RedisPrograms, ARetryUnderANewNumberIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kProgramRetriesUnnumbered);
+
+    EXPECT_THAT(increment_with_a_lost_reply(), ElementsAre(":2", "2"));
+}
+
+TEST_F(RedisPrograms, AnUnconfirmedReadIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kProgramReadsUnconfirmed);
+
+    EXPECT_EQ(read_by_script_without_a_majority(), "old");
+}
+
+TEST_F(RedisPrograms, AReadPastThePendingTableIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kProgramIgnoresPending);
+
+    EXPECT_GT(count_wrong_reads_of_pending_writes(), 0U);
+}
+
+TEST_F(RedisPrograms, AWrongPendingTableIsHarmless) {
+    const ScopedPlantedBug planted(PlantedBug::kProgramMispredicts);
+
+    EXPECT_EQ(count_wrong_reads_of_pending_writes(), 0U);
+}
+
+#endif
 
 }  // namespace
 }  // namespace kvstore::simulation

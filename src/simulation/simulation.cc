@@ -4,6 +4,7 @@
 #include <bit>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "base/hash.h"
 #include "base/landmark.h"
@@ -23,6 +24,7 @@
 #include "simulation/internal/keyspaces.h"
 #include "simulation/internal/operators.h"
 #include "simulation/internal/plan.h"
+#include "simulation/internal/programs/program_clients.h"
 #include "simulation/internal/quorum_clients.h"
 #include "simulation/internal/replica_watch.h"
 #include "simulation/internal/service_watch.h"
@@ -37,6 +39,7 @@ using history::Outcome;
 using internal::Answer;
 using internal::draw_plan;
 using internal::Member;
+using internal::OwnClients;
 
 constexpr Duration kStartPatience = std::chrono::seconds(30);
 // A node that lost its disk joins again when its name is free: others find it dead first.
@@ -103,10 +106,14 @@ public:
         options_.length = plan_.length;
         plan_.transactions = internal::draw_transactions(seed, options, plan_.length);
         if (options.is_of_quorum) {
-            own_ = std::make_unique<internal::QuorumClients>(world_, fleet_, mix64(seed));
+            own_.push_back(std::make_unique<internal::QuorumClients>(world_, fleet_, mix64(seed)));
         } else if (options.is_of_backups) {
-            own_ = std::make_unique<internal::backups::BackupClients>(
-                world_, fleet_, plan_, mix64(seed));
+            own_.push_back(std::make_unique<internal::backups::BackupClients>(
+                world_, fleet_, plan_, mix64(seed)));
+        }
+        if (const auto programs = internal::draw_programs(seed, options, plan_)) {
+            own_.push_back(
+                std::make_unique<internal::programs::ProgramClients>(world_, fleet_, *programs));
         }
         if (plan_.transactions) {
             transactions_.emplace(world_, fleet_, faults_, plan_);
@@ -123,7 +130,7 @@ public:
         bool goes_on = start_all() && start_transactions() && start_own();
         if (goes_on) {
             keyspaces_.start();
-            if (options_.transactions < Transactions::kOnly && !own_) {
+            if (internal::has_plain_clients(options_)) {
                 clients_.start();
             }
             first_leader_due_ = world_.now() + std::chrono::milliseconds(500);
@@ -177,6 +184,7 @@ private:
         fleet_.look();
         // The first election of a new shard takes seconds when its votes are split.
         const bool are_made = !is_default_still_electing() && keyspaces_.are_made() &&
+                              std::ranges::all_of(own_, &OwnClients::has_begun) &&
                               (!transactions_ || transactions_->has_begun());
         disturbances_.look(are_made ? "" : "a keyspace is being made");
         for (const std::string& found : {watch_.look(fleet_), service_.look(), look_at_errors()}) {
@@ -240,12 +248,13 @@ private:
     }
 
     bool start_own() {
-        if (own_) {
-            own_->start();
+        for (const auto& own : own_) {
+            own->start();
         }
-        return !own_ || wait([this] { return own_->has_begun(); },
-                             kStartPatience,
-                             "the workload's own keyspace was not created");
+        return own_.empty() ||
+               wait([this] { return std::ranges::all_of(own_, &OwnClients::has_begun); },
+                    kStartPatience,
+                    "the workload's own keyspace was not created");
     }
 
     // In the first half, so that what follows from it is under faults too.
@@ -316,11 +325,11 @@ private:
         if (transactions_) {
             transactions_->stop();
         }
-        if (own_) {
-            own_->stop();
+        for (const auto& own : own_) {
+            own->stop();
         }
         const auto are_idle = [this] {
-            return (!own_ || own_->is_idle()) && clients_.is_idle() && service_.is_idle() &&
+            return are_own_idle() && clients_.is_idle() && service_.is_idle() &&
                    (!transactions_ || transactions_->is_idle());
         };
         return wait(
@@ -329,15 +338,23 @@ private:
 
     // ---- the end ----
 
+    [[nodiscard]] bool are_own_idle() const {
+        return std::ranges::all_of(own_, &OwnClients::is_idle);
+    }
+
     bool end_own() {
-        if (!own_) {
+        if (own_.empty()) {
             return true;
         }
-        own_->finish();
-        world_.run_until([this] { return has_failed() || own_->is_idle(); },
+        for (const auto& own : own_) {
+            own->finish();
+        }
+        world_.run_until([this] { return has_failed() || are_own_idle(); },
                          options_.is_of_backups ? kRestoresPatience : kQuietPatience);
-        if (const std::string found = has_failed() ? "" : own_->judge(); !found.empty()) {
-            fail(found);
+        for (const auto& own : own_) {
+            if (const std::string found = has_failed() ? "" : own->judge(); !found.empty()) {
+                fail(found);
+            }
         }
         return !has_failed();
     }
@@ -449,12 +466,8 @@ private:
         }
     }
 
-    void fill_report() {
-        if (report_.violation.empty() && !fleet_.failure().empty()) {
-            fail(fleet_.failure());
-        }
-        std::uint64_t hash = world_.trace_hash();
-        for (const history::Operation& operation : own_ ? own_->calls() : clients_.history()) {
+    void count_operations(const history::History& operations, std::uint64_t& hash) {
+        for (const history::Operation& operation : operations) {
             switch (operation.outcome) {
                 case Outcome::kOk: ++report_.operations_ok; break;
                 case Outcome::kFailed: ++report_.operations_failed; break;
@@ -466,6 +479,17 @@ private:
             if (operation.observed && *operation.observed) {
                 hash = hash64(**operation.observed, hash);
             }
+        }
+    }
+
+    void fill_report() {
+        if (report_.violation.empty() && !fleet_.failure().empty()) {
+            fail(fleet_.failure());
+        }
+        std::uint64_t hash = world_.trace_hash();
+        count_operations(clients_.history(), hash);
+        for (const auto& own : own_) {
+            count_operations(own->calls(), hash);
         }
         if (transactions_) {
             for (const history::Operation& call : transactions_->calls()) {
@@ -504,7 +528,7 @@ private:
     internal::ServiceWatch service_;
     internal::Faults faults_;
     std::optional<internal::transactions::TransactionClients> transactions_;
-    std::unique_ptr<internal::OwnClients> own_;
+    std::vector<std::unique_ptr<OwnClients>> own_;
     internal::ReplicaWatch watch_;
     std::array<std::uint64_t, kLandmarks> reached_before_{};
     MonotonicTime begin_;

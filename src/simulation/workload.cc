@@ -199,6 +199,17 @@ Status set_transactions(Options& options, const Words& words) {
     return {};
 }
 
+Status set_programs(Options& options, const Words& words) {
+    const std::string_view word = words.size() == 2 ? words[1] : "";
+    if (word != "yes" && word != "no" && word != "only") {
+        return invalid("programs must be yes, no or only");
+    }
+    options.programs = word == "yes"  ? Programs::kYes
+                       : word == "no" ? Programs::kNo
+                                      : Programs::kOnly;
+    return {};
+}
+
 // A bound is a size or number, or a time.
 struct BoundName {
     std::string_view name;
@@ -264,6 +275,7 @@ constexpr std::array kSettings{
     Setting{"bounds", set_bounds},
     Setting{"mix", set_mix},
     Setting{"transactions", set_transactions},
+    Setting{"programs", set_programs},
     Setting{"quorum", set_own_clients},
     Setting{"backups", set_own_clients},
     Setting{"leader-leases", set_leader_leases},
@@ -284,7 +296,8 @@ Status apply_line(Options& options, const Words& words) {
         quoted(words[0]) + " is not a setting" +
         (near.empty()
              ? ": nodes, joiners, cores, cores-min, clients, keys, keyspaces, length, pause, "
-               "recovery, values, bounds, mix, transactions, quorum, backups, leader-leases, faults"
+               "recovery, values, bounds, mix, transactions, programs, quorum, backups, "
+               "leader-leases, faults"
              : ", did you mean " + quoted(near) + "?"));
 }
 

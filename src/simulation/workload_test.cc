@@ -69,6 +69,18 @@ TEST(Workload, TransactionsComeBySeedUnlessItSaysOtherwise) {
     EXPECT_THAT(complaint("transactions 3"), HasSubstr("must be yes, no, only or all-or-nothing"));
 }
 
+TEST(Workload, ProgramsComeBySeedUnlessItSaysOtherwise) {
+    Options options;
+    EXPECT_EQ(options.programs, Programs::kBySeed);
+    for (const auto& [line, wanted] : {std::pair("programs yes", Programs::kYes),
+                                       std::pair("programs no", Programs::kNo),
+                                       std::pair("programs only", Programs::kOnly)}) {
+        ASSERT_TRUE(apply_workload(options, line).ok());
+        EXPECT_EQ(options.programs, wanted);
+    }
+    EXPECT_THAT(complaint("programs 3"), HasSubstr("must be yes, no or only"));
+}
+
 TEST(Workload, NamesSizesAndBounds) {
     Options options;
     const Status applied = apply_workload(options,

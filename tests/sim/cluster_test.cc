@@ -30,6 +30,7 @@ simulation::Options half_a_minute() {
     options.nodes = 3;
     options.length = std::chrono::seconds(30);
     options.transactions = simulation::Transactions::kNo;
+    options.programs = simulation::Programs::kNo;
     return options;
 }
 
@@ -51,6 +52,7 @@ TEST_F(SimulatedCluster, SameSeedGivesTheSameTraceOnSeveralCores) {
     options.nodes = 3;
     options.cores = 4;
     options.transactions = simulation::Transactions::kYes;
+    options.programs = simulation::Programs::kYes;
     options.length = std::chrono::seconds(10);
     options.value_bytes = 100;
     options.faults = {{simulation::FaultKind::kCoreStall, simulation::FaultKind::kRollingRestart}};
@@ -155,13 +157,14 @@ std::string planted_name(const testing::TestParamInfo<Planted>& planted) {
     return planted_bug_test_name({planted.param.bug, planted.index});
 }
 
-// Without transactional clients, unless the file asks for them.
+// Without the clients of transactions and of programs, unless the file asks for them.
 simulation::Options workload(std::string_view name) {
     const std::string path = KVSTORE_MODULE_DIR "/" + std::string(name) + ".workload";
     std::ifstream file(path);
     const std::string text{std::istreambuf_iterator<char>(file), {}};
     simulation::Options options;
     options.transactions = simulation::Transactions::kNo;
+    options.programs = simulation::Programs::kNo;
     const Status applied = simulation::apply_workload(options, text);
     EXPECT_TRUE(!text.empty() && applied.ok()) << path << ": " << applied.to_string();
     return options;
@@ -177,6 +180,16 @@ TEST_F(SimulatedCluster, ReadsByLeaderLeaseStayLinearizableUnderFaults) {
 
 TEST_F(SimulatedCluster, RedisPipelinesStayLinearizableUnderFaults) {
     EXPECT_EQ(first_that_fails(1, 3, workload("pipelines")), std::nullopt);
+}
+
+TEST_F(SimulatedCluster, ScriptsAndCollectionsKeepTheirGuaranteesUnderFaults) {
+    EXPECT_EQ(first_that_fails(1, 3, workload("programs")), std::nullopt);
+}
+
+TEST_F(SimulatedCluster, AWrongPendingTableGivesNoWrongResult) {
+    const ScopedPlantedBug planted(PlantedBug::kProgramMispredicts);
+
+    EXPECT_EQ(first_that_fails(1, 3, workload("programs")), std::nullopt);
 }
 
 // PlantedInACluster takes any violation. This one must come from the check of the final keys.
@@ -287,6 +300,16 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kLeaseSparesOtherShards, "transactions"},
                     Planted{PlantedBug::kRequestForgetsAndRepeats, "old-requests"}),
     planted_name);
+
+// The other bugs of programs have directed tests, in src/simulation/redis_cluster_test.cc and
+// src/mvcc/programs/workspace_test.cc.
+INSTANTIATE_TEST_SUITE_P(Programs,
+                         PlantedInACluster,
+                         testing::Values(Planted{PlantedBug::kPagesLackDropMarker, "programs"},
+                                         Planted{PlantedBug::kProgramSkipsReadConditions,
+                                                 "programs"},
+                                         Planted{PlantedBug::kProgramIgnoresPending, "programs"}),
+                         planted_name);
 
 #endif
 

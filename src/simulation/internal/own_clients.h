@@ -1,4 +1,4 @@
-// Clients with a keyspace and a judgement of their own, which take the place of the plain ones.
+// Clients with a keyspace and checks of their own. They run beside the plain ones, or instead.
 #pragma once
 
 #include <string>

@@ -116,6 +116,37 @@ std::optional<TransactionPlan> draw_transactions(std::uint64_t seed,
     return plan;
 }
 
+std::optional<ProgramPlan> draw_programs(std::uint64_t seed,
+                                         const Options& options,
+                                         const Plan& plan) {
+    constexpr Duration kBeatMin = std::chrono::milliseconds(500);
+    constexpr Duration kBeatMax = std::chrono::seconds(5);  // clients must stop soon when asked
+    constexpr Duration::rep kBeatsInRun = 20;
+    constexpr std::uint64_t kLargeValueBytes = 1U << 20U;
+    Random random(seed ^ 0x5c21b75ULL);
+    const bool is_drawn = random.chance(1, 4) && has_plain_clients(options);
+    if (options.programs == Programs::kNo || (options.programs == Programs::kBySeed && !is_drawn)) {
+        return std::nullopt;
+    }
+    ProgramPlan programs{
+        .seed = random.next(),
+        .shards = static_cast<std::uint32_t>(random.between(1, 3)),
+        .clients = static_cast<std::uint32_t>(random.between(3, 5)),
+        .beat = std::clamp(plan.length / kBeatsInRun, kBeatMin, kBeatMax),
+        .has_staged_write = random.chance(1, 3) && plan.value_bytes_max >= kLargeValueBytes};
+    if (options.programs == Programs::kOnly) {
+        programs.clients = options.clients != 0 ? options.clients : programs.clients;
+        programs.beat =
+            options.pause > Duration(0) ? std::min(options.pause, kBeatMax) : programs.beat;
+    }
+    return programs;
+}
+
+bool has_plain_clients(const Options& options) {
+    return options.transactions < Transactions::kOnly && options.programs != Programs::kOnly &&
+           !options.is_of_quorum && !options.is_of_backups;
+}
+
 Bytes key_name(char family, std::uint64_t generation, std::uint64_t number) {
     return family + std::to_string(generation) + "." + std::to_string(number);
 }

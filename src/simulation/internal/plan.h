@@ -32,6 +32,15 @@ struct TransactionPlan {
     bool has_all_or_nothing = false;  // then there are at least three shards
 };
 
+// Of the clients in programs/.
+struct ProgramPlan {
+    std::uint64_t seed = 0;
+    std::uint32_t shards = 0;
+    std::uint32_t clients = 0;
+    Duration beat{};                // between the moments at which all clients act
+    bool has_staged_write = false;  // one hash grows by megabytes at once
+};
+
 // Many short odd runs find more than few long ones.
 enum class Scale : std::uint8_t {
     kShort,  // seconds, in which faults follow one another closely
@@ -65,6 +74,12 @@ struct Plan {
 [[nodiscard]] std::optional<TransactionPlan> draw_transactions(std::uint64_t seed,
                                                                const Options& options,
                                                                Duration length);
+// The same for the clients of programs.
+[[nodiscard]] std::optional<ProgramPlan> draw_programs(std::uint64_t seed,
+                                                       const Options& options,
+                                                       const Plan& plan);
+// False if other clients take their place.
+[[nodiscard]] bool has_plain_clients(const Options& options);
 
 // Families of keys, by what is done to them: registers are read, written and compared; counters
 // only added to; lists only appended to; what runs out is only read and written; and many are

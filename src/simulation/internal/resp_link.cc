@@ -197,12 +197,16 @@ RespLink::~RespLink() {
     }
 }
 
+bool RespLink::is_open() const {
+    return line_ != nullptr && line_->is_open();
+}
+
 async::Task<Result<std::vector<RespReply>>> RespLink::call(std::vector<RespCommand> commands,
                                                            std::vector<RespCommand> greeting,
                                                            async::Deadline deadline) {
     Bytes request;
     std::size_t skipped = 0;
-    if (line_ == nullptr || !line_->is_open()) {
+    if (!is_open()) {
         line_ = std::make_shared<Line>(env_.clock);
         auto connected =
             co_await env_.network.connect(server_, std::make_unique<Handler>(line_), deadline);

@@ -41,6 +41,8 @@ public:
                                                      std::vector<RespCommand> greeting,
                                                      async::Deadline deadline);
 
+    // Whether the next call uses the connection of the last.
+    [[nodiscard]] bool is_open() const;
     [[nodiscard]] const env::Address& server() const { return server_; }
 
 private:
