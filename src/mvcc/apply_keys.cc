@@ -87,7 +87,8 @@ Status Applier::refuse_unlogged(const Operation& /*operation*/) {
     return {};
 }
 
-// A staged write may have renewed the marker since the leader looked at it.
+// A staged write may have renewed the marker since the leader looked at it, or have its last command
+// prepared.
 Result<bool> Applier::is_dropped(ByteView page_key) {
     const std::optional<PageName> page = parse_page_key(page_key);
     if (!page) {
@@ -95,7 +96,7 @@ Result<bool> Applier::is_dropped(ByteView page_key) {
     }
     make_page_key(page->owner, {.id = page->address.id, .number = 0}, value_);
     KVSTORE_TRY_OK(writer_.look_up(value_, found_));
-    return found_.exists && !found_.present;
+    return found_.exists && !found_.present && !is_locked(value_);
 }
 
 Status Applier::expire(const Operation& operation) {

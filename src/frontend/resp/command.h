@@ -62,7 +62,7 @@ inline constexpr CommandFlags kFlagMayWrite = 1U << 20U;
 inline constexpr CommandFlags kFlagScript = 1U << 21U;
 // Moves or copies a value, so it runs as a program wherever a collection may exist.
 inline constexpr CommandFlags kFlagMovesPages = 1U << 22U;
-// Runs as a program (programs/program_run.h). A read does so only if its pages are not at hand.
+// Runs as a program (see ProgramRun). A read does so only if its pages are not at hand.
 inline constexpr CommandFlags kFlagProgram = 1U << 23U;
 // A RESP2 connection may run it while it has subscriptions.
 inline constexpr CommandFlags kFlagWhileSubscribed = 1U << 24U;

@@ -172,17 +172,20 @@ void BatchSender::on_failed(const Status& why) {
     const Status undone(code, Effect::kNone, std::string(why.message()));
     // A dropped keyspace has no records left that the batch could have changed.
     const bool is_unknown = may_be_done_ && code != Code::kNotFound;
-    for (const Waiting& sent : sent_) {
-        fail(sent.call, is_unknown ? undone.with_unknown_effect() : undone);
+    // A refusal may be due to the first program alone, so the others get their own attempt.
+    const std::size_t failed = may_be_done_ || is_outage(undone) ? sent_.size() : 1;
+    for (std::size_t i = 0; i < failed; ++i) {
+        fail(sent_[i].call, is_unknown ? undone.with_unknown_effect() : undone);
     }
+    end_batch(failed);
     // Those that have waited through the whole outage do not wait through another.
     const MonotonicTime old = core_.env().clock.now() - kBatchRetryTimeout;
-    while (is_outage(undone) && !waiting_.empty() && waiting_.front().since <= old) {
+    const bool is_slow_to_fail = is_outage(undone) || code == Code::kLocked;
+    while (is_slow_to_fail && !waiting_.empty() && waiting_.front().since <= old) {
         ProgramCall* const call = waiting_.front().call;
         waiting_.pop_front();
         fail(call, undone);
     }
-    end_batch(sent_.size());
 }
 
 void BatchSender::end_batch(std::size_t answered) {

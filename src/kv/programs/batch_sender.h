@@ -28,6 +28,7 @@ public:
 
     // Requires: the caller has entered the gate for it.
     void add(ProgramCall* call);
+    [[nodiscard]] bool is_for(const ShardHandle& shard) const { return shard == shard_; }
     [[nodiscard]] bool is_obsolete() const {
         return call_count_ == 0 && sent_.empty() && shard_->is_gone();
     }

@@ -78,12 +78,14 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
     if (core_.is_refusing() || !core_.gate().try_enter()) {
         return core_.enter().status();
     }
-    const KeyspaceShard* const name = shard.get();
-    auto sender = senders_.find(name);
-    if (sender == senders_.end()) {
+    auto [sender, end] = senders_.equal_range(shard->id());
+    while (sender != end && !sender->second->is_for(shard)) {
+        ++sender;
+    }
+    if (sender == end) {
         std::erase_if(senders_, [](const auto& other) { return other.second->is_obsolete(); });
         sender =
-            senders_.emplace(name, std::make_unique<BatchSender>(*this, keyspace, shard)).first;
+            senders_.emplace(shard->id(), std::make_unique<BatchSender>(*this, keyspace, shard));
     }
     sender->second->add(call);
     return {};

@@ -67,8 +67,8 @@ private:
     Programs& home_;
     std::vector<Programs*> by_core_;  // empty on a worker core
     ProgramRunner* runner_ = nullptr;
-    // A restore can bring a shard back under a new handle. The order is never used.
-    std::map<const KeyspaceShard*, std::unique_ptr<BatchSender>> senders_;
+    // A restore can bring a shard back under a new handle.
+    std::multimap<ShardId, std::unique_ptr<BatchSender>> senders_;
     // Programs across shards with the same first key take turns, since they would conflict.
     std::deque<async::Semaphore> turns_;
 };

@@ -14,6 +14,7 @@
 #include "replication/programs/leader_source.h"
 #include "replication/programs/pass.h"
 #include "replication/replica/awaited_proposal.h"
+#include "replication/replica/long_command.h"
 
 namespace kvstore::replication {
 namespace {
@@ -466,6 +467,13 @@ async::Task<void> ProgramQueue::confirm_and_reply(BatchPtr batch, Bytes replies)
 }
 
 Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) {
+    // No replica could decode it.
+    if (const std::size_t count = operation_count(command); count > mvcc::kCommandOperationsMax) {
+        return {Code::kTooLarge,
+                "the request reads or writes " + std::to_string(count) + " records, at most " +
+                    std::to_string(mvcc::kCommandOperationsMax) +
+                    " are allowed; nothing was done, divide it into several"};
+    }
     const Bytes note = batch->control ? replies_to_keep(replies) : Bytes();
     command.control = batch->control;
     if (command.control) {

@@ -16,6 +16,7 @@
 #include "base/status.h"
 #include "mvcc/programs/pending_table.h"
 #include "replication/local_group.h"
+#include "replication/program_runner.h"
 #include "replication/replica/group_shared.h"
 #include "replication/replica/lock_queue.h"
 #include "replication/replica/shard_clock.h"

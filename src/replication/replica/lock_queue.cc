@@ -29,6 +29,13 @@ bool follows_hold(const mvcc::Command& command) {
            command.control->seniority == UINT32_MAX;
 }
 
+// It claims no key, but a slow program must not see half of it.
+bool deletes_leased(const mvcc::Command& command) {
+    return std::ranges::any_of(command.operations, [](const mvcc::Operation& operation) {
+        return operation.kind == mvcc::OperationKind::kDeleteLeased;
+    });
+}
+
 Status refusal_of(bool is_busy) {
     if (!is_busy) {
         return mvcc::locked_status();
@@ -137,7 +144,8 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
             }
         }
     }
-    const bool is_unknown = (unknown_until_ != Index() || is_held_) && !claims.empty();
+    const bool is_unknown = ((unknown_until_ != Index() || is_held_) && !claims.empty()) ||
+                            (is_held_ && deletes_leased(command));
     const bool is_behind = !follows_hold(command) &&
                            (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
     const bool waits = !holders.empty() || is_unknown ||

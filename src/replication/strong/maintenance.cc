@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "mvcc/page_key.h"
 #include "replication/read_view.h"
 #include "replication/replica/awaited_proposal.h"
 #include "replication/replica/expiry_times.h"
@@ -157,7 +158,8 @@ async::Task<bool> Maintenance::expire_some() {
         }
         const bool is_full = found->size() == count;
         std::erase_if(*found, [this](const mvcc::ExpiredKey& expired) {
-            return group_.shard().ledger().parts.is_written(expired.key);
+            const auto& parts = group_.shard().ledger().parts;
+            return !parts.locks().empty() && parts.is_written(mvcc::owner_of(expired.key));
         });
         if (found->empty() && is_full && count < kExpirePastLocksMax) {
             count *= 2;

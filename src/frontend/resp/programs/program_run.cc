@@ -14,6 +14,11 @@ constexpr std::uint64_t kCommandSteps = 100;
 // Of one program. A script can ask for any number.
 constexpr std::size_t kAuditedDenialsMax = 16;
 
+// No key is longer or has that prefix, and a condition could not name it.
+bool can_exist(ByteView key) {
+    return key.size() <= mvcc::kKeyBytesMax && !mvcc::is_page_key(key);
+}
+
 void put_key_item(Bytes& to, ReplyItem kind, Verb verb, ByteView key) {
     const std::size_t begin = begin_item(to, kind);
     put_fixed(to, verb);
@@ -34,7 +39,7 @@ ProgramRun::ProgramRun(Hub& hub, mvcc::Workspace& workspace, ByteView program)
 void ProgramRun::run(Bytes& reply) {
     const std::size_t mark = reply.size();
     const bool is_unchanged = std::ranges::all_of(head().watched, [this](const auto& watched) {
-        return workspace_.is_unchanged(watched.first, watched.second);
+        return !can_exist(watched.first) || workspace_.is_unchanged(watched.first, watched.second);
     });
     if (is_unchanged) {
         run_commands(reply);
@@ -184,10 +189,8 @@ bool ProgramRun::permits_range(Verb verb, ByteView from, ByteView to) {
 // ---- keys ----
 
 storage::Lookup ProgramRun::find(ByteView key, Verb verb, mvcc::Record* record) {
-    // No key is longer or has that prefix, and a condition could not name it.
-    const bool can_exist = key.size() <= mvcc::kKeyBytesMax && !mvcc::is_page_key(key);
     const std::optional<mvcc::Record> found =
-        permits(verb, key) && can_exist ? workspace_.find(key) : std::nullopt;
+        permits(verb, key) && can_exist(key) ? workspace_.find(key) : std::nullopt;
     if (is_over()) {
         return storage::Lookup::kMustWait;
     }

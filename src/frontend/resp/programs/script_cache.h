@@ -1,12 +1,15 @@
 // The texts of the scripts that one core knows, by their SHA-1.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
-#include <list>
+#include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
+#include <vector>
 
 #include "base/bytes.h"
 
@@ -21,43 +24,55 @@ public:
 
     // Null: it is not known.
     [[nodiscard]] Text find(std::string_view sha) {
-        const auto found = index_.find(sha);
-        if (found == index_.end()) {
+        const auto found = scripts_.find(sha);
+        if (found == scripts_.end()) {
             return nullptr;
         }
-        by_use_.splice(by_use_.begin(), by_use_, found->second);
-        return found->second->text;
+        found->second.last_use = ++use_count_;
+        return found->second.text;
     }
 
     void add(std::string_view sha, ByteView text) {
         if (find(sha) != nullptr) {
             return;
         }
-        by_use_.push_front({.sha = std::string(sha), .text = std::make_shared<const Bytes>(text)});
-        index_.emplace(by_use_.front().sha, by_use_.begin());
+        scripts_.emplace(sha, Script{std::make_shared<const Bytes>(text), ++use_count_});
         bytes_ += kScriptOverheadBytes + text.size();
-        for (; bytes_ > kBytesMax; by_use_.pop_back()) {
-            bytes_ -= kScriptOverheadBytes + by_use_.back().text->size();
-            index_.erase(by_use_.back().sha);
+        if (bytes_ > kBytesMax) {
+            drop_oldest();
         }
     }
 
     void clear() {
-        index_.clear();
-        by_use_.clear();
+        scripts_.clear();
         bytes_ = 0;
     }
+    [[nodiscard]] std::size_t size() const { return scripts_.size(); }
 
 private:
     static constexpr std::size_t kScriptOverheadBytes = 256;
 
     struct Script {
-        std::string sha;
         Text text;
+        std::uint64_t last_use = 0;
     };
+    using ByName = std::map<std::string, Script, std::less<>>;
 
-    std::list<Script> by_use_;  // the last used first
-    std::unordered_map<std::string_view, std::list<Script>::iterator> index_;
+    // Frees an eighth, so that sorting is rare.
+    void drop_oldest() {
+        std::vector<ByName::iterator> by_use;
+        for (auto script = scripts_.begin(); script != scripts_.end(); ++script) {
+            by_use.push_back(script);
+        }
+        std::ranges::sort(by_use, std::greater(), [](auto at) { return at->second.last_use; });
+        for (; bytes_ > kBytesMax - (kBytesMax / 8); by_use.pop_back()) {
+            bytes_ -= kScriptOverheadBytes + by_use.back()->second.text->size();
+            scripts_.erase(by_use.back());
+        }
+    }
+
+    ByName scripts_;
+    std::uint64_t use_count_ = 0;
     std::size_t bytes_ = 0;
 };
 
