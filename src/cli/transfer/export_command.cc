@@ -4,6 +4,7 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "base/reason.h"
 #include "cli/client/client_command.h"
 #include "cli/terminal/output.h"
 #include "cli/terminal/progress_bar.h"

@@ -2,6 +2,7 @@
 
 #include "base/landmark.h"
 #include "base/planted_bug.h"
+#include "mvcc/ledger/ledger.h"
 #include "txn/mark.h"
 
 namespace kvstore::kv {
