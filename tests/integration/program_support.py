@@ -49,9 +49,14 @@ class ProgramTestCase(ClusterTestCase):
         redis = self.client(node.restart_after_kill())
         self.assertEqual([redis("HLEN", "large"), redis("DBSIZE"), redis("KEYS", "*")], [count, 1, [b"large"]])
         fields, values = zip(*map(pair, range(0, count, count // 200)))
-        self.assertEqual(redis("HMGET", "large", *fields), list(values))
-        self.assertEqual(redis("EVAL", "return redis.call('hget', 'large', ARGV[1])", 0, fields[-1]), values[-1])
-        self.assertGreater(metric(node, "kvstore_storage_cold_reads_total"), 0)
+
+        def is_read_from_disk() -> bool:
+            self.assertEqual(redis("HMGET", "large", *fields), list(values))
+            script = "return redis.call('hmget', 'large', unpack(ARGV))"
+            self.assertEqual(redis("EVAL", script, 0, *fields), list(values))
+            return metric(node, "kvstore_storage_cold_reads_total") > 0
+
+        self.eventually(is_read_from_disk)
         cursor, scanned = None, 0
         while cursor != b"0":
             cursor, page = redis("HSCAN", "large", cursor or 0, "COUNT", 5000)

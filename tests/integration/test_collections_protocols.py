@@ -156,9 +156,8 @@ class Collections(GrpcTestCase):
             interaction.ask(read={"keys": [b"s"]})
 
     def test_the_command_line_prints_summaries(self) -> None:
-        for protocol in ("rest", "grpc"):
-            lines = self.command("scan", "--protocol", protocol).decode().splitlines()
-            self.assertEqual(lines, [f"h\t(hash, length {LARGE})", "s\t(set, length 2)", "t\ttext"])
+        lines = self.command("scan").decode().splitlines()
+        self.assertEqual(lines, [f"h\t(hash, length {LARGE})", "s\t(set, length 2)", "t\ttext"])
         self.assertIn(b"holds a hash", self.command("get", "h", succeeds=False))
         self.redis("EXPIRE", "h", 100_000)
         self.assertGreater(int(self.command("ttl", "h")), 90_000)

@@ -6,6 +6,7 @@
 #include "base/coding.h"
 #include "base/planted_bug.h"
 #include "mvcc/ledger/requests.h"
+#include "replication/replica/lock_queue.h"
 
 namespace kvstore::kv {
 namespace {
@@ -15,6 +16,8 @@ constexpr std::size_t kBatchBytesMax = 1U << 20U;
 // From the first failure of a batch. Longer than an election.
 constexpr Duration kBatchRetryTimeout = std::chrono::seconds(10);
 constexpr Duration kBatchRetryPause = std::chrono::milliseconds(20);
+constexpr Duration kBusyAfter = replication::LockQueue::kPatience;
+constexpr Duration kBusyCheckInterval = std::chrono::milliseconds(250);
 // A shard refuses ids that are minutes old.
 constexpr Duration kSenderIdLifetime = std::chrono::minutes(1);
 constexpr unsigned kIdTimeShift = 16;
@@ -106,10 +109,34 @@ void BatchSender::send() {
                         .argument = batch_,
                         .delta = is_of_client || may_be_done_ ? replication::kAlwaysLogged : 0}},
         .control = control_};
+    if (!first_failure_) {
+        retry_timer_.start(core_.env().clock.now() + kBusyAfter, [this] { refuse_waiting(); });
+    }
     const Status taken =
         shard_->is_gone() ? shard_->check_not_gone() : shard_->group().propose(command, this);
     if (!taken.ok()) {
         on_failed(taken);
+    }
+}
+
+// The batch is slow. Only its own senders keep waiting for it.
+void BatchSender::refuse_waiting() {
+    const MonotonicTime now = core_.env().clock.now();
+    retry_timer_.start(now + kBusyCheckInterval, [this] { refuse_waiting(); });
+    std::set<std::uint64_t> patient = senders_across_;
+    for (const Waiting& sent : sent_) {
+        patient.insert(sent.call->sender);
+    }
+    std::vector<ProgramCall*> refused;
+    std::erase_if(waiting_, [&](const Waiting& waiting) {
+        if (now - waiting.since < kBusyAfter || patient.contains(waiting.call->sender)) {
+            return false;
+        }
+        refused.push_back(waiting.call);
+        return true;
+    });
+    for (ProgramCall* const call : refused) {
+        fail(call, replication::busy_status());
     }
 }
 
@@ -173,7 +200,8 @@ void BatchSender::on_failed(const Status& why) {
     // A dropped keyspace has no records left that the batch could have changed.
     const bool is_unknown = may_be_done_ && code != Code::kNotFound;
     // A refusal may be due to the first program alone, so the others get their own attempt.
-    const std::size_t failed = may_be_done_ || is_outage(undone) ? sent_.size() : 1;
+    const std::size_t failed =
+        may_be_done_ || is_outage(undone) || code == Code::kOverloaded ? sent_.size() : 1;
     for (std::size_t i = 0; i < failed; ++i) {
         fail(sent_[i].call, is_unknown ? undone.with_unknown_effect() : undone);
     }
@@ -192,6 +220,7 @@ void BatchSender::end_batch(std::size_t answered) {
     waiting_.insert(
         waiting_.begin(), sent_.begin() + static_cast<std::ptrdiff_t>(answered), sent_.end());
     sent_.clear();
+    retry_timer_.cancel();
     first_failure_.reset();
     may_be_done_ = false;
     for (Bytes* const buffer : {&batch_, &replies_}) {

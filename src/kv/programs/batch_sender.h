@@ -44,6 +44,7 @@ private:
     void gather();
     void choose_control();
     void send();
+    void refuse_waiting();
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
     void on_command(const mvcc::CommandResult& result) override;
     void on_failed(const Status& why) override;
@@ -68,7 +69,7 @@ private:
     std::optional<mvcc::Control> control_;
     std::optional<MonotonicTime> first_failure_;
     bool may_be_done_ = false;  // an attempt has an unknown outcome
-    env::Timer retry_timer_;
+    env::Timer retry_timer_;    // during the first attempt it calls refuse_waiting()
 
     // ---- what the shard remembers the batches by ----
     txn::RequestId id_;

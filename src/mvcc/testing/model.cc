@@ -63,6 +63,10 @@ bool Model::holds(ByteView key, const Condition& condition) const {
         case ConditionKind::kModRevisionLess: return mod < condition.revision.value();
         case ConditionKind::kModRevisionGreater: return mod > condition.revision.value();
         case ConditionKind::kValueNot: return record != nullptr && record->value != condition.value;
+        case ConditionKind::kAbsentOrValueNot:
+            return record == nullptr || record->value != condition.value;
+        case ConditionKind::kFingerprint:
+        case ConditionKind::kShardRevision:
         case ConditionKind::kRange: break;  // the model draws none
     }
     return false;

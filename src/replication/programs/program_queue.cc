@@ -57,6 +57,7 @@ struct ProgramQueue::Batch {
     bool is_always_logged = false;
     std::uint64_t epoch = 0;
     std::uint64_t locks_before = 0;  // the last command that waited for a lock when it came
+    MonotonicTime since{};
     unsigned conflicts = 0;
 };
 
@@ -151,6 +152,7 @@ Status ProgramQueue::propose(const mvcc::Command& command, Proposal* proposal) {
     }
     batch.is_always_logged = run.delta == kAlwaysLogged;
     batch.epoch = epoch_;
+    batch.since = shared_.env.clock.now();
     batch.locks_before = locks_.last_number();
     start_serving(/*is_in_outcome=*/false);
     return {};
@@ -185,8 +187,15 @@ void ProgramQueue::on_applied(Index index) {
 }
 
 void ProgramQueue::tick() {
-    if (!is_serving_ && shared_.env.clock.now() - last_used_ > kPendingTableIdleMax) {
+    const MonotonicTime now = shared_.env.clock.now();
+    if (!is_serving_ && now - last_used_ > kPendingTableIdleMax) {
         forget_pending();
+    }
+    while (runs_slow_program_ && !waiting_.empty() &&
+           now - waiting_.front()->since > LockQueue::kPatience) {
+        BatchPtr batch = std::move(waiting_.front());
+        waiting_.pop_front();
+        fail(std::move(batch), busy_status());
     }
 }
 

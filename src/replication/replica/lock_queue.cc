@@ -37,12 +37,7 @@ bool deletes_leased(const mvcc::Command& command) {
 }
 
 Status refusal_of(bool is_busy) {
-    if (!is_busy) {
-        return mvcc::locked_status();
-    }
-    return {Code::kOverloaded,
-            "a script or a large command is running on the shard; nothing was done, try again or "
-            "use SCRIPT KILL"};
+    return is_busy ? busy_status() : mvcc::locked_status();
 }
 
 txn::Rank rank_of(const mvcc::Command& command) {

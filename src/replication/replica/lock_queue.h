@@ -21,6 +21,13 @@
 
 namespace kvstore::replication {
 
+// For a write that has waited too long behind a slow program.
+[[nodiscard]] inline Status busy_status() {
+    return {Code::kOverloaded,
+            "a script or a large command is running on the shard; nothing was done, try again or "
+            "use SCRIPT KILL"};
+}
+
 // The group, as the queue sees it.
 class LockQueueOwner {
 public:
