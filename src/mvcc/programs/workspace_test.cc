@@ -329,7 +329,7 @@ TEST_F(ProgramConditions, AShardRevisionFailsAfterAnyWrite) {
     EXPECT_FALSE(holds(unchanged));
 }
 
-TEST_F(ProgramConditions, AbsentOrValueNotHoldsForNoCollection) {
+TEST_F(ProgramConditions, AbsentOrValueNotRefusesACollection) {
     const Condition differs{.kind = ConditionKind::kAbsentOrValueNot, .value = "1"};
     EXPECT_TRUE(holds(differs));
     put("a", "1");
@@ -337,7 +337,8 @@ TEST_F(ProgramConditions, AbsentOrValueNotHoldsForNoCollection) {
     put("a", "2");
     EXPECT_TRUE(holds(differs));
     store_hash("a", 1, "v");
-    EXPECT_FALSE(holds(differs));
+    EXPECT_EQ(run({.conditions = {{.key = "a", .condition = differs}}}).refusal.code(),
+              Code::kWrongType);
 }
 
 TEST_F(ProgramConditions, AnEditThatDoesNotFitItsRecordIsRefused) {

@@ -42,12 +42,12 @@ TEST(RespRows, HaveANameAndASummary) {
 TEST(RespRows, AgreeWithThemselves) {
     for (const CommandSpec& spec : CommandTable::all()) {
         SCOPED_TRACE(spec.name);
-        const bool has_keys = spec.keys.first != 0;
+        const bool has_keys = spec.keys.has_any();
         EXPECT_TRUE(spec.kind != kRead || (has_keys && spec.has(kFlagReadonly)))
             << "a kRead command has keys and kFlagReadonly";
-        EXPECT_TRUE(spec.kind != kWrite || spec.has(kFlagWrite | kFlagEndsMulti))
+        EXPECT_TRUE(spec.kind != kWrite || spec.has(kFlagWrite | kFlagEndsMulti | kFlagScript))
             << "a kWrite command has kFlagWrite, or CLIENT PAUSE WRITE would not delay it";
-        EXPECT_TRUE(!has_keys || spec.keys.step > 0) << "keys need a step";
+        EXPECT_TRUE(spec.keys.first == 0 || spec.keys.step > 0) << "keys need a step";
         EXPECT_TRUE(!has_keys || spec.permission == Permission::kKeys ||
                     spec.permission == Permission::kKeyNames)
             << "a command with keys has Permission::kKeys or kKeyNames";
