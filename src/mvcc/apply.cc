@@ -231,7 +231,12 @@ Result<bool> Applier::range_holds(const KeyCondition& range) {
 }
 
 Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
+    constexpr std::size_t kHintsAhead = 8;
+    std::size_t ahead = kHintsAhead;
     for (const KeyCondition& condition : conditions) {
+        if (ahead < conditions.size()) {
+            engine_.hint(storage::Table::kCurrent, conditions[ahead++].key);
+        }
         if (condition.condition.kind == ConditionKind::kRange) [[unlikely]] {
             KVSTORE_TRY(const bool is_unchanged, range_holds(condition));
             if (!is_unchanged) {

@@ -32,6 +32,8 @@ public:
     // stopped, the caller discards both. `program` may be any bytes.
     // A program that only reads collections may run on any thread.
     virtual void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) = 0;
+    // A guess at the first key that it reads. `program` may be any bytes.
+    [[nodiscard]] virtual ByteView likely_key(ByteView program) const = 0;
     // Callers are inside it.
     [[nodiscard]] virtual async::Gate& gate() = 0;
 

@@ -2,6 +2,7 @@
 
 import hashlib
 import random
+import select
 import unittest
 
 import grpc
@@ -75,6 +76,63 @@ class BadScripts(ScriptCase):
             "return string.rep('x', 2^30)",
             "local t = {} while true do pcall(function() t[#t + 1] = string.rep('x', 1e5) .. #t end) end",
         )
+
+    def test_a_loop_over_a_costly_command_is_stopped_in_time(self):
+        node = self.started("--resp-script-timeout", "200ms")
+        redis = self.client(node, 1)
+        redis("MSET", "x", "a" * 3000, "y", "b" * 3000)
+        script = "for i = 1, 5000 do redis.call('lcs', 'x', 'y', 'len') end"
+        self.assertRaisesRegex(RedisError, "script_timeout", redis, "EVAL", script, 0)
+
+    def test_scripts_that_run_together_share_the_memory_limit(self):
+        node = self.started("--cores", "1", "--resp-script-bytes-max", "16MiB", "--resp-script-timeout", "10m")
+        self.cli(node, "keyspace", "create", "redis/1", "--split-at", "n")
+        script = "local t = {} for i = 1, 10 do t[i] = string.rep(i, 1e6) end while true do end"
+        clients = {(client := self.client(node, 1)).socket: client for _ in range(16)}
+        for number, client in enumerate(clients.values()):
+            client.send_raw(encode_command("EVAL", script, 2, f"a{number}", "z"))
+
+        answered, _, _ = select.select(list(clients), [], [], 60)
+
+        self.assertRegex(str(clients[answered[0]].read()), "^BUSY other scripts")
+
+    def test_a_killed_script_over_shards_does_not_run_again(self):
+        node = self.started("--resp-script-timeout", "10m")
+        self.cli(node, "keyspace", "create", "redis/1", "--split-at", "n")
+        running, redis = self.client(node, 1), self.client(node, 1)
+        script = (
+            "local done = redis.call('get', 'a') redis.log(redis.LOG_WARNING, 'has read') "
+            "while not done do end return redis.call('set', 'z', 1)"
+        )
+        running.send_raw(encode_command("EVAL", script, 2, "a", "z"))
+        self.eventually(lambda: "has read" in node.log())
+
+        self.assertEqual(redis.pipeline([("SET", "a", 1), ("SCRIPT", "KILL")]), ["OK", "OK"])
+
+        self.assertRegex(str(running.read()), "killed by user")
+        self.assertIsNone(redis("GET", "z"))
+
+    def test_a_script_with_too_many_keys_for_one_log_entry_keeps_nothing(self):
+        node = self.started()
+        script = "for i = 1, 1050000 do redis.call('exists', i) end redis.call('set', 'a', 1)"
+        self.assertRaisesRegex(RedisError, "at most 1048576", self.client(node), "EVAL", script, 0)
+        self.assertEqual(self.client(node.restart_after_kill())("DBSIZE"), 0)
+
+    def test_a_script_can_read_the_version(self):
+        redis = self.client(self.started())
+        self.assertIn(b"redis_version:7.", redis("EVAL", "return redis.call('info', 'server')", 0))
+        self.assertRaisesRegex(RedisError, "only the section", redis, "EVAL", "return redis.call('info', 'all')", 0)
+
+    def test_messages_of_a_transaction_and_its_scripts_keep_their_order(self):
+        node = self.started()
+        listener = self.client(node)
+        listener("SUBSCRIBE", "c")
+        script = "redis.call('publish', 'c', ARGV[1])"
+        steps = [("PUBLISH", "c", n) if n % 2 else ("EVAL", script, 0, n) for n in range(5)]
+
+        self.client(node).pipeline([("MULTI",), *steps, ("EXEC",)])
+
+        self.assertEqual([listener.read()[2] for _ in steps], b"0 1 2 3 4".split())
 
     def test_a_reply_that_is_too_large_keeps_nothing(self):
         repeats = "local t = {string.rep('x', 2^20)} for i = 1, 20 do t = {t, t} end return t"
@@ -229,6 +287,18 @@ class ScriptsOnClusters(ScriptCase):
 class Collections(ProgramTestCase):
     def test_a_hash_can_be_larger_than_the_memory_budget(self):
         self.check_large_hash(self.started(*TINY_BUDGET), 50_000)
+
+    def test_too_many_random_picks_are_refused(self):
+        redis = self.client(self.started())
+        redis.pipeline([("SADD", "s", "a"), ("HSET", "h", "a", 1)])
+        for words in ("SRANDMEMBER", "s"), ("HRANDFIELD", "h"):
+            self.assertRaisesRegex(RedisError, "at most 1000000", redis, *words, -(10**18))
+
+    def test_a_large_mget_works_behind_a_hash_write(self):
+        redis = self.client(self.started())
+        redis("SET", "big", bytes(1 << 20))
+        replies = redis.pipeline([("HSET", "h", "a", 1), ("MGET", *["big"] * 60)])
+        self.assertEqual([len(value) for value in replies[1]], [1 << 20] * 60)
 
     def test_small_hashes_keep_the_order_of_their_fields(self):
         redis = self.client(self.started())

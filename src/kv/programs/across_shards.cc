@@ -234,6 +234,9 @@ private:
         };
         co_await async::Fiber::run(std::move(work));
         KVSTORE_CO_TRY_OK(source.failure());
+        if (workspace.is_cancelled()) {
+            co_return reply;
+        }
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         keys_ = workspace.read_keys();
         has_listed_ = source.has_listed();

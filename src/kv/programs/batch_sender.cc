@@ -53,6 +53,7 @@ void BatchSender::run_at_turn_end() {
     }
     gather();
     if (!sent_.empty()) {
+        sent_at_ = core_.env().clock.now();
         choose_control();
         send();
     }
@@ -220,6 +221,7 @@ void BatchSender::end_batch(std::size_t answered) {
     waiting_.insert(
         waiting_.begin(), sent_.begin() + static_cast<std::ptrdiff_t>(answered), sent_.end());
     sent_.clear();
+    sent_at_.reset();
     retry_timer_.cancel();
     first_failure_.reset();
     may_be_done_ = false;

@@ -1,4 +1,4 @@
-// Sends one core's programs to one shard, a batch at a time.
+// Sends the programs of one lane of a core to one shard, a batch at a time.
 //
 // While a batch is under way the next one gathers. So programs keep their order also when a batch is
 // retried, and the shard needs to remember only the last batch of each sender.
@@ -28,6 +28,8 @@ public:
 
     // Requires: the caller has entered the gate for it.
     void add(ProgramCall* call);
+    // When the batch under way was sent; nullopt: there is none.
+    [[nodiscard]] std::optional<MonotonicTime> busy_since() const { return sent_at_; }
     [[nodiscard]] bool is_for(const ShardHandle& shard) const { return shard == shard_; }
     [[nodiscard]] bool is_obsolete() const {
         return call_count_ == 0 && sent_.empty() && shard_->is_gone();
@@ -64,6 +66,7 @@ private:
 
     // ---- the batch under way ----
     std::vector<Waiting> sent_;
+    std::optional<MonotonicTime> sent_at_;
     Bytes batch_;
     Bytes replies_;
     std::optional<mvcc::Control> control_;

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/bytes.h"
@@ -28,8 +29,10 @@ public:
     [[nodiscard]] virtual std::vector<Bytes> named_keys() const = 0;
 
     Bytes program;
-    // Programs of one sender run in the order in which they were submitted to a shard. Not 0.
-    std::uint64_t sender = 0;
+    // Programs of one sender and lane run in the order in which they were submitted to a shard.
+    std::uint64_t sender = 0;  // not 0
+    // Without one, Programs::submit() sets one that is free.
+    std::optional<std::uint8_t> lane;
     // Told what the program has seen. May be null.
     std::shared_ptr<SessionToken> session;
     txn::RequestId request;         // as CallContext::request

@@ -1,5 +1,6 @@
 #include "kv/programs/programs.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -67,6 +68,22 @@ Status Programs::check_supported(const Keyspace& keyspace, std::string_view what
                 "; upgrade all nodes, then finalize the upgrade with `kvstore cluster upgrade`"};
 }
 
+Programs::Lanes& Programs::lanes_of(const KeyspaceHandle& keyspace, const ShardHandle& shard) {
+    for (auto [found, end] = senders_.equal_range(shard->id()); found != end; ++found) {
+        if (found->second.front()->is_for(shard)) {
+            return found->second;
+        }
+    }
+    std::erase_if(senders_, [](const auto& other) {
+        return std::ranges::all_of(other.second, &BatchSender::is_obsolete);
+    });
+    Lanes& lanes = senders_.emplace(shard->id(), Lanes())->second;
+    for (std::unique_ptr<BatchSender>& sender : lanes) {
+        sender = std::make_unique<BatchSender>(*this, keyspace, shard);
+    }
+    return lanes;
+}
+
 Status Programs::submit(const KeyspaceHandle& keyspace,
                         const ShardHandle& shard,
                         ProgramCall* call) {
@@ -78,16 +95,15 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
     if (core_.is_refusing() || !core_.gate().try_enter()) {
         return core_.enter().status();
     }
-    auto [sender, end] = senders_.equal_range(shard->id());
-    while (sender != end && !sender->second->is_for(shard)) {
-        ++sender;
+    Lanes& lanes = lanes_of(keyspace, shard);
+    if (!call->lane) {
+        const auto busy_since = [](const auto& sender) {
+            return sender->busy_since();
+        };
+        call->lane = static_cast<std::uint8_t>(std::ranges::min_element(lanes, {}, busy_since) -
+                                               lanes.begin());
     }
-    if (sender == end) {
-        std::erase_if(senders_, [](const auto& other) { return other.second->is_obsolete(); });
-        sender =
-            senders_.emplace(shard->id(), std::make_unique<BatchSender>(*this, keyspace, shard));
-    }
-    sender->second->add(call);
+    lanes[*call->lane]->add(call);
     return {};
 }
 

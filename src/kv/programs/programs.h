@@ -2,6 +2,7 @@
 // several shards or only read. docs/internals/programs.md has the protocol.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <deque>
 #include <map>
@@ -61,6 +62,12 @@ public:
 private:
     friend class BatchSender;
 
+    // While the batch of one lane is written to the log, the leader can run that of another.
+    static constexpr std::uint8_t kLaneCount = 4;
+    using Lanes = std::array<std::unique_ptr<BatchSender>, kLaneCount>;
+
+    Lanes& lanes_of(const KeyspaceHandle& keyspace, const ShardHandle& shard);
+
     ShardReader& reader_;
     CoreContext& core_;
     Writes& writes_;
@@ -68,7 +75,7 @@ private:
     std::vector<Programs*> by_core_;  // empty on a worker core
     ProgramRunner* runner_ = nullptr;
     // A restore can bring a shard back under a new handle.
-    std::multimap<ShardId, std::unique_ptr<BatchSender>> senders_;
+    std::multimap<ShardId, Lanes> senders_;
     // Programs across shards with the same first key take turns, since they would conflict.
     std::deque<async::Semaphore> turns_;
 };

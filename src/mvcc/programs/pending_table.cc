@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <utility>
+#include <vector>
 
 #include "base/planted_bug.h"
 #include "mvcc/internal/key_operations.h"
@@ -14,6 +15,9 @@ namespace {
 
 // Rows of applied entries are removed in bulk, once so many bytes were noted.
 constexpr std::size_t kPurgeBytesMin = 1U << 20U;
+
+// Each costs every lookup a little.
+constexpr std::size_t kKeptWorkspacesMax = 8;
 
 // Revisions are known only after apply.
 bool tests_revision(const Condition& condition) {
@@ -42,8 +46,17 @@ public:
     explicit Rows(Shard& shard) : shard_(shard) {}
     virtual ~Rows() = default;
 
+    // These are newer than all rows.
+    [[nodiscard]] const OwnedState* find_in_workspaces(ByteView key) const {
+        for (std::size_t left = workspaces_.size(); left > 0; --left) {
+            if (const OwnedState* const state = workspaces_[left - 1].second->find_written(key)) {
+                return state;
+            }
+        }
+        return nullptr;
+    }
+
     Row* find(ByteView key) {
-        fold();
         const auto found = rows_.empty() ? rows_.end() : rows_.find(key);
         return found != rows_.end() && found->second.generation > applied_ ? &found->second
                                                                            : nullptr;
@@ -74,11 +87,13 @@ public:
         return true;
     }
 
-    // Most workspaces are applied before anything else comes, so their rows are taken only then.
+    // Its writes are copied into rows only if another kind of command follows before it is applied.
     void keep(std::unique_ptr<Workspace> workspace) {
-        fold();
-        unfolded_ = std::move(workspace);
-        unfolded_generation_ = open_;
+        workspaces_.emplace_back(open_, std::move(workspace));
+        if (workspaces_.size() > kKeptWorkspacesMax ||
+            planted_bug(PlantedBug::kProgramMispredicts)) {
+            fold();
+        }
     }
 
     void on_placed(Index last) { placed_.emplace_back(open_++, last); }
@@ -87,9 +102,7 @@ public:
         for (; !placed_.empty() && placed_.front().second <= index; placed_.pop_front()) {
             applied_ = placed_.front().first;
         }
-        if (unfolded_generation_ <= applied_) {
-            unfolded_.reset();
-        }
+        std::erase_if(workspaces_, [this](const auto& kept) { return kept.first <= applied_; });
         if (noted_bytes_ >= purge_at_bytes_) {
             boost::unordered::erase_if(
                 rows_, [this](const auto& row) { return row.second.generation <= applied_; });
@@ -145,18 +158,18 @@ private:
     }
 
     void fold() {
-        if (const std::unique_ptr<Workspace> workspace = std::move(unfolded_)) {
-            workspace->take_writes([this](ByteView key, OwnedState state) {
-                set(key, std::move(state), /*is_known=*/true, unfolded_generation_);
+        for (const auto& kept : workspaces_) {
+            kept.second->take_writes([this, &kept](ByteView key, OwnedState state) {
+                set(key, std::move(state), /*is_known=*/true, kept.first);
             });
         }
+        workspaces_.clear();
     }
 
     Shard& shard_;
     internal::KeyOperations operations_{*this};
     boost::unordered_flat_map<Bytes, Row, KeyHash, std::equal_to<>> rows_;
-    std::unique_ptr<Workspace> unfolded_;
-    std::uint64_t unfolded_generation_ = 0;
+    std::vector<std::pair<std::uint64_t, std::unique_ptr<Workspace>>> workspaces_;  // by generation
     std::uint64_t open_ = 1;
     std::uint64_t applied_ = 0;
     std::deque<std::pair<std::uint64_t, Index>> placed_;
@@ -170,15 +183,16 @@ PendingTable::PendingTable(Shard& shard) : rows_(std::make_unique<Rows>(shard)) 
 PendingTable::~PendingTable() = default;
 
 PendingTable::Answer PendingTable::find(ByteView key, Record& record) {
-    const Rows::Row* const row = rows_->find(key);
-    if (row == nullptr) {
-        return Answer::kUnchanged;
+    const OwnedState* state = rows_->find_in_workspaces(key);
+    if (state == nullptr) {
+        const Rows::Row* const row = rows_->find(key);
+        if (row == nullptr || !row->is_known) {
+            return row == nullptr ? Answer::kUnchanged : Answer::kUnknown;
+        }
+        state = &row->state;
     }
-    if (!row->is_known) {
-        return Answer::kUnknown;
-    }
-    record = row->state.record();
-    return row->state.is_present ? Answer::kFound : Answer::kAbsent;
+    record = state->record();
+    return state->is_present ? Answer::kFound : Answer::kAbsent;
 }
 
 bool PendingTable::note(const Operation& operation, std::uint64_t now_ms) {

@@ -120,6 +120,7 @@ public:
     Bytes page_key;
     std::uint64_t random_count = 0;
     bool is_stopped = false;
+    bool is_cancelled = false;
     bool has_missing_page = false;
 
 private:
@@ -176,6 +177,14 @@ bool Workspace::has_stopped() const {
 
 void Workspace::stop() {
     buffer_->is_stopped = true;
+}
+
+void Workspace::cancel() {
+    buffer_->is_cancelled = true;
+}
+
+bool Workspace::is_cancelled() const {
+    return buffer_->is_cancelled;
 }
 
 bool Workspace::is_too_large() const {
@@ -394,6 +403,11 @@ std::vector<Bytes> Workspace::read_keys() const {
         }
     }
     return keys;
+}
+
+const OwnedState* Workspace::find_written(ByteView key) const {
+    const WriteBuffer::Entry* const entry = buffer_->find(key);
+    return entry != nullptr && entry->last != nullptr ? &entry->last->state : nullptr;
 }
 
 void Workspace::take_writes(Callback<void(ByteView key, OwnedState state)> take) {

@@ -120,6 +120,9 @@ public:
     // Whether the program's output has to be discarded. It should end soon then.
     [[nodiscard]] bool has_stopped() const;
     void stop();
+    // The program's reply stands, whether or not what it has read is still current.
+    void cancel();
+    [[nodiscard]] bool is_cancelled() const;
     [[nodiscard]] bool is_too_large() const;
     // Whether a move or copy of this program has met a damaged collection.
     [[nodiscard]] bool has_missing_page() const;
@@ -166,6 +169,8 @@ public:
     [[nodiscard]] bool has_erased_all() const;
     [[nodiscard]] std::size_t written_bytes() const;
     [[nodiscard]] std::vector<Bytes> read_keys() const;
+    // Null: it was not written.
+    [[nodiscard]] const OwnedState* find_written(ByteView key) const;
     // Moves out the last state of each written key.
     void take_writes(Callback<void(ByteView key, OwnedState state)> take);
 

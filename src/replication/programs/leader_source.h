@@ -47,6 +47,7 @@ public:
     // Requires: nothing is pending, and no other command with keys is proposed meanwhile.
     void wait_on(async::Fiber& fiber, Callback<Status()> check);
     void begin_program();
+    void hint(ByteView key) { group_.hint(key); }
 
     [[nodiscard]] mvcc::Workspace::Setting setting() const { return setting_; }
     [[nodiscard]] Obstacle obstacle() const { return obstacle_; }

@@ -11,6 +11,9 @@ constexpr std::size_t kBatchReplyBytesMax = 2U << 20U;
 // A program that writes more needs stages, or an entry of its own.
 constexpr std::size_t kFastWrittenBytesMax = 2U << 20U;
 
+// Their keys are fetched into the CPU's cache meanwhile.
+constexpr std::size_t kProgramsHintedAhead = 8;
+
 constexpr std::size_t kKeptRepliesBytesMax = 256U << 10U;
 // The replies of most writes are this short, and are always kept.
 constexpr std::size_t kShortReplyBytesMax = 64;
@@ -27,7 +30,12 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
               .replies = {}};
     mvcc::Workspace& workspace = *pass.workspace;
     Bytes reply;
-    for (Decoder programs(batch); !programs.at_end();) {
+    Decoder ahead(batch);
+    std::size_t hints_due = kProgramsHintedAhead;
+    for (Decoder programs(batch); !programs.at_end(); hints_due = 1) {
+        for (; hints_due > 0 && ahead.ok() && !ahead.at_end(); --hints_due) {
+            source.hint(runner.likely_key(ahead.length_prefixed()));
+        }
         const ByteView program = programs.length_prefixed();
         if (!programs.ok()) {
             break;

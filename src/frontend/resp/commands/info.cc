@@ -312,13 +312,25 @@ Outcome info_command(Call& call) {
     return call.verbatim(info_text(call.hub(), call.hub().totals(), call.arguments()));
 }
 
+// Scripts ask for the version. All else needs a permission that the leader cannot check.
+Outcome info_in_program(Call& call) {
+    if (call.size() > 2 || (call.size() == 2 && !equals_ignoring_case(call[1], "server"))) {
+        return call.fail("ERR a script can read only the section 'server' of INFO");
+    }
+    std::string text = "# Server\r\n";
+    Lines lines(text);
+    lines.add("redis_version", kRedisVersion);
+    lines.add("redis_mode", "standalone");
+    return call.verbatim(text);
+}
+
 }  // namespace
 
 CommandRows info_commands() {
     // clang-format off
     return {
         {"info", -1, kInstant, kAnyState, kNoKeys, Permission::kObserve, info_command,
-         "1.0.0", "Reports this node's state and counters"},
+         "1.0.0", "Reports this node's state and counters", {}, info_in_program},
     };
     // clang-format on
 }

@@ -14,6 +14,7 @@
 #include "frontend/resp/internal/messages/message_codec.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
+#include "frontend/resp/programs/slot_program.h"
 
 namespace kvstore::resp {
 namespace {
@@ -103,6 +104,9 @@ async::Task<Bytes> publish_all_queued(AwaitedCall* call) {
     std::size_t waiting = 0;
     async::Event all_done(call->hub.env().scheduler);
     for (TransactionStep& step : call->slot->transaction->steps()) {
+        for (const Bytes& item : std::exchange(step.messages, {})) {
+            publish_item(call->hub, item);
+        }
         if (step.awaited != publish_queued) {
             continue;
         }

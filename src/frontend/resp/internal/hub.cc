@@ -180,6 +180,17 @@ void Hub::run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) {
     ProgramRun(*this, workspace, program).run(reply);
 }
 
+ByteView Hub::likely_key(ByteView program) const {
+    ProgramReader reader(program);
+    const Arguments arguments = reader.next().value_or(Arguments());
+    // EVAL and its relatives have the script and the number of keys first.
+    const std::size_t at =
+        arguments.size() > 3 && (arguments[0].starts_with('E') || arguments[0].starts_with('e'))
+            ? 3
+            : 1;
+    return at < arguments.size() ? arguments[at] : ByteView();
+}
+
 void Hub::note_idle() {
     if (is_stopping_ && session_count_ == 0 && taken_slot_count_ == 0) {
         idle_.set();

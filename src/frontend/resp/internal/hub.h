@@ -261,6 +261,7 @@ private:
     void adopt(MovingSession moving);
     void on_rules_changed() override;
     void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override;
+    [[nodiscard]] ByteView likely_key(ByteView program) const override;
     async::Gate& gate() override { return programs_; }
     void resume_sessions();
     void end_overdue_requests();

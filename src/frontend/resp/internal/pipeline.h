@@ -157,7 +157,8 @@ private:
     Slot* last_ = nullptr;
     std::size_t size_ = 0;
     std::size_t pending_writes_ = 0;
-    std::size_t programs_ = 0;     // among those
+    std::size_t programs_ = 0;  // among those
+    std::uint8_t programs_lane_ = 0;
     ShardId programs_shard_;       // of all of them; 0: they are of several
     bool has_open_ended_ = false;  // one of them may use keys that it does not name
     std::size_t deferred_reads_ = 0;

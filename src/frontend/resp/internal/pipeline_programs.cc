@@ -32,10 +32,12 @@ bool Pipeline::may_start(const ProgramRoute& route) const {
 }
 
 bool Pipeline::may_follow_programs(const CommandSpec& spec) const {
+    // Its reply could be larger than that of a program may be.
+    const bool reads_several = spec.kind == CommandKind::kRead && spec.keys.first != spec.keys.last;
     // A retry of a request must take the same way as its first attempt.
     return spec.has(kFlagProgram) ||
-           (spec.keys.has_any() && !spec.has(kFlagUnordered) && !session_.has_request() &&
-            request_bytes_ <= kConvertedRequestBytesMax);
+           (spec.keys.has_any() && !reads_several && !spec.has(kFlagUnordered) &&
+            !session_.has_request() && request_bytes_ <= kConvertedRequestBytesMax);
 }
 
 Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
@@ -94,11 +96,13 @@ void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::Reques
     const ShardId id = shard != nullptr ? shard->id() : ShardId();
     programs_shard_ = programs_ == 0 || programs_shard_ == id ? id : ShardId();
     has_open_ended_ = has_open_ended_ || route.is_open_ended;
-    ++programs_;
     SlotProgram& program = slot.program();
+    if (programs_++ > 0) {
+        program.lane = programs_lane_;
+    }
     program.is_counted = true;
     program.request = request;
-    program.submit(shard);
+    programs_lane_ = program.submit(shard);
 }
 
 void Pipeline::on_program_done() {

@@ -33,6 +33,8 @@ public:
     AwaitedHandler awaited = nullptr;
     Bytes note;  // for it
     Bytes reply;
+    // What its script has published, if that must follow a queued PUBLISH: items of kind kMessage.
+    std::vector<Bytes> messages;
     bool is_done = false;
     std::forward_list<Bytes> kept;  // that the operations show
 

@@ -64,7 +64,7 @@ enum class ReplyItem : std::uint8_t {
     kError = 2,  // its text
     kWatchFailed = 3,
     kRefused = 4,  // for want of a permission: the verb (1 byte) and the key
-    // Beside the replies.
+    // Beside the replies. A message follows the reply of its command.
     kMessage = 5,  // whether it is sharded (1 byte), the channel behind its length, the text
     kDenied = 6,   // as kRefused, for a call of a script
     kUsed = 7,     // as kRefused, for a permitted use that is audited

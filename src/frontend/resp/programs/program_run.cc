@@ -55,8 +55,8 @@ void ProgramRun::run(Bytes& reply) {
                    " bytes; nothing was done, divide it into several";
     } else if (workspace_.has_missing_page()) {
         note_damage();
-    } else if (const Status room = workspace_.source().make_room(reply.size() - mark +
-                                                                 messages_.size() + notes_.size());
+    } else if (const Status room =
+                   workspace_.source().make_room(reply.size() - mark + notes_.size());
                !room.ok()) {
         fail(error_text(room));
     }
@@ -70,7 +70,7 @@ void ProgramRun::run(Bytes& reply) {
         }
         return;
     }
-    reply.append(messages_).append(notes_);
+    reply.append(notes_);
     if (hits_ + misses_ > 0) {
         const std::size_t begin = begin_item(reply, ReplyItem::kLookups);
         put_varint(reply, hits_);
@@ -94,6 +94,8 @@ void ProgramRun::run_commands(Bytes& reply) {
         const std::size_t begin = begin_item(reply, ReplyItem::kReply);
         run_handler(*spec, *arguments, {reply, head().protocol, /*errors=*/nullptr});
         end_item(reply, begin);
+        reply.append(messages_);
+        messages_.clear();
         if (!is_over() && reply.size() > mvcc::Workspace::kReplyBytesMax) {
             if (const Status room = workspace_.source().make_room(reply.size()); !room.ok()) {
                 fail(error_text(room));

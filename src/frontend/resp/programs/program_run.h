@@ -91,8 +91,8 @@ private:
     std::optional<std::pair<security::Verb, Bytes>> lack_;
 
     std::string failure_;
-    Bytes messages_;  // items that a failure drops
-    Bytes notes_;     // items that it keeps
+    Bytes messages_;  // items of the command that runs
+    Bytes notes_;     // items that follow all replies
     std::set<std::pair<security::Verb, Bytes>> audited_;
     std::size_t denial_count_ = 0;
     std::uint64_t hits_ = 0;

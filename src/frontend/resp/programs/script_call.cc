@@ -1,6 +1,8 @@
 #include "frontend/resp/programs/script_call.h"
 
 #include <algorithm>
+#include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -17,6 +19,9 @@ namespace {
 constexpr std::size_t kScriptLogLinesMax = 100;
 constexpr std::size_t kScriptLogBytesMax = 1024;
 constexpr int kScriptNoticeLevel = 2;
+constexpr Duration kScriptTurnMax = std::chrono::milliseconds(50);
+// More than any source allows without letting other work run.
+constexpr std::uint64_t kStepsOfALongTurn = 10'000'000;
 
 class ScriptHost final : public script::Host {
 public:
@@ -43,8 +48,13 @@ public:
     }
 
     bool keep_running(std::uint64_t steps) override {
-        if (program_.workspace().keep_running(steps)) {
-            if (std::string why = running_.find_reason_to_stop(); !why.empty()) {
+        mvcc::Workspace& workspace = program_.workspace();
+        if (workspace.keep_running(steps + steps_for_time())) {
+            std::string why = running_.find_reason_to_stop(workspace.written_bytes());
+            if (running_.is_killed()) {
+                workspace.cancel();
+            }
+            if (!why.empty()) {
                 program_.fail(std::move(why));
             }
         }
@@ -81,6 +91,17 @@ public:
     }
 
 private:
+    // Some commands take far longer than their steps say, such as LCS.
+    [[nodiscard]] std::uint64_t steps_for_time() {
+        const MonotonicTime now = program_.hub().env().clock.read_boot_time();
+        timed_from_ = timed_from_.value_or(now);
+        if (now - *timed_from_ < kScriptTurnMax) {
+            return 0;
+        }
+        timed_from_.reset();
+        return kStepsOfALongTurn;
+    }
+
     [[nodiscard]] std::string_view find_error(const CommandSpec* spec, Arguments arguments) {
         if (spec == nullptr) {
             return "ERR Unknown Redis command called from script";
@@ -101,6 +122,7 @@ private:
 
     ProgramRun& program_;
     Scripts::Running& running_;
+    std::optional<MonotonicTime> timed_from_;
     bool is_read_only_ = false;
     bool ignores_memory_limit_ = false;
     std::size_t log_lines_ = 0;

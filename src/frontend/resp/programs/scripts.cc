@@ -26,6 +26,8 @@ enum class ScriptRequest : std::uint8_t {
 constexpr Duration kMissingFor = std::chrono::seconds(1);
 constexpr std::size_t kMissingCountMax = 1024;
 constexpr std::size_t kIdleInterpretersMax = 2;
+// Up to this size, a script runs whatever others use.
+constexpr std::size_t kSmallScriptBytesMax = 1U << 20U;
 // Scripts that end within a turn still run while the server stops.
 constexpr Duration kStoppingScriptTimeout = std::chrono::milliseconds(100);
 
@@ -71,19 +73,29 @@ Scripts::Running::Running(Scripts& scripts)
         interpreter_ = std::move(scripts_.idle_.back());
         scripts_.idle_.pop_back();
     }
+    bytes_before_ = interpreter_->memory_bytes();
 }
 
 Scripts::Running::~Running() {
     --scripts_.running_count_;
+    scripts_.running_bytes_ -= bytes_;
     if (scripts_.idle_.size() < kIdleInterpretersMax) {
         scripts_.idle_.push_back(std::move(interpreter_));
     }
 }
 
-std::string Scripts::Running::find_reason_to_stop() const {
+std::string Scripts::Running::find_reason_to_stop(std::size_t other_bytes) {
     const Duration spent = scripts_.hub_.env().clock.now() - began_;
     const Duration timeout = scripts_.hub_.options().script_timeout;
-    if (scripts_.kill_count_ != kills_before_) {
+    const std::size_t bytes_of_others = scripts_.running_bytes_ - bytes_;
+    bytes_ = std::max(interpreter_->memory_bytes(), bytes_before_) - bytes_before_ + other_bytes;
+    scripts_.running_bytes_ = bytes_of_others + bytes_;
+    if (const std::size_t limit = scripts_.hub_.options().script_bytes_max;
+        bytes_of_others > limit && bytes_ > kSmallScriptBytesMax) {
+        return "BUSY other scripts use too much memory (resp.script_bytes_max); none of this "
+               "script's writes was kept, try again";
+    }
+    if (is_killed()) {
         return "ERR Script killed by user with SCRIPT KILL...";
     }
     if (spent >= timeout) {

@@ -35,14 +35,17 @@ public:
         ~Running();
 
         [[nodiscard]] script::Interpreter& interpreter() { return *interpreter_; }
-        // Empty while it may go on. Otherwise the error.
-        [[nodiscard]] std::string find_reason_to_stop() const;
+        // Empty while it may go on. Otherwise the error. `other_bytes` is its memory outside Lua.
+        [[nodiscard]] std::string find_reason_to_stop(std::size_t other_bytes = 0);
+        [[nodiscard]] bool is_killed() const { return scripts_.kill_count_ != kills_before_; }
 
     private:
         Scripts& scripts_;
         std::unique_ptr<script::Interpreter> interpreter_;
         const MonotonicTime began_;
         const std::uint64_t kills_before_;
+        std::size_t bytes_before_ = 0;  // of the interpreter
+        std::size_t bytes_ = 0;         // its part of running_bytes_
     };
 
     explicit Scripts(Hub& hub) : hub_(hub) {}
@@ -75,6 +78,7 @@ private:
     std::map<std::string, MonotonicTime, std::less<>> missing_until_;
     std::vector<std::unique_ptr<script::Interpreter>> idle_;
     std::size_t running_count_ = 0;
+    std::size_t running_bytes_ = 0;
     std::uint64_t kill_count_ = 0;
     bool is_stopping_ = false;
 };

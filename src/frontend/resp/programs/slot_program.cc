@@ -27,6 +27,13 @@ std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& conte
 
 }  // namespace
 
+void publish_item(Hub& hub, ByteView item) {
+    Decoder from(item);
+    const bool is_sharded = from.fixed<std::uint8_t>() != 0;
+    const ByteView channel = from.length_prefixed();
+    hub.publish_later(is_sharded, channel, from.rest());
+}
+
 // ---- the way there ----
 
 Status SlotProgram::begin() {
@@ -58,6 +65,7 @@ Status SlotProgram::begin() {
     sender = client.id();
     session = client.reads().session;
     program_trace = slot_.trace;
+    lane.reset();
     request = {};
     next_step_ = 0;
     return {};
@@ -83,16 +91,19 @@ std::vector<Bytes> SlotProgram::named_keys() const {
     return keys;
 }
 
-void SlotProgram::submit(const kv::ShardHandle& shard) {
+std::uint8_t SlotProgram::submit(const kv::ShardHandle& shard) {
     if (request.is_set()) {
         fingerprint = request_fingerprint(program, caller_);
     }
+    const Status taken =
+        shard != nullptr ? hub_.access().submit_program(slot_.keyspace, shard, this) : Status();
+    const std::uint8_t its_lane = lane.value_or(0);
     if (shard == nullptr) {
         async::spawn(run_across());
-    } else if (const Status taken = hub_.access().submit_program(slot_.keyspace, shard, this);
-               !taken.ok()) {
+    } else if (!taken.ok()) {
         on_program_failed(taken);
     }
+    return its_lane;
 }
 
 async::Task<void> SlotProgram::run_across() {
@@ -157,6 +168,14 @@ void SlotProgram::on_program_failed(const Status& why) {
 
 void SlotProgram::on_reply(ByteView reply) {
     bool is_answered = false;
+    if (slot_.transaction != nullptr) {
+        const std::deque<TransactionStep>& steps = slot_.transaction->steps();
+        const auto publishes = [](const TransactionStep& step) {
+            return step.spec->permission == Permission::kPublish;
+        };
+        first_publish_ =
+            static_cast<std::size_t>(std::ranges::find_if(steps, publishes) - steps.begin());
+    }
     Decoder items(reply);
     while (const auto item = items.at_end() ? std::nullopt : take_item(items)) {
         is_answered = take(item->first, item->second) || is_answered;
@@ -187,12 +206,7 @@ bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
         case ReplyItem::kUsed:
             take_permission_item(kind, bytes);
             return kind == ReplyItem::kRefused;
-        case ReplyItem::kMessage: {
-            const bool is_sharded = from.fixed<std::uint8_t>() != 0;
-            const ByteView channel = from.length_prefixed();
-            hub_.publish_later(is_sharded, channel, from.rest());
-            return false;
-        }
+        case ReplyItem::kMessage: take_message(bytes); return false;
         case ReplyItem::kLookups:
             hub_.statistics().hits += from.varint();
             hub_.statistics().misses += from.varint();
@@ -225,6 +239,19 @@ void SlotProgram::take_permission_item(ReplyItem kind, ByteView bytes) {
     if (kind == ReplyItem::kRefused) {
         slot_.answer.reply.status(why);
     }
+}
+
+void SlotProgram::take_message(ByteView item) {
+    if (slot_.transaction != nullptr && next_step_ > 0) {
+        std::deque<TransactionStep>& steps = slot_.transaction->steps();
+        const auto step =
+            steps.begin() + static_cast<std::ptrdiff_t>(std::min(next_step_, steps.size()) - 1);
+        if (static_cast<std::size_t>(step - steps.begin()) > first_publish_) {
+            step->messages.emplace_back(item);
+            return;
+        }
+    }
+    publish_item(hub_, item);
 }
 
 void SlotProgram::take_reply(ByteView reply) {

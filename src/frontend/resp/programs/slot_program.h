@@ -23,8 +23,8 @@ public:
     Status begin();
     void add(Arguments arguments) { put_program_command(program, arguments); }
     // Each of these three finishes the slot, perhaps within the call.
-    // `shard` is null if the program needs several.
-    void submit(const kv::ShardHandle& shard);
+    // `shard` is null if the program needs several. Returns: the lane in which others can follow it.
+    std::uint8_t submit(const kv::ShardHandle& shard);
     // For a read of collections. It goes to the leader only if this node has no replica.
     async::Task<void> read();
     void on_program_failed(const Status& why) override;
@@ -39,13 +39,18 @@ private:
     // Returns: whether it is the reply of the whole program.
     bool take(ReplyItem kind, ByteView bytes);
     void take_permission_item(ReplyItem kind, ByteView bytes);
+    void take_message(ByteView item);
     void take_reply(ByteView reply);
     void end();
 
     Hub& hub_;
     Slot& slot_;
-    kv::CallContext caller_;     // for the audit log; the connection may close first
-    std::size_t next_step_ = 0;  // of the transaction
+    kv::CallContext caller_;         // for the audit log; the connection may close first
+    std::size_t next_step_ = 0;      // of the transaction
+    std::size_t first_publish_ = 0;  // its first step that is a PUBLISH, or its size
 };
+
+// Sends the message of an item of kind kMessage.
+void publish_item(Hub& hub, ByteView item);
 
 }  // namespace kvstore::resp

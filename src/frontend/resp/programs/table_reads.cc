@@ -14,6 +14,8 @@ namespace {
 
 // One step of a scan visits at most so many, whatever COUNT says.
 constexpr std::int64_t kScannedElementsMax = 100'000;
+// With repeats, the size of the collection does not bound the work.
+constexpr std::uint64_t kRepeatedPicksMax = 1'000'000;
 // The defaults of Redis.
 constexpr std::size_t kListpackElementsMax = 128;
 constexpr std::size_t kListpackBytesMax = 64;
@@ -123,6 +125,11 @@ void pick_randomly(TableCall& call,
             take(element);
             return call.keep_running();
         });
+        return;
+    }
+    if (count < 0 && wanted > kRepeatedPicksMax) {
+        call.fail("ERR value is out of range, a negative count picks at most " +
+                  std::to_string(kRepeatedPicksMax) + " elements; use several calls");
         return;
     }
     begin(wanted);
