@@ -393,9 +393,10 @@ void Clients::send(Client& client, Member& member, Deed deed) {
     client.host->spawn(client.remote->call({.host = member.name, .port = port}, attempt));
 }
 
-// Who writes counts by one clock, and who reads by another; in milliseconds.
+// The writer's node and the reader's have different clocks. A leader's time is rounded down to
+// milliseconds twice: when it begins to count, and for each stamp.
 Duration Clients::doubt() const {
-    return 2 * plan_.skew_max + std::chrono::milliseconds(1);
+    return 2 * plan_.skew_max + std::chrono::milliseconds(2);
 }
 
 void Clients::record(Ticket ticket, Answer answer) {

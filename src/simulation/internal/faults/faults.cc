@@ -491,12 +491,18 @@ void Faults::send_away(FaultKind kind, Duration span) {
     }
 }
 
+// While a dead voter is replaced, its shards have two voters, and the loss of either is one fault
+// more than three replicas survive.
+bool Faults::may_lose_data(const Member* member) const {
+    return member != nullptr && fleet_.all_up() && !is_needed(*member);
+}
+
 // A machine that is never seen again, nor its disk.
 void Faults::lose_one(FaultKind kind) {
     const bool is_regret = kind == FaultKind::kJoinRegret;
     Member* const member = choose(is_regret ? &Member::is_new : &Member::has_sound_disk);
     std::uint32_t& left = is_regret ? regrets_left_ : disks_left_;
-    if (member == nullptr || left == 0 || !fleet_.all_up() || (is_regret && is_needed(*member))) {
+    if (left == 0 || !may_lose_data(member)) {
         return;
     }
     --left;

@@ -101,7 +101,7 @@ void Faults::spoil_disk(FaultKind kind, Duration span) {
 // because the damage shows only when a start reads the files from the device.
 void Faults::spoil_writes(FaultKind kind) {
     Member* const member = choose(&Member::has_sound_disk);
-    if (member == nullptr || disks_left_ == 0 || !fleet_.all_up()) {
+    if (disks_left_ == 0 || !may_lose_data(member)) {
         return;
     }
     --disks_left_;
@@ -198,7 +198,7 @@ void Faults::work_on_stopped(Member& member, Duration span, Callback<void()> wor
 // log that was not ended looks like one half written when a bit of it flips.
 void Faults::replace_disk(FaultKind kind, Duration span) {
     Member* const member = choose(&Member::has_sound_disk);
-    if (member == nullptr || disks_left_ == 0 || !fleet_.all_up()) {
+    if (disks_left_ == 0 || !may_lose_data(member)) {
         return;
     }
     --disks_left_;
@@ -248,7 +248,8 @@ void Faults::damage_files(FaultKind kind, Member& member) {
 // this may lose as much as an empty disk.
 void Faults::hide_folder(Duration span) {
     Member* const member = choose(&Member::has_sound_disk);
-    if (member == nullptr || member->is_folder_hidden || disks_left_ == 0 || !fleet_.all_up()) {
+    if (member == nullptr || member->is_folder_hidden || disks_left_ == 0 ||
+        !may_lose_data(member)) {
         return;
     }
     --disks_left_;
@@ -282,7 +283,7 @@ void Faults::bring_back_folder(Member& member) {
 // The disk is as it was some seconds ago: somebody restored a copy.
 void Faults::set_back(Duration span) {
     Member* const member = choose(&Member::has_sound_disk);
-    if (member == nullptr || disks_left_ == 0 || !fleet_.all_up()) {
+    if (disks_left_ == 0 || !may_lose_data(member)) {
         return;
     }
     --disks_left_;
