@@ -31,6 +31,7 @@ public:
     void run(ByteView /*program*/, mvcc::Workspace& workspace, Bytes& /*reply*/) override {
         work_(workspace);
     }
+    [[nodiscard]] ByteView likely_key(ByteView /*program*/) const override { return {}; }
     async::Gate& gate() override { return core_.gate(); }
     [[nodiscard]] std::vector<Bytes> named_keys() const override { return {Bytes(key_)}; }
     // Only a submitted program is told.
