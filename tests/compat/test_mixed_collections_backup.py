@@ -33,7 +33,7 @@ class MixedCollectionsBackup(MixedClusterTestCase):
         self.eventually(lambda: self.upgrade(nodes[0])["done"])
         self.assertEqual(restore()["state"], "done")
         with nodes[0].redis() as client:
-            self.assertEqual(client("HGET", "h", "field"), b"value")
+            self.assertEqual(self.eventually(lambda: client("HGET", "h", "field")), b"value")
 
 
 if __name__ == "__main__":
