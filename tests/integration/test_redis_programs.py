@@ -262,6 +262,16 @@ class ScriptsOnClusters(ScriptCase):
         # Client libraries answer NOSCRIPT in this way.
         self.assertEqual(redis.pipeline([("SCRIPT", "LOAD", INCREMENT), ("EVALSHA", sha, 1, "counter")]), [sha, 2])
 
+    def test_a_script_that_was_missing_is_found_once_another_node_has_it(self):
+        entry, other, _ = self.led_cluster()
+        redis, script = self.client(entry), "return 7"
+        self.cli(entry, "keyspace", "create", "redis/1", "--split-at", "n")
+        sha = hashlib.sha1(script.encode()).hexdigest()
+        across = self.client(other, 1)
+        self.assertRaisesRegex(RedisError, "^NOSCRIPT", across, "EVALSHA", sha, 2, "a", "z")
+
+        self.assertEqual([redis("EVAL", script, 0), across("EVALSHA", sha, 2, "a", "z")], [7, 7])
+
     def test_scripts_and_transactions_over_shards_are_atomic(self):
         nodes = self.cluster(3, "--default-engine", "memory")
         self.cli(nodes[0], "keyspace", "create", "redis/1", "--split-at", "g,n,t")

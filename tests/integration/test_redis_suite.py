@@ -58,6 +58,8 @@ START_SECONDS = 20
 
 # Begins a line of the list that is about a cluster alone.
 ON_CLUSTER = "on a cluster: "
+# The same for a database of several shards. Such a test is not run there.
+WITH_SHARDS = "with shards: "
 # Begins a line about a test that is not run, because its failure would disturb the tests after it.
 NOT_RUN = "not run: "
 # The fewest tests that the files hold; fewer means that the suite did not run to its end.
@@ -151,7 +153,7 @@ def parse_results(text):
 class SuiteCase(unittest.TestCase):
     """The server lives as long as one test; data is in a folder of its own."""
 
-    left_out = SLOW_TESTS
+    left_out = [] if LONG else SLOW_TESTS
 
     @classmethod
     def setUpClass(cls):
@@ -219,14 +221,14 @@ class SuiteCase(unittest.TestCase):
                 server.kill()
                 server.wait()
 
-    def run_suite(self, port, files, in_database_0=True):
+    def run_suite(self, port, files, in_database_0=True, skipped=()):
         """Otherwise the suite works in database 9. The same tests run."""
         words = ["./runtest", "--host", "127.0.0.1", "--port", str(port)]
         # The suite listens 32 below its base port. By default that may be the port of another test.
         words += ["--baseport", str(free_ports(1)[0] + 32)]
         words += ["--singledb"] if in_database_0 else []
         words += ["--ignore-encoding", "--ignore-digest", "--durable", "--tags", TAGS + " -singledb:skip"]
-        for name in [*self.left_out, *(name for _file, name in read_exceptions(NOT_RUN))]:
+        for name in [*self.left_out, *(name for _file, name in [*read_exceptions(NOT_RUN), *skipped])]:
             words += ["--skiptest", name]
         for file in files:
             words += ["--single", file]
@@ -269,7 +271,8 @@ class SuiteCase(unittest.TestCase):
         holder = self.server_holder()
         node = holder.started("--default-engine", "memory", "--durability", "memory")
         holder.cli(node, "keyspace", "create", "redis/9", "--split-at", SPLITS)
-        self.judge(self.run_suite(node.resp_port, files, in_database_0=False), files)
+        text = self.run_suite(node.resp_port, files, in_database_0=False, skipped=read_exceptions(WITH_SHARDS))
+        self.judge(text, files)
 
     def check_on_cluster(self, is_wanted, files):
         """Through one node of three, chosen when all of them serve."""

@@ -1,6 +1,7 @@
 """The long forms of the tests of scripts, hashes and sets. `./dev ci redis` runs them.
 
     KVSTORE_COMMANDS=N    commands of each of the four differential tests (50,000 by default)
+    KVSTORE_LONG=1        also the slowest tests of the upstream suite
     KVSTORE_FIELDS=N      fields of the large hash (ten million by default)
 """
 
@@ -23,8 +24,6 @@ ALL_FILES = FILES + PROGRAM_FILES
 
 
 class UpstreamSuite(SuiteCase):
-    left_out = []
-
     def test_one_node(self):
         self.check("always", ALL_FILES)
 

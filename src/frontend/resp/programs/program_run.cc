@@ -49,6 +49,9 @@ void ProgramRun::run(Bytes& reply) {
     if (workspace_.has_stopped()) {
         return;
     }
+    for (const std::string& sha : missing_scripts_) {
+        hub_.scripts().forget_missing(sha);
+    }
     if (workspace_.is_too_large()) {
         failure_ = "ERR the request reads and writes more than " +
                    std::to_string(mvcc::Workspace::kBytesMax) +

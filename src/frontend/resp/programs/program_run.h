@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "access/portable_rights.h"
 #include "frontend/resp/command.h"
@@ -64,6 +65,7 @@ public:
     // ---- for scripts ----
 
     [[nodiscard]] bool is_memory_full();
+    void note_missing_script(std::string sha) { missing_scripts_.push_back(std::move(sha)); }
     // Appends the reply of a command that a script calls. Requires: the arity suits.
     void run_for_script(const CommandSpec& spec, Arguments arguments, ReplyWriter reply);
 
@@ -94,6 +96,7 @@ private:
     Bytes messages_;  // items of the command that runs
     Bytes notes_;     // items that follow all replies
     std::set<std::pair<security::Verb, Bytes>> audited_;
+    std::vector<std::string> missing_scripts_;
     std::size_t denial_count_ = 0;
     std::uint64_t hits_ = 0;
     std::uint64_t misses_ = 0;

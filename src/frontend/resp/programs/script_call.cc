@@ -162,6 +162,7 @@ Outcome run_script(Call& call, const ScriptCall& script) {
         script.is_sha ? lower_case(script.script) : script::sha1_hex(script.script);
     const ScriptCache::Text cached = script.is_sha ? find_text(program, sha) : nullptr;
     if (script.is_sha && (cached == nullptr || program.is_over())) {
+        program.note_missing_script(sha);
         return call.fail(kNoScript);
     }
     Scripts::Running running(scripts);

@@ -53,6 +53,8 @@ public:
     [[nodiscard]] ScriptCache& texts() { return texts_; }
     // Whether fetch() has just failed to find it.
     [[nodiscard]] bool is_missing(std::string_view sha) const;
+    // A program has reported that. The next one asks again, since an EVAL may bring the text.
+    void forget_missing(const std::string& sha) { missing_until_.erase(sha); }
     // Asks all cores of all nodes for a text.
     async::Task<void> fetch(std::string sha);
 
