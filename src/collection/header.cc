@@ -25,6 +25,9 @@ std::string_view event_name(Event event) {
 }
 
 std::uint64_t id_of(ByteView header) noexcept {
+    if (header.empty() || (static_cast<std::uint8_t>(header.front()) & kHasIdFlag) == 0) {
+        return 0;
+    }
     const std::optional<Header> decoded = decode_header(header);
     return decoded ? decoded->paging.id : 0;
 }

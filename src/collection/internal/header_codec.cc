@@ -10,7 +10,6 @@ namespace kvstore::collection {
 namespace {
 
 constexpr std::uint8_t kTableFormat = 0x01;
-constexpr std::uint8_t kHasIdFlag = 0x80;
 constexpr std::size_t kPrefixBytesMax = 1 + 8 + 8;
 constexpr std::size_t kTrailerBytesMax = (2 * kVarintBytesMax) + 8 + (kEventRunsMax * 6) + 1;
 constexpr std::uint32_t kEventCountMax = std::numeric_limits<std::uint32_t>::max();

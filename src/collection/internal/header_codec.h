@@ -12,6 +12,9 @@
 
 namespace kvstore::collection {
 
+// In the first byte of a header.
+inline constexpr std::uint8_t kHasIdFlag = 0x80;
+
 inline constexpr std::size_t kEventRunsMax = 8;
 // Of lengths and page numbers in a header. It is so far from overflow that adding needs no check.
 inline constexpr std::uint64_t kNumberMax = std::uint64_t{1} << 62U;

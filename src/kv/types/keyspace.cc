@@ -97,16 +97,25 @@ Status Keyspace::require(Capability capability,
                : Status(Code::kUnimplemented, std::string(what) + " needs a quorum keyspace");
 }
 
-const ShardHandle& Keyspace::find_among_several(ByteView key) const {
-    KVSTORE_ASSERT(!shards_.empty());
-    Bytes owner;
-    if (mvcc::is_page_key(key)) [[unlikely]] {
-        key = owner = mvcc::owner_of(key);
-    }
+namespace {
+
+const ShardHandle& find_by_range(const std::vector<ShardHandle>& shards, ByteView key) {
     const auto after = std::ranges::upper_bound(
-        shards_, key, {}, [](const ShardHandle& shard) { return ByteView(shard->range_start()); });
-    KVSTORE_ASSERT(after != shards_.begin());
+        shards, key, {}, [](const ShardHandle& shard) { return ByteView(shard->range_start()); });
+    KVSTORE_ASSERT(after != shards.begin());
     return *std::prev(after);
+}
+
+// Not inlined, so that other keys do not pay for its buffer.
+[[gnu::noinline]] const ShardHandle& find_by_owner(const std::vector<ShardHandle>& shards,
+                                                   ByteView page_key) {
+    return find_by_range(shards, mvcc::owner_of(page_key));
+}
+
+}  // namespace
+
+const ShardHandle& Keyspace::find_among_several(ByteView key) const {
+    return mvcc::is_page_key(key) ? find_by_owner(shards_, key) : find_by_range(shards_, key);
 }
 
 std::vector<ShardHandle> Keyspace::overlapping(ByteView from, ByteView to) const {

@@ -153,7 +153,7 @@ std::string wrong_time(Call& call, ByteView text, TimeForm form, Operation& oper
         return std::string(kNotAnInteger);
     }
     const bool suits = *number > 0 && set_end(operation, *number, form, call.now_ms());
-    return suits ? "" : invalid_expiry_text(call);
+    return suits ? std::string() : invalid_expiry_text(call);
 }
 
 // Of GETEX, which looks at the time only where there is a key.
