@@ -54,7 +54,7 @@ class ProgramTestCase(ClusterTestCase):
             self.assertEqual(redis("HMGET", "large", *fields), list(values))
             script = "return redis.call('hmget', 'large', unpack(ARGV))"
             self.assertEqual(redis("EVAL", script, 0, *fields), list(values))
-            return metric(node, "kvstore_storage_cold_reads_total") > 0
+            return bool(metric(node, "kvstore_storage_cold_reads_total") > 0)
 
         self.eventually(is_read_from_disk)
         cursor, scanned = None, 0
