@@ -78,6 +78,13 @@ Status Admission::check_limits(const mvcc::Operation& operation) const {
                 "the key begins with the 16 bytes that are reserved for the pages of large hashes "
                 "and sets; use another key"};
     }
+    // An older leader could not decode it.
+    if (operation.condition.kind == mvcc::ConditionKind::kAbsentOrValueNot &&
+        core_.level() < mvcc::kCollectionLevel) [[unlikely]] {
+        return {Code::kUnimplemented,
+                "IFNE needs cluster version 3; upgrade all nodes, then finalize the upgrade with "
+                "`kvstore cluster upgrade`"};
+    }
     const std::size_t key_bytes_max = core_.limits().key_bytes_max;
     KVSTORE_TRY_OK(check_value(operation.condition.value));
     switch (mvcc::traits_of(operation.kind).target) {
