@@ -40,6 +40,7 @@ SUBJECTS = {
     "Requests and connections": ("request", "http_", "resp_", "client_", "tls_"),
     "Cluster and shards": ("cluster_", "shards_", "clock_"),
     "Raft replication": ("raft_", "replication_"),
+    "Scripts and collections": ("program",),
     "Quorum keyspaces": ("quorum_",),
     "Traffic between nodes": ("rpc_",),
     "Storage": ("storage_", "disk_"),
