@@ -635,7 +635,7 @@ TEST_F(SimulatedBackupsOfHashes, ARestoreHasThePagesOfItsKeysAndCountsNone) {
     EXPECT_EQ(page_owners(part), std::set<Bytes>{"z-in-changes"});
 
     EXPECT_EQ(job({.kind = JobKind::kVerify}), Code::kOk);
-    EXPECT_EQ(ended_.key_count, 2U);
+    EXPECT_EQ(ended_.key_count, 2U + 2U + 1U);  // the two copies are backed up too
 }
 
 TEST_F(SimulatedBackupsOfHashes, AnErasureRemovesPagesFromTheShardAndFromEveryRestore) {
