@@ -11,7 +11,8 @@
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
 #include "frontend/resp/programs/table_reads.h"
-#include "frontend/resp/rdb_string.h"
+#include "rdb/payload_reader.h"
+#include "rdb/payload_writer.h"
 
 namespace kvstore::resp {
 namespace {
@@ -190,7 +191,7 @@ std::optional<std::size_t> wrong_restore(const Call& call, std::optional<std::in
     if (*ttl < 0) {
         return 1;
     }
-    return dump_is_sound(call[3]) ? std::nullopt : std::optional<std::size_t>(2);
+    return rdb::has_valid_checksum(call[3]) ? std::nullopt : std::optional<std::size_t>(2);
 }
 
 // Returns: the error; empty when `options` are right.
@@ -298,7 +299,21 @@ Outcome dump(Call& call, const mvcc::Record& record) {
     if (mvcc::is_collection(record.kind)) {
         return call.fail("ERR DUMP of a hash or set is not supported; use `kvstore export`");
     }
-    return call.bulk(dump_string(record.value));
+    return call.bulk(rdb::dump_string(record.value));
+}
+
+Result<Bytes> restore_string(ByteView payload) {
+    auto reader = rdb::PayloadReader::open(payload);
+    if (!reader.ok() || reader->type() != rdb::Type::kString) {
+        return Status(Code::kUnimplemented, "only strings can be restored");
+    }
+    if (const auto item = reader->next_item(); item.ok()) {
+        Bytes value(std::get<rdb::Element>(**item).value);
+        if (reader->next_item().ok()) {  // nothing follows the string
+            return value;
+        }
+    }
+    return Status(Code::kInvalidArgument, "Bad data format");
 }
 
 Outcome restore_command(Call& call) {

@@ -1,0 +1,1 @@
+kvstore_module(rdb DEPS base EXTERNAL isal)
