@@ -264,6 +264,7 @@ async::Task<Result<std::optional<kv::ElementPage>>> Access::scan_elements(
         authorizer_.authorize(context, *keyspace, Verb::kRead, std::span(&scan->key, 1)));
     KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a hash or set"));
     KVSTORE_CO_TRY_OK(check_limits({.key = scan->key}));
+    note_cache_read(*keyspace, scan->key);
     co_return co_await kv::scan_elements(
         &kv_.shard_reader(), &writes_, std::move(context), std::move(keyspace), scan);
 }

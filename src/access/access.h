@@ -59,6 +59,12 @@ public:
     Status check_limits(const mvcc::Operation& operation) const {
         return kv_.admission().check_limits(operation);
     }
+    // A cache then keeps the key longer. Requires: a client has just been allowed to read it.
+    void note_cache_read(const kv::Keyspace& keyspace, ByteView key) {
+        if (keyspace.has_cache_policy()) [[unlikely]] {
+            kv_.shard_reader().cache_reads().note(keyspace, key);
+        }
+    }
     [[nodiscard]] kv::KeyspaceHandle find_keyspace(std::string_view name) const {
         return kv_.keyspaces().find(name);
     }

@@ -153,6 +153,11 @@ replication::ProgramSite Kv::program_site(ShardId id) {
     return {.runner = programs_.runner(), .from = shard->range_start(), .to = shard->range_end()};
 }
 
+mvcc::CacheOptions Kv::cache_options(ShardId id) {
+    const ShardHandle shard = is_open() ? keyspaces().find_shard(id) : nullptr;
+    return shard != nullptr ? shard->cache() : mvcc::CacheOptions();
+}
+
 Revision Kv::history_floor(ShardId id, std::uint64_t bytes) {
     // While it opens, it has not read the floors yet.
     return !is_home() || is_open() ? kv::history_floor(*view(), id, bytes) : Revision();

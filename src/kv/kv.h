@@ -108,6 +108,7 @@ private:
     void tend_ledger(ShardId id) override;
     Revision history_floor(ShardId id, std::uint64_t bytes) override;
     replication::ProgramSite program_site(ShardId id) override;
+    mvcc::CacheOptions cache_options(ShardId id) override;
 
     Kv& home_;
     Admission admission_{*this, is_home() ? nullptr : &home_.admission_};

@@ -17,7 +17,7 @@ Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
       writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 30> kKinds = {{
+    static constexpr std::array<Kind, 32> kKinds = {{
         {},
         {.handler = &Applier::get_and_note_clock, .on_one_key = true},
         {.handler = &Applier::put_if_leased, .on_one_key = true},
@@ -48,8 +48,10 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::reopen},
         {.handler = &Applier::refuse_unlogged},
         {.handler = &Applier::edit, .on_one_key = true},
+        {},
+        {.handler = &Applier::evict},
     }};
-    static_assert(kKinds.size() == kOperationTraits.size() + 1);
+    static_assert(kKinds.size() == static_cast<std::size_t>(kOperationTraits.back().kind) + 1);
     const auto at = static_cast<std::size_t>(kind);
     KVSTORE_ASSERT(at < kKinds.size());
     KVSTORE_ASSERT(kKinds[at].handler != nullptr);

@@ -115,6 +115,26 @@ Status Applier::expire(const Operation& operation) {
     return {};
 }
 
+Status Applier::evict(const Operation& operation) {
+    KVSTORE_TRY_OK(writer_.look_up(operation.key, found_));
+    result_.had_previous = found_.present;
+    if (!found_.exists || found_.record.kind == ValueKind::kPage || is_locked(operation.key) ||
+        found_.record.mod_revision != operation.condition.revision) {
+        refuse(Code::kConflict);
+        return {};
+    }
+    if (!found_.present) {
+        writer_.erase(operation.key, found_, Change::Kind::kExpire);
+    } else {
+        writer_.erase(operation.key, found_, Change::Kind::kDelete, Change::Cause::kEvicted);
+        if (ShardCache* const cache = writer_.cache()) {
+            ++cache->evicted_count;
+        }
+    }
+    result_.changed = true;
+    return {};
+}
+
 Status Applier::erase_range(const Operation& operation) {
     if (operation.condition.kind != ConditionKind::kNone) {
         KVSTORE_TRY(const bool admitted, admit(operation, operation.key));

@@ -31,7 +31,9 @@ struct Change {
         kSetExpiry = 10,
         kMovedTo = 11,
         kCopiedTo = 12,
-        kMovedFrom = 13,  // the only one of a delete
+        // These two are of a delete.
+        kMovedFrom = 13,
+        kEvicted = 14,  // by a cache
     };
 
     Kind kind = Kind::kPut;

@@ -145,6 +145,12 @@ struct Command {
     return traits_of(operation.kind).permission != Permission::kOperate && !notes_clock;
 }
 
+// Whether it deletes a key that programs can see, although it claims no lock.
+[[nodiscard]] constexpr bool deletes_unclaimed(const Operation& operation) noexcept {
+    return operation.kind == OperationKind::kDeleteLeased ||
+           operation.kind == OperationKind::kEvict;
+}
+
 // Whether it asks a leader to run programs.
 [[nodiscard]] inline bool is_batch(const Command& command) noexcept {
     return command.operations.size() == 1 && command.operations[0].kind == OperationKind::kRun;

@@ -55,6 +55,8 @@ enum class OperationKind : std::uint8_t {
     // Stores or deletes what a program has computed; `delta` is an Edit (programs/edit.h). With
     // ExpiryMode::kClear, expires_at_ms and lease are stored as they are.
     kEdit = 29,
+    // ---- of level 3, for caches (docs/internals/cache.md) ----
+    kEvict = 31,  // deletes `key` if its mod_revision is condition.revision and it is not locked
 };
 
 // What an operation works on.
@@ -137,6 +139,7 @@ inline constexpr auto kOperationTraits = [] {
         {kReopen,         kShard,   kOperate,   kNothing, Cause::kNone,           Level(2)},
         {kRun,            kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kEdit,           kKey,     kReadWrite, kRows,    Cause::kNone,           Level(3)},
+        {kEvict,          kKey,     kOperate,   kHistory, Cause::kNone,           Level(3)},
     });
     // clang-format on
 }();

@@ -91,10 +91,10 @@ std::pair<Change::Kind, Change::Cause> meaning_of(std::uint8_t filed_kind) {
                   storage::history::kChangeKindMax);
     static_assert(static_cast<std::uint8_t>(Change::Kind::kMark) == storage::history::kHeadingKind);
     const auto cause = static_cast<Change::Cause>(filed_kind);
-    if (cause < Change::Cause::kIncrement || cause > Change::Cause::kMovedFrom) {
+    if (cause < Change::Cause::kIncrement || cause > Change::Cause::kEvicted) {
         return {static_cast<Change::Kind>(filed_kind), Change::Cause::kNone};
     }
-    return {cause == Change::Cause::kMovedFrom ? Change::Kind::kDelete : Change::Kind::kPut, cause};
+    return {cause >= Change::Cause::kMovedFrom ? Change::Kind::kDelete : Change::Kind::kPut, cause};
 }
 
 // Narrows the range to about `count` keys of kCurrent.

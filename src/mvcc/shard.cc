@@ -178,6 +178,14 @@ std::uint64_t Shard::expired_count() const {
     return applier_->writer().expired_count();
 }
 
+ShardCache* Shard::cache() const {
+    return applier_->writer().cache();
+}
+
+void Shard::set_cache(std::shared_ptr<ShardCache> cache) {
+    applier_->writer().set_cache(std::move(cache));
+}
+
 Status Shard::note_applied(Index index, const Status& applied) {
     if (!applied.ok()) {
         return fail(applied.with_context("index " + std::to_string(index.value())));

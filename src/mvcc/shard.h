@@ -8,7 +8,6 @@
 //               "clock"                           -> its clock_ahead_ms, where that was ever said
 //               "hidden"                          -> its HiddenCounts, where it ever had pages
 //               "cleared"...                      -> deletes of all records that are being swept
-//
 //               "filed"                           -> the revision after which history is in files
 //               "~"...                            -> the ledger (ledger/ledger.h)
 //               "history"...                      -> of those files (storage/history/catalog.h)
@@ -46,6 +45,7 @@ class Applier;
 
 class PublishedState;
 struct Ledger;
+struct ShardCache;
 struct SweepSlice;
 
 // kConfigure with this history closes the shard for good: its keyspace was dropped. It is longer
@@ -270,6 +270,9 @@ public:
 
     // Records that have expired and went, here and since this object was made.
     [[nodiscard]] std::uint64_t expired_count() const;
+    // Null unless the shard is a cache. Writes keep its usage up to date.
+    [[nodiscard]] ShardCache* cache() const;
+    void set_cache(std::shared_ptr<ShardCache> cache);
 
     // A view for the functions below, also within a batch: one that is taken from the engine there
     // shows records that are newer than the state beside them.
@@ -305,19 +308,16 @@ public:
 
     // ---- what a leader proposes by itself ----
 
-    // When the first record expires; nullopt: none will. A hint: it may have been deleted
-    // meanwhile.
+    // When the first record expires; nullopt: none will. A hint: it may be deleted already.
     static Result<std::optional<std::uint64_t>> next_expiry_ms(storage::View* view);
     // Up to `count_max` records that have expired at `now_ms`, oldest first; fewer of large ones.
     // Behind them come pages whose drop marker has expired, and markers that have no pages left.
     static Result<std::vector<ExpiredKey>> expired(storage::View* view,
                                                    std::uint64_t now_ms,
                                                    std::size_t count_max);
-    // Keys whose end was named as a date, of about `count_max` that expire, from `from` on (empty:
-    // from the first).
+    // Keys whose end was named as a date, among about `count_max` that expire, from `from` on.
     static Result<DatedKeys> dated(storage::View* view, ByteView from, std::size_t count_max);
-    // The newest revision whose change is older than `before_ms`; history up to it may be
-    // compacted. Nullopt: nothing is that old.
+    // The newest revision whose change is older than `before_ms`; nullopt: none is that old.
     static Result<std::optional<Revision>> revision_before(storage::View* view,
                                                            std::uint64_t before_ms);
 

@@ -182,6 +182,9 @@ public:
         return 0;
     }
 
+    // Tells a cache that keys with these hash64() were read. Does nothing on another core.
+    virtual void note_cache_reads(std::span<const std::uint64_t> /*key_hashes*/) {}
+
     // Brings the records of these keys into memory, if the replica has evicted rows and they are
     // not too large. Returns: whether find() is likely to answer for all of them in this turn.
     virtual async::Task<bool> bring(const std::vector<Bytes>* /*keys*/) { co_return false; }

@@ -27,6 +27,7 @@
 #include "cluster/shard_actor.h"
 #include "env/env.h"
 #include "metrics/registry.h"
+#include "mvcc/cache/cache_options.h"
 #include "replication/group.h"
 #include "replication/node_clock.h"
 #include "replication/program_runner.h"
@@ -136,6 +137,8 @@ public:
     }
     // The replica on this core leads, and has programs to run.
     virtual ProgramSite program_site(ShardId /*shard*/) { return {}; }
+    // With the shard's share of the limit. Asked several times a second for each replica.
+    virtual mvcc::CacheOptions cache_options(ShardId /*shard*/) { return {}; }
 
 protected:
     ~AskServer() = default;
@@ -154,6 +157,9 @@ struct ShardStatistics {
     std::uint64_t elections_won = 0;  // by the replica here, since the start
     Status commits{};  // not ok: the replica here leads, and no majority stores its entries
     std::uint64_t lag_entries = 0;  // of the slowest follower, where the replica here leads
+    // Both are 0 unless the shard is a cache.
+    std::uint64_t cache_bytes = 0;
+    std::uint64_t cache_evicted_count = 0;
 };
 
 struct ReplicaStanding {

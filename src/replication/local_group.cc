@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "mvcc/cache/shard_cache.h"
 #include "mvcc/past.h"
 #include "replication/read_view.h"
 
@@ -70,6 +71,12 @@ storage::Lookup LocalGroup::find(ByteView key, std::uint64_t now_ms, mvcc::Recor
 std::size_t LocalGroup::find_all(std::span<const ByteView> keys,
                                  std::span<std::optional<mvcc::Record>> records) {
     return gate().is_closing() ? 0 : shard().find_all(keys, records);
+}
+
+void LocalGroup::note_cache_reads(std::span<const std::uint64_t> key_hashes) {
+    if (mvcc::ShardCache* const cache = has_replica() ? shard().cache() : nullptr) {
+        cache->note_reads(key_hashes, now_ms(), shard().state().key_count);
+    }
 }
 
 async::Task<Result<LoadedRecord>> LocalGroup::load(Bytes key, std::uint64_t now_ms, Bytes* stored) {

@@ -36,6 +36,7 @@ public:
     storage::Lookup find(ByteView key, std::uint64_t now_ms, mvcc::Record* record) override;
     std::size_t find_all(std::span<const ByteView> keys,
                          std::span<std::optional<mvcc::Record>> records) override;
+    void note_cache_reads(std::span<const std::uint64_t> key_hashes) override;
     async::Task<Result<LoadedRecord>> load(Bytes key, std::uint64_t now_ms, Bytes* stored) override;
     async::Task<bool> bring(const std::vector<Bytes>* keys) override;
     async::Task<Status> read(ViewWork work) override;

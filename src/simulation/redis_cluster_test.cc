@@ -208,6 +208,51 @@ private:
     sim::Host& desk_ = stage_->world.add_host("desk");
 };
 
+// The oldest keys are read through a follower, while new keys fill the cache several times. Then
+// the leader is cut off, and the load goes on.
+TEST_F(RedisCluster, ACacheKeepsItsLimitAndItsHotKeysOverALeaderChange) {
+    constexpr std::uint64_t kLimit = 20'000;  // about 100 keys
+    const std::string value(110, 'v');
+    kv::KeyspaceChange change;
+    change.cache_bytes_max = kLimit;
+    change.cache_policy = mvcc::CachePolicy::kAllKeysLru;
+    Member& first = leader();
+    ASSERT_TRUE(world()
+                    .block_on(*first.host, first.node->kv().catalog().change({}, "default", change))
+                    .ok());
+    world().run_for(seconds(1));
+    ask(*connect(first), "SET b old;SET c old;", 2);
+    std::size_t written = 0;
+    const auto run_load = [&](Member& through) {
+        const auto client = connect(through);
+        for (int round = 0; round < 15; ++round) {
+            EXPECT_THAT(ask(*client, "GET a;MGET b c;", 3), Each("old"));
+            world().run_for(milliseconds(200));
+            std::string writes;
+            for (int i = 0; i < 20; ++i) {
+                writes += "SET k" + std::to_string(++written) + " " + value + ";";
+            }
+            EXPECT_THAT(ask(*client, writes, 20), Each("+OK"));
+        }
+        world().run_for(seconds(1));
+        kv::Kv& kv = through.node->kv();
+        const std::uint64_t bytes =
+            kv::cache_totals(*kv.keyspaces().default_keyspace(), kv.host().statistics()).bytes;
+        EXPECT_LE(bytes, kLimit);
+        EXPECT_GT(bytes, kLimit * 9 / 10);
+    };
+
+    run_load(follower());
+    cut_off(first);
+    const Member& second = leader(&first);
+    world().run_for(seconds(1));
+    for (const auto& member : fleet().members()) {
+        if (member.get() != &first && member.get() != &second) {
+            run_load(*member);
+        }
+    }
+}
+
 TEST_F(RedisCluster, APipelineOfReadsWaitsForOneBarrier) {
     constexpr Duration kRoundTrip = milliseconds(40);
     for (const auto& from : fleet().members()) {

@@ -33,6 +33,7 @@ kvstore_storage_keys 0
 * A **summary** has `_sum`, `_count` and quantiles over the last one to two minutes. Quantiles cannot be aggregated.
 * The `kvstore_trace_` metrics exist only when [tracing]({OPERATE}/tracing.md) is enabled, and
   `kvstore_core_connections_moved_total` only when the node uses several [cores]({OPERATE}/cores.md).
+* The `kvstore_cache_` metrics exist only for keyspaces in cache mode.
 """
 
 # Each heading, with the prefixes of its metrics after `kvstore_`.
@@ -41,6 +42,7 @@ SUBJECTS = {
     "Cluster and shards": ("cluster_", "shards_", "clock_"),
     "Raft replication": ("raft_", "replication_"),
     "Scripts and collections": ("program",),
+    "Cache mode": ("cache_",),
     "Quorum keyspaces": ("quorum_",),
     "Traffic between nodes": ("rpc_",),
     "Storage": ("storage_", "disk_"),
@@ -113,6 +115,7 @@ class MetricsReference(ServerTestCase):
         collector = Collector()
         self.addCleanup(collector.close)
         node = self.started("--cores", "2", "--trace-endpoint", collector.url)
+        node.http("POST", "/v1/keyspaces", {"name": "cache", "max_memory_bytes": 1000})
         names = names_in_source()
 
         def scrape() -> str:

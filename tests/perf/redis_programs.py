@@ -1,4 +1,4 @@
-"""./dev bench redis: hashes and scripts without tuning flags, beside Redis with `appendfsync always`."""
+"""./dev bench redis: hashes, scripts and cache mode without tuning flags, beside Redis with `appendfsync always`."""
 
 # mypy: allow-untyped-calls
 import argparse
@@ -13,6 +13,7 @@ import run
 from installed import running, settle, verdict
 from peer_programs import install
 from peers import PEERS, cell, in_turn, store_of
+from redis_cache import cache
 from redis_tables import CLIENTS, KEYS
 from sections import REST_SECONDS
 from servers import Installed, Redis
@@ -111,7 +112,7 @@ def large(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
         yield speed_row(options, servers, "HINCRBY", command, LARGE_TARGET, pipeline=16, keys=count)
 
 
-SECTIONS = {"small": small, "large": large}
+SECTIONS = {"small": small, "large": large, "cache": cache}
 
 
 def main() -> int:

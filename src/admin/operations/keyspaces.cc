@@ -26,6 +26,10 @@ json::object keyspace_body(const kv::Keyspace& keyspace) {
         {"engine", info.options.engine == replication::EngineKind::kMemory ? "memory" : "lsm"},
         {"history", format_duration(info.options.history)},
         {"shards", std::move(shards)}};
+    if (const mvcc::CacheOptions& cache = info.options.cache; cache.is_on()) {
+        body["max_memory_bytes"] = cache.bytes_max;
+        body["eviction"] = mvcc::name_of(cache.policy);
+    }
     if (keyspace.has(kv::Capability::kQuorums)) {
         const quorum::Settings& settings = info.options.quorum;
         const std::uint32_t factor = info.options.replication_factor;
@@ -56,7 +60,7 @@ json::object ring_node_body(const kv::RingNodeFacts& node) {
 }
 
 // The settings that both a new and an existing keyspace accept.
-kv::KeyspaceChange settings_of(const Fields& fields) {
+Result<kv::KeyspaceChange> settings_of(const Fields& fields) {
     const auto count = [&fields](std::string_view name) {
         return static_cast<std::uint32_t>(fields.number(name).value_or(0));
     };
@@ -70,6 +74,10 @@ kv::KeyspaceChange settings_of(const Fields& fields) {
                      .virtual_nodes = count("virtual_nodes"),
                      .slices = count("slices"),
                      .grace_ms = fields.duration_ms("grace")};
+    change.cache_bytes_max = fields.number("max_memory_bytes");
+    if (const std::string policy = fields.text("eviction"); !policy.empty()) {
+        KVSTORE_TRY(change.cache_policy, parse_eviction(policy));
+    }
     return change;
 }
 
@@ -91,7 +99,9 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, kv::KeyspaceOptions
                                                  "w",
                                                  "virtual_nodes",
                                                  "slices",
-                                                 "grace"}));
+                                                 "grace",
+                                                 "max_memory_bytes",
+                                                 "eviction"}));
     } else if (!mode.empty() && mode != "strong") {
         return bad_request("'replication' must be strong or quorum");
     }
@@ -101,10 +111,11 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, kv::KeyspaceOptions
     } else if (!engine.empty()) {
         return bad_request("'engine' must be lsm or memory");
     }
-    const kv::KeyspaceChange settings = settings_of(fields);
+    KVSTORE_TRY(const kv::KeyspaceChange settings, settings_of(fields));
     options.history = settings.history.value_or(options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
+    options.cache = settings.applied_to(options.cache);
     return options;
 }
 
@@ -143,8 +154,9 @@ Reply run_get(Call* call) {
 
 Reply run_change(Call* call) {
     const Fields& fields = call->fields();
+    KVSTORE_CO_TRY(const kv::KeyspaceChange change, settings_of(fields));
     KVSTORE_CO_TRY(const kv::KeyspaceHandle changed,
-                   co_await change_keyspace(call, fields.text("name"), settings_of(fields)));
+                   co_await change_keyspace(call, fields.text("name"), change));
     co_return keyspace_body(*changed);
 }
 
@@ -185,6 +197,13 @@ constexpr Field setting(std::string_view name,
 }
 
 }  // namespace
+
+Result<mvcc::CachePolicy> parse_eviction(std::string_view name) {
+    if (const std::optional<mvcc::CachePolicy> policy = mvcc::parse_cache_policy(name)) {
+        return *policy;
+    }
+    return bad_request("'eviction' must be one of " + mvcc::list_cache_policies());
+}
 
 async::Task<std::vector<kv::KeyspaceHandle>> list_keyspaces(const Call* call) {
     access::Access& access = call->services().access;
@@ -258,6 +277,9 @@ std::vector<Operation> keyspace_operations() {
     constexpr Field kR = setting("r", kNumber, "quorum: replicas for a read", 1, UINT16_MAX);
     constexpr Field kW = setting("w", kNumber, "quorum: replicas for a write", 1, UINT16_MAX);
     constexpr Field kGrace = setting("grace", kDuration, "quorum: how long tombstones stay", 1000);
+    constexpr Field kMaxMemory = setting(
+        "max_memory_bytes", kNumber, "cache: the size limit; 0: none", 0, mvcc::kCacheBytesMax);
+    constexpr Field kEviction = setting("eviction", kText, "cache: which keys to delete");
     // clang-format off
     return {
         {.name = "listKeyspaces", .permission = kLogin, .handler = run_list,
@@ -268,6 +290,7 @@ std::vector<Operation> keyspace_operations() {
          .fields = {required({"name", kText, "its name"}),
                     setting("replication", kText, "strong or quorum"), kFactor,
                     setting("engine", kText, "lsm or memory"), kHistory, kR, kW, kGrace,
+                    kMaxMemory, kEviction,
                     setting("virtual_nodes", kNumber, "quorum: tokens per node", 1, UINT16_MAX),
                     setting("slices", kNumber, "quorum: slices per node", 1, UINT16_MAX),
                     {"split_at", kKeys, "strong: the keys at which further shards begin"}},
@@ -280,7 +303,8 @@ std::vector<Operation> keyspace_operations() {
         {.name = "changeKeyspace", .permission = kOperate, .handler = run_change,
          .route = "PATCH /v1/keyspaces/{name}", .command = "keyspace change",
          .help = "Change the settings of a keyspace",
-         .fields = {kName, kHistory, kFactor, kR, kW, kGrace}, .audits_details = true,
+         .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction},
+         .audits_details = true,
          .http = {.context = kTimeout}},
         {.name = "dropKeyspace", .permission = kOperate, .handler = run_drop,
          .route = "DELETE /v1/keyspaces/{name}", .command = "keyspace drop",

@@ -3,12 +3,16 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "admin/dispatch.h"
 #include "kv/quorum/ring_status.h"
 
 namespace kvstore::admin {
+
+// Errors: kInvalidArgument, which lists the policies.
+Result<mvcc::CachePolicy> parse_eviction(std::string_view name);
 
 // If the catalog cannot be read, these two return what this node knows.
 async::Task<std::vector<kv::KeyspaceHandle>> list_keyspaces(const Call* call);

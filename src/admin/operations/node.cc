@@ -13,23 +13,28 @@ bool may_read(const Call& call, std::string_view keyspace) {
 json::object replica_body(const kv::KeyspaceStatistics& keyspace) {
     const replication::ShardStatistics& shard = keyspace.shard;
     const auto& engine = shard.engine;
-    return {{"keyspace", keyspace.info.name},
-            {"shard", shard.description.id.value()},
-            {"keys", shard.state.key_count},
-            {"keys_with_expiry", shard.state.expiring_key_count},
-            {"revision", shard.state.revision.value()},
-            {"compacted_revision", shard.state.compacted_revision.value()},
-            {"applied_index", shard.applied.value()},
-            {"durable_index", shard.durable.value()},
-            // 64 bits: text.
-            {"digest", std::to_string(shard.state.digest)},
-            {"memory_bytes", engine.memory_bytes},
-            {"disk_bytes", engine.disk_bytes},
-            {"health", shard.health.ok() ? "ok" : shard.health.to_string()},
-            // Nodes by their numbers.
-            {"leader", shard.leader.value()},
-            {"voters", numbers_of(shard.voters)},
-            {"learners", numbers_of(shard.learners)}};
+    json::object body{{"keyspace", keyspace.info.name},
+                      {"shard", shard.description.id.value()},
+                      {"keys", shard.state.key_count},
+                      {"keys_with_expiry", shard.state.expiring_key_count},
+                      {"revision", shard.state.revision.value()},
+                      {"compacted_revision", shard.state.compacted_revision.value()},
+                      {"applied_index", shard.applied.value()},
+                      {"durable_index", shard.durable.value()},
+                      // 64 bits: text.
+                      {"digest", std::to_string(shard.state.digest)},
+                      {"memory_bytes", engine.memory_bytes},
+                      {"disk_bytes", engine.disk_bytes},
+                      {"health", shard.health.ok() ? "ok" : shard.health.to_string()},
+                      // Nodes by their numbers.
+                      {"leader", shard.leader.value()},
+                      {"voters", numbers_of(shard.voters)},
+                      {"learners", numbers_of(shard.learners)}};
+    if (keyspace.info.options.cache.is_on()) {
+        body["cache_bytes"] = shard.cache_bytes;
+        body["cache_evicted_keys"] = shard.cache_evicted_count;
+    }
+    return body;
 }
 
 json::array rings_body(const Call& call) {

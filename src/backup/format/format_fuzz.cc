@@ -24,7 +24,7 @@ void read_as_index(ByteView input) {
         (void)index->listing();
         (void)index->objects_of(index->open);
         index->expire(UINT64_MAX);
-        KVSTORE_ASSERT(ArchiveIndex::decode(encode_fields(*index)).ok());
+        KVSTORE_ASSERT(ArchiveIndex::decode(index->encode()).ok());
     }
 }
 

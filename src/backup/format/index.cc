@@ -12,6 +12,8 @@ auto* find_in(List& list, const Id& id, Member member) {
     return found != list.end() ? &*found : nullptr;
 }
 
+using TrailCaches = std::vector<std::pair<TrailId, mvcc::CacheOptions>>;
+
 // Whether its keyspace lives on, and has no later base that was proved.
 bool is_last_resort(const ArchiveIndex& index, const Base& base) {
     const auto is_same_keyspace = [keyspace =
@@ -240,9 +242,38 @@ BackupListing ArchiveIndex::listing() const {
     return shown;
 }
 
+Bytes ArchiveIndex::encode() const {
+    TrailCaches caches;
+    for (const Trail& trail : trails) {
+        if (trail.options.cache.is_on()) {
+            caches.emplace_back(trail.id, trail.options.cache);
+        }
+    }
+    Bytes content = encode_fields(*this);
+    if (!caches.empty()) {
+        put_field(content, caches);
+    }
+    return content;
+}
+
 Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
-    KVSTORE_TRY(ArchiveIndex index,
-                decode_fields<ArchiveIndex>(content, "the index of the backup"));
+    Decoder from(content);
+    ArchiveIndex index;
+    TrailCaches caches;
+    take_field(from, index);
+    if (!from.at_end()) {
+        take_field(from, caches);
+    }
+    if (!from.at_end()) {
+        return Status(Code::kCorruption, "the index of the backup is unreadable");
+    }
+    for (const auto& [id, cache] : caches) {
+        Trail* const trail = index.find(id);
+        if (trail == nullptr || !cache.is_valid()) {
+            return Status(Code::kCorruption, "the index of the backup is inconsistent");
+        }
+        trail->options.cache = cache;
+    }
     const auto is_possible = [](const Trail& trail) {
         using Engine = decltype(trail.options.engine);
         return (trail.is_quorum() ? trail.shards.size() == 1

@@ -287,6 +287,8 @@ struct ArchiveIndex {
     bool expire(std::uint64_t now_ms);
     [[nodiscard]] BackupListing listing() const;
 
+    // Its fields. If any trail is of a cache, a list of their ids and CacheOptions follows.
+    [[nodiscard]] Bytes encode() const;
     // Errors: kCorruption.
     static Result<ArchiveIndex> decode(ByteView content);
     static auto fields(auto& it) {

@@ -5,6 +5,7 @@
 
 #include <lz4.h>
 
+#include "backup/format/index.h"
 #include "backup/object_store.h"
 #include "base/coding.h"
 #include "crypto/aead.h"
@@ -36,6 +37,11 @@ std::string hex_number(std::uint64_t number) {
 }
 
 std::uint8_t format_of(ObjectKind kind, ByteView content) {
+    if (kind == ObjectKind::kIndex) {
+        // Format 1 has nothing behind the fields.
+        return decode_fields<ArchiveIndex>(content, "index").ok() ? kObjectFormat
+                                                                  : kCollectionsFormat;
+    }
     if (kind != ObjectKind::kBase && kind != ObjectKind::kChanges) {
         return kObjectFormat;
     }

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "backup/format/index.h"
 #include "mvcc/packed_rows.h"
 
 namespace kvstore::backup {
@@ -23,6 +24,21 @@ TEST(BackupObject, HasFormat2OnlyIfItHoldsACollectionOrAPage) {
 
         EXPECT_EQ(sealed.stored[kFormatOffset], kind == mvcc::ValueKind::kString ? 1 : 2);
         EXPECT_EQ(*open_object(sealed.ref, sealed.stored, {}), rows);
+    }
+}
+
+TEST(BackupObject, OfAnIndexHasFormat2OnlyIfItListsACache) {
+    constexpr std::size_t kFormatOffset = 7;
+    for (const std::uint64_t limit : {0U, 1000U}) {
+        ArchiveIndex index;
+        index.trails.push_back({.id = TrailId(3), .shards = {Trail::Shard()}});
+        index.trails.back().options.cache.bytes_max = limit;
+
+        const SealedObject sealed =
+            seal_object(ObjectKind::kIndex, {}, index.encode(), {}, Bytes(kObjectSaltSize, 's'));
+
+        EXPECT_EQ(sealed.stored[kFormatOffset], limit == 0 ? 1 : 2);
+        EXPECT_EQ(ArchiveIndex::decode(index.encode())->trails[0].options.cache.bytes_max, limit);
     }
 }
 

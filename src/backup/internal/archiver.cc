@@ -253,7 +253,7 @@ async::Task<Status> Archiver::commit() {
     aged_at_ += std::chrono::milliseconds(passed_ms);
     index_.age_ms += passed_ms;
     auto index = std::make_shared<const ArchiveIndex>(index_);
-    KVSTORE_CO_TRY(const ObjectRef ref, co_await put(ObjectKind::kIndex, encode_fields(*index)));
+    KVSTORE_CO_TRY(const ObjectRef ref, co_await put(ObjectKind::kIndex, index->encode()));
     if (plan_.file.empty()) {
         KVSTORE_CO_TRY_OK(co_await publish(ref, erasures));
     }

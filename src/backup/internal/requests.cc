@@ -200,7 +200,7 @@ async::Task<Result<std::string>> init_repository(Desk* desk,
             KVSTORE_CO_TRY(recovery_key, co_await add_key(desk, repository.get(), place));
         }
         KVSTORE_CO_TRY(loaded.ref,
-                       co_await repository->put(ObjectKind::kIndex, encode_fields(loaded.index)));
+                       co_await repository->put(ObjectKind::kIndex, loaded.index.encode()));
         KVSTORE_CO_TRY_OK(co_await repository->put_fixtures(loaded.index.cluster));
     }
     Desk::Edit adopt = [&](DeskRow& row) {

@@ -30,9 +30,10 @@ std::string shard_line(const json::object& shard) {
     const std::string what = is_ring ? "quorum, " + text_of(shard, "parts") + " parts"
                                      : "shard " + text_of(shard, "shard");
     const std::string revision = is_ring ? "" : ", revision " + text_of(shard, "revision");
+    const std::string cache = shard.contains("cache_bytes") ? ", cache " + size("cache_bytes") : "";
     return "  " + name + "  " + what + ", " +
            with_thousands(static_cast<std::uint64_t>(number_of(shard, "keys"))) + " keys" +
-           revision + ", memory " + size("memory_bytes") + ", disk " + size("disk_bytes") +
+           revision + ", memory " + size("memory_bytes") + ", disk " + size("disk_bytes") + cache +
            ", health " + text_of(shard, "health") + "\n";
 }
 
@@ -63,6 +64,15 @@ std::string ok_text(const json::object& /*response*/) {
 
 // ---- keyspace ----
 
+std::string cache_text(const json::object& keyspace) {
+    if (!keyspace.contains("eviction")) {
+        return "";
+    }
+    const auto limit = static_cast<std::uint64_t>(number_of(keyspace, "max_memory_bytes"));
+    return "  cache " + (limit != 0 ? format_size(limit) : "without a limit") + ", " +
+           text_of(keyspace, "eviction");
+}
+
 std::string keyspace_line(const json::object& keyspace) {
     std::string name = text_of(keyspace, "name");
     name.resize(std::max<std::size_t>(name.size(), 24), ' ');
@@ -75,7 +85,8 @@ std::string keyspace_line(const json::object& keyspace) {
     const std::size_t count = texts_of(keyspace, "shards").size();
     return name + "  " + text_of(keyspace, "engine") + "  " + text_of(keyspace, "replication") +
            "  history " + text_of(keyspace, "history") +
-           (count > 1 ? "  " + std::to_string(count) + " shards" : "") + "\n";
+           (count > 1 ? "  " + std::to_string(count) + " shards" : "") + cache_text(keyspace) +
+           "\n";
 }
 
 std::string keyspaces_text(const json::object& response) {
@@ -86,9 +97,9 @@ std::string keyspaces_text(const json::object& response) {
     return text;
 }
 
-json::object settings_of(const Arguments& arguments) {
+Result<json::object> settings_of(const Arguments& arguments) {
     json::object body;
-    for (const std::string_view name : {"engine", "history", "replication", "grace"}) {
+    for (const std::string_view name : {"engine", "history", "replication", "grace", "eviction"}) {
         if (const auto value = arguments.value(name)) {
             body[name] = *value;
         }
@@ -105,17 +116,25 @@ json::object settings_of(const Arguments& arguments) {
             body[member] = number ? json::value(*number) : json::value(*text);
         }
     }
+    if (const auto text = arguments.value("max-memory")) {
+        const std::optional<std::uint64_t> bytes = parse_size(*text);
+        if (!bytes) {
+            return usage_error("invalid --max-memory '" + std::string(*text) +
+                               "'; expected a size such as 4GiB, or 0 for no limit");
+        }
+        body["max_memory_bytes"] = *bytes;
+    }
     return body;
 }
 
 CommandTask run_create(ClientSession* session) {
-    json::object body = settings_of(session->arguments);
+    KVSTORE_CO_TRY(json::object body, settings_of(session->arguments));
     body["name"] = session->word(0);
     if (const auto list = session->arguments.value("split-at")) {
         const std::vector<std::string> keys = split_at(*list, ',');
         body["split_at"] = json::array(keys.begin(), keys.end());
     }
-    return print_response(
+    co_return co_await print_response(
         session, ask_desk(session, http::Method::kPost, "/v1/keyspaces", body), keyspace_line);
 }
 
@@ -124,10 +143,11 @@ std::string keyspace_path(const ClientSession& session) {
 }
 
 CommandTask run_change_keyspace(ClientSession* session) {
-    const json::object body = settings_of(session->arguments);
-    return print_response(session,
-                          ask_desk(session, http::Method::kPatch, keyspace_path(*session), body),
-                          keyspace_line);
+    KVSTORE_CO_TRY(const json::object body, settings_of(session->arguments));
+    co_return co_await print_response(
+        session,
+        ask_desk(session, http::Method::kPatch, keyspace_path(*session), body),
+        keyspace_line);
 }
 
 // The response has no body, so this prints "OK" in every output format.
@@ -150,6 +170,11 @@ std::vector<FlagSpec> changeable_flags() {
         {"r", "N", "replicas that must respond to a read (quorum only) [a majority]"},
         {"w", "N", "replicas that must acknowledge a write (quorum only) [a majority]"},
         {"grace", "TIME", "how long tombstones of deleted keys are kept (quorum only) [1h]"},
+        {"max-memory", "SIZE", "make it a cache of this size; 0 for no limit (strong only)"},
+        {"eviction",
+         "POLICY",
+         "which keys a full cache deletes: allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, "
+         "volatile-lfu, volatile-random, volatile-ttl or noeviction [noeviction]"},
     };
 }
 
@@ -203,7 +228,9 @@ Commands keyspace_commands() {
          .description = "Creates a keyspace. Its engine and replication mode cannot change later.",
          .examples = {{"Create three shards.", "kvstore keyspace create orders --split-at h,p"},
                       {"Create a leaderless keyspace.",
-                       "kvstore keyspace create carts --replication quorum --rf 3"}},
+                       "kvstore keyspace create carts --replication quorum --rf 3"},
+                      {"Create a cache.",
+                       "kvstore keyspace create pages --max-memory 4GiB --eviction allkeys-lru"}},
          .handler = with_client<run_create>()},
         {.words = "keyspace change",
          .summary = "Change the settings of a keyspace",

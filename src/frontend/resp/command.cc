@@ -177,6 +177,7 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
     }
     if (found == storage::Lookup::kFound && !spec_.has(kFlagNoTouch)) {
         hub_.accesses().note(key, session().client().last_used_ms, hub_.env().cores.self().value());
+        hub_.access().note_cache_read(*keyspace(), key);
     }
     Statistics& statistics = hub_.statistics();
     statistics.hits += found == storage::Lookup::kFound ? 1U : 0U;

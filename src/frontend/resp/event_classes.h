@@ -20,6 +20,7 @@ public:
     static constexpr char kSet = 's';
     static constexpr char kHash = 'h';
     static constexpr char kExpired = 'x';
+    static constexpr char kEvicted = 'e';
     static constexpr char kNew = 'n';
 
     // Nullopt: `text` has a letter that is not among kLetters.

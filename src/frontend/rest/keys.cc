@@ -289,6 +289,7 @@ bool RestService::try_get_key(const http::Request& request, http::Response& resp
     mvcc::Record record;
     switch (access_.find(*context, *access_.default_keyspace(), *key, &record)) {
         case storage::Lookup::kFound:
+            access_.note_cache_read(*access_.default_keyspace(), *key);
             response = record_response(request,
                                        *key,
                                        record.value,
@@ -320,6 +321,7 @@ RestService::Reply RestService::get_key(http::Request request, kv::CallContext c
     if (!found.has_value()) {
         co_return key_not_found(key);
     }
+    access_.note_cache_read(*keyspace, key);
     const kv::OwnedRecord& record = *found;
     const Etag etag = etag_of(*keyspace, record.shard, record.record.mod_revision);
     co_return record_response(

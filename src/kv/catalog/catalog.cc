@@ -18,7 +18,22 @@ using cluster::ShardRecord;
 // How often a change that meets another node's is begun anew.
 constexpr int kAttemptsMax = 20;
 
-Status check_options(const KeyspaceOptions& options) {
+Status check_cache_options(const KeyspaceOptions& options, Level level) {
+    if (options.replication == Replication::kQuorum) {
+        return needs_strong("cache mode");
+    }
+    if (level < mvcc::kCacheLevel) {
+        return {Code::kUnimplemented,
+                "cache mode needs cluster version 3; upgrade all nodes, then finalize the upgrade "
+                "with `kvstore cluster upgrade`"};
+    }
+    return options.cache.is_valid()
+               ? Status()
+               : Status(Code::kInvalidArgument, "a cache's max memory must be at most 1024 TiB");
+}
+
+Status check_options(const KeyspaceOptions& options, Level level) {
+    KVSTORE_TRY_OK(options.cache.is_on() ? check_cache_options(options, level) : Status());
     if (options.replication == Replication::kQuorum) {
         return options.history == Duration() ? options.quorum.check(options.replication_factor)
                                              : needs_strong("history");
@@ -397,7 +412,9 @@ async::Task<Result<KeyspaceInfo>> Catalog::change(CallContext context,
                                                   std::string name,
                                                   KeyspaceChange change) {
     auto work = change_now(name, change);
-    co_return co_await in_turn(std::move(name), std::move(work), context.deadline);
+    auto changed = co_await in_turn(std::move(name), std::move(work), context.deadline);
+    co_await core_.wait_for_workers();
+    co_return changed;
 }
 
 async::Task<Status> Catalog::drop(CallContext context, std::string name) {
@@ -413,7 +430,7 @@ async::Task<Result<KeyspaceHandle>> Catalog::create_now(std::string name,
                                                         KeyspaceOptions options,
                                                         std::vector<Bytes> split_at) {
     KVSTORE_CO_TRY_OK(prepare_quorum(options, split_at, core_.level()));
-    KVSTORE_CO_TRY_OK(check_options(options));
+    KVSTORE_CO_TRY_OK(check_options(options, core_.level()));
     KVSTORE_CO_TRY_OK(check_split_points(split_at, core_.limits()));
     Status created(Code::kConflict, "");
     for (int i = 0; i < kAttemptsMax && created.code() == Code::kConflict; ++i) {
@@ -518,7 +535,8 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
     info.options.replication_factor =
         change.replication_factor.value_or(info.options.replication_factor);
     info.options.quorum = change.quorum.over(info.options.quorum);
-    KVSTORE_CO_TRY_OK(check_options(info.options));
+    info.options.cache = change.applied_to(info.options.cache);
+    KVSTORE_CO_TRY_OK(check_options(info.options, core_.level()));
     if (handle->is_quorum()) {
         co_return co_await change_ring(std::move(info), *stored);
     }

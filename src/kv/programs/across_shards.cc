@@ -157,6 +157,7 @@ private:
             mvcc::Workspace::kBytesMax - std::min(bytes_, mvcc::Workspace::kBytesMax);
         KVSTORE_CO_TRY(Records records, co_await reader_.get_many(&context_, shard, keys, room));
         for (std::size_t i = 0; i < keys->size(); ++i) {
+            reader_.cache_reads().note(shard, (*keys)[i]);
             bytes_ += (*keys)[i].size() + (records[i] ? records[i]->value.size() : 0);
             records_.try_emplace(std::move((*keys)[i]), std::move(records[i]));
         }

@@ -139,6 +139,9 @@ async::Task<Result<std::optional<Bytes>>> Programs::read(CallContext context,
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(inside.status());
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
+    for (const Bytes& key : *keys) {
+        reader_.cache_reads().note(shard, key);
+    }
     const std::vector<Programs*>* const all = &home_.by_core_;
     auto task = shard->is_far()
                     ? read_far(&reader_, read_on_replica, &context, shard, all, keys, program)

@@ -67,6 +67,10 @@ async::Task<Result<RemoteAnswer>> answer_read(ShardReader* reader, ShardId shard
         co_return Status(Code::kUnavailable, "this node does not serve the shard yet");
     }
     RemoteAnswer answer;
+    if (!read.cache_reads.empty()) {
+        handle->group().note_cache_reads(read.cache_reads);
+        co_return answer;
+    }
     if (read.holders.has_value()) {
         KVSTORE_CO_TRY(answer.holders, co_await count_holders_here(&core, handle, *read.holders));
         co_return answer;

@@ -12,6 +12,7 @@ constexpr std::uint64_t kGet = 1;
 constexpr std::uint64_t kScan = 2;
 constexpr std::uint64_t kHolders = 3;
 constexpr std::uint64_t kInquiry = 4;
+constexpr std::uint64_t kNotedReads = 5;
 
 constexpr std::uint64_t kReverse = 1;
 constexpr std::uint64_t kKeysOnly = 2;
@@ -58,9 +59,14 @@ mvcc::Record read_record(Decoder& from, Bytes* value) {
 
 Bytes encode_remote_read(const RemoteRead& read) {
     Bytes bytes;
-    const std::uint64_t kind =
-        read.inquiry.empty() ? kind_of(read, read.scan.has_value()) : kInquiry;
+    const std::uint64_t kind = !read.cache_reads.empty() ? kNotedReads
+                               : !read.inquiry.empty()   ? kInquiry
+                                                         : kind_of(read, read.scan.has_value());
     put_fields(bytes, kFormat, kind, read.consistency, read.max_staleness_ms, read.session);
+    if (kind == kNotedReads) {
+        put_field(bytes, read.cache_reads);
+        return bytes;
+    }
     if (!read.inquiry.empty()) {
         return bytes + read.inquiry;
     }
@@ -88,7 +94,7 @@ Result<RemoteRead> decode_remote_read(ByteView bytes) {
     const std::uint64_t kind = from.varint();
     const std::uint64_t consistency = from.varint();
     take_fields(from, read.max_staleness_ms, read.session);
-    if (!from.ok() || format != kFormat || kind < kGet || kind > kInquiry ||
+    if (!from.ok() || format != kFormat || kind < kGet || kind > kNotedReads ||
         consistency > static_cast<std::uint64_t>(Consistency::kEventual)) {
         return unreadable("read");
     }
@@ -103,6 +109,8 @@ Result<RemoteRead> decode_remote_read(ByteView bytes) {
             return unreadable("read");
         }
         question.wait = std::chrono::milliseconds(wait_ms);
+    } else if (kind == kNotedReads) {
+        take_field(from, read.cache_reads);
     } else if (kind == kGet) {
         take_fields(from, read.as_of, read.values_bytes_max, read.keys);
     } else {

@@ -8,6 +8,8 @@
 //                       limit, bytes_max, as_of
 //                 hold  index, wanted, wait ms
 //                 ask   an inquiry (inquiry.h), from level 2 on
+//                 note  count, hashes of keys that were read from a cache; from level 3 on. Its
+//                       answer is that of a get of no keys
 //     answer    format (1), kind, session (length-prefixed token of what was shown), then
 //                 get   count, and for each a record: present (0, 1), and its fields
 //                 scan  count, flags (1: more), next, revision, row count, rows (key, record)
@@ -33,7 +35,8 @@ struct RemoteRead {
     Consistency consistency = Consistency::kLinearizable;
     std::uint64_t max_staleness_ms = 0;
     std::string session;  // a token; empty: none
-    // One of the four.
+    // One of the five.
+    std::vector<std::uint64_t> cache_reads;
     Bytes inquiry;
     std::optional<HoldersQuestion> holders;
     std::optional<mvcc::ScanRequest> scan;

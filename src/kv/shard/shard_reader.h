@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "kv/shard/cache_reads.h"
 #include "kv/shard/inquiry.h"
 #include "kv/shard/proposer.h"
 #include "mvcc/shard.h"
@@ -29,6 +30,7 @@ public:
 
     [[nodiscard]] CoreContext& core() const { return core_; }
     [[nodiscard]] Proposer& proposer() const { return proposer_; }
+    [[nodiscard]] CacheReads& cache_reads() { return cache_reads_; }
     // Any core may ask, but only `core` may use the result.
     [[nodiscard]] ShardReader& of(env::CoreId core) const {
         KVSTORE_ASSERT(core.value() < home_.by_core_.size());
@@ -79,6 +81,7 @@ private:
     Proposer& proposer_;
     ShardReader& home_;
     std::vector<ShardReader*> by_core_;  // empty on a worker core
+    CacheReads cache_reads_{*this};
 };
 
 }  // namespace kvstore::kv

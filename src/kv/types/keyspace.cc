@@ -15,6 +15,17 @@ std::string shown(ByteView key) {
     return text + "'";
 }
 
+mvcc::CacheOptions cache_share(const KeyspaceInfo& info, std::size_t shard_count) {
+    if (info.name.find(kAsideSign) != std::string::npos) {
+        return {};
+    }
+    mvcc::CacheOptions share = info.options.cache;
+    if (share.bytes_max != 0) {
+        share.bytes_max = std::max<std::uint64_t>(share.bytes_max / shard_count, 1);
+    }
+    return share;
+}
+
 // Stands for the shard of a quorum keyspace, which has no log of commands. Whatever needs one is
 // refused. It has no state, so all cores share one.
 class NoGroup final : public replication::Group {
@@ -213,6 +224,7 @@ std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts
         shard->range_start_ = std::move(part.range_start);
         shard->range_end_ = std::move(part.range_end);
         shard->restoration_ = info_.restoration;
+        shard->cache_ = cache_share(info_, parts.size());
         shards_.push_back(std::move(shard));
     }
     std::vector<ShardId> gone;
@@ -237,6 +249,20 @@ std::vector<ShardId> Keyspace::drop() {
         gone.push_back(shard->id());
     }
     return is_quorum() ? std::vector<ShardId>() : gone;
+}
+
+CacheTotals cache_totals(const Keyspace& keyspace,
+                         const std::vector<replication::ShardStatistics>& replicas) {
+    CacheTotals totals;
+    for (const ShardHandle& shard : keyspace.shards()) {
+        const auto here = std::ranges::find(
+            replicas, shard->id(), [](const auto& replica) { return replica.description.id; });
+        if (here != replicas.end()) {
+            totals.bytes += here->cache_bytes;
+            totals.evicted_count += here->cache_evicted_count;
+        }
+    }
+    return totals;
 }
 
 }  // namespace kvstore::kv

@@ -20,6 +20,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "mvcc/cache/cache_options.h"
 #include "mvcc/command.h"
 #include "mvcc/page_key.h"
 #include "quorum/settings.h"
@@ -52,12 +53,20 @@ struct KeyspaceOptions {
     replication::EngineKind engine = replication::EngineKind::kLsm;
     Duration history = std::chrono::minutes(10);
     quorum::Settings quorum{};  // all 0 for a strong keyspace
+    mvcc::CacheOptions cache{};
 };
 
 struct KeyspaceChange {
     std::optional<Duration> history;
     std::optional<std::uint32_t> replication_factor;
     quorum::Settings quorum{};
+    std::optional<std::uint64_t> cache_bytes_max{};
+    std::optional<mvcc::CachePolicy> cache_policy{};
+
+    [[nodiscard]] mvcc::CacheOptions applied_to(mvcc::CacheOptions cache) const {
+        return {.bytes_max = cache_bytes_max.value_or(cache.bytes_max),
+                .policy = cache_policy.value_or(cache.policy)};
+    }
 };
 
 // How a keyspace came out of a backup; all 0 if it did not.
@@ -97,6 +106,8 @@ public:
     [[nodiscard]] ShardId id() const { return id_; }
     [[nodiscard]] const std::string& keyspace_name() const { return keyspace_; }
     [[nodiscard]] const Restoration& restoration() const { return restoration_; }
+    // With its share of the limit. It is off while a restore fills or has replaced the keyspace.
+    [[nodiscard]] const mvcc::CacheOptions& cache() const { return cache_; }
     // Inclusive; empty: from the first key.
     [[nodiscard]] const Bytes& range_start() const { return range_start_; }
     // Exclusive; empty: to the last key.
@@ -134,6 +145,7 @@ private:
     Bytes range_start_;
     Bytes range_end_;
     Restoration restoration_;
+    mvcc::CacheOptions cache_;
     replication::Group* group_;
 };
 using ShardHandle = std::shared_ptr<KeyspaceShard>;
@@ -158,6 +170,10 @@ public:
     [[nodiscard]] Status require(Capability capability,
                                  std::string_view what,
                                  std::string_view instead = {}) const;
+    // Whether it deletes keys to stay within a limit.
+    [[nodiscard]] bool has_cache_policy() const {
+        return info_.options.cache.policy != mvcc::CachePolicy::kNoEviction;
+    }
     [[nodiscard]] bool is_dropped() const { return shards_.empty(); }
     // Errors: kNotFound: it is dropped.
     [[nodiscard]] Status check_not_dropped() const {
@@ -212,5 +228,13 @@ private:
     std::vector<ShardHandle> shards_;
 };
 using KeyspaceHandle = std::shared_ptr<Keyspace>;
+
+struct CacheTotals {
+    std::uint64_t bytes = 0;
+    std::uint64_t evicted_count = 0;
+};
+// The sums over those of `replicas` that belong to the keyspace.
+[[nodiscard]] CacheTotals cache_totals(const Keyspace& keyspace,
+                                       const std::vector<replication::ShardStatistics>& replicas);
 
 }  // namespace kvstore::kv

@@ -11,6 +11,39 @@ constexpr int kKnownFields = 5;  // behind the format
 constexpr std::size_t kNameBytesMax = 128;
 
 constexpr std::string_view kRestoredSign = "rs";
+constexpr std::string_view kCacheSign = "ev";
+
+// Skips `sign` if it comes next.
+bool take_sign(Decoder& decoder, std::string_view sign) {
+    return decoder.rest().starts_with(sign) && decoder.bytes(sign.size()) == sign;
+}
+
+Restoration take_restoration(Decoder& decoder) {
+    Restoration restored;
+    if (take_sign(decoder, kRestoredSign)) {
+        take_fields(decoder, restored.whole_at, restored.replaced, restored.replaced_count);
+    }
+    return restored;
+}
+
+// Nullopt: they are unreadable.
+std::optional<mvcc::CacheOptions> take_cache_options(Decoder& decoder) {
+    if (!take_sign(decoder, kCacheSign)) {
+        return mvcc::CacheOptions();
+    }
+    const auto cache = decode_fields<mvcc::CacheOptions>(decoder.length_prefixed(), "cache");
+    return cache.ok() && cache->is_valid() ? std::optional(*cache) : std::nullopt;
+}
+
+void put_cache_options(const mvcc::CacheOptions& cache, Bytes& stored) {
+    if (cache.is_on()) {
+        put_length_prefixed(stored.append(kCacheSign), encode_fields(cache));
+    }
+}
+
+Status unreadable_keyspace(std::string_view name) {
+    return {Code::kCorruption, "unreadable catalog record of keyspace '" + std::string(name) + "'"};
+}
 
 void put_known_fields(const KeyspaceInfo& info, Bytes& stored) {
     const KeyspaceOptions& options = info.options;
@@ -36,6 +69,7 @@ Bytes encode_keyspace(const KeyspaceInfo& info) {
         stored += kRestoredSign;
         put_fields(stored, restored.whole_at, restored.replaced, restored.replaced_count);
     }
+    put_cache_options(info.options.cache, stored);
     return stored;
 }
 
@@ -48,6 +82,11 @@ Result<Bytes> change_keyspace_record(ByteView stored, const KeyspaceInfo& info) 
         static_cast<void>(decoder.varint());
     }
     put_known_fields(info, changed);
+    const ByteView later = decoder.rest();
+    static_cast<void>(take_restoration(decoder));
+    changed += later.substr(0, later.size() - decoder.rest().size());
+    static_cast<void>(take_cache_options(decoder));
+    put_cache_options(info.options.cache, changed);
     changed += decoder.rest();
     return changed;
 }
@@ -67,8 +106,7 @@ Result<KeyspaceInfo> decode_keyspace(std::string_view name, ByteView stored) {
     const bool is_possible = factor <= kReplicationFactorMax &&
                              history_ms <= static_cast<std::uint64_t>(kHistoryMax.count());
     if (!decoder.ok() || format < kFormat || !is_known || !is_possible) {
-        return Status(Code::kCorruption,
-                      "unreadable catalog record of keyspace '" + std::string(name) + "'");
+        return unreadable_keyspace(name);
     }
     KeyspaceInfo info;
     info.name = name;
@@ -77,10 +115,12 @@ Result<KeyspaceInfo> decode_keyspace(std::string_view name, ByteView stored) {
     info.options.replication_factor = static_cast<std::uint32_t>(factor);
     info.options.engine = static_cast<replication::EngineKind>(engine);
     info.options.history = std::chrono::milliseconds(history_ms);
-    if (decoder.bytes(kRestoredSign.size()) == kRestoredSign) {
-        Restoration& restored = info.restoration;
-        take_fields(decoder, restored.whole_at, restored.replaced, restored.replaced_count);
+    info.restoration = take_restoration(decoder);
+    const std::optional<mvcc::CacheOptions> cache = take_cache_options(decoder);
+    if (!cache) {
+        return unreadable_keyspace(name);
     }
+    info.options.cache = *cache;
     return info;
 }
 

@@ -40,6 +40,24 @@ TEST(KeyspaceRecord, ReadsWhatANewerVersionWrote) {
     EXPECT_TRUE(decode_keyspace("k", newer).ok());
 }
 
+TEST(KeyspaceRecord, TurnsCacheModeOnAndOffBetweenItsOtherFields) {
+    KeyspaceInfo plain = example();
+    plain.restoration.whole_at = Revision(9);
+    KeyspaceInfo cache = plain;
+    cache.options.cache = {.bytes_max = 1000, .policy = mvcc::CachePolicy::kVolatileTtl};
+    const Bytes before = encode_keyspace(plain) + "more fields";
+
+    const Bytes changed = *change_keyspace_record(before, cache);
+
+    EXPECT_EQ(changed, encode_keyspace(cache) + "more fields");
+    EXPECT_EQ(decode_keyspace("k", changed)->options.cache, cache.options.cache);
+    EXPECT_EQ(decode_keyspace("k", changed)->restoration.whole_at, Revision(9));
+    EXPECT_EQ(*change_keyspace_record(changed, plain), before);
+    Bytes unknown_policy = encode_keyspace(cache);
+    ++unknown_policy.back();
+    EXPECT_EQ(decode_keyspace("k", unknown_policy).status().code(), Code::kCorruption);
+}
+
 TEST(KeyspaceRecord, KeepsWhatANewerVersionWroteWhenItIsChanged) {
     Bytes newer = encode_keyspace(example()) + "more fields";
     newer.front() = 2;

@@ -111,6 +111,7 @@ private:
     Status refuse_unlogged(const Operation& operation);
     Result<bool> is_dropped(ByteView page_key);
     Status expire(const Operation& operation);
+    Status evict(const Operation& operation);
     Status erase_range(const Operation& operation);
     [[nodiscard]] bool can_erase_all() const;
     Status erase_all();

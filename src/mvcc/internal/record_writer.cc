@@ -176,6 +176,14 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     }
 }
 
+[[gnu::noinline]] void RecordWriter::count_in_cache(ByteView key,
+                                                    const Found& old,
+                                                    std::uint64_t bytes) {
+    const std::uint64_t before = old.exists ? cache_bytes_of(key, old.record) : 0;
+    cache_->usage.on_change(key, before, bytes, state_.revision);
+    cache_->on_usage_change();
+}
+
 // The first step of a put, while the bytes that `old` views are still there.
 [[gnu::always_inline]] inline void RecordWriter::begin_put(const Found& old) {
     begin_change();
@@ -199,6 +207,9 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     engine_.replace(key, head, record.value);
     if (old.record.lease != record.lease) [[unlikely]] {
         move_lease(key, old.record.lease, record.lease);
+    }
+    if (cache_ != nullptr) [[unlikely]] {
+        count_in_cache(key, old, cache_bytes_of(key, record));
     }
 }
 
@@ -267,6 +278,10 @@ void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
     marker.kind = ValueKind::kPage;
     marker.expires_at_ms = std::max<std::uint64_t>(now_ms_, 1);
     put(marker_key, {.stored = {}, .record = {}, .key_hash = hash64(marker_key)}, marker);
+    if (cache_ != nullptr) {
+        cache_->usage.on_dropped(id);
+        cache_->on_usage_change();
+    }
 }
 
 [[gnu::flatten]] Status RecordWriter::apply_put(Version stamp,
@@ -323,6 +338,9 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     move_expiry(key, old.record.expires_at_ms, 0);
     engine_.erase(Table::kCurrent, key);
     move_lease(key, old.record.lease, 0);
+    if (cache_ != nullptr) [[unlikely]] {
+        count_in_cache(key, old, 0);
+    }
     if (is_page) {
         count_as_hidden(old.record, -1);
         return;
@@ -346,6 +364,9 @@ void RecordWriter::load(ByteView key, const Found& nothing, const Record& record
     written_bytes_ += record.value.size();
     move_lease(key, 0, record.lease);
     count_as_hidden(record, 1);
+    if (cache_ != nullptr) {
+        count_in_cache(key, nothing, cache_bytes_of(key, record));
+    }
 }
 
 void RecordWriter::jump_to(Revision revision) {
@@ -383,6 +404,10 @@ void RecordWriter::erase_all() {
     state_.expiring_key_count = 0;
     state_.hidden = {};
     state_.digest = 0;
+    if (cache_ != nullptr) {
+        cache_->usage.on_cleared();
+        cache_->on_usage_change();
+    }
 }
 
 Status RecordWriter::remove_cleared(const std::vector<SweepSlice::Row>& rows) {

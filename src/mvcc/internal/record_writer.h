@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/hlc.h"
 #include "base/status.h"
+#include "mvcc/cache/shard_cache.h"
 #include "mvcc/internal/clearing.h"
 #include "mvcc/internal/filed_history.h"
 #include "mvcc/internal/kept_records.h"
@@ -104,6 +106,9 @@ public:
         }
     }
 
+    [[nodiscard]] ShardCache* cache() const { return cache_.get(); }
+    void set_cache(std::shared_ptr<ShardCache> cache) { cache_ = std::move(cache); }
+
     [[nodiscard]] FiledHistory& history() { return history_; }
     [[nodiscard]] const FiledHistory& history() const { return history_; }
     // Remembers the keys that the command puts from now on, where history goes to files.
@@ -139,6 +144,8 @@ private:
     void end_put(ByteView key, const Found& old, const Record& record, ByteView head);
     void file_mark();
     void count_as_hidden(const Record& record, int sign);
+    // `bytes` is 0 for a removal.
+    void count_in_cache(ByteView key, const Found& old, std::uint64_t bytes);
     void drop_pages(ByteView key, std::uint64_t id);
     Status drop_cleared(ByteView key, Found& found);
     void keep(ByteView key, const Found& old, Record record, Change::Cause cause);
@@ -167,6 +174,7 @@ private:
     bool skips_drop_markers_ = false;
     std::vector<Bytes> own_keys_;
     PublishedState* published_ = nullptr;
+    std::shared_ptr<ShardCache> cache_;  // null: the shard is not a cache
     std::uint64_t now_ms_ = 0;
     bool changed_ = false;
     std::uint64_t expired_count_ = 0;

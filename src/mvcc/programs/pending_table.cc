@@ -68,7 +68,7 @@ public:
             return false;
         }
         const bool has_two = traits.target == Target::kTwoKeys;
-        if (!traits.writes() && !has_two && operation.kind != OperationKind::kDeleteLeased) {
+        if (!traits.writes() && !has_two && !deletes_unclaimed(operation)) {
             return true;
         }
         fold();

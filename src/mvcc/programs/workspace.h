@@ -64,6 +64,8 @@ public:
     virtual std::optional<std::uint64_t> count_keys() { return std::nullopt; }
     // Whether one delete of a range covers all keys.
     [[nodiscard]] virtual bool is_whole_keyspace() const { return false; }
+    // Whether the records are a cache that is above its limit, and has no key to evict.
+    [[nodiscard]] virtual bool is_cache_full() const { return false; }
 
     // Turns the span or date of an operation into a time of these records.
     virtual void settle_end(Operation& /*operation*/) {}

@@ -84,6 +84,10 @@ void NodeHost::add(ShardDescription description, std::unique_ptr<RaftGroup> grou
             AskServer* const server = routes_.ask_server();
             // While the node starts or stops, it does not know what the archive needs.
             return server != nullptr ? server->history_floor(id, bytes) : Revision();
+        },
+        [this, id] {
+            AskServer* const server = routes_.ask_server();
+            return server != nullptr ? server->cache_options(id) : mvcc::CacheOptions();
         });
     replicas_.emplace(id,
                       Replica{.description = std::move(description),

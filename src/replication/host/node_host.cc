@@ -475,6 +475,7 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
     const std::optional<raft::NodeStatus> raft = group.raft_status();
     mvcc::ShardState state = group.shard().applied_state();
     state.compacted_revision = group.shard().retained_from();
+    const mvcc::ShardCache* const cache = group.shard().cache();
     return {.description = replica.description,
             .state = state,
             .applied = group.shard().applied_index(),
@@ -486,7 +487,9 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
             .learners = group.configuration().learners,
             .elections_won = raft ? raft->counters.elections_won : 0,
             .commits = group.check_commits(),
-            .lag_entries = raft ? lag_of(*raft) : 0};
+            .lag_entries = raft ? lag_of(*raft) : 0,
+            .cache_bytes = cache != nullptr ? cache->usage.live_bytes() : 0,
+            .cache_evicted_count = cache != nullptr ? cache->evicted_count : 0};
 }
 
 std::vector<ShardStatistics> NodeHost::statistics() {

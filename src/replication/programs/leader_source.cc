@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "async/sync.h"
+#include "base/hash.h"
 #include "base/planted_bug.h"
+#include "mvcc/cache/shard_cache.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
@@ -68,6 +70,11 @@ Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
         return stop(Obstacle::kOtherShard);
     }
     mvcc::Shard& shard = group_.shard();
+    if (mvcc::ShardCache* const cache = shard.cache();
+        cache != nullptr && !mvcc::is_page_key(key)) {
+        const std::uint64_t hash = hash64(key);
+        cache->note_reads({&hash, 1}, setting_.now_ms, shard.state().key_count);
+    }
     const bool is_locked = shard.ledger().parts.is_written(key);
     if (pending_ != nullptr && !is_locked) {
         using Answer = mvcc::PendingTable::Answer;
@@ -166,6 +173,11 @@ std::optional<std::uint64_t> LeaderSource::count_keys() {
     const std::optional<mvcc::ScanPage> page =
         scan({.count_only = true, .now_ms = setting_.now_ms});
     return page ? std::optional(page->count) : std::nullopt;
+}
+
+bool LeaderSource::is_cache_full() const {
+    const mvcc::ShardCache* const cache = group_.shard().cache();
+    return cache != nullptr && cache->is_full;
 }
 
 void LeaderSource::settle_end(mvcc::Operation& operation) {

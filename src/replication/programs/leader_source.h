@@ -68,6 +68,7 @@ public:
     [[nodiscard]] bool is_whole_keyspace() const override {
         return site_.from.empty() && site_.to.empty();
     }
+    [[nodiscard]] bool is_cache_full() const override;
     void settle_end(mvcc::Operation& operation) override;
     bool keep_running(std::uint64_t steps) override;
     bool wait_for(async::Task<void> task) override;

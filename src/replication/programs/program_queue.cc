@@ -321,6 +321,7 @@ async::Task<Status> ProgramQueue::run(BatchPtr* batch) {
     KVSTORE_CO_TRY_OK(check(waiting));
     Callback<bool()> is_due = [this, &waiting] {
         return owner_.is_caught_up() && !locks_.has_waiting_up_to(waiting.locks_before) &&
+               locks_.cache_room() != CacheRoom::kComing &&
                (!waiting.control || !logged_.contains(waiting.control->request));
     };
     if (!is_due()) {

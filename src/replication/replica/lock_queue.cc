@@ -7,6 +7,7 @@
 #include "base/landmark.h"
 #include "base/planted_bug.h"
 #include "mvcc/claims.h"
+#include "mvcc/programs/edit.h"
 #include "replication/calls.h"
 
 namespace kvstore::replication {
@@ -30,14 +31,17 @@ bool follows_hold(const mvcc::Command& command) {
 }
 
 // It claims no key, but a slow program must not see half of it.
-bool deletes_leased(const mvcc::Command& command) {
-    return std::ranges::any_of(command.operations, [](const mvcc::Operation& operation) {
-        return operation.kind == mvcc::OperationKind::kDeleteLeased;
-    });
+bool deletes_unclaimed_keys(const mvcc::Command& command) {
+    return std::ranges::any_of(command.operations, mvcc::deletes_unclaimed);
 }
 
-Status refusal_of(bool is_busy) {
-    return is_busy ? busy_status() : mvcc::locked_status();
+// Edits come from programs across shards, and may or may not grow their records.
+bool may_fill_cache(const mvcc::Command& command) {
+    const auto stores = [](const mvcc::Operation& operation) {
+        return operation.kind == mvcc::OperationKind::kEdit &&
+               !mvcc::Edit::unpack(operation.delta).is_erase;
+    };
+    return mvcc::adds_data(command) || std::ranges::any_of(command.operations, stores);
 }
 
 txn::Rank rank_of(const mvcc::Command& command) {
@@ -121,10 +125,39 @@ std::vector<txn::Rank> LockQueue::find_holders(const std::vector<txn::Claim>& cl
     return holders;
 }
 
+CacheRoom LockQueue::room_for(const mvcc::Command& command) const {
+    return cache_room_ == CacheRoom::kFree || may_fill_cache(command) ? cache_room_
+                                                                      : CacheRoom::kFree;
+}
+
+Status LockQueue::refusal_of(const mvcc::Command& command) const {
+    const CacheRoom room = room_for(command);
+    if (room == CacheRoom::kNone) {
+        return {Code::kMemoryFull,
+                "command not allowed when used memory > 'maxmemory'. The cache has no key that its "
+                "eviction policy may delete; delete keys, or change the keyspace's max-memory or "
+                "eviction"};
+    }
+    if (is_of_transaction(command)) {
+        return mvcc::locked_status();
+    }
+    if (is_held_) {
+        return busy_status();
+    }
+    return room == CacheRoom::kComing
+               ? Status(Code::kOverloaded,
+                        "the cache is above its limit, and is still evicting keys; try again")
+               : mvcc::locked_status();
+}
+
 LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
                                  const std::vector<txn::Claim>& claims,
                                  std::uint16_t lane,
                                  const Ahead& ahead) const {
+    const CacheRoom room = room_for(command);
+    if (room == CacheRoom::kNone) {
+        return Turn::kGiveUp;
+    }
     const std::vector<txn::Rank> holders = find_holders(claims);
     if (is_of_transaction(command) && !holders.empty() &&
         std::ranges::max(holders) > rank_of(command)) {
@@ -140,10 +173,10 @@ LockQueue::Turn LockQueue::judge(const mvcc::Command& command,
         }
     }
     const bool is_unknown = ((unknown_until_ != Index() || is_held_) && !claims.empty()) ||
-                            (is_held_ && deletes_leased(command));
+                            (is_held_ && deletes_unclaimed_keys(command));
     const bool is_behind = !follows_hold(command) &&
                            (ahead.lanes.contains(lane) || ahead.claims.is_in_the_way(claims));
-    const bool waits = !holders.empty() || is_unknown ||
+    const bool waits = !holders.empty() || is_unknown || room == CacheRoom::kComing ||
                        (is_behind && !planted_bug(PlantedBug::kTxnQueueOvertakes));
     return waits ? Turn::kWait : Turn::kGo;
 }
@@ -167,7 +200,7 @@ Status LockQueue::propose(const mvcc::Command& command, Proposal* proposal) {
         case Turn::kWait: return hold_back(command, proposal);
         case Turn::kGiveUp: break;
     }
-    return mvcc::locked_status();
+    return refusal_of(command);
 }
 
 Status LockQueue::send(const mvcc::Command& command,
@@ -191,8 +224,8 @@ Status LockQueue::send(const mvcc::Command& command,
 }
 
 Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
-    // A hold stops all writers, whose bytes have a limit of their own.
-    if (waiting_.size() >= kCountMax && !is_held_) {
+    // A hold or a cache stops all writers, whose bytes have a limit of their own.
+    if (waiting_.size() >= kCountMax && !is_held_ && cache_room_ != CacheRoom::kComing) {
         return {Code::kOverloaded, "too many writes wait for locks; try again"};
     }
     reach(Landmark::kWriteWaitsForLock);
@@ -253,10 +286,9 @@ void LockQueue::look() {
         } else {
             const Line::node_type taken = take(at);
             const Waiting& waiting = taken.mapped();
-            const bool is_busy = is_held_ && !is_of_transaction(waiting.command);
             const Status sent = turn == Turn::kGo
                                     ? send(waiting.command, waiting.claims, waiting.proposal)
-                                    : refusal_of(is_busy);
+                                    : refusal_of(waiting.command);
             if (!sent.ok() && waiting.proposal != nullptr) {
                 waiting.proposal->on_failed(sent);
             }

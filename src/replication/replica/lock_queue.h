@@ -4,12 +4,15 @@
 // under way. A command that would be refused for one waits here, behind earlier ones for the same
 // keys and of the same lane. A transaction waits only for one of a lower rank, and only briefly.
 // The shard checks again when it applies, so nothing here decides about safety.
+//
+// Writes that add data also wait here while a cache is too far above its limit.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -27,6 +30,13 @@ namespace kvstore::replication {
             "a script or a large command is running on the shard; nothing was done, try again or "
             "use SCRIPT KILL"};
 }
+
+// Whether a cache has room for writes that add data.
+enum class CacheRoom : std::uint8_t {
+    kFree,    // also where the shard is not a cache
+    kComing,  // they wait while keys are evicted
+    kNone,    // they are refused
+};
 
 // The group, as the queue sees it.
 class LockQueueOwner {
@@ -56,10 +66,10 @@ public:
     // While this holds and the shard has no locks, a command without a control may pass it by.
     [[nodiscard]] bool is_idle() const {
         return waiting_.empty() && preparing_ranks_.empty() && unknown_until_ == Index() &&
-               !is_held_;
+               !is_held_ && cache_room_ == CacheRoom::kFree;
     }
 
-    // As Group::propose(). Errors: also kLocked, here or through `proposal`.
+    // As Group::propose(). Errors: also kLocked and kMemoryFull, here or through `proposal`.
     Status propose(const mvcc::Command& command, Proposal* proposal);
 
     // An earlier leader's prepares stand in the log up to `index`. Everything waits for them.
@@ -80,6 +90,14 @@ public:
     // Until release_hold(), every command with keys waits.
     void hold() { is_held_ = true; }
     void release_hold();
+
+    // May be called while a command is applied.
+    void set_cache_room(CacheRoom room) {
+        if (std::exchange(cache_room_, room) != room) {
+            has_news_ = true;
+        }
+    }
+    [[nodiscard]] CacheRoom cache_room() const { return cache_room_; }
 
     // Requires: `why` has no effect.
     void refuse_all(const Status& why);
@@ -113,6 +131,9 @@ private:
                              std::uint16_t lane,
                              const Ahead& ahead) const;
     [[nodiscard]] std::vector<txn::Rank> find_holders(const std::vector<txn::Claim>& claims) const;
+    [[nodiscard]] CacheRoom room_for(const mvcc::Command& command) const;
+    // Why a command that has given up, or waited too long, is refused.
+    [[nodiscard]] Status refusal_of(const mvcc::Command& command) const;
     Status send(const mvcc::Command& command,
                 const std::vector<txn::Claim>& claims,
                 Proposal* proposal);
@@ -133,6 +154,7 @@ private:
     std::multiset<txn::Id> ending_;  // whatever is proposed now comes behind their unlocking
     Index unknown_until_;
     bool is_held_ = false;
+    CacheRoom cache_room_ = CacheRoom::kFree;
     bool has_news_ = false;
     bool is_looking_ = false;
     env::Timer timer_;

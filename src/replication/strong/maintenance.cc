@@ -38,13 +38,17 @@ Maintenance::Maintenance(env::Env& env,
                          RaftGroup& group,
                          MaintenanceOptions options,
                          Callback<void()> tend_ledger,
-                         Callback<Revision(std::uint64_t)> history_floor)
+                         Callback<Revision(std::uint64_t)> history_floor,
+                         Callback<mvcc::CacheOptions()> cache_options)
     : env_(env),
       group_(group),
       options_(options),
       tend_ledger_(std::move(tend_ledger)),
       history_floor_(std::move(history_floor)),
+      cache_options_(std::move(cache_options)),
       gate_(env.scheduler),
+      cache_(
+          env, group, group.lock_queue(), [&group] { return group.is_leader(); }, gate_),
       expiry_nap_(env),
       compaction_nap_(env),
       snapshot_nap_(env) {}
@@ -62,6 +66,7 @@ async::Task<void> Maintenance::stop() {
 
 void Maintenance::request_stop() {
     is_stopping_ = true;
+    cache_.request_stop();
     for (Nap* const nap : {&expiry_nap_, &compaction_nap_, &snapshot_nap_}) {
         nap->cut_short();
     }
@@ -108,6 +113,8 @@ async::Task<void> Maintenance::expire_loop() {
         if (group_.shard().ledger().is_loading()) {
             continue;
         }
+        const mvcc::CacheOptions cache = cache_options_();
+        cache_.tick(cache);
         if (group_.is_leader()) {
             co_await keep_time();
         }
@@ -115,10 +122,11 @@ async::Task<void> Maintenance::expire_loop() {
             compaction_nap_.cut_short();
         }
         bool more = group_.shard().state().has_expiring_records() && group_.is_leader();
-        is_due = look_at_ledger() || more;
+        is_due = look_at_ledger() || more || cache.is_on();
         while (more && !is_stopping_ && !group_.runs_slow_program()) {
             more = co_await expire_some();
             if (more) {
+                cache_.tick(cache_options_());
                 look_at_ledger();  // a lock may be all that keeps these keys from going
             }
         }

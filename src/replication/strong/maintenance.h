@@ -1,4 +1,4 @@
-// The leader of a shard, by itself, expires keys, compacts history, makes snapshots, and
+// The leader of a shard, by itself, expires and evicts keys, compacts history, makes snapshots, and
 // notes how the shard's time stands to the wall clock.
 #pragma once
 
@@ -10,6 +10,7 @@
 #include "async/task.h"
 #include "base/time.h"
 #include "mvcc/shard.h"
+#include "replication/cache/cache_keeper.h"
 #include "replication/strong/raft_group.h"
 
 namespace kvstore::replication {
@@ -36,7 +37,8 @@ public:
                 RaftGroup& group,
                 MaintenanceOptions options,
                 Callback<void()> tend_ledger,
-                Callback<Revision(std::uint64_t)> history_floor);
+                Callback<Revision(std::uint64_t)> history_floor,
+                Callback<mvcc::CacheOptions()> cache_options);
     Maintenance(const Maintenance&) = delete;
     Maintenance& operator=(const Maintenance&) = delete;
     ~Maintenance() = default;
@@ -96,7 +98,9 @@ private:
     MaintenanceOptions options_;
     Callback<void()> tend_ledger_;
     Callback<Revision(std::uint64_t)> history_floor_;
+    Callback<mvcc::CacheOptions()> cache_options_;
     async::Gate gate_;
+    CacheKeeper cache_;
     Nap expiry_nap_;
     Nap compaction_nap_;
     Nap snapshot_nap_;

@@ -235,6 +235,7 @@ public:
         return commits_.is_stuck() ? stuck_status(Code::kOverloaded) : Status();
     }
     [[nodiscard]] ShardClock& clock() { return clock_; }
+    [[nodiscard]] LockQueue& lock_queue() { return queue_; }
     [[nodiscard]] GroupId id() const { return id_; }
     [[nodiscard]] Index last_index() const;
     [[nodiscard]] storage::Engine& engine() { return *engine_; }

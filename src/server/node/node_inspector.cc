@@ -31,6 +31,7 @@ void NodeInspector::refresh_metrics() {
     show_members();
     show_shards(shards);
     show_keyspaces(shards);
+    show_caches(shards);
 }
 
 void NodeInspector::show(std::string_view name,
@@ -126,6 +127,29 @@ void NodeInspector::show_keyspaces(const Shards& shards) {
              "Size of a keyspace's files on this node, without the write-ahead log.",
              bytes[info.name] + kv_.ring_usage(info.shard).disk_bytes,
              {{"keyspace", info.name}});
+    }
+}
+
+void NodeInspector::show_caches(const Shards& shards) {
+    for (const auto& [name, keyspace] : kv_.keyspaces().by_name()) {
+        const mvcc::CacheOptions& options = keyspace->info().options.cache;
+        if (!options.is_on()) {
+            continue;
+        }
+        const kv::CacheTotals totals = kv::cache_totals(*keyspace, shards);
+        show("kvstore_cache_bytes",
+             "Bytes that count towards a cache's limit, in the replicas on this node.",
+             totals.bytes,
+             {{"keyspace", name}});
+        show("kvstore_cache_limit_bytes",
+             "A cache's limit for all its shards; 0 if it has none.",
+             options.bytes_max,
+             {{"keyspace", name}});
+        shown_.push_back(registry_.add_counter_callback(
+            "kvstore_cache_evicted_keys_total",
+            "Keys that a cache has deleted to stay within its limit, in the replicas on this node.",
+            {{"keyspace", name}},
+            [count = totals.evicted_count] { return static_cast<double>(count); }));
     }
 }
 

@@ -29,6 +29,7 @@ private:
     void show_members();
     void show_shards(const Shards& shards);
     void show_keyspaces(const Shards& shards);
+    void show_caches(const Shards& shards);
     void show(std::string_view name,
               std::string_view help,
               std::uint64_t value,

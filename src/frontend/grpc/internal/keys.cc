@@ -99,6 +99,7 @@ bool try_get(Shared& shared, const http::Request& head, ByteView message, Bytes&
     }
     v1::GetResponse answer;
     if (found == storage::Lookup::kFound) {
+        shared.access.note_cache_read(*target.keyspace, request.key());
         put_record(request.key(), Bytes(record.value), record, *answer.mutable_record());
     }
     answer.set_session(target.session());

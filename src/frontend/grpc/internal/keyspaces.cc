@@ -23,6 +23,10 @@ void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
     to.set_replication_factor(options.replication_factor);
     to.set_engine(options.engine == EngineKind::kMemory ? v1::ENGINE_MEMORY : v1::ENGINE_LSM);
     to.set_history_ms(static_cast<std::uint64_t>(options.history / std::chrono::milliseconds(1)));
+    if (options.cache.is_on()) {
+        to.mutable_cache()->set_max_memory_bytes(options.cache.bytes_max);
+        to.mutable_cache()->set_eviction(std::string(name_of(options.cache.policy)));
+    }
     if (keyspace.has(kv::Capability::kQuorums)) {
         v1::QuorumSettings& settings = *to.mutable_quorum();
         settings.set_r(options.quorum.r_of(options.replication_factor));
@@ -57,6 +61,12 @@ Result<kv::KeyspaceChange> settings_of(const Request& request) {
                      .virtual_nodes = quorum.virtual_nodes(),
                      .slices = quorum.slices(),
                      .grace_ms = quorum.grace_ms()};
+    if (request.cache().has_max_memory_bytes()) {
+        change.cache_bytes_max = request.cache().max_memory_bytes();
+    }
+    if (request.cache().has_eviction()) {
+        KVSTORE_TRY(change.cache_policy, admin::parse_eviction(request.cache().eviction()));
+    }
     return change;
 }
 
@@ -77,6 +87,7 @@ Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
     options.history = settings.history.value_or(options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
+    options.cache = settings.applied_to(options.cache);
     return options;
 }
 

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "admin/operations/keyspaces.h"
+#include "env/on_core.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/arguments.h"
@@ -13,6 +15,33 @@
 
 namespace kvstore::resp {
 namespace {
+
+// In a database that is a cache, these two are settings of its keyspace.
+constexpr std::string_view kMaxMemoryParameter = "maxmemory";
+constexpr std::string_view kPolicyParameter = "maxmemory-policy";
+
+bool is_cache_parameter(std::string_view name) {
+    return name == kMaxMemoryParameter || name == kPolicyParameter;
+}
+
+mvcc::CacheOptions selected_cache(Call& call) {
+    const kv::KeyspaceHandle keyspace = call.access().find_keyspace(database_name(call.database()));
+    return keyspace != nullptr ? keyspace->info().options.cache : mvcc::CacheOptions();
+}
+
+// Adds a cache parameter to `change`. Returns: empty, or why its value is refused.
+std::string take_cache_parameter(std::string_view name,
+                                 ByteView value,
+                                 kv::KeyspaceChange& change) {
+    if (name == kMaxMemoryParameter) {
+        change.cache_bytes_max = parse_memory(value);
+        return change.cache_bytes_max ? "" : "argument must be a memory value";
+    }
+    change.cache_policy = mvcc::parse_cache_policy(lower_case(value));
+    return change.cache_policy
+               ? ""
+               : "argument(s) must be one of the following: " + mvcc::list_cache_policies();
+}
 
 Outcome config_get(Call& call) {
     std::vector<std::string> patterns;
@@ -36,7 +65,12 @@ Outcome config_get(Call& call) {
         add_matches(call.hub().options().node_settings);
     }
     call.reply().map(found.size());
-    for (const auto& [name, value] : found) {
+    const mvcc::CacheOptions cache = selected_cache(call);
+    const std::string limit = std::to_string(cache.bytes_max);
+    for (auto [name, value] : found) {
+        if (cache.is_on() && is_cache_parameter(name)) {
+            value = name == kMaxMemoryParameter ? limit : mvcc::name_of(cache.policy);
+        }
         call.reply().pair(name, value);
     }
     return Outcome::kReplied;
@@ -53,9 +87,18 @@ void set_all(Hub& hub, Arguments arguments) {
     }
 }
 
+void set_all_but_cache(Hub& hub, Arguments arguments) {
+    for (std::size_t at = 2; at < arguments.size(); at += 2) {
+        if (const std::string name = lower_case(arguments[at]); !is_cache_parameter(name)) {
+            hub.configure(name, arguments[at + 1]);
+        }
+    }
+}
+
 // Subscribers are to hear of every write that follows the answer.
+template <void (*Set)(Hub&, Arguments)>
 async::Task<Status> set_and_wait_for_feeds(AwaitedCall* call) {
-    KVSTORE_CO_TRY_OK(co_await apply_on_all_cores<set_all>(call));
+    KVSTORE_CO_TRY_OK(co_await apply_on_all_cores<Set>(call));
     for (std::uint32_t core = 0; core < call->hub.assembly().hubs.size(); ++core) {
         async::Task<Status> wait =
             call->hub.assembly().hubs[core]->notifications().wait_for_feeds();
@@ -71,12 +114,44 @@ async::Task<Status> set_and_wait_for_feeds(AwaitedCall* call) {
     co_return Status();
 }
 
+// Runs on the home core.
+async::Task<Status> change_cache(const admin::Services* services,
+                                 kv::CallContext context,
+                                 std::string keyspace,
+                                 kv::KeyspaceChange change) {
+    const admin::Call call(*services, *admin::find_operation("changeKeyspace"), std::move(context));
+    const auto changed = co_await admin::change_keyspace(&call, std::move(keyspace), change);
+    co_return changed.status();
+}
+
+// The keyspace is changed first, since only that can fail.
+async::Task<Status> set_with_cache(AwaitedCall* call) {
+    const admin::Services* const services = call->hub.options().admin;
+    if (services == nullptr) {
+        co_return Status(Code::kUnimplemented, "this node cannot change keyspaces");
+    }
+    const Arguments arguments = call->arguments();
+    kv::KeyspaceChange change;
+    for (std::size_t at = 2; at < arguments.size(); at += 2) {
+        if (const std::string name = lower_case(arguments[at]); is_cache_parameter(name)) {
+            take_cache_parameter(name, arguments[at + 1], change);
+        }
+    }
+    kv::CallContext context{.caller = call->context.caller, .deadline = call->context.deadline};
+    async::Task<Status> task =
+        change_cache(services, std::move(context), call->keyspace->info().name, change);
+    KVSTORE_CO_TRY_OK(co_await env::on_core(&call->hub.env(), env::kHomeCore, std::move(task)));
+    co_return co_await set_and_wait_for_feeds<set_all_but_cache>(call);
+}
+
 // All or nothing.
 Outcome config_set(Call& call) {
     if (call.size() % 2 != 0) {
         return call.fail(wrong_arity_text("config|set"));
     }
     std::set<std::string> names;
+    const bool is_cache = selected_cache(call).is_on();
+    kv::KeyspaceChange change;
     for (std::size_t at = 2; at < call.size(); at += 2) {
         const std::string name = lower_case(call[at]);
         const auto is_named = [&name](const auto& setting) {
@@ -93,10 +168,15 @@ Outcome config_set(Call& call) {
         if (!names.insert(name).second) {
             return fail_to_set(call, name, "duplicate parameter");
         }
-        const std::string why = call.hub().configuration().refusal(name, call[at + 1]);
+        const std::string why = is_cache && is_cache_parameter(name)
+                                    ? take_cache_parameter(name, call[at + 1], change)
+                                    : call.hub().configuration().refusal(name, call[at + 1]);
         if (!why.empty()) {
             return fail_to_set(call, name, why);
         }
+    }
+    if (change.cache_bytes_max || change.cache_policy) {
+        return call.await(set_with_cache);
     }
     const bool sets_events = names.contains(std::string(kKeyspaceEventsParameter));
     // Later commands of a transaction run before it waits, and must see the new values.
@@ -104,7 +184,7 @@ Outcome config_set(Call& call) {
         set_all(call.hub(), call.arguments());
     }
     if (sets_events) {
-        return call.await(set_and_wait_for_feeds);
+        return call.await(set_and_wait_for_feeds<set_all>);
     }
     return call.hub().is_only() ? call.ok() : call.await(apply_on_all_cores<set_all>);
 }

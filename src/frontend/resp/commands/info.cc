@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/build_info.h"
@@ -21,11 +23,17 @@ constexpr std::uint64_t kSecondsPerDay = 86'400;
 constexpr std::int64_t kMicrosecondsPerSecond = 1'000'000;
 constexpr std::size_t kFractionDigits = 6;
 
-// "name:value" lines.
+using InfoValues = std::map<std::string_view, std::string>;
+
+// "name:value" lines. `overrides` replace the values of their names.
 class Lines {
 public:
-    explicit Lines(std::string& to) : to_(to) {}
+    explicit Lines(std::string& to, InfoValues overrides = {})
+        : to_(to), overrides_(std::move(overrides)) {}
     void add(std::string_view name, std::string_view value) {
+        if (const auto found = overrides_.find(name); found != overrides_.end()) {
+            value = found->second;
+        }
         to_ += name;
         to_ += ':';
         to_ += value;
@@ -35,6 +43,7 @@ public:
 
 private:
     std::string& to_;
+    InfoValues overrides_;
 };
 
 void add_server(Hub& hub, const Totals& /*totals*/, Lines& lines) {
@@ -250,10 +259,27 @@ std::string keyspace_section(Hub& hub) {
     return text;
 }
 
+// A client of a cache is told about that cache, by its replicas here, instead of the node.
+InfoValues cache_values(Hub& hub, std::string_view name) {
+    const kv::KeyspaceHandle keyspace = hub.access().find_keyspace(name);
+    if (keyspace == nullptr || !keyspace->info().options.cache.is_on()) {
+        return {};
+    }
+    const mvcc::CacheOptions& options = keyspace->info().options.cache;
+    const kv::CacheTotals totals = kv::cache_totals(*keyspace, hub.access().shard_statistics());
+    return {{"used_memory", std::to_string(totals.bytes)},
+            {"used_memory_human", format_size(totals.bytes)},
+            {"used_memory_dataset", std::to_string(totals.bytes)},
+            {"maxmemory", std::to_string(options.bytes_max)},
+            {"maxmemory_policy", std::string(mvcc::name_of(options.policy))},
+            {"evicted_keys", std::to_string(totals.evicted_count)}};
+}
+
 // Runs on the home core. `keyspaces` is a keyspace_section() to show, or empty.
 std::string info_text(Hub& hub,
                       const Totals& totals,
                       Arguments arguments,
+                      std::string_view selected_keyspace,
                       ByteView keyspaces = {}) {
     std::set<std::string> wanted;
     for (const ByteView argument : arguments.subspan(1)) {
@@ -262,7 +288,7 @@ std::string info_text(Hub& hub,
     const bool wants_default = wanted.empty() || wanted.contains("default");
     const bool wants_all = wanted.contains("all") || wanted.contains("everything");
     std::string text;
-    Lines lines(text);
+    Lines lines(text, cache_values(hub, selected_keyspace));
     for (const Section& section : kSections) {
         if (wants_all || (wants_default && section.is_default) ||
             wanted.contains(lower_case(section.title))) {
@@ -292,8 +318,9 @@ async::Task<Status> info_of_all_cores(AwaitedCall* call) {
     for (const Totals& other : others) {
         sum.add(other);
     }
-    const auto write = [&sum, call] {
-        return info_text(call->hub.home(), sum, call->arguments(), call->note);
+    const std::string selected = call->keyspace != nullptr ? call->keyspace->info().name : "";
+    const auto write = [&sum, &selected, call] {
+        return info_text(call->hub.home(), sum, call->arguments(), selected, call->note);
     };
     const std::string text = co_await call->hub.call_at_home(write);
     call->reply.verbatim(text);
@@ -309,7 +336,8 @@ Outcome info_command(Call& call) {
         return call.await(info_of_all_cores,
                           call.is_in_transaction() ? keyspace_section(call.hub()) : Bytes());
     }
-    return call.verbatim(info_text(call.hub(), call.hub().totals(), call.arguments()));
+    const std::string selected = database_name(call.database());
+    return call.verbatim(info_text(call.hub(), call.hub().totals(), call.arguments(), selected));
 }
 
 // Scripts ask for the version. All else needs a permission that the leader cannot check.

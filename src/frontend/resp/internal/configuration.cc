@@ -36,7 +36,8 @@ constexpr std::string_view kValueLimit =
 constexpr std::string_view kLatencies =
     "single commands are not timed here; see the latency metrics of the server";
 constexpr std::string_view kEviction =
-    "keys are never evicted; with maxmemory, writes that add data are refused";
+    "only a cache evicts keys; make this database one with `kvstore keyspace change KEYSPACE "
+    "--max-memory SIZE --eviction POLICY`";
 constexpr std::string_view kReplicas =
     "each write waits for a majority of replicas, and READONLY chooses how fresh reads are";
 
@@ -124,36 +125,6 @@ constexpr auto kParameters = std::to_array<Parameter>({
 const Parameter* find(std::string_view name) {
     const auto* const at = std::ranges::find(kParameters, name, &Parameter::name);
     return at == kParameters.end() ? nullptr : at;
-}
-
-// "100mb": k, m, g are powers of 1000, kb, mb, gb of 1024.
-std::optional<std::uint64_t> parse_memory(std::string_view text) {
-    const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-    const auto number = parse_uint64(text.substr(0, digits));
-    if (!number) {
-        return std::nullopt;
-    }
-    struct MemoryUnit {
-        std::string_view name;
-        std::uint64_t bytes;
-    };
-    static constexpr auto kUnits = std::to_array<MemoryUnit>({
-        {"", 1},
-        {"b", 1},
-        {"k", 1000},
-        {"kb", 1ULL << 10U},
-        {"m", 1'000'000},
-        {"mb", 1ULL << 20U},
-        {"g", 1'000'000'000},
-        {"gb", 1ULL << 30U},
-    });
-    const std::string unit = lower_case(text.substr(digits));
-    const auto* const found = std::ranges::find(kUnits, unit, &MemoryUnit::name);
-    std::uint64_t bytes = 0;
-    if (found == kUnits.end() || __builtin_mul_overflow(*number, found->bytes, &bytes)) {
-        return std::nullopt;
-    }
-    return bytes;
 }
 
 // The log levels of Redis, and what each is here.
@@ -255,6 +226,35 @@ std::string out_of_range(std::string_view name, std::string_view value) {
 }
 
 }  // namespace
+
+std::optional<std::uint64_t> parse_memory(std::string_view text) {
+    const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
+    const auto number = parse_uint64(text.substr(0, digits));
+    if (!number) {
+        return std::nullopt;
+    }
+    struct MemoryUnit {
+        std::string_view name;
+        std::uint64_t bytes;
+    };
+    static constexpr auto kUnits = std::to_array<MemoryUnit>({
+        {"", 1},
+        {"b", 1},
+        {"k", 1000},
+        {"kb", 1ULL << 10U},
+        {"m", 1'000'000},
+        {"mb", 1ULL << 20U},
+        {"g", 1'000'000'000},
+        {"gb", 1ULL << 30U},
+    });
+    const std::string unit = lower_case(text.substr(digits));
+    const auto* const found = std::ranges::find(kUnits, unit, &MemoryUnit::name);
+    std::uint64_t bytes = 0;
+    if (found == kUnits.end() || __builtin_mul_overflow(*number, found->bytes, &bytes)) {
+        return std::nullopt;
+    }
+    return bytes;
+}
 
 Configuration::Configuration(const Options& options, const kv::Limits& limits) {
     for (const Parameter& parameter : kParameters) {

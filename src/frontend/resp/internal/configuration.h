@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,6 +18,9 @@
 namespace kvstore::resp {
 
 inline constexpr std::string_view kKeyspaceEventsParameter = "notify-keyspace-events";
+
+// "100mb": k, m, g are powers of 1000, kb, mb, gb of 1024.
+[[nodiscard]] std::optional<std::uint64_t> parse_memory(std::string_view text);
 
 class Configuration {
 public:

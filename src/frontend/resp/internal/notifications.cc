@@ -183,6 +183,8 @@ Feed::Listener::Progress Notifications::on_events(unsigned database,
             announce(of, EventClasses::kGeneric, "rename_from", events[1].key);
         }
         announce_put(of, event);
+    } else if (event.cause == Cause::kEvicted) {
+        announce(of, EventClasses::kEvicted, "evicted", event.key);
     } else if (event.kind == mvcc::Change::Kind::kDelete) {
         const bool is_moved = event.cause == Cause::kMovedFrom;
         announce(of, EventClasses::kGeneric, is_moved ? "rename_from" : "del", event.key);
@@ -206,6 +208,7 @@ void Notifications::announce_put(const Database& database, const kv::WatchEvent&
         case Cause::kMovedTo: say(EventClasses::kGeneric, "rename_to"); break;
         case Cause::kCopiedTo: say(EventClasses::kGeneric, "copy_to"); break;
         case Cause::kMovedFrom:
+        case Cause::kEvicted:
         case Cause::kNone:
             if (mvcc::is_collection(event.record.kind)) {
                 announce_collection(database, event);

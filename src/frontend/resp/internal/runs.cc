@@ -37,6 +37,23 @@ void run_handler(Session& session, const Request& request, const LoadedRecord& r
     }
 }
 
+bool is_short_string(const LoadedRecord& record) {
+    return record && record->kind == mvcc::ValueKind::kString &&
+           record->value.size() <= kShortValueBytesMax;
+}
+
+// Notes the reads that were answered without their handler, which notes the others.
+[[gnu::noinline]] void note_cache_reads(Session& session,
+                                        Requests requests,
+                                        const LoadedRecord* records,
+                                        const CommandSpec* get) {
+    for (std::size_t i = 0; i < requests.size(); ++i) {
+        if (requests[i].spec == get && is_short_string(records[i])) {
+            session.hub().access().note_cache_read(*session.keyspace(), first_key(requests[i]));
+        }
+    }
+}
+
 // Returns: how many were answered before the output was backed up.
 std::size_t reply_to_reads(Session& session, Requests requests, const LoadedRecord* records) {
     static const CommandSpec* const kGet = CommandTable::find("get");
@@ -56,8 +73,7 @@ std::size_t reply_to_reads(Session& session, Requests requests, const LoadedReco
     for (const Request& request : requests) {
         const LoadedRecord& record = records[done++];
         // The commonest read of all is answered without the call of its handler.
-        if (request.spec == get && record && record->kind == mvcc::ValueKind::kString &&
-            record->value.size() <= kShortValueBytesMax) {
+        if (request.spec == get && is_short_string(record)) {
             end = store_bulk(end, record->value);
             accesses.note(first_key(request));
             ++hits;
@@ -73,6 +89,9 @@ std::size_t reply_to_reads(Session& session, Requests requests, const LoadedReco
     }
     flush(end);
     hub.statistics().hits += hits;
+    if (session.keyspace()->has_cache_policy()) [[unlikely]] {
+        note_cache_reads(session, requests.first(done), records, get);
+    }
     return done;
 }
 

@@ -160,7 +160,8 @@ void ProgramRun::note_damage() {
 }
 
 bool ProgramRun::is_memory_full() {
-    return head().is_in_memory && hub_.access().is_memory_full();
+    return (head().is_in_memory && hub_.access().is_memory_full()) ||
+           workspace_.source().is_cache_full();
 }
 
 // ---- permissions ----
