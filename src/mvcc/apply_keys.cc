@@ -21,8 +21,7 @@ using storage::Table;
 bool is_valid(const Edit& edit, ByteView key, std::size_t old_size, std::size_t middle_size) {
     const bool has_known_cause =
         edit.cause == Change::Cause::kNone ||
-        (edit.cause >= Change::Cause::kIncrement && edit.cause <= Change::Cause::kMovedFrom &&
-         edit.is_erase == (edit.cause == Change::Cause::kMovedFrom));
+        (names_operation(edit.cause) && edit.is_erase == is_of_delete(edit.cause));
     return is_known(edit.kind) && has_known_cause &&
            (edit.is_erase || (edit.kind == ValueKind::kPage) == is_page_key(key)) &&
            edit.front + edit.back <= old_size &&

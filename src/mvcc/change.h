@@ -34,6 +34,9 @@ struct Change {
         // These two are of a delete.
         kMovedFrom = 13,
         kEvicted = 14,  // by a cache
+        // These are of a put, and need level 3. 15 is Kind::kTooMany, and 31 is the highest that can be stored.
+        kSetBit = 16,
+        kHyperLogLogAdd = 17,
     };
 
     Kind kind = Kind::kPut;
@@ -43,5 +46,15 @@ struct Change {
     Bytes key;
     Bytes stored_record;  // decode_record(); for deletes only version and revisions mean anything
 };
+
+// Whether it is a known cause other than kNone.
+[[nodiscard]] constexpr bool names_operation(Change::Cause cause) {
+    using enum Change::Cause;
+    return (cause >= kIncrement && cause <= kEvicted) ||
+           (cause >= kSetBit && cause <= kHyperLogLogAdd);
+}
+[[nodiscard]] constexpr bool is_of_delete(Change::Cause cause) {
+    return cause == Change::Cause::kMovedFrom || cause == Change::Cause::kEvicted;
+}
 
 }  // namespace kvstore::mvcc

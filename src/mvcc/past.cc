@@ -88,13 +88,13 @@ void merge_rows(std::vector<ScanRow> replaced, const ScanRequest& request, ScanP
 
 std::pair<Change::Kind, Change::Cause> meaning_of(std::uint8_t filed_kind) {
     static_assert(static_cast<std::uint8_t>(Change::Kind::kTooMany) ==
-                  storage::history::kChangeKindMax);
+                  storage::history::kTooManyKind);
     static_assert(static_cast<std::uint8_t>(Change::Kind::kMark) == storage::history::kHeadingKind);
     const auto cause = static_cast<Change::Cause>(filed_kind);
-    if (cause < Change::Cause::kIncrement || cause > Change::Cause::kEvicted) {
+    if (!names_operation(cause)) {
         return {static_cast<Change::Kind>(filed_kind), Change::Cause::kNone};
     }
-    return {cause >= Change::Cause::kMovedFrom ? Change::Kind::kDelete : Change::Kind::kPut, cause};
+    return {is_of_delete(cause) ? Change::Kind::kDelete : Change::Kind::kPut, cause};
 }
 
 // Narrows the range to about `count` keys of kCurrent.

@@ -66,7 +66,7 @@ bool decode_part(PreparedPart& part) {
         write.cause = from.fixed<Change::Cause>();
         write.key = from.length_prefixed();
         write.stored = from.length_prefixed();
-        if (write.cause > Change::Cause::kMovedFrom ||
+        if ((write.cause != Change::Cause::kNone && !names_operation(write.cause)) ||
             (!write.stored.empty() && !decode_record(write.stored))) {
             return false;
         }

@@ -19,20 +19,22 @@ struct Edit {
     std::size_t front = 0;
     std::size_t back = 0;
 
-    // Bits 0-3 kind, 4-7 cause, 8 erase, 9-33 front, 34-58 back.
+    // Bits 0-3 kind, 4-7 cause, 8 erase, 9-33 front, 34-58 back, 59 the fifth bit of the cause.
     [[nodiscard]] constexpr std::int64_t pack() const {
-        return static_cast<std::int64_t>(
-            static_cast<std::uint64_t>(kind) | static_cast<std::uint64_t>(cause) << 4U |
-            static_cast<std::uint64_t>(is_erase) << 8U | front << 9U | back << 34U);
+        const auto cause_bits = static_cast<std::uint64_t>(cause);
+        return static_cast<std::int64_t>(static_cast<std::uint64_t>(kind) |
+                                         (cause_bits & 0xfU) << 4U |
+                                         static_cast<std::uint64_t>(is_erase) << 8U | front << 9U |
+                                         back << 34U | cause_bits >> 4U << 59U);
     }
     [[nodiscard]] static constexpr Edit unpack(std::int64_t delta) {
-        constexpr std::uint64_t kFrontMask = (1U << 25U) - 1;
+        constexpr std::uint64_t kSizeMask = (1U << 25U) - 1;
         const auto bits = static_cast<std::uint64_t>(delta);
         return {.kind = static_cast<ValueKind>(bits & 0xfU),
-                .cause = static_cast<Change::Cause>(bits >> 4U & 0xfU),
+                .cause = static_cast<Change::Cause>((bits >> 4U & 0xfU) | bits >> 59U << 4U),
                 .is_erase = (bits >> 8U & 1U) != 0,
-                .front = bits >> 9U & kFrontMask,
-                .back = bits >> 34U};
+                .front = bits >> 9U & kSizeMask,
+                .back = bits >> 34U & kSizeMask};
     }
 };
 

@@ -30,6 +30,13 @@ OwnedState page_state(ByteView node) {
     return state;
 }
 
+void keep_expiry(const OwnedState& old, OwnedState& state) {
+    if (old.is_present) {
+        state.head.expires_at_ms = old.head.expires_at_ms;
+        state.head.lease = old.head.lease;
+    }
+}
+
 }  // namespace
 
 Status RecordSource::make_room(std::size_t reply_bytes) {
@@ -300,6 +307,14 @@ void Workspace::erase_all() {
     }
 }
 
+void Workspace::update_string(ByteView key, Bytes value, Change::Cause cause) {
+    if (const WriteBuffer::Entry* const entry = buffer_->load(key)) {
+        OwnedState state{.head = {}, .value = std::move(value), .is_present = true};
+        keep_expiry(buffer_->state_of(*entry), state);
+        buffer_->store(key, std::move(state), cause, /*wants_merge=*/false);
+    }
+}
+
 bool Workspace::can_extend(ByteView key, collection::Event event) {
     const WriteBuffer::Entry* const entry = buffer_->find(key);
     const WriteBuffer::Write* const last = entry != nullptr ? buffer_->last_write(*entry) : nullptr;
@@ -314,10 +329,8 @@ void Workspace::put_header(ByteView key, ValueKind kind, Bytes header, Header ho
     }
     OwnedState state{.head = {}, .value = std::move(header), .is_present = true};
     state.head.kind = kind;
-    if (const OwnedState& old = buffer_->state_of(*entry);
-        old.is_present && how != Header::kReplaces) {
-        state.head.expires_at_ms = old.head.expires_at_ms;
-        state.head.lease = old.head.lease;
+    if (how != Header::kReplaces) {
+        keep_expiry(buffer_->state_of(*entry), state);
     }
     if (WriteBuffer::Write* const write =
             buffer_->store(key, std::move(state), Change::Cause::kNone, how == Header::kExtends)) {

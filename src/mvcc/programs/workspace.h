@@ -15,6 +15,7 @@
 #include "base/status.h"
 #include "collection/header.h"
 #include "collection/pages.h"
+#include "mvcc/change.h"
 #include "mvcc/command.h"
 #include "mvcc/page_key.h"
 #include "mvcc/record.h"
@@ -144,6 +145,9 @@ public:
     const OperationResult& apply(Operation operation);
     // Requires: the source is a whole keyspace.
     void erase_all();
+
+    // Replaces the value, and keeps the expiry and the lease.
+    void update_string(ByteView key, Bytes value, Change::Cause cause);
 
     // Whether the key's last write in this workspace was put_header(), so that the next can join it.
     [[nodiscard]] bool can_extend(ByteView key, collection::Event event);

@@ -346,6 +346,8 @@ TEST_F(ProgramConditions, AnEditThatDoesNotFitItsRecordIsRefused) {
     for (const Edit edit : {Edit{.front = 3, .back = 3},
                             Edit{.kind = ValueKind::kPage},
                             Edit{.kind = static_cast<ValueKind>(7)},
+                            Edit{.cause = static_cast<Change::Cause>(15)},
+                            Edit{.cause = static_cast<Change::Cause>(31)},
                             Edit{.cause = Change::Cause::kMovedFrom}}) {
         const auto told = run_one({.kind = OperationKind::kEdit, .key = "a", .delta = edit.pack()});
 

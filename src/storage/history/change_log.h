@@ -40,7 +40,7 @@ struct PastRow {
 };
 
 struct LoggedChange {
-    // A revision with more than this is read as one change of the kind history::kChangeKindMax,
+    // A revision with more than this is read as one change of the kind history::kTooManyKind,
     // whose key and record are its lowest and its highest key. Its heading stays.
     static constexpr std::size_t kRevisionBytesMax = 48U << 20U;
     static constexpr std::size_t kOverheadBytes = 16;  // of each change in that sum

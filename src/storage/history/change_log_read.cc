@@ -69,7 +69,7 @@ private:
     }
 
     // A hidden key that follows needs no change of its own: the revision has one of the kind
-    // kChangeKindMax by then.
+    // kTooManyKind by then.
     void sum_up_hidden(Revision revision) {
         drops_hidden_ = true;
         const auto first = static_cast<std::ptrdiff_t>(first_of_keys());
@@ -87,7 +87,7 @@ private:
         }
         changes.erase(hidden, changes.end());
         changes.insert(changes.begin() + first,
-                       {.kind = history::kChangeKindMax,
+                       {.kind = history::kTooManyKind,
                         .revision = revision,
                         .key = Bytes(hidden_prefix_),
                         .record = Bytes(hidden_prefix_)});
@@ -95,7 +95,7 @@ private:
 
     void sum_up() {
         LoggedChange all = changes.back();
-        all.kind = history::kChangeKindMax;
+        all.kind = history::kTooManyKind;
         all.record = all.key;
         for (const std::size_t kept = first_of_keys(); changes.size() > kept; changes.pop_back()) {
             if (!is_hidden(changes.back().key)) {

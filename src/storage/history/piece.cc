@@ -11,6 +11,8 @@
 namespace kvstore::storage::history {
 namespace {
 
+constexpr std::uint8_t kUnknownFlag = 1U << 7U;
+
 std::uint32_t piece_checksum(ByteView piece, PiecePlace place) {
     return checksum_at(piece.substr(sizeof(std::uint32_t)), place);
 }
@@ -18,7 +20,7 @@ std::uint32_t piece_checksum(ByteView piece, PiecePlace place) {
 bool take_entry(Decoder& from, PieceBase base, Entry& entry) {
     entry = {};
     const auto flags = from.fixed<std::uint8_t>();
-    entry.kind = flags & kChangeKindMax;
+    entry.kind = kind_of_flags(flags);
     entry.revision =
         Revision(base.revision.value() + static_cast<std::uint64_t>(zigzag_decode(from.varint())));
     if (entry.kind != 0) {
@@ -29,7 +31,7 @@ bool take_entry(Decoder& from, PieceBase base, Entry& entry) {
         entry.head = from.length_prefixed();
     }
     if ((flags & kEndsRecord) == 0) {
-        return from.ok() && flags == entry.kind && entry.kind != 0;
+        return from.ok() && flags == flags_of_kind(entry.kind) && entry.kind != 0;
     }
     const std::uint64_t age = from.varint();
     entry.born = Revision(entry.revision.value() - age);
@@ -38,7 +40,7 @@ bool take_entry(Decoder& from, PieceBase base, Entry& entry) {
     if (entry.holds_replaced) {
         entry.replaced = from.bytes(entry.replaced_size);
     }
-    return from.ok() && flags < 2 * kHoldsRecord && age < entry.revision.value();
+    return from.ok() && flags < kUnknownFlag && age < entry.revision.value();
 }
 
 Status damaged_piece(const char* what, std::uint64_t offset) {

@@ -26,12 +26,21 @@
 namespace kvstore::storage::history {
 
 inline constexpr std::size_t kPieceHeaderSize = 24;
-inline constexpr std::uint8_t kChangeKindMax = 15;
+inline constexpr std::uint8_t kChangeKindMax = 31;
+// Of the change that a reader gets for a revision that is too large. It is never stored.
+inline constexpr std::uint8_t kTooManyKind = 15;
 // Of an entry that tells about its revision, and is the first of it.
 inline constexpr std::uint8_t kHeadingKind = 5;
 // Flags beside the kind, in the first byte of an entry.
 inline constexpr std::uint8_t kEndsRecord = 1U << 4U;
 inline constexpr std::uint8_t kHoldsRecord = 1U << 5U;
+// Bits 0-3 of that byte hold the low bits of the kind, and bit 6 its fifth, which needs level 3.
+[[nodiscard]] constexpr unsigned flags_of_kind(unsigned kind) {
+    return (kind & 0xfU) | (kind & 0x10U) << 2U;
+}
+[[nodiscard]] constexpr std::uint8_t kind_of_flags(unsigned flags) {
+    return static_cast<std::uint8_t>((flags & 0xfU) | (flags >> 2U & 0x10U));
+}
 
 // A change, the end of a record, or both.
 struct Entry {
@@ -78,8 +87,8 @@ void begin_piece(Bytes& to, PieceBase base);
     KVSTORE_DEBUG_ASSERT(entry.kind <= kChangeKindMax && entry.born <= entry.revision);
     KVSTORE_DEBUG_ASSERT(entry.kind == 0 || entry.time_ms >= base.time_ms);
     const bool ends_record = entry.born != Revision();
-    *to++ = static_cast<char>(entry.kind | (ends_record ? kEndsRecord : 0) |
-                              (ends_record && entry.holds_replaced ? kHoldsRecord : 0));
+    *to++ = static_cast<char>(flags_of_kind(entry.kind) | (ends_record ? kEndsRecord : 0U) |
+                              (ends_record && entry.holds_replaced ? kHoldsRecord : 0U));
     const auto ahead = static_cast<std::int64_t>(entry.revision.value() - base.revision.value());
     to = store_varint(to, zigzag_encode(ahead));
     if (entry.kind != 0) {

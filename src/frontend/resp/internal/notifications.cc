@@ -204,6 +204,8 @@ void Notifications::announce_put(const Database& database, const kv::WatchEvent&
         case Cause::kIncrementFloat: say(EventClasses::kString, "incrbyfloat"); break;
         case Cause::kAppend: say(EventClasses::kString, "append"); break;
         case Cause::kSetRange: say(EventClasses::kString, "setrange"); break;
+        case Cause::kSetBit: say(EventClasses::kString, "setbit"); break;
+        case Cause::kHyperLogLogAdd: say(EventClasses::kString, "pfadd"); break;
         case Cause::kSetExpiry: say(EventClasses::kGeneric, expires ? "expire" : "persist"); break;
         case Cause::kMovedTo: say(EventClasses::kGeneric, "rename_to"); break;
         case Cause::kCopiedTo: say(EventClasses::kGeneric, "copy_to"); break;
