@@ -4,9 +4,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/status.h"
@@ -29,6 +31,22 @@ struct Flags {
     bool allow_oom = false;
 };
 
+// What a library passes to redis.register_function().
+struct Function {
+    std::string name;
+    std::optional<std::string> description{};
+    std::vector<std::string> flags{};  // in lower case, and in the order in which Redis lists them
+};
+
+// A text that begins with "#!lua name=NAME", and whose top level registers functions.
+struct Library {
+    std::string name;
+    std::vector<Function> functions{};
+};
+
+// The flags of a script that behaves as a function with these flags does.
+[[nodiscard]] Flags flags_of_function(std::span<const std::string> names);
+
 // Decides how long the interpreter may work. It may switch stacks.
 class Watchdog {
 public:
@@ -41,23 +59,32 @@ protected:
     ~Watchdog() = default;
 };
 
+// The server, as the top level of a library sees it.
+class LoadHost : public Watchdog {
+public:
+    // `level` is from 0 (debug) to 3 (warning).
+    virtual void log(int level, ByteView text) = 0;
+
+protected:
+    ~LoadHost() = default;
+};
+
 // The server, as a script sees it. No function raises a Lua error, and each may switch stacks.
-class Host : public Watchdog {
+class Host : public LoadHost {
 public:
     // Runs a command, and appends its reply, or its error, in RESP `protocol` (2 or 3).
     // Returns: false: the script must stop.
     virtual bool call(std::span<const ByteView> arguments, int protocol, Bytes& reply) = 0;
     // For redis.acl_check_cmd(). Errors: the command is unknown, or its arity is wrong.
     virtual Result<bool> may_call(std::span<const ByteView> arguments) = 0;
-    // `level` is from 0 (debug) to 3 (warning).
-    virtual void log(int level, ByteView text) = 0;
 
 protected:
     ~Host() = default;
 };
 
 struct Invocation {
-    std::string_view sha;  // 40 digits in lower case
+    std::string_view sha;         // 40 digits in lower case, or the id of a library
+    std::string_view function{};  // of that library, spelled as it is registered
     std::span<const ByteView> keys;
     std::span<const ByteView> arguments;
     int protocol = 2;                        // of the reply
@@ -73,7 +100,7 @@ enum class End : std::uint8_t {
     kReplyTooLarge,
 };
 
-// Runs on  One thread, one script at a time, with 1 MiB of free stack. During load() and run(),
+// Runs on  One thread, one script at a time, with 1 MiB of free stack. While it loads or runs,
 //          only the const functions may be called.
 // Never    Lets one script see what another has left, or catch its own stop.
 class Interpreter {
@@ -89,6 +116,10 @@ public:
     // Errors: kInvalidArgument, whose message is the error of Redis without "ERR ", in one line.
     //         kDeadlineExceeded: the watchdog stopped it.
     Result<Flags> load(std::string_view sha, ByteView text, Watchdog* watchdog = nullptr);
+    // As load(). Requires: `id` is not empty, and is the name of no script.
+    Status load_library(std::string_view id, ByteView text, Watchdog* watchdog);
+    // Compiles a library and runs its top level, and keeps nothing. Errors: as load().
+    Result<Library> describe_library(ByteView text, LoadHost& host);
     // Null: it is not loaded. Valid until the next load() or flush().
     [[nodiscard]] const Flags* find(std::string_view sha) const;
     void flush();
@@ -96,6 +127,7 @@ public:
     [[nodiscard]] std::size_t memory_bytes() const;
 
     // Appends the script's reply. Requires: find(invocation.sha).
+    // For a function, the library's top level runs first, so no call sees the variables of another.
     End run(const Invocation& invocation, Host& host, Bytes& reply);
 
 private:

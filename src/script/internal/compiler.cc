@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "script/internal/registration.h"
 #include "script/internal/sandbox.h"
 
 namespace kvstore::script {
@@ -105,6 +106,37 @@ Result<Flags> take_shebang(ByteView& text) {
     }
     text.remove_prefix(line_end);
     return flags;
+}
+
+Result<std::string> take_library_name(ByteView& text) {
+    if (!text.starts_with("#!")) {
+        return shebang_error("Missing library metadata");
+    }
+    const std::size_t line_end = until_zero(text.substr(0, kShebangBytesMax)).find('\n');
+    const auto words =
+        line_end != ByteView::npos ? split_words(text.substr(0, line_end)) : std::nullopt;
+    if (!words) {
+        return shebang_error("Invalid library metadata");
+    }
+    std::optional<std::string> name;
+    for (const std::string_view word : std::span(*words).subspan(1)) {
+        constexpr std::string_view kNameOption = "name=";
+        if (!is_word(word.substr(0, kNameOption.size()), kNameOption)) {
+            return shebang_error("Invalid metadata value given: " + std::string(word));
+        }
+        if (name) {
+            return shebang_error("Invalid metadata value, name argument was given multiple times");
+        }
+        name = word.substr(kNameOption.size());
+    }
+    if (!name || !is_valid_name(*name)) {
+        return shebang_error(name ? kInvalidName : "Library name was not given");
+    }
+    if (const std::string engine = words->front().substr(2); !is_word(engine, "lua")) {
+        return shebang_error("Engine '" + engine + "' not found");
+    }
+    text.remove_prefix(line_end);
+    return *name;
 }
 
 std::optional<std::size_t> compile(lua_State* lua, ByteView text, const char* name) {

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 
 #include "base/bytes.h"
 #include "base/status.h"
@@ -14,6 +15,9 @@ namespace kvstore::script {
 // Reads a first line that begins with "#!", and removes it from `text`. Its line end stays, so
 // that line numbers hold.
 Result<Flags> take_shebang(ByteView& text);
+
+// The same for the first line of a library. Returns: its name.
+Result<std::string> take_library_name(ByteView& text);
 
 // Pushes the function. It never reads bytecode.
 // Requires: `text` and `name` survive a garbage collection.

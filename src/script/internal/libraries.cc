@@ -8,21 +8,21 @@
 namespace kvstore::script {
 namespace {
 
-struct Library {
+struct StandardLibrary {
     const char* name;
     void (*open)(lua_State*);
 };
 
 constexpr std::array kLibraries = {
-    Library{"coroutine", &open_coroutine},
-    Library{"string", &open_string},
-    Library{"table", &open_table},
-    Library{"math", &open_math},
-    Library{"bit", &open_bit},
-    Library{"cjson", &open_cjson},
-    Library{"cmsgpack", &open_cmsgpack},
-    Library{"struct", &open_struct},
-    Library{"redis", &open_redis},
+    StandardLibrary{"coroutine", &open_coroutine},
+    StandardLibrary{"string", &open_string},
+    StandardLibrary{"table", &open_table},
+    StandardLibrary{"math", &open_math},
+    StandardLibrary{"bit", &open_bit},
+    StandardLibrary{"cjson", &open_cjson},
+    StandardLibrary{"cmsgpack", &open_cmsgpack},
+    StandardLibrary{"struct", &open_struct},
+    StandardLibrary{"redis", &open_redis},
 };
 
 int refuse_unknown_global(lua_State* lua) {
@@ -30,6 +30,28 @@ int refuse_unknown_global(lua_State* lua) {
     raise_error(lua,
                 "Script attempted to access nonexistent global variable '%s'",
                 name != nullptr ? name : luaL_typename(lua, 2));
+}
+
+// Changes the table on top of the stack.
+void refuse_unknown_names(lua_State* lua) {
+    lua_newtable(lua);
+    set_function(lua, "__index", &refuse_unknown_global);
+    lua_setmetatable(lua, -2);
+}
+
+void open_load_globals(lua_State* lua) {
+    lua_newtable(lua);
+    refuse_unknown_names(lua);
+    open_redis_for_loading(lua);
+    refuse_unknown_names(lua);
+    make_read_only(lua);
+    lua_pushvalue(lua, -1);
+    lua_setfield(lua, -3, "server");
+    lua_setfield(lua, -2, "redis");
+    make_read_only(lua);
+    pop_into_slot(lua, Slot::kLoadGlobals);
+    lua_newtable(lua);
+    pop_into_slot(lua, Slot::kLibraryEnvironment);
 }
 
 void add_run_variable(lua_State* lua, const char* name, Slot slot) {
@@ -44,9 +66,7 @@ void protect_globals(lua_State* lua) {
     const int globals = lua_gettop(lua);
     lua_pushvalue(lua, globals);
     pop_into_slot(lua, Slot::kGlobals);
-    lua_newtable(lua);
-    set_function(lua, "__index", &refuse_unknown_global);
-    lua_setmetatable(lua, globals);
+    refuse_unknown_names(lua);
 
     lua_pushvalue(lua, globals);
     make_read_only(lua);
@@ -66,7 +86,7 @@ void open_libraries(lua_State* lua) {
     lua_newtable(lua);
     pop_into_slot(lua, Slot::kReadOnlyTables);
     open_base(lua);
-    for (const Library& library : kLibraries) {
+    for (const StandardLibrary& library : kLibraries) {
         library.open(lua);
         make_read_only(lua);
         lua_setglobal(lua, library.name);
@@ -83,6 +103,7 @@ void open_libraries(lua_State* lua) {
     hide_metatable(lua);
     lua_pop(lua, 1);
     protect_globals(lua);
+    open_load_globals(lua);
 }
 
 int count_conversions(lua_State* lua) {

@@ -20,6 +20,8 @@ void open_cjson(lua_State* lua);
 void open_cmsgpack(lua_State* lua);
 void open_struct(lua_State* lua);
 void open_redis(lua_State* lua);
+// The table `redis` at the top level of a library of functions.
+void open_redis_for_loading(lua_State* lua);
 
 // Pushes a value as tostring() shows it without a metamethod. It never shows an address.
 // Requires: `index` is positive.

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "script/internal/libraries.h"
+#include "script/internal/registration.h"
 #include "script/internal/replies.h"
 #include "script/internal/sandbox.h"
 
@@ -15,11 +16,6 @@ constexpr int kRedisVersionNumber = 0x07000f;
 constexpr int kWarningLevel = 3;
 constexpr int kReplicateAll = 3;
 constexpr std::size_t kStepsPerCommand = 32;
-
-[[noreturn]] void raise_error_table(lua_State* lua, ByteView text) {
-    push_error_table(lua, text);
-    raise_top(lua);
-}
 
 // Fills Run::call_arguments. Returns: an error text, or null.
 const char* gather_arguments(lua_State* lua, Sandbox& sandbox) {
@@ -159,7 +155,9 @@ int redis_log(lua_State* lua) {
     }
     text.push();
     Sandbox::of(lua).spend(lua, kStepsPerCommand);
-    Sandbox::of(lua).run().host->log(static_cast<int>(level), string_at(lua, -1));
+    if (LoadHost* const logger = Sandbox::of(lua).run().logger) {
+        logger->log(static_cast<int>(level), string_at(lua, -1));
+    }
     return 0;
 }
 
@@ -195,35 +193,45 @@ int return_boolean(lua_State* lua) {
     return 1;
 }
 
+// Pushes a table with what both scripts and the top level of a library have.
+void open_log_and_version(lua_State* lua) {
+    lua_newtable(lua);
+    set_function(lua, "log", &redis_log);
+    set_number(lua, "LOG_DEBUG", 0);
+    set_number(lua, "LOG_VERBOSE", 1);
+    set_number(lua, "LOG_NOTICE", 2);
+    set_number(lua, "LOG_WARNING", kWarningLevel);
+    set_number(lua, "REDIS_VERSION_NUM", kRedisVersionNumber);
+    push_string(lua, kRedisVersion);
+    lua_setfield(lua, -2, "REDIS_VERSION");
+}
+
 }  // namespace
 
+void open_redis_for_loading(lua_State* lua) {
+    open_log_and_version(lua);
+    set_function(lua, "register_function", &register_function);
+}
+
 void open_redis(lua_State* lua) {
-    lua_newtable(lua);
+    open_log_and_version(lua);
     set_function(lua, "call", &redis_call);
     set_function(lua, "pcall", &redis_pcall);
     set_function(lua, "acl_check_cmd", &redis_acl_check_cmd);
     set_function(lua, "sha1hex", &redis_sha1hex);
     set_function(lua, "error_reply", &redis_error_reply);
     set_function(lua, "status_reply", &redis_status_reply);
-    set_function(lua, "log", &redis_log);
     set_function(lua, "setresp", &redis_setresp);
     set_function(lua, "set_repl", &redis_set_repl);
     set_function(lua, "replicate_commands", &return_boolean<1>);
     // As in Redis outside a debugging session.
     set_function(lua, "breakpoint", &return_boolean<0>);
     set_function(lua, "debug", [](lua_State* /*lua*/) { return 0; });
-    set_number(lua, "LOG_DEBUG", 0);
-    set_number(lua, "LOG_VERBOSE", 1);
-    set_number(lua, "LOG_NOTICE", 2);
-    set_number(lua, "LOG_WARNING", kWarningLevel);
     set_number(lua, "REPL_NONE", 0);
     set_number(lua, "REPL_AOF", 1);
     set_number(lua, "REPL_SLAVE", 2);
     set_number(lua, "REPL_REPLICA", 2);
     set_number(lua, "REPL_ALL", kReplicateAll);
-    set_number(lua, "REDIS_VERSION_NUM", kRedisVersionNumber);
-    push_string(lua, kRedisVersion);
-    lua_setfield(lua, -2, "REDIS_VERSION");
 }
 
 }  // namespace kvstore::script

@@ -12,6 +12,10 @@ ByteView format_number(double number, NumberText& buffer);
 
 // Pushes the table {err = "CODE message"}. A text of one word gets the code ERR.
 void push_error_table(lua_State* lua, ByteView text);
+[[noreturn]] inline void raise_error_table(lua_State* lua, ByteView text) {
+    push_error_table(lua, text);
+    raise_top(lua);
+}
 
 // Pushes the value of a RESP2 or RESP3 reply. A malformed reply raises an error.
 void push_reply(lua_State* lua, ByteView reply);

@@ -8,6 +8,8 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <string>
 #include <vector>
 
 #include "base/bytes.h"
@@ -32,6 +34,9 @@ enum class Slot : std::uint8_t {
     kObjectNumbers,   // for tostring(); false until a run needs it
     kRunFunction,
     kErrorHandler,
+    kLibraryEnvironment,  // an empty table, whose metatable leads to the load globals or to _G
+    kLoadGlobals,         // what the top level of a library can reach
+    kCallback,            // the function to call, once it is registered
     // Lua creates these messages outside a protected call, where it must not allocate.
     kHandlerErrorText,
     kStackErrorText,
@@ -48,11 +53,20 @@ inline void pop_into_slot(lua_State* lua, Slot slot) {
 
 using NumberText = std::array<char, 32>;
 
+// The functions that the top level of a library has registered so far.
+struct Registered {
+    std::map<std::string, Function> by_lower_name;
+    std::size_t bytes = 0;
+};
+
 // What the libraries know of the current run. The buffers only save allocations.
 struct Run {
     std::uint64_t number = 0;  // differs from that of every earlier run
     const Invocation* invocation = nullptr;
     Host* host = nullptr;
+    LoadHost* logger = nullptr;        // null: redis.log() is silent
+    bool is_loading = false;           // the top level of a library runs
+    Registered* registered = nullptr;  // null: only the function of `invocation` is wanted
     Bytes* reply = nullptr;
     int protocol = 2;  // of redis.call()
     std::uint64_t random_state = 0;

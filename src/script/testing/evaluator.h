@@ -93,11 +93,37 @@ struct Evaluator {
         if (!flags.ok()) {
             return "-ERR " + Bytes(flags.status().message()) + "\r\n";
         }
+        return run(sha, {}, arguments);
+    }
+
+    Result<Library> describe(ByteView text) {
+        reset_host();
+        return interpreter.describe_library(text, host);
+    }
+
+    // As eval(), for a function of a library.
+    Bytes fcall(ByteView text,
+                std::string_view function,
+                const std::vector<ByteView>& arguments = {}) {
+        const std::string id = "library " + sha1_hex(text);
+        const Status loaded = interpreter.load_library(id, text, /*watchdog=*/nullptr);
+        return loaded.ok() ? run(id, function, arguments)
+                           : "-ERR " + Bytes(loaded.message()) + "\r\n";
+    }
+
+    void reset_host() {
         host.steps = host.reports = host.calls = 0;
         host.lowest_frame = UINTPTR_MAX;
         host.has_stopped = false;
+    }
+
+    Bytes run(std::string_view sha,
+              std::string_view function,
+              const std::vector<ByteView>& arguments) {
+        reset_host();
         Invocation complete = invocation;
         complete.sha = sha;
+        complete.function = function;
         complete.arguments = arguments;
         constexpr ByteView kEarlierReply = "+earlier\r\n";
         Bytes reply(kEarlierReply);
