@@ -17,6 +17,8 @@
 #include "access/authorizer.h"
 #include "access/leases.h"
 #include "cluster/all_nodes.h"
+#include "env/on_core.h"
+#include "kv/catalog/function_store.h"
 #include "kv/kv.h"
 #include "kv/shard/holders.h"
 #include "kv/types/elements.h"
@@ -197,6 +199,26 @@ public:
                                       ByteView owner,
                                       collection::PageAddress page) {
         return reads_.find_page(keyspace, owner, page);
+    }
+
+    // ---- libraries of functions (kv/catalog/function_store.h) ----
+    // Requires: the action has been authorized.
+
+    // As this core knows them, which may be a little old.
+    Result<kv::FunctionsHandle> known_functions(kv::FunctionsHandle known) {
+        return kv::functions_of(*kv_.view(), std::move(known));
+    }
+    async::Task<Result<kv::FunctionsHandle>> load_functions(kv::FunctionsHandle known) {
+        kv::Kv& home = kv_.home();
+        return env::on_core(&env(),
+                            env::kHomeCore,
+                            kv::load_functions(&home, &home.catalog().system(), std::move(known)));
+    }
+    async::Task<Status> change_functions(kv::FunctionsEdit edit) {
+        kv::Kv& home = kv_.home();
+        return env::on_core(&env(),
+                            env::kHomeCore,
+                            kv::change_functions(&home, &home.catalog().system(), std::move(edit)));
     }
 
     // ---- coroutines ----

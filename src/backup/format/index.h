@@ -181,7 +181,8 @@ struct Chapter {
     std::vector<Piece> pieces{};
     std::vector<Cut> cuts{};
     std::vector<Standing> standings{};
-    std::vector<std::pair<CutNumber, ObjectRef>> rules{};  // users and roles from that cut on
+    std::vector<std::pair<CutNumber, ObjectRef>>
+        rules{};  // users, roles and functions from then on
 
     static auto fields(auto& it) {
         return std::tie(it.number, it.pieces, it.cuts, it.standings, it.rules);

@@ -1,11 +1,13 @@
 // One round: the changes up to the waiting cuts go to the store, and then the cuts into the index.
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "async/all_of.h"
 #include "backup/internal/archiver.h"
 #include "base/log.h"
 #include "kv/lease/leases.h"
+#include "kv/types/function_libraries.h"
 #include "kv/types/keyspace_record.h"
 #include "security/policy.h"
 
@@ -32,6 +34,18 @@ async::Task<Result<kv::Excerpt>> load_patiently(kv::Kv* kv,
 bool are_alike(const Standing& one, const Standing& other) {
     return one.trail == other.trail && one.points == other.points &&
            one.leases_before == other.leases_before && one.leases_after == other.leases_after;
+}
+
+// The access rules without their secrets, and the libraries of functions, which 0.2.0 ignores.
+Result<security::Rows> archived_system_rows(const cluster::SystemRows& all) {
+    KVSTORE_TRY(security::Policy rules, security::Policy::of_rows(all.rows));
+    rules.keys.clear();
+    std::ranges::fill(rules.secret, '\0');
+    security::Rows rows = rules.rows();
+    std::ranges::copy_if(all.rows, std::back_inserter(rows), [](const auto& row) {
+        return row.first.starts_with(kv::kFunctionVersionKey);
+    });
+    return rows;
 }
 
 }  // namespace
@@ -251,12 +265,13 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
 }
 
 async::Task<Status> Archiver::copy_rules() {
-    const Bytes version = kv_.view()->rows.find(security::kVersionKey).value_or(Bytes());
+    Bytes version = kv_.view()->rows.find(security::kVersionKey).value_or(Bytes());
+    if (const std::optional<Bytes> functions = kv_.view()->rows.find(kv::kFunctionVersionKey)) {
+        version += Bytes(kv::kFunctionVersionKey) + *functions;
+    }
     if (plan_.file.empty() && version != rules_version_) {
-        KVSTORE_CO_TRY(security::Policy rules, security::Policy::of_rows(kv_.view()->rows.rows));
-        rules.keys.clear();
-        std::ranges::fill(rules.secret, '\0');
-        KVSTORE_CO_TRY(rules_, co_await put(ObjectKind::kList, encode_fields(rules.rows())));
+        KVSTORE_CO_TRY(const security::Rows rows, archived_system_rows(kv_.view()->rows));
+        KVSTORE_CO_TRY(rules_, co_await put(ObjectKind::kList, encode_fields(rows)));
         rules_version_ = version;
     }
     if (rules_.is_set() &&

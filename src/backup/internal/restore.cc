@@ -6,6 +6,7 @@
 #include "access/policy_sync.h"
 #include "backup/internal/loader.h"
 #include "base/time_text.h"
+#include "kv/catalog/function_store.h"
 #include "kv/catalog/restores.h"
 #include "kv/types/keyspace_record.h"
 
@@ -17,6 +18,7 @@ constexpr std::uint64_t kRevisionJump = 1'000'000'000;
 constexpr std::size_t kGrantsAtOnce = 1'000;
 // The notes of a job are stored in one row of the system shard.
 constexpr std::size_t kDisabledNamesBytesMax = 64U << 10U;
+constexpr std::string_view kFunctionsOmitted = "no function library was restored: ";
 
 std::string list_disabled_users(const security::Policy& saved) {
     std::string names;
@@ -65,6 +67,37 @@ std::vector<std::string> merge_saved_policy(const security::Policy& saved,
     return notes;
 }
 
+// Adds the libraries that the cluster lacks. One that differs is replaced only if `replaces`.
+// Returns: notes for the operator.
+std::vector<std::string> merge_saved_functions(const kv::FunctionLibraries& saved,
+                                               bool replaces,
+                                               kv::FunctionLibraries& current) {
+    kv::FunctionLibraries merged = current;
+    for (const auto& [name, library] : saved.by_name()) {
+        if (replaces) {
+            merged.erase(name);
+        }
+    }
+    std::size_t kept = 0;
+    for (const auto& [name, library] : saved.by_name()) {
+        if (const auto found = merged.by_name().find(name); found != merged.by_name().end()) {
+            kept += found->second.code != library.code ? 1U : 0U;
+        } else if (const Status added = merged.add(library); !added.ok()) {
+            return {std::string(kFunctionsOmitted) + std::string(added.message())};
+        }
+    }
+    current = std::move(merged);
+    std::vector<std::string> notes{"function libraries restored: " +
+                                   std::to_string(saved.by_name().size() - kept)};
+    if (kept > 0) {
+        notes.push_back(
+            "function libraries that differ from the backup, and were kept because --replace was "
+            "not given: " +
+            std::to_string(kept));
+    }
+    return notes;
+}
+
 }  // namespace
 
 Restore::Restore(Parts parts, Moment moment)
@@ -106,6 +139,18 @@ async::Task<Status> Restore::run() {
         };
         KVSTORE_CO_TRY_OK(co_await work_.insist(give_name));
     }
+    // The libraries belong to no keyspace, so a restore of a part leaves them alone.
+    if (job_.order.keyspace.empty() && job_.order.as.empty() && job_.order.prefix.empty()) {
+        const auto functions = [this] {
+            return restore_functions();
+        };
+        const Status restored = co_await work_.insist(functions);
+        KVSTORE_CO_TRY_OK(work_.check());
+        // The keyspaces are restored by now, so this does not fail the job.
+        if (!restored.ok()) {
+            job_.notes.push_back(std::string(kFunctionsOmitted) + std::string(restored.message()));
+        }
+    }
     if (!job_.order.has_users) {
         co_await note_omitted_users();
         co_return Status();
@@ -127,8 +172,12 @@ async::Task<Status> Restore::begin() {
                          std::string(job_.order.is_users_only() ? "--users-only" : "--with-users") +
                              " needs a secured cluster; run `kvstore security enable` first");
     }
-    if (job_.order.is_users_only() && !moment_.rules.is_set()) {
-        co_return Status(Code::kNotFound, "this backup has no users; its cluster was not secured");
+    if (job_.order.is_users_only()) {
+        KVSTORE_CO_TRY(const security::Policy saved, co_await load_saved_policy());
+        if (saved.version == 0) {
+            co_return Status(Code::kNotFound,
+                             "this backup has no users; its cluster was not secured");
+        }
     }
     // Dropped results of earlier restores have handed out revisions too.
     Revision highest = std::max(index_.highest_revision, parts_.desk.seen().restored_revision);
@@ -341,6 +390,24 @@ async::Task<Status> Restore::publish(const Standing* standing) {
                 kv::shelved_name(publication.name, replaced) + "'";
     }
     job_.notes.push_back(std::move(note));
+    co_return Status();
+}
+
+async::Task<Status> Restore::restore_functions() {
+    KVSTORE_CO_TRY(const auto rows,
+                   co_await repository_.load_fields<security::Rows>(moment_.rules));
+    KVSTORE_CO_TRY(const kv::FunctionLibraries saved, kv::FunctionLibraries::of_rows(rows));
+    if (saved.by_name().empty()) {
+        co_return Status();
+    }
+    std::vector<std::string> notes;
+    kv::FunctionsEdit add = [&](kv::FunctionLibraries& libraries) {
+        notes = merge_saved_functions(saved, job_.order.replaces, libraries);
+        return Status();
+    };
+    KVSTORE_CO_TRY_OK(co_await kv::change_functions(&kv_, &kv_.catalog().system(), std::move(add)));
+    KVSTORE_CO_TRY_OK(co_await work_.pause(kv::kFunctionsSpreadTime));
+    job_.notes.insert(job_.notes.end(), notes.begin(), notes.end());
     co_return Status();
 }
 

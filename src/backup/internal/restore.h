@@ -45,6 +45,7 @@ private:
     async::Task<Status> fill_all();
     async::Task<Status> end_load(const Standing* standing, kv::KeyspaceHandle staged);
     async::Task<Status> publish(const Standing* standing);
+    async::Task<Status> restore_functions();
     async::Task<Result<security::Policy>> load_saved_policy();
     async::Task<Status> restore_users();
     async::Task<void> note_omitted_users();
