@@ -20,6 +20,7 @@ import unittest
 from cluster_support import ClusterTestCase, free_ports
 from redis_program_sessions import FORWARDERS, ProgramSessions
 from redis_sessions import DATABASES, SHARDS, Sessions
+from redis_string_sessions import LIBRARIES, StringSessions
 from support import encode_command
 from waiting import WaitTimeout, wait_until
 
@@ -150,6 +151,7 @@ UNLIKE = {
     "scan": (same_rows, "Redis has no order of keys"),
     "randomkey": (same_type, "chance"),
     "hgetall": (same_pairs, "fields have no order"),
+    "function list": (same_rows, "libraries and functions have no order"),
     "hscan": (same_cursor_and_pairs, "fields have no order"),
     **dict.fromkeys(("hkeys", "hvals"), (same_rows, "fields have no order")),
     **dict.fromkeys(("smembers", "sscan", "sinter", "sunion", "sdiff"), (same_rows, "members have no order")),
@@ -186,6 +188,7 @@ NOT_ASKED = {
     ),
     **dict.fromkeys(("publish", "spublish", "ssubscribe", "sunsubscribe"), "test_redis_pubsub.py has it"),
     **dict.fromkeys(("delex", "delifeq"), "Redis 7.0 lacks it; test_redis_programs.py has it"),
+    **dict.fromkeys(("msetex", "waitaof"), "Redis 7.0 lacks it; the unit tests of frontend.resp have it"),
     "dump of a hash or set": "not supported yet",
 }
 
@@ -382,6 +385,7 @@ class RedisDifferential(DifferentialCase):
         # Each command that there is stands in sessions, or in a table here.
         names = {words[1][0][1].decode() for words in self.connect(node.resp_port).ask("COMMAND")[1]}
         kinds = [Sessions(random.Random(1)), ProgramSessions(random.Random(1))]
+        kinds.append(StringSessions(random.Random(1)))
         turns = (turn for sessions in kinds for _ in range(500) for turn in sessions.session())
         asked = {words[0].decode().lower() for turn in turns for words in turn.commands}
         self.assertEqual(names - asked - set(NOT_ASKED), set())
@@ -402,6 +406,22 @@ class ProgramsDifferential(DifferentialCase):
 
     def test_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, ProgramSessions)
+
+
+class StringsDifferential(DifferentialCase):
+    def test_one_node_with_several_shards(self):
+        self.compare([self.started()], len(SHARDS), COMMANDS, StringSessions)
+
+    def test_each_server_restores_the_libraries_of_the_other(self):
+        pair = self.connect_all(self.started())[0]
+        for client, code in zip(pair, (LIBRARIES[0], LIBRARIES[2]), strict=True):
+            client.ask("FUNCTION", "LOAD", code)
+        dumps = [client.ask("FUNCTION", "DUMP")[1] for client in pair]
+
+        for client, dump in zip(pair, reversed(dumps), strict=True):
+            self.assertEqual(client.ask("FUNCTION", "RESTORE", dump), ("+", b"OK"))
+
+        self.assertTrue(same_rows(*(client.ask("FUNCTION", "LIST", "WITHCODE") for client in pair)))
 
 
 if __name__ == "__main__":

@@ -37,12 +37,17 @@ FILES = [
 ]
 # These send many more commands.
 PROGRAM_FILES = ["unit/type/hash", "unit/type/set", "unit/pubsub", "unit/pubsubshard", "unit/scripting"]
+PROGRAM_FILES += ["unit/bitops", "unit/bitfield", "unit/hyperloglog", "unit/functions"]
 # Only the long runs have time for these.
 SLOW_TESTS = ["SCAN regression test for issue #4906", "SDIFF fuzzing"]
+SLOW_TESTS += [
+    "BITPOS/BITCOUNT fuzzy testing using SETBIT",
+    "Fuzzing dense/sparse encoding: Redis should always detect errors",
+    "PFCOUNT multiple-keys merge returns cardinality of union #1",
+    "PFCOUNT multiple-keys merge returns cardinality of union #2",
+]
 # (file, text, replacement), made in the copy that runs.
 EDITS = [
-    # Most tests run twice under one name, first with functions, which kvstore lacks.
-    ("unit/scripting", "foreach is_eval {0 1}", "foreach is_eval {1}"),
     # The first block needs only one server.
     ("unit/pubsubshard", '"pubsubshard external:skip"', '"pubsubshard"'),
 ]

@@ -56,5 +56,27 @@ TEST_F(RespWait, RefusesWhatIsNoNumber) {
     EXPECT_EQ(client_->call("WAIT 0 -1"), "-ERR timeout is negative\r\n");
 }
 
+TEST_F(RespWait, WaitaofConfirmsTheSyncHereAndWaitsForReplicas) {
+    EXPECT_EQ(client_->ask("SET a 1\r\nWAITAOF 1 0 0\r\n"), "+OK\r\n*2\r\n:1\r\n:0\r\n");
+    client_->send("WAITAOF 0 1 700\r\n");
+    world_.run_for(milliseconds(650));
+    EXPECT_EQ(client_->take(), "");
+    world_.run_for(milliseconds(100));
+    EXPECT_EQ(client_->take(), "*2\r\n:1\r\n:0\r\n");
+    EXPECT_EQ(call("WAITAOF 2 0 0"), "-ERR value is out of range, value must between 0 and 1\r\n");
+    EXPECT_EQ(call("WAITAOF 0 -1 0"), "-ERR value is out of range, must be positive\r\n");
+}
+
+TEST_F(RespWait, WaitaofConfirmsNothingWithAWeakerDurability) {
+    stop();
+    options_ = Options();
+    options_.durability = "interval";
+    start();
+
+    EXPECT_EQ(call("WAITAOF 0 0 0"), "*2\r\n:0\r\n:0\r\n");
+    EXPECT_TRUE(call("WAITAOF 1 0 0").starts_with("-ERR WAITAOF cannot be used"));
+    EXPECT_TRUE(call("WAITAOF 0 1 0").starts_with("-ERR WAITAOF cannot be used"));
+}
+
 }  // namespace
 }  // namespace kvstore::resp

@@ -1,6 +1,6 @@
 """The long forms of the tests of scripts, hashes and sets. `./dev ci redis` runs them.
 
-    KVSTORE_COMMANDS=N    commands of each of the four differential tests (50,000 by default)
+    KVSTORE_COMMANDS=N    commands of each differential test (50,000 by default)
     KVSTORE_LONG=1        also the slowest tests of the upstream suite
     KVSTORE_FIELDS=N      fields of the large hash (two million by default; ten million take a quarter of an hour)
 """
@@ -15,6 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integratio
 from program_support import TINY_BUDGET, ProgramTestCase  # noqa: E402
 from redis_program_sessions import ProgramSessions  # noqa: E402
 from redis_sessions import SHARDS  # noqa: E402
+from redis_string_sessions import StringSessions  # noqa: E402
 from test_redis_differential import DifferentialCase  # noqa: E402
 from test_redis_suite import FILES, PROGRAM_FILES, SuiteCase  # noqa: E402
 
@@ -51,6 +52,9 @@ class Differential(DifferentialCase):
 
     def test_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3), len(SHARDS), COMMANDS, ProgramSessions, variant=4)
+
+    def test_bitmaps_hyperloglogs_and_functions(self):
+        self.compare(self.cluster(3, "--default-engine", "memory"), 1, COMMANDS, StringSessions, variant=52)
 
 
 class LargeHash(ProgramTestCase):

@@ -75,7 +75,7 @@ void reply_key_specification(ReplyWriter& reply, const CommandSpec& spec) {
         reply.map(3);
         reply.pair("keynumidx", std::int64_t{0});
         reply.pair("firstkey", 1);
-        reply.pair("keystep", 1);
+        reply.pair("keystep", std::max(spec.keys.step, 1));
         return;
     }
     reply.pair("type", "range");
@@ -104,7 +104,7 @@ void reply_info(ReplyWriter& reply, const CommandSpec& spec) {
     }
     reply.integer(spec.keys.first);
     reply.integer(spec.keys.last);
-    reply.integer(spec.keys.step);
+    reply.integer(spec.keys.first != 0 ? spec.keys.step : 0);
     const std::vector<std::string_view> names = categories(spec);
     reply.set(names.size());
     for (const std::string_view name : names) {

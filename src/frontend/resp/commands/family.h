@@ -23,9 +23,12 @@ using CommandRows = std::vector<CommandSpec>;
 // A new family needs a line here and one in kCommandFamilies.
 CommandRows string_commands();
 CommandRows lcs_commands();
+CommandRows bitmap_commands();
+CommandRows hyperloglog_commands();
 CommandRows hash_commands();
 CommandRows set_commands();
 CommandRows scripting_commands();
+CommandRows function_commands();
 CommandRows generic_commands();
 CommandRows expire_commands();
 CommandRows scan_commands();
@@ -51,6 +54,8 @@ struct CommandFamily {
 inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {string_commands, "string", "@string"},
     {lcs_commands, "string", "@string"},
+    {bitmap_commands, "bitmap", "@bitmap"},
+    {hyperloglog_commands, "hyperloglog", "@hyperloglog"},
     {hash_commands, "hash", "@hash"},
     {set_commands, "set", "@set"},
     {generic_commands, "generic", "@keyspace"},
@@ -63,6 +68,7 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {pubsub_commands, "pubsub", "@pubsub"},
     {transaction_commands, "transactions", "@transaction"},
     {scripting_commands, "scripting", "@scripting"},
+    {function_commands, "scripting", "@scripting"},
     {server_commands, "server", ""},
     {acl_commands, "server", ""},
     {config_commands, "server", ""},

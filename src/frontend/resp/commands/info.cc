@@ -79,7 +79,7 @@ env::ProcessUsage usage_of(Hub& hub) {
                                                   : env::ProcessUsage();
 }
 
-void add_memory(Hub& hub, const Totals& /*totals*/, Lines& lines) {
+void add_memory(Hub& hub, const Totals& totals, Lines& lines) {
     std::uint64_t used = 0;
     for (const replication::ShardStatistics& shard : hub.access().shard_statistics()) {
         used += shard.engine.memory_bytes;
@@ -92,6 +92,10 @@ void add_memory(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     lines.add("used_memory_rss", usage_of(hub).resident_bytes);
     lines.add("used_memory_rss_human", format_size(usage_of(hub).resident_bytes));
     lines.add("used_memory_dataset", used);
+    lines.add("number_of_cached_scripts", totals.cached_scripts);
+    const kv::FunctionLibraries& libraries = hub.functions().known();
+    lines.add("number_of_functions", libraries.function_count());
+    lines.add("number_of_libraries", libraries.by_name().size());
     lines.add("maxmemory", hub.configuration().value("maxmemory"));
     lines.add("maxmemory_policy", hub.configuration().value("maxmemory-policy"));
 }

@@ -1,48 +1,14 @@
-// EVAL and its relatives, and SCRIPT.
+// EVAL, FCALL and their relatives, and SCRIPT.
 #include <array>
 #include <string>
 #include <vector>
 
-#include "base/parse.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/programs/script_call.h"
 
 namespace kvstore::resp {
 namespace {
-
-constexpr std::size_t kShaDigits = 40;
-
-template <bool IsSha, bool IsReadOnly>
-Outcome eval_command(Call& call) {
-    if (call.program() == nullptr) {
-        return call.run_as_program();
-    }
-    if (IsSha && call[1].size() != kShaDigits) {
-        return call.fail(kNoScript);
-    }
-    const std::optional<std::int64_t> key_count = parse_int64(call[2]);
-    const Arguments rest = call.arguments().subspan(3);
-    if (!key_count) {
-        return call.fail(kNotAnInteger);
-    }
-    if (*key_count > std::ssize(rest)) {
-        return call.fail("ERR Number of keys can't be greater than number of args");
-    }
-    if (*key_count < 0) {
-        return call.fail("ERR Number of keys can't be negative");
-    }
-    const auto count = static_cast<std::size_t>(*key_count);
-    return run_script(call,
-                      {.script = call[1],
-                       .is_sha = IsSha,
-                       .is_read_only = IsReadOnly,
-                       .keys = rest.first(count),
-                       .arguments = rest.subspan(count)});
-}
-
-// ---- SCRIPT ----
 
 Status check_scripts(AwaitedCall& call) {
     return call.hub.access().check_programs(*call.keyspace, "SCRIPT");
@@ -83,13 +49,6 @@ async::Task<Status> script_flush(AwaitedCall* call) {
     co_return Status();
 }
 
-async::Task<Status> script_kill(AwaitedCall* call) {
-    const bool was_running = co_await call->hub.scripts().kill();
-    was_running ? call->reply.ok()
-                : call->reply.error("NOTBUSY No scripts in execution right now.");
-    co_return Status();
-}
-
 Outcome script_debug(Call& call) {
     return equals_ignoring_case(call[2], "no")
                ? call.ok()
@@ -101,7 +60,7 @@ constexpr auto kScriptSubcommands = std::to_array<Subcommand>({
     {"debug", 3, script_debug, "Compatibility only: accepts NO"},
     {"exists", -3, awaited<script_exists>, "Tells for each SHA-1 whether any node has its script"},
     {"flush", -2, awaited<script_flush>, "Makes all nodes forget all scripts", Permission::kOperate},
-    {"kill", 2, awaited<script_kill>, "Stops the scripts that run on any node, and discards their writes", Permission::kOperate},
+    {"kill", 2, awaited<kill_scripts>, "Stops the scripts and functions that run on any node, and discards their writes", Permission::kOperate},
     {"load", 3, awaited<script_load>, "Compiles a script, sends it to all nodes and returns its SHA-1"},
     kHelp,
 });
@@ -114,14 +73,18 @@ CommandRows scripting_commands() {
     constexpr KeySpec kScriptKeys = keys_counted_at(2);
     // clang-format off
     return {
-        {"eval", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, eval_command<false, false>,
+        {"eval", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kText>,
          "2.6.0", "Runs a Lua script atomically"},
-        {"eval_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, eval_command<false, true>,
+        {"eval_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kText>,
          "7.0.0", "As EVAL, but the script may not write"},
-        {"evalsha", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, eval_command<true, false>,
+        {"evalsha", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kSha>,
          "2.6.0", "As EVAL, for a script that is named by its SHA-1"},
-        {"evalsha_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, eval_command<true, true>,
+        {"evalsha_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kSha>,
          "7.0.0", "As EVALSHA, but the script may not write"},
+        {"fcall", -3, kWrite, kRuns | kFlagMayWrite, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kFunction>,
+         "7.0.0", "Runs a function of a loaded library atomically"},
+        {"fcall_ro", -3, kWrite, kRuns | kFlagReadonly, kScriptKeys, Permission::kKeys, script_command<ScriptForm::kFunction>,
+         "7.0.0", "As FCALL, for a function with the flag no-writes"},
         {"script", -2, kInstant, kFlagNoscript | kFlagUnordered, kNoKeys, Permission::kLogin, run_subcommand,
          "2.6.0", "Subcommands that load, find, forget and stop scripts", kScriptSubcommands},
     };

@@ -135,12 +135,6 @@ Outcome latency_doctor(Call& call) {
 }
 
 // clang-format off
-constexpr auto kFunctionSubcommands = std::to_array<Subcommand>({
-    {"flush", -2, reply_ok, "Does nothing"},
-    {"list", -2, reply_empty, "Returns an empty list"},
-    kHelp,
-});
-
 constexpr auto kLatencySubcommands = std::to_array<Subcommand>({
     {"doctor", 2, latency_doctor, "Compatibility only: refers to the latency metrics"},
     {"histogram", -2, reply_empty_map, "Returns an empty map"},
@@ -322,8 +316,6 @@ CommandRows server_commands() {
          "1.0.0", "Empties every Redis database, including the keyspace default"},
         {"flushdb", -1, kWrite, kFlagWrite, kNoKeys, Permission::kKeys, flushdb_command,
          "1.0.0", "Empties this database", {}, flushdb_in_program},
-        {"function", -2, kInstant, kFlagNoscript, kNoKeys, Permission::kLogin, run_subcommand,
-         "7.0.0", "Compatibility only: no functions can be loaded", kFunctionSubcommands},
         {"lastsave", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kObserve, lastsave_command,
          "1.0.0", "Returns the Unix time of this node's last save"},
         {"latency", -2, kInstant, kAnyState | kAdministers, kNoKeys, Permission::kObserve, run_subcommand,

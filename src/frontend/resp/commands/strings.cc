@@ -10,6 +10,7 @@
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
+#include "frontend/resp/strings/string_call.h"
 
 namespace kvstore::resp {
 namespace {
@@ -20,9 +21,6 @@ using mvcc::OperationResult;
 
 constexpr std::string_view kTooLong =
     "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
-constexpr std::string_view kTooLongHere =
-    "ERR string exceeds maximum allowed size (proto-max-bulk-len); --limits-value-bytes-max of the "
-    "server allows more";
 constexpr std::int64_t kStringBytesMax = 512LL << 20U;
 
 bool is_string(const mvcc::Record& record) {
@@ -46,7 +44,7 @@ constexpr Finisher kReplyLength = {[](Answer& answer, std::size_t, const Operati
     } else if (result.code == Code::kOutOfRange) {
         answer.reply.error("ERR offset is out of range");
     } else {
-        answer.reply.error(kTooLongHere);
+        answer.reply.error(kAboveValueLimit);
     }
 }};
 
@@ -168,16 +166,23 @@ constexpr Finisher kReplyWrongTime = {
         }
     }};
 
-Outcome set_many(Call& call, mvcc::ConditionKind condition, const Finisher& finisher) {
-    if (call.size() % 2 == 0) {
+// `put` is the model for the write of each key and value in `pairs`.
+Outcome set_many(Call& call,
+                 Arguments pairs,
+                 Operation put,
+                 mvcc::ConditionKind condition,
+                 const Finisher& finisher) {
+    if (pairs.size() % 2 != 0) {
         return call.fail(wrong_arity_text(call.name()));
     }
     mvcc::Command& command = call.scratch_command();
-    for (std::size_t i = 1; i < call.size(); i += 2) {
-        command.operations.push_back(operation_on(OperationKind::kPut, call[i], call[i + 1]));
+    for (std::size_t i = 0; i < pairs.size(); i += 2) {
+        put.key = pairs[i];
+        put.argument = pairs[i + 1];
+        command.operations.push_back(put);
         if (condition != mvcc::ConditionKind::kNone) {
             command.conditions.push_back(
-                {.key = call[i], .condition = {.kind = condition, .revision = {}, .value = {}}});
+                {.key = put.key, .condition = {.kind = condition, .revision = {}, .value = {}}});
         }
     }
     return call.write(command, finisher, 1);
@@ -318,14 +323,47 @@ Outcome setex_command(Call& call) {
 }
 
 Outcome mset_command(Call& call) {
-    return set_many(call, mvcc::ConditionKind::kNone, kReplyOkAtEnd);
+    return set_many(call,
+                    call.arguments().subspan(1),
+                    {.kind = OperationKind::kPut},
+                    mvcc::ConditionKind::kNone,
+                    kReplyOkAtEnd);
 }
 
 Outcome msetnx_command(Call& call) {
     if (call.is_in_transaction() && call.program() == nullptr) {
         return call.fail("ERR MSETNX is not supported inside MULTI");
     }
-    return set_many(call, mvcc::ConditionKind::kAbsent, kReplyHeld);
+    return set_many(call,
+                    call.arguments().subspan(1),
+                    {.kind = OperationKind::kPut},
+                    mvcc::ConditionKind::kAbsent,
+                    kReplyHeld);
+}
+
+Outcome msetex_command(Call& call) {
+    const std::int64_t count = parse_int64(call[1]).value_or(0);
+    if (count <= 0 || count > std::numeric_limits<std::int32_t>::max()) {
+        return call.fail("ERR invalid numkeys value");
+    }
+    const std::size_t end = 2 + (2 * static_cast<std::size_t>(count));
+    if (end > call.size()) {
+        return call.fail("ERR wrong number of key-value pairs");
+    }
+    StringOptions options;
+    for (std::size_t at = end; at < call.size(); ++at) {
+        if (!take_option(call, at, OptionsOf::kSet, options) || options.is_get ||
+            options.condition > mvcc::ConditionKind::kPresent) {
+            return call.syntax_error();
+        }
+    }
+    Operation put{.kind = OperationKind::kPut, .expiry_mode = options.expiry};
+    if (options.expiry == mvcc::ExpiryMode::kAt) {
+        if (const auto error = wrong_time(call, options.time, options.form, put); !error.empty()) {
+            return call.fail(error);
+        }
+    }
+    return set_many(call, call.arguments().subspan(2, end - 2), put, options.condition, kReplyHeld);
 }
 
 Outcome getset_command(Call& call) {
@@ -504,6 +542,8 @@ CommandRows string_commands() {
          "1.0.0", "Reads several values"},
         {"mset", -3, kWrite, kGrows, {1, -1, 2}, Permission::kKeys, mset_command,
          "1.0.1", "Writes several keys"},
+        {"msetex", -4, kWrite, kGrows | kFlagProgram, {.step = 2, .count_at = 1}, Permission::kKeys, as_program<msetex_command>,
+         "8.4.0", "Writes several keys with one TTL, optionally only if all or none of them exist"},
         {"msetnx", -3, kWrite, kGrows, {1, -1, 2}, Permission::kKeys, msetnx_command,
          "1.0.1", "Writes several keys, or none if one of them exists"},
         {"psetex", 4, kWrite, kGrows, kOneKey, Permission::kKeys, setex_command<TimeForm::kMilliseconds>,

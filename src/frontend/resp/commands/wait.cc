@@ -1,4 +1,4 @@
-// WAIT: how many replicas hold what the connection wrote.
+// WAIT and WAITAOF: how many replicas hold what the connection wrote.
 //
 // A write is answered when a majority of its shard's voters has it, so there is nothing to wait for
 // before some replicas have it; WAIT is for those who want more, or want to know. It asks the
@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/parse.h"
@@ -75,9 +76,11 @@ async::Task<std::uint64_t> wait_for(AwaitedCall* call,
     }
 }
 
-async::Task<Status> wait_for_replicas(AwaitedCall* call) {
-    const std::int64_t replicas = parse_int64(call->arguments()[1]).value_or(0);
-    const auto timeout = std::chrono::milliseconds(parse_int64(call->arguments()[2]).value_or(0));
+// Both commands end with the number of replicas and the timeout.
+async::Task<std::int64_t> count_replicas(AwaitedCall* call) {
+    const Arguments numbers = call->arguments().last(2);
+    const std::int64_t replicas = parse_int64(numbers[0]).value_or(0);
+    const auto timeout = std::chrono::milliseconds(parse_int64(numbers[1]).value_or(0));
     const MonotonicTime now = call->hub.access().env().clock.now();
     const bool is_forever =
         timeout.count() == 0 || timeout >= std::chrono::duration_cast<std::chrono::milliseconds>(
@@ -91,38 +94,86 @@ async::Task<Status> wait_for_replicas(AwaitedCall* call) {
         const std::uint64_t count = co_await wait_for(call, shards[i], wanted, end);
         least = std::min(least.value_or(count), count);
     }
-    call->reply.integer(static_cast<std::int64_t>(least.value_or(0)));
-    co_return Status();
+    co_return static_cast<std::int64_t>(least.value_or(0));
 }
 
 // Within a transaction nothing waits; its own writes are told when they are on a majority.
-Outcome count_certain(Call& call) {
+std::int64_t count_certain(Call& call) {
     std::optional<std::uint64_t> least;
     for (const kv::ShardHandle& shard : call.keyspace()->shards()) {
         const std::uint64_t certain = call.access().certain_holders(shard->id());
         least = std::min(least.value_or(certain), certain);
     }
-    return call.integer(static_cast<std::int64_t>(least.value_or(0)));
+    return static_cast<std::int64_t>(least.value_or(0));
+}
+
+// Returns: the error for its timeout or its database, or an empty string.
+std::string find_wait_error(Call& call) {
+    const auto timeout = parse_int64(call.arguments().back());
+    if (!timeout) {
+        return "ERR timeout is not an integer or out of range";
+    }
+    if (*timeout < 0) {
+        return "ERR timeout is negative";
+    }
+    const Status has_log = call.keyspace()->require(
+        kv::Capability::kShardLog, upper_case(call.name()), "CLIENT CONSISTENCY all");
+    return has_log.ok() ? std::string() : error_text(has_log);
+}
+
+async::Task<Status> wait_for_replicas(AwaitedCall* call) {
+    const std::int64_t count = co_await count_replicas(call);
+    call->reply.integer(count);
+    co_return Status();
 }
 
 Outcome wait_command(Call& call) {
-    const auto replicas = parse_int64(call[1]);
-    const auto timeout = parse_int64(call[2]);
-    if (!replicas) {
+    if (!parse_int64(call[1])) {
         return call.fail(kNotAnInteger);
     }
-    if (!timeout) {
-        return call.fail("ERR timeout is not an integer or out of range");
+    if (const std::string error = find_wait_error(call); !error.empty()) {
+        return call.fail(error);
     }
-    if (*timeout < 0) {
-        return call.fail("ERR timeout is negative");
+    return call.is_in_transaction() ? call.integer(count_certain(call))
+                                    : call.await(wait_for_replicas);
+}
+
+Outcome reply_synced(ReplyWriter& reply, std::int64_t local, std::int64_t replicas) {
+    reply.array(2);
+    reply.integer(local);
+    reply.integer(replicas);
+    return Outcome::kReplied;
+}
+
+async::Task<Status> wait_for_synced_replicas(AwaitedCall* call) {
+    const std::int64_t count = co_await count_replicas(call);
+    reply_synced(call->reply, 1, count);
+    co_return Status();
+}
+
+// With durability `always`, a replica holds only what it has synced, so this is WAIT. With the other
+// settings no node reports its syncs.
+Outcome waitaof_command(Call& call) {
+    const auto local = parse_int64(call[1]);
+    const auto replicas = parse_int64(call[2]);
+    if (!local || *local < 0 || *local > 1) {
+        return call.fail(local ? "ERR value is out of range, value must between 0 and 1"
+                               : kNotAnInteger);
     }
-    const Status has_log =
-        call.keyspace()->require(kv::Capability::kShardLog, "WAIT", "CLIENT CONSISTENCY all");
-    if (!has_log.ok()) {
-        return call.fail(error_text(has_log));
+    if (!replicas || *replicas < 0) {
+        return call.fail("ERR value is out of range, must be positive");
     }
-    return call.is_in_transaction() ? count_certain(call) : call.await(wait_for_replicas);
+    if (const std::string error = find_wait_error(call); !error.empty()) {
+        return call.fail(error);
+    }
+    if (const std::string& durability = call.hub().options().durability; durability != "always") {
+        return *local == 0 && *replicas == 0
+                   ? reply_synced(call.reply(), 0, 0)
+                   : call.fail("ERR WAITAOF cannot be used with durability " + durability +
+                               "; start the nodes with --durability always, or use WAIT");
+    }
+    return call.is_in_transaction() ? reply_synced(call.reply(), 1, count_certain(call))
+                                    : call.await(wait_for_synced_replicas);
 }
 
 }  // namespace
@@ -132,6 +183,8 @@ CommandRows wait_commands() {
     return {
         {"wait", 3, kInstant, kFlagNoscript | kFlagBlocks, kNoKeys, Permission::kLogin, wait_command,
          "3.0.0", "Blocks until enough followers hold this connection's writes, and returns their number"},
+        {"waitaof", 4, kInstant, kFlagNoscript | kFlagBlocks, kNoKeys, Permission::kLogin, waitaof_command,
+         "7.2.0", "As WAIT, and confirms that the writes are synced to disk"},
     };
     // clang-format on
 }

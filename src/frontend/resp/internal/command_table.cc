@@ -1,5 +1,6 @@
 #include "frontend/resp/internal/command_table.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <vector>
@@ -131,7 +132,8 @@ KeyPositions::KeyPositions(const CommandSpec& spec, Arguments arguments) {
     if (const auto count_at = static_cast<std::size_t>(spec.keys.count_at); count_at != 0) {
         first_ = count_at + 1;
         const std::uint64_t count = parse_uint64(arguments[count_at]).value_or(0);
-        count_ = count <= size - first_ ? count : 0;
+        step_ = static_cast<std::size_t>(std::max(spec.keys.step, 1));
+        count_ = count <= (size - first_) / step_ ? count : 0;
         return;
     }
     if (spec.keys.first == 0) {

@@ -183,11 +183,8 @@ void Hub::run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) {
 ByteView Hub::likely_key(ByteView program) const {
     ProgramReader reader(program);
     const Arguments arguments = reader.next().value_or(Arguments());
-    // EVAL and its relatives have the script and the number of keys first.
-    const std::size_t at =
-        arguments.size() > 3 && (arguments[0].starts_with('E') || arguments[0].starts_with('e'))
-            ? 3
-            : 1;
+    // EVAL, FCALL and their relatives have the script and the number of keys first.
+    const std::size_t at = arguments.size() > 3 && arguments[0].find_first_of("EeFf") == 0 ? 3 : 1;
     return at < arguments.size() ? arguments[at] : ByteView();
 }
 
@@ -569,7 +566,8 @@ Totals Hub::totals() {
             .errors = errors_,
             .channels = hashes_of(notifications_.index(Topic::kChannel)),
             .patterns = hashes_of(notifications_.index(Topic::kPattern)),
-            .shard_channels = hashes_of(notifications_.index(Topic::kShardChannel))};
+            .shard_channels = hashes_of(notifications_.index(Topic::kShardChannel)),
+            .cached_scripts = scripts_.texts().size()};
 }
 
 void Hub::reset_statistics() {

@@ -32,6 +32,7 @@
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
+#include "frontend/resp/programs/functions.h"
 #include "frontend/resp/programs/scripts.h"
 #include "frontend/resp/reply_writer.h"
 #include "frontend/resp/server.h"
@@ -94,6 +95,7 @@ struct Totals {
     std::set<std::size_t> channels;
     std::set<std::size_t> patterns;
     std::set<std::size_t> shard_channels;
+    std::size_t cached_scripts = 0;  // on the core that has the most
 
     void add(const Totals& other);
 };
@@ -123,6 +125,7 @@ public:
     [[nodiscard]] Options& options() { return options_; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
     [[nodiscard]] Scripts& scripts() { return scripts_; }
+    [[nodiscard]] Functions& functions() { return functions_; }
     // Whether the cluster takes commands over several shards, and request ids.
     [[nodiscard]] bool has_transactions() { return access_.level() > kFirstLevel; }
     // Whether a write takes effect inside its proposal.
@@ -280,6 +283,7 @@ private:
     Delivery delivery_;
     Scripts scripts_{*this};
     async::Gate programs_{access_.env().scheduler};
+    Functions functions_{*this, programs_};
     const std::shared_ptr<Assembly> assembly_;
     bool is_stopping_ = false;
     bool are_timers_over_ = false;  // another core may still ask for a pause or a timeout

@@ -26,6 +26,7 @@ void Totals::add(const Totals& other) {
     channels.insert(other.channels.begin(), other.channels.end());
     patterns.insert(other.patterns.begin(), other.patterns.end());
     shard_channels.insert(other.shard_channels.begin(), other.shard_channels.end());
+    cached_scripts = std::max(cached_scripts, other.cached_scripts);
 }
 
 // ---- commands for all cores ----

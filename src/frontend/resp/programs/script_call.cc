@@ -6,7 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "base/log.h"
+#include "base/parse.h"
+#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
@@ -15,10 +16,7 @@
 namespace kvstore::resp {
 namespace {
 
-// A script may run several times, so only a few of its lines reach the log.
-constexpr std::size_t kScriptLogLinesMax = 100;
-constexpr std::size_t kScriptLogBytesMax = 1024;
-constexpr int kScriptNoticeLevel = 2;
+constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
 constexpr Duration kScriptTurnMax = std::chrono::milliseconds(50);
 // More than any source allows without letting other work run.
 constexpr std::uint64_t kStepsOfALongTurn = 10'000'000;
@@ -28,6 +26,8 @@ public:
     ScriptHost(ProgramRun& program, Scripts::Running& running)
         : program_(program), running_(running) {}
     virtual ~ScriptHost() = default;
+
+    [[nodiscard]] script::Interpreter& interpreter() { return running_.interpreter(); }
 
     void use_flags(const script::Flags& flags, bool is_read_only) {
         is_read_only_ = is_read_only || flags.no_writes;
@@ -83,12 +83,7 @@ public:
         return may;
     }
 
-    void log(int level, ByteView text) override {
-        if (level >= kScriptNoticeLevel && ++log_lines_ <= kScriptLogLinesMax) {
-            log_info("a script has logged a message",
-                     {{"text", std::string(text.substr(0, kScriptLogBytesMax))}});
-        }
-    }
+    void log(int level, ByteView text) override { log_script_line(level, text, log_lines_); }
 
 private:
     // Some commands take far longer than their steps say, such as LCS.
@@ -153,15 +148,66 @@ void note_end(ProgramRun& program, script::End end) {
     }
 }
 
-}  // namespace
+// Returns: the number of keys. Nullopt: the error is the reply.
+std::optional<std::size_t> take_key_count(Call& call, std::string_view if_no_number) {
+    const std::optional<std::int64_t> count = parse_int64(call[2]);
+    if (!count) {
+        call.fail(if_no_number);
+    } else if (*count > std::ssize(call.arguments()) - 3) {
+        call.fail("ERR Number of keys can't be greater than number of args");
+    } else if (*count < 0) {
+        call.fail("ERR Number of keys can't be negative");
+    } else {
+        return static_cast<std::size_t>(*count);
+    }
+    return std::nullopt;
+}
 
-Outcome run_script(Call& call, const ScriptCall& script) {
+struct LoadedScript {
+    std::string_view sha;
+    std::string_view function{};
+    script::Flags flags;
+    std::size_t key_count = 0;
+};
+
+Outcome invoke_script(Call& call, ScriptHost& host, const LoadedScript& script) {
+    ProgramRun& program = *call.program();
+    const bool is_read_only = call.spec().has(kFlagReadonly);
+    const bool declares_writes = script.flags.has_shebang && !script.flags.no_writes;
+    if (declares_writes && is_read_only) {
+        return call.fail("ERR Can not execute a script with write flag using *_ro command.");
+    }
+    if (declares_writes && !script.flags.allow_oom && program.is_memory_full()) {
+        return call.fail(
+            "OOM allow-oom flag is not set on the script, can not run it when used memory > "
+            "'maxmemory'");
+    }
+    host.use_flags(script.flags, is_read_only);
+    const Arguments rest = call.arguments().subspan(3);
+    const script::Invocation invocation{.sha = script.sha,
+                                        .function = script.function,
+                                        .keys = rest.first(script.key_count),
+                                        .arguments = rest.subspan(script.key_count),
+                                        .protocol = static_cast<int>(call.reply().protocol()),
+                                        .random_seed = program.workspace().random(),
+                                        .reply_bytes_max = mvcc::Workspace::kReplyBytesMax};
+    note_end(program, host.interpreter().run(invocation, host, call.reply().bytes()));
+    return Outcome::kReplied;
+}
+
+Outcome run_eval(Call& call, bool is_sha) {
+    if (is_sha && call[1].size() != kShaDigits) {
+        return call.fail(kNoScript);
+    }
+    const std::optional<std::size_t> key_count = take_key_count(call, kNotAnInteger);
+    if (!key_count) {
+        return Outcome::kReplied;
+    }
     ProgramRun& program = *call.program();
     Scripts& scripts = call.hub().scripts();
-    const std::string sha =
-        script.is_sha ? lower_case(script.script) : script::sha1_hex(script.script);
-    const ScriptCache::Text cached = script.is_sha ? find_text(program, sha) : nullptr;
-    if (script.is_sha && (cached == nullptr || program.is_over())) {
+    const std::string sha = is_sha ? lower_case(call[1]) : script::sha1_hex(call[1]);
+    const ScriptCache::Text cached = is_sha ? find_text(program, sha) : nullptr;
+    if (is_sha && (cached == nullptr || program.is_over())) {
         program.note_missing_script(sha);
         return call.fail(kNoScript);
     }
@@ -170,33 +216,84 @@ Outcome run_script(Call& call, const ScriptCall& script) {
     ScriptHost host(program, running);
     const script::Flags* const known = interpreter.find(sha);
     const Result<script::Flags> flags =
-        known != nullptr ? *known
-                         : interpreter.load(sha, script.is_sha ? *cached : script.script, &host);
+        known != nullptr ? *known : interpreter.load(sha, is_sha ? *cached : call[1], &host);
     if (!flags.ok()) {
         return call.fail(error_text(flags.status()));
     }
-    if (!script.is_sha) {
-        scripts.texts().add(sha, script.script);
-        program.note_script(sha, script.script);
+    if (!is_sha) {
+        scripts.texts().add(sha, call[1]);
+        program.note_script(sha, call[1]);
     }
-    const bool declares_writes = flags->has_shebang && !flags->no_writes;
-    if (declares_writes && script.is_read_only) {
-        return call.fail("ERR Can not execute a script with write flag using *_ro command.");
+    return invoke_script(call, host, {.sha = sha, .flags = *flags, .key_count = *key_count});
+}
+
+// Null: the program has stopped or failed.
+kv::FunctionsHandle find_libraries(ProgramRun& program) {
+    Functions& functions = program.hub().functions();
+    for (;;) {
+        Result<kv::FunctionsHandle> libraries = functions.find_confirmed();
+        if (!libraries.ok()) {
+            program.fail(error_text(libraries.status()));
+            return nullptr;
+        }
+        if (*libraries != nullptr) {
+            return *std::move(libraries);
+        }
+        if (!program.workspace().source().wait_for(functions.confirm())) {
+            program.workspace().stop();
+            return nullptr;
+        }
     }
-    if (declares_writes && !flags->allow_oom && program.is_memory_full()) {
-        return call.fail(
-            "OOM allow-oom flag is not set on the script, can not run it when used memory > "
-            "'maxmemory'");
+}
+
+Outcome run_fcall(Call& call) {
+    ProgramRun& program = *call.program();
+    const kv::FunctionsHandle libraries = find_libraries(program);
+    if (libraries == nullptr) {
+        return Outcome::kMustWait;
     }
-    host.use_flags(*flags, script.is_read_only);
-    const script::Invocation invocation{.sha = sha,
-                                        .keys = script.keys,
-                                        .arguments = script.arguments,
-                                        .protocol = static_cast<int>(call.reply().protocol()),
-                                        .random_seed = program.workspace().random(),
-                                        .reply_bytes_max = mvcc::Workspace::kReplyBytesMax};
-    note_end(program, interpreter.run(invocation, host, call.reply().bytes()));
-    return Outcome::kReplied;
+    const auto [library, function] = libraries->find_function(call[1]);
+    if (function == nullptr) {
+        return call.fail("ERR Function not found");
+    }
+    const std::optional<std::size_t> key_count =
+        take_key_count(call, "ERR Bad number of keys provided");
+    if (!key_count) {
+        return Outcome::kReplied;
+    }
+    Scripts::Running running(call.hub().scripts(), call.arguments());
+    ScriptHost host(program, running);
+    // The digest is shorter than the name of any script.
+    const Status loaded =
+        running.interpreter().find(library->digest) != nullptr
+            ? Status()
+            : running.interpreter().load_library(library->digest, library->code, &host);
+    if (!loaded.ok()) {
+        return call.fail(error_text(loaded));
+    }
+    return invoke_script(call,
+                         host,
+                         {.sha = library->digest,
+                          .function = function->name,
+                          .flags = script::flags_of_function(function->flags),
+                          .key_count = *key_count});
+}
+
+}  // namespace
+
+Outcome run_script(Call& call, ScriptForm form) {
+    if (call.program() == nullptr) {
+        return call.run_as_program();
+    }
+    return form == ScriptForm::kFunction ? run_fcall(call)
+                                         : run_eval(call, form == ScriptForm::kSha);
+}
+
+async::Task<Status> kill_scripts(AwaitedCall* call) {
+    const bool was_running = co_await call->hub.scripts().kill();
+    was_running ? call->reply.ok()
+                : call->reply.error("NOTBUSY No scripts in execution right now.");
+    co_return Status();
 }
 
 }  // namespace kvstore::resp

@@ -1,21 +1,26 @@
-// One call of a script inside a program: it finds the text, and runs the script's commands.
+// One call of a script or function: it finds the code, and runs its commands inside a program.
 #pragma once
+
+#include <cstddef>
+#include <cstdint>
 
 #include "frontend/resp/command.h"
 
 namespace kvstore::resp {
 
-struct ScriptCall {
-    ByteView script;  // its text, or its SHA-1
-    bool is_sha = false;
-    bool is_read_only = false;
-    Arguments keys;
-    Arguments arguments;
-};
+// What the first argument of the call is.
+enum class ScriptForm : std::uint8_t { kText, kSha, kFunction };
 
-inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
+// The handler of EVAL, FCALL and their relatives. A row with kFlagReadonly refuses writes.
+Outcome run_script(Call& call, ScriptForm form);
+template <ScriptForm Form>
+Outcome script_command(Call& call) {
+    return run_script(call, Form);
+}
 
-// Requires: the call is in a program.
-Outcome run_script(Call& call, const ScriptCall& script);
+// SCRIPT KILL and FUNCTION KILL.
+async::Task<Status> kill_scripts(AwaitedCall* call);
+
+inline constexpr std::size_t kShaDigits = 40;
 
 }  // namespace kvstore::resp

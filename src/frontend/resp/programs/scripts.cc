@@ -7,6 +7,8 @@
 #include "async/fiber.h"
 #include "async/sync.h"
 #include "base/coding.h"
+#include "base/fields.h"
+#include "base/log.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/script_requests.h"
 
@@ -20,6 +22,8 @@ enum class ScriptRequest : std::uint8_t {
     kExists = 3,  // each SHA-1 behind its length; the response has '1' or '0' for each
     kFlush = 4,
     kKill = 5,  // any response says that a script was running
+    kInvalidateFunctions = 6,
+    kRunningFunction = 7,  // the response is the fields of a RunningFunction
 };
 
 // Long enough for the program that has waited to run again.
@@ -30,6 +34,12 @@ constexpr std::size_t kIdleInterpretersMax = 2;
 constexpr std::size_t kSmallScriptBytesMax = 1U << 20U;
 // Scripts that end within a turn still run while the server stops.
 constexpr Duration kStoppingScriptTimeout = std::chrono::milliseconds(100);
+// To compile a library and run its top level; about half a second. The longest text needs half.
+constexpr std::uint64_t kLibraryStepsMax = 40'000'000;
+// A script may run several times, so only a few of its lines reach the log.
+constexpr std::size_t kScriptLogLinesMax = 100;
+constexpr std::size_t kScriptLogBytesMax = 1024;
+constexpr int kScriptNoticeLevel = 2;
 
 Bytes script_request(ScriptRequest kind, ByteView rest = {}) {
     return static_cast<char>(kind) + Bytes(rest);
@@ -40,32 +50,48 @@ async::Task<void> wait_a_turn(async::Scheduler* scheduler) {
 }
 
 // Lets other work run while a text compiles.
-class CompileWatchdog final : public script::Watchdog {
+class CompileWatchdog final : public script::LoadHost {
 public:
-    CompileWatchdog(async::Fiber& fiber, async::Scheduler& scheduler, Scripts::Running& running)
-        : fiber_(fiber), scheduler_(scheduler), running_(running) {}
+    CompileWatchdog(async::Fiber& fiber,
+                    async::Scheduler& scheduler,
+                    Scripts::Running& running,
+                    std::uint64_t steps_max = UINT64_MAX)
+        : fiber_(fiber), scheduler_(scheduler), running_(running), steps_max_(steps_max) {}
     virtual ~CompileWatchdog() = default;
 
-    bool keep_running(std::uint64_t /*steps*/) override {
+    bool keep_running(std::uint64_t steps) override {
         fiber_.await(wait_a_turn(&scheduler_));
-        return running_.find_reason_to_stop().empty();
+        steps_ += steps;
+        return steps_ <= steps_max_ && running_.find_reason_to_stop().empty();
     }
+    void log(int level, ByteView text) override { log_script_line(level, text, log_lines_); }
 
 private:
     async::Fiber& fiber_;
     async::Scheduler& scheduler_;
     Scripts::Running& running_;
+    const std::uint64_t steps_max_;
+    std::uint64_t steps_ = 0;
+    std::size_t log_lines_ = 0;
 };
 
 }  // namespace
 
+void log_script_line(int level, ByteView text, std::size_t& count) {
+    if (level >= kScriptNoticeLevel && ++count <= kScriptLogLinesMax) {
+        log_info("a script has logged a message",
+                 {{"text", std::string(text.substr(0, kScriptLogBytesMax))}});
+    }
+}
+
 // ---- interpreters ----
 
-Scripts::Running::Running(Scripts& scripts)
+Scripts::Running::Running(Scripts& scripts, Arguments function_call)
     : scripts_(scripts),
+      function_call_(function_call),
       began_(scripts.hub_.env().clock.now()),
       kills_before_(scripts.kill_count_) {
-    ++scripts_.running_count_;
+    scripts_.running_.push_back(this);
     if (scripts_.idle_.empty()) {
         interpreter_ =
             std::make_unique<script::Interpreter>(scripts_.hub_.options().script_bytes_max);
@@ -77,7 +103,7 @@ Scripts::Running::Running(Scripts& scripts)
 }
 
 Scripts::Running::~Running() {
-    --scripts_.running_count_;
+    std::erase(scripts_.running_, this);
     scripts_.running_bytes_ -= bytes_;
     if (scripts_.idle_.size() < kIdleInterpretersMax) {
         scripts_.idle_.push_back(std::move(interpreter_));
@@ -179,6 +205,58 @@ async::Task<bool> Scripts::kill() {
     co_return !asked.responses.empty();
 }
 
+// ---- functions ----
+
+async::Task<Result<kv::FunctionLibrary>> Scripts::compile_library(Bytes code) {
+    Result<script::Library> described = script::Library();
+    Callback<void(async::Fiber&)> describe = [&](async::Fiber& fiber) {
+        Running running(*this);
+        CompileWatchdog watchdog(fiber, hub_.env().scheduler, running, kLibraryStepsMax);
+        described = running.interpreter().describe_library(code, watchdog);
+    };
+    co_await async::Fiber::run(std::move(describe));
+    KVSTORE_CO_TRY_OK(described.status());
+    kv::FunctionLibrary library{.name = std::move(described->name), .code = std::move(code)};
+    for (auto& [name, description, flags] : described->functions) {
+        library.functions.push_back({std::move(name), std::move(description), std::move(flags)});
+    }
+    co_return library;
+}
+
+async::Task<std::size_t> Scripts::invalidate_functions() {
+    Bytes request = script_request(ScriptRequest::kInvalidateFunctions);
+    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    co_return asked.missing_nodes;
+}
+
+async::Task<std::optional<RunningFunction>> Scripts::find_running_function() {
+    Bytes request = script_request(ScriptRequest::kRunningFunction);
+    const BroadcastResult asked = co_await hub_.broadcast(Broadcast::kScript, std::move(request));
+    std::optional<RunningFunction> longest;
+    for (const Bytes& response : asked.responses) {
+        Result<RunningFunction> one = decode_fields<RunningFunction>(response, "a response");
+        if (one.ok() && one->command.size() > 1 &&
+            (!longest || one->duration > longest->duration)) {
+            longest = *std::move(one);
+        }
+    }
+    co_return longest;
+}
+
+// It leaves out the keys and arguments, which the asking client may not be allowed to read.
+Bytes Scripts::describe_running_function() const {
+    for (const Running* const running : running_) {
+        if (const Arguments call = running->function_call_; !call.empty()) {
+            return encode_fields(
+                RunningFunction{.command = {call.begin(), call.begin() + 3},
+                                .duration = hub_.env().clock.now() - running->began_});
+        }
+    }
+    return {};
+}
+
+// ---- requests of other cores ----
+
 Bytes Scripts::answer(ByteView request) {
     Decoder from(request);
     Bytes response;
@@ -204,8 +282,10 @@ Bytes Scripts::answer(ByteView request) {
             break;
         case ScriptRequest::kKill:
             ++kill_count_;
-            response = running_count_ > 0 ? "1" : "";
+            response = running_.empty() ? "" : "1";
             break;
+        case ScriptRequest::kInvalidateFunctions: hub_.functions().invalidate(); break;
+        case ScriptRequest::kRunningFunction: response = describe_running_function(); break;
     }
     return response;
 }

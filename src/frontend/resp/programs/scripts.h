@@ -7,8 +7,10 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "async/task.h"
@@ -16,11 +18,23 @@
 #include "base/time.h"
 #include "frontend/resp/programs/script_cache.h"
 #include "frontend/resp/request_parser.h"
+#include "kv/types/function_libraries.h"
 #include "script/interpreter.h"
 
 namespace kvstore::resp {
 
 class Hub;
+
+// For FUNCTION STATS.
+struct RunningFunction {
+    std::vector<Bytes> command{};  // FCALL, the function and the number of keys
+    Duration duration{};
+
+    static auto fields(auto& it) { return std::tie(it.command, it.duration); }
+};
+
+// Logs a line of redis.log(). `count` is the number of lines of its run so far.
+void log_script_line(int level, ByteView text, std::size_t& count);
 
 // Lifetime  Owned by its hub.
 // Runs on   One core.
@@ -29,7 +43,8 @@ public:
     // An interpreter for one script or compilation, which may wait while others run.
     class Running {
     public:
-        explicit Running(Scripts& scripts);
+        // `function_call` is the FCALL that it runs, if any, and outlives it.
+        explicit Running(Scripts& scripts, Arguments function_call = {});
         Running(const Running&) = delete;
         Running& operator=(const Running&) = delete;
         ~Running();
@@ -40,7 +55,10 @@ public:
         [[nodiscard]] bool is_killed() const { return scripts_.kill_count_ != kills_before_; }
 
     private:
+        friend class Scripts;
+
         Scripts& scripts_;
+        const Arguments function_call_;
         std::unique_ptr<script::Interpreter> interpreter_;
         const MonotonicTime began_;
         const std::uint64_t kills_before_;
@@ -68,6 +86,15 @@ public:
     // Returns: whether a script was running.
     async::Task<bool> kill();
 
+    // ---- FUNCTION ----
+
+    // Runs the library's top level here. Errors: those of script::Interpreter::describe_library().
+    async::Task<Result<kv::FunctionLibrary>> compile_library(Bytes code);
+    // Calls Functions::invalidate() on all cores. Returns: how many nodes did not answer.
+    async::Task<std::size_t> invalidate_functions();
+    // The one that has run for the longest time, on any node.
+    async::Task<std::optional<RunningFunction>> find_running_function();
+
     // What the others ask. `request` may be any bytes. Returns: empty for no response.
     Bytes answer(ByteView request);
 
@@ -75,11 +102,13 @@ public:
     void begin_stop() { is_stopping_ = true; }
 
 private:
+    [[nodiscard]] Bytes describe_running_function() const;
+
     Hub& hub_;
     ScriptCache texts_;
     std::map<std::string, MonotonicTime, std::less<>> missing_until_;
     std::vector<std::unique_ptr<script::Interpreter>> idle_;
-    std::size_t running_count_ = 0;
+    std::vector<const Running*> running_;  // the oldest first
     std::size_t running_bytes_ = 0;
     std::uint64_t kill_count_ = 0;
     bool is_stopping_ = false;
