@@ -47,6 +47,14 @@ PROGRAM_LOADS = (
     ("-P 16 HGET hash:__rand_int__ field", 50_000),
     ("-P 16 HINCRBY large field:__rand_int__ 1", 50_000),
     ("-P 16 SADD members __rand_int__", 20_000),
+    ("-P 16 LPUSH list:__rand_int__ job:__rand_int__", 50_000),
+    ("-P 16 RPOP list:__rand_int__", 50_000),
+    ("-P 16 LPUSH queue job:__rand_int__", 20_000),
+    ("-P 16 RPOP queue", 20_000),
+    ("-P 16 ZADD zset:__rand_int__ __rand_int__ member", 50_000),
+    ("-P 16 ZADD scores __rand_int__ member:__rand_int__", 20_000),
+    ("-P 16 ZRANGE scores 0 9 WITHSCORES", 10_000),
+    ("-P 16 ZPOPMIN scores", 10_000),
     ("-P 16 EVAL return(redis.call('incr',KEYS[1])) 1 counter:__rand_int__", 30_000),
 )
 

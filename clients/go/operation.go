@@ -16,8 +16,8 @@ type Record struct {
 	Version        uint64    // 1 at first, and one more with each put
 	ExpiresAt      time.Time // zero: never
 	Lease          uint64    // 0: none
-	ValueType      string    // "hash" or "set", whose Value is empty; "": a string
-	Length         uint64    // the number of elements of a hash or set
+	ValueType      string    // such as "hash" or "list", whose Value is empty; "": a string
+	Length         uint64    // the number of elements of a collection
 }
 
 // A Result is what one operation has done.

@@ -262,7 +262,7 @@ async::Task<Result<std::optional<kv::ElementPage>>> Access::scan_elements(
     CallContext context, KeyspaceHandle keyspace, const kv::ElementScan* scan) {
     KVSTORE_CO_TRY_OK(
         authorizer_.authorize(context, *keyspace, Verb::kRead, std::span(&scan->key, 1)));
-    KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a hash or set"));
+    KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a collection"));
     KVSTORE_CO_TRY_OK(check_limits({.key = scan->key}));
     note_cache_read(*keyspace, scan->key);
     co_return co_await kv::scan_elements(
@@ -276,7 +276,7 @@ async::Task<Result<bool>> Access::write_elements(CallContext context,
                                                  const kv::ElementWrite* write) {
     KVSTORE_CO_TRY_OK(
         authorizer_.authorize(context, *keyspace, Verb::kWrite, std::span(&write->key, 1)));
-    KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a hash or set"));
+    KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a collection"));
     KVSTORE_CO_TRY_OK(check_limits({.key = write->key}));
     co_return co_await kv::write_elements(
         &kv_.shard_reader(), &writes_, std::move(context), std::move(keyspace), write);

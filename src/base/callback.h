@@ -39,8 +39,8 @@ public:
                 stored->~Stored();
             };
         } else {
-            auto* stored = ::new Stored(std::forward<F>(callable));
-            ::new (static_cast<void*>(&storage_)) Stored*(stored);
+            auto* allocated = ::new Stored(std::forward<F>(callable));
+            ::new (static_cast<void*>(&storage_)) Stored*(allocated);
             call_ = [](void* self, Args... args) -> R {
                 return (**static_cast<Stored**>(self))(std::forward<Args>(args)...);
             };

@@ -20,6 +20,26 @@ std::string_view event_name(Event event) {
         case Event::kSunionstore: return "sunionstore";
         case Event::kSdiffstore: return "sdiffstore";
         case Event::kRestore: return "restore";
+        case Event::kLpush: return "lpush";
+        case Event::kRpush: return "rpush";
+        case Event::kLpop: return "lpop";
+        case Event::kRpop: return "rpop";
+        case Event::kLinsert: return "linsert";
+        case Event::kLset: return "lset";
+        case Event::kLrem: return "lrem";
+        case Event::kLtrim: return "ltrim";
+        case Event::kZadd: return "zadd";
+        case Event::kZincr: return "zincr";
+        case Event::kZrem: return "zrem";
+        case Event::kZremrangebyscore: return "zremrangebyscore";
+        case Event::kZremrangebyrank: return "zremrangebyrank";
+        case Event::kZremrangebylex: return "zremrangebylex";
+        case Event::kZpopmin: return "zpopmin";
+        case Event::kZpopmax: return "zpopmax";
+        case Event::kZinterstore: return "zinterstore";
+        case Event::kZunionstore: return "zunionstore";
+        case Event::kZdiffstore: return "zdiffstore";
+        case Event::kZrangestore: return "zrangestore";
     }
     return {};
 }
@@ -34,7 +54,12 @@ std::uint64_t id_of(ByteView header) noexcept {
 
 std::uint64_t length_of(ByteView header) noexcept {
     const std::optional<Header> decoded = decode_header(header);
-    return decoded ? decoded->length : 0;
+    return decoded ? decoded->roots[0].size : 0;
+}
+
+bool must_be_deleted(ByteView header) noexcept {
+    const std::optional<Header> decoded = decode_header(header);
+    return decoded && decoded->roots[0].size == 0 && !layout_of(decoded->type).may_be_empty;
 }
 
 std::vector<EventRun> events_of(ByteView header) {

@@ -9,6 +9,14 @@
 
 namespace kvstore::collection {
 
+// The structure of a collection. The numbers are stored.
+enum class Type : std::uint8_t {
+    kTable = 1,  // a hash or set
+    kList = 2,
+    kSortedSet = 3,
+    kStream = 4,
+};
+
 // What a write did, for keyspace notifications. The numbers are stored.
 enum class Event : std::uint8_t {
     kNone = 0,
@@ -23,6 +31,26 @@ enum class Event : std::uint8_t {
     kSunionstore = 9,
     kSdiffstore = 10,
     kRestore = 11,
+    kLpush = 12,
+    kRpush = 13,
+    kLpop = 14,
+    kRpop = 15,
+    kLinsert = 16,
+    kLset = 17,
+    kLrem = 18,
+    kLtrim = 19,
+    kZadd = 20,
+    kZincr = 21,
+    kZrem = 22,
+    kZremrangebyscore = 23,
+    kZremrangebyrank = 24,
+    kZremrangebylex = 25,
+    kZpopmin = 26,
+    kZpopmax = 27,
+    kZinterstore = 28,
+    kZunionstore = 29,
+    kZdiffstore = 30,
+    kZrangestore = 31,
 };
 
 // As Redis names it, such as "hset". Empty for an unknown number.
@@ -39,9 +67,11 @@ struct EventRun {
 [[nodiscard]] std::uint64_t id_of(ByteView header) noexcept;
 // The number of its elements.
 [[nodiscard]] std::uint64_t length_of(ByteView header) noexcept;
+// Whether it has no elements, and is of a type whose key is then deleted.
+[[nodiscard]] bool must_be_deleted(ByteView header) noexcept;
 // The events of the log entry that wrote it, in order.
 [[nodiscard]] std::vector<EventRun> events_of(ByteView header);
-// Whether Table::finish() can keep its events and add one more. An empty header has room.
+// Whether Collection::finish() can keep its events and add one more. An empty header has room.
 [[nodiscard]] bool has_room_for_event(ByteView header) noexcept;
 // The same for a known event. A repeat of the last event always has room.
 [[nodiscard]] bool has_room_for_event(ByteView header, Event event) noexcept;

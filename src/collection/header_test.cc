@@ -8,6 +8,8 @@
 #include <gtest/gtest.h>
 
 #include "collection/internal/header_codec.h"
+#include "collection/list.h"
+#include "collection/sorted_set.h"
 #include "collection/table.h"
 #include "collection/testing/memory_pages.h"
 
@@ -70,6 +72,13 @@ TEST(CollectionHeader, HasTheDocumentedBytes) {
     };
     expect_documented(small_header);
     expect_documented(paged_header);
+    List list({}, pages);
+    list.insert(0, "a");
+    list.insert(1, "bc");
+    expect_documented(list.finish(Event::kRpush, /*keeps_events=*/false));
+    SortedSet scores({}, pages);
+    scores.put({.member = "Ada", .score = 1.5});
+    expect_documented(scores.finish(Event::kZadd, /*keeps_events=*/false));
     ASSERT_EQ(pages.nodes.size(), 2U);
     for (const auto& [key, node] : pages.nodes) {
         expect_documented(node);
@@ -121,16 +130,17 @@ TEST(CollectionHeader, MalformedHeaderGivesNothingAndFailsATable) {
     too_high[0] = kHeightMax + 1;
     const Paging paging{.id = 7, .seed = 0, .next_page = 2};
     const auto encode = [](Paging with, std::uint64_t length, ByteView root) {
-        return encode_header(
-            {.paging = with, .change_tag = 0, .length = length, .root = root, .events = {}});
+        return encode_header({.paging = with, .roots = {Root{.node = root, .size = length}}});
     };
     ASSERT_EQ(id_of(encode(paging, 1, inner)), 7U);
 
     const std::array headers{
-        Bytes("\x02\x00\x00\x01", 4),          // an unknown format
-        Bytes("\x01\x00\x00\x03", 4),          // a trailer that is too long
-        Bytes("\x01\x00\x01", 3),              // no root
-        Bytes("\x01\x00\x00\x01\x00\x03", 6),  // a run of no events
+        Bytes("\x3f\x00\x00\x01", 4),                      // an unknown type
+        Bytes("\x41\x00\x00\x00\x01\x00\x01\x00\x05", 9),  // a tree that the type lacks
+        Bytes("\x41\x00\x00\x00\x09\x03", 6),              // fields that are too long
+        Bytes("\x01\x00\x00\x03", 4),                      // a trailer that is too long
+        Bytes("\x01\x00\x01", 3),                          // no root
+        Bytes("\x01\x00\x00\x01\x00\x03", 6),              // a run of no events
         Bytes("\x81short"),
         encode({}, 1, inner),
         encode({}, 1, kEmptyLeaf),

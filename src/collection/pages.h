@@ -16,10 +16,10 @@ struct PageAddress {
 // The pages of one key.
 class Pages {
 public:
-    // `height` is that of the node that is expected; 0 is a leaf. The view lasts until the next
-    // read of that height, or until the page is written or erased.
+    // The view lasts until the next read with that `slot`, or until the page is written or erased.
+    // Each height of each tree has a slot. Those of the first tree are its heights.
     // Nullopt: it is missing or not at hand. The collection then fails.
-    virtual std::optional<ByteView> read(PageAddress page, unsigned height) = 0;
+    virtual std::optional<ByteView> read(PageAddress page, unsigned slot) = 0;
     // `node` is copied. It is not a view that read() returned.
     virtual void write(PageAddress page, ByteView node) = 0;
     // The same for a page that has never existed, which therefore need not be looked up.

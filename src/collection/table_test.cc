@@ -1,8 +1,6 @@
-// KVSTORE_SEED chooses the first seed of the property tests.
 #include "collection/table.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 #include <set>
 #include <string>
@@ -13,37 +11,23 @@
 #include "base/coding.h"
 #include "base/hash.h"
 #include "base/random.h"
-#include "collection/testing/memory_pages.h"
+#include "collection/testing/stored.h"
 
 namespace kvstore::collection {
 namespace {
 
 using Model = std::map<Bytes, Bytes>;
-constexpr NodeSizes kTinySizes{.page_max = 32, .root_leaf_max = 64};
-
-std::uint64_t first_seed() {
-    const char* const text = std::getenv("KVSTORE_SEED");
-    return text == nullptr ? 1 : std::strtoull(text, nullptr, 10);
-}
+using testing::changed_bytes;
+using testing::first_seed;
+using testing::kTinySizes;
 
 Bytes field(std::uint64_t number) {
     return "field:" + std::to_string(number);
 }
 
-// A table as the store keeps it between commands.
-struct Stored {
-    explicit Stored(NodeSizes node_sizes = {}, std::uint64_t seed = 1)
-        : sizes(node_sizes), pages(seed) {}
+struct StoredTable : testing::Stored<Table> {
+    using Stored::Stored;
 
-    Table open() { return {header, pages, sizes}; }
-
-    template <typename Change>
-    void change(Change run) {
-        Table table = open();
-        run(table);
-        ASSERT_FALSE(table.has_failed());
-        header = table.finish(Event::kHset, /*keeps_events=*/false);
-    }
     void put(ByteView name, ByteView value) {
         change([&](Table& table) { table.put(name, value); });
     }
@@ -66,15 +50,6 @@ struct Stored {
         });
         return found;
     }
-    [[nodiscard]] Header decoded() const { return *decode_header(header); }
-    // Also finds leaked pages.
-    bool is_valid() {
-        return verify(header, pages) == pages.nodes.size() && pages.calls.misuses == 0;
-    }
-
-    NodeSizes sizes;
-    testing::MemoryPages pages;
-    Bytes header;
 };
 
 // Names whose hashes are equal. XXH3 multiplies the second word of 32 bytes by the difference between
@@ -84,19 +59,6 @@ Bytes colliding_name(std::uint64_t seed, std::uint64_t number) {
     put_fixed<std::uint64_t>(name, 0xbe4ba423396cfeb8ULL + seed);
     put_fixed(name, number);
     return name.append(16, 'x');
-}
-
-// The bytes that the store logs for a changed record.
-std::size_t changed_bytes(ByteView before, ByteView after) {
-    while (!before.empty() && !after.empty() && before.front() == after.front()) {
-        before.remove_prefix(1);
-        after.remove_prefix(1);
-    }
-    while (!before.empty() && !after.empty() && before.back() == after.back()) {
-        before.remove_suffix(1);
-        after.remove_suffix(1);
-    }
-    return after.size();
 }
 
 void expect_same_elements(Table& table, const Model& model, Random& random) {
@@ -144,7 +106,7 @@ TEST(Table, AgreesWithAMapWhileItGrowsAndShrinks) {
     for (std::uint64_t seed = first_seed(); seed < first_seed() + 24; ++seed) {
         SCOPED_TRACE("KVSTORE_SEED=" + std::to_string(seed));
         Random random(seed);
-        Stored stored({}, seed);
+        StoredTable stored({}, seed);
         Model model;
         for (unsigned command = 0; command < 100; ++command) {
             if (command == 0 || (seed % 4 == 0 && random.chance(1, 10))) {
@@ -171,7 +133,7 @@ TEST(Table, ScanVisitsEachRemainingElementOnceWhileOthersChange) {
     for (std::uint64_t seed = first_seed(); seed < first_seed() + 12; ++seed) {
         SCOPED_TRACE("KVSTORE_SEED=" + std::to_string(seed));
         Random random(seed);
-        Stored stored(kTinySizes, seed);
+        StoredTable stored(kTinySizes, seed);
         stored.put_fields(60);
         const std::uint64_t hash_seed = stored.decoded().paging.seed;
         for (std::uint64_t i = 0; i < 10; ++i) {
@@ -201,7 +163,7 @@ TEST(Table, ScanVisitsEachRemainingElementOnceWhileOthersChange) {
 }
 
 TEST(Table, ScanStepDoesNotEndBetweenEqualHashes) {
-    Stored stored(kTinySizes);
+    StoredTable stored(kTinySizes);
     stored.put_fields(20);
     const std::uint64_t seed = stored.decoded().paging.seed;
     const std::uint64_t hash = hash64(colliding_name(seed, 0), seed);
@@ -218,7 +180,7 @@ TEST(Table, ScanStepDoesNotEndBetweenEqualHashes) {
 }
 
 TEST(Table, ScanStepVisitsCountElementsAndNoneBeyondTheLastCursor) {
-    Stored stored;
+    StoredTable stored;
     stored.put_fields(1000);
     int visited = 0;
 
@@ -228,7 +190,7 @@ TEST(Table, ScanStepVisitsCountElementsAndNoneBeyondTheLastCursor) {
 }
 
 TEST(Table, RootLeafKeepsInsertionOrderAndIsScannedWhole) {
-    Stored stored;
+    StoredTable stored;
     for (const ByteView name : {"c", "a", "d", "b"}) {
         stored.put(name, "1");
     }
@@ -243,7 +205,7 @@ TEST(Table, RootLeafKeepsInsertionOrderAndIsScannedWhole) {
 }
 
 TEST(Table, KeepsItsIdAndPageNumbersWhenItBecomesEmpty) {
-    Stored stored(kTinySizes);
+    StoredTable stored(kTinySizes);
     stored.put_fields(100);
     const std::uint64_t id = id_of(stored.header);
     ASSERT_NE(id, 0U);
@@ -261,7 +223,7 @@ TEST(Table, KeepsItsIdAndPageNumbersWhenItBecomesEmpty) {
 }
 
 TEST(Table, EveryFinishReplacesTheChangeTag) {
-    Stored stored(kTinySizes);
+    StoredTable stored(kTinySizes);
     stored.put_fields(20);
     const std::uint64_t tag = stored.decoded().change_tag;
 
@@ -271,9 +233,9 @@ TEST(Table, EveryFinishReplacesTheChangeTag) {
 }
 
 TEST(Table, OverwriteReadsItsPathOnceAndChangesAFewBytesOfOneLeaf) {
-    Stored stored;
+    StoredTable stored;
     stored.put_fields(3000);
-    const unsigned height = height_of(stored.decoded().root);
+    const unsigned height = height_of(stored.decoded().roots[0].node);
     ASSERT_GE(height, 2U);
     const auto nodes = stored.pages.nodes;
     const Bytes header = stored.header;
@@ -293,7 +255,7 @@ TEST(Table, OverwriteReadsItsPathOnceAndChangesAFewBytesOfOneLeaf) {
 }
 
 TEST(Table, AppendToARootLeafChangesOnlyTheLastBytes) {
-    Stored stored;
+    StoredTable stored;
     stored.put_fields(100);
     const Bytes header = stored.header;
 
@@ -303,7 +265,7 @@ TEST(Table, AppendToARootLeafChangesOnlyTheLastBytes) {
 }
 
 TEST(Table, LargeElementsAreAloneInTheirPagesAndAreNotWrittenAgain) {
-    Stored stored;
+    StoredTable stored;
     const Bytes large(10'000, 'x');
     stored.put(large, large);
     EXPECT_FALSE(stored.open().has_pages());
@@ -319,7 +281,7 @@ TEST(Table, LargeElementsAreAloneInTheirPagesAndAreNotWrittenAgain) {
     }
 
     EXPECT_TRUE(stored.is_valid());
-    EXPECT_LE(stored.decoded().root.size(), stored.sizes.page_max);
+    EXPECT_LE(stored.decoded().roots[0].node.size(), stored.sizes.page_max);
     for (const auto& [key, node] : stored.pages.nodes) {
         EXPECT_TRUE(node.size() <= stored.sizes.page_max ||
                     (height_of(node) == 0 && has_one_entry(node)));
@@ -327,7 +289,7 @@ TEST(Table, LargeElementsAreAloneInTheirPagesAndAreNotWrittenAgain) {
 }
 
 TEST(Table, PagesStayWellFilledWhenMostElementsAreErased) {
-    Stored stored;
+    StoredTable stored;
     stored.put_fields(3000);
     const std::size_t pages_before = stored.pages.nodes.size();
     EXPECT_LT(pages_before, 3000U / 17);
@@ -344,9 +306,9 @@ TEST(Table, PagesStayWellFilledWhenMostElementsAreErased) {
 
 TEST(Table, CopyHasANewIdTheSameOrderAndNoEvents) {
     for (const std::uint64_t count : {2U, 200U}) {
-        Stored source(kTinySizes, 1);
+        StoredTable source(kTinySizes, 1);
         source.put_fields(count);
-        Stored copy(kTinySizes, 2);
+        StoredTable copy(kTinySizes, 2);
 
         copy.header = copy_pages(source.header, source.pages, copy.pages).value();
 
@@ -382,7 +344,7 @@ bool use_everything(ByteView header, Pages& pages) {
 }
 
 TEST(Table, FailsWhicheverReadFails) {
-    Stored stored({.page_max = 64, .root_leaf_max = 64});
+    StoredTable stored({.page_max = 64, .root_leaf_max = 64});
     stored.put_fields(40);
     stored.pages.calls = {};
     testing::MemoryPages counted = stored.pages;
@@ -396,7 +358,7 @@ TEST(Table, FailsWhicheverReadFails) {
 }
 
 TEST(Table, DoesNothingAfterItHasFailed) {
-    Stored stored(kTinySizes);
+    StoredTable stored(kTinySizes);
     stored.put_fields(40);
     stored.pages.calls = {};
     stored.pages.failing_read = 0;
@@ -414,7 +376,7 @@ TEST(Table, DoesNothingAfterItHasFailed) {
 }
 
 TEST(Table, SurvivesPagesOfDifferentMoments) {
-    Stored stored({.page_max = 64, .root_leaf_max = 64});
+    StoredTable stored({.page_max = 64, .root_leaf_max = 64});
     stored.put_fields(30);
     const auto old_nodes = stored.pages.nodes;
     stored.put_fields(60);
@@ -437,11 +399,9 @@ TEST(Table, FailsAtOnceWhereNodesShareChildren) {
         put_child(node, "", height, std::uint64_t{1} << (height - 1));
         put_child(node, "\xff", height, std::uint64_t{1} << (height - 1));
     }
-    const Bytes header = encode_header({.paging = {.id = 7, .seed = 0, .next_page = 41},
-                                        .change_tag = 0,
-                                        .length = std::uint64_t{1} << 40U,
-                                        .root = node,
-                                        .events = {}});
+    const Bytes header =
+        encode_header({.paging = {.id = 7, .seed = 0, .next_page = 41},
+                       .roots = {Root{.node = node, .size = std::uint64_t{1} << 40U}}});
 
     Table table(header, pages);
     table.visit([](Element) { return true; });
@@ -453,16 +413,16 @@ TEST(Table, FailsAtOnceWhereNodesShareChildren) {
 }
 
 TEST(Table, VerifyFindsWrongHeightsCountsAndOrder) {
-    Stored stored;
+    StoredTable stored;
     stored.put_fields(300);
     const auto expect_invalid = [&](auto damage) {
-        Stored damaged = stored;
+        StoredTable damaged = stored;
         Header header = stored.decoded();
         damage(header, damaged.pages.nodes.begin()->second);
         EXPECT_FALSE(verify(encode_header(header), damaged.pages));
     };
 
-    expect_invalid([](Header& header, Bytes&) { ++header.length; });
+    expect_invalid([](Header& header, Bytes&) { ++header.roots[0].size; });
     expect_invalid([](Header& header, Bytes&) { ++header.paging.seed; });
     expect_invalid([](Header& header, Bytes&) { --header.paging.next_page; });
     expect_invalid([](Header&, Bytes& leaf) { leaf[0] = 1; });
@@ -475,11 +435,11 @@ TEST(Table, VerifyFindsWrongHeightsCountsAndOrder) {
 }
 
 TEST(Table, VisitFailsUnlessItFindsSizeElements) {
-    Stored stored;
+    StoredTable stored;
     stored.put_fields(10);
     for (const std::uint64_t length : {9U, 11U}) {
         Header header = stored.decoded();
-        header.length = length;
+        header.roots[0].size = length;
         const Bytes bytes = encode_header(header);
         Table table(bytes, stored.pages);
         std::uint64_t visited = 0;

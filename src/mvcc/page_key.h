@@ -56,14 +56,14 @@ struct PageRange {
 // The pages of all collections from `from` on and before `to`; empty `to`: to the last key.
 [[nodiscard]] PageRange pages_of(ByteView from, ByteView to);
 
-// Keeps the last page of each height, as collection::Pages::read() promises.
+// Keeps the last page of each slot, as collection::Pages::read() promises.
 class PageCopies {
 public:
-    ByteView keep(unsigned height, ByteView node) {
-        if (height < low_.size()) {
-            return low_[height].assign(node);
+    ByteView keep(unsigned slot, ByteView node) {
+        if (slot < low_.size()) {
+            return low_[slot].assign(node);
         }
-        return high_[height].assign(node);
+        return high_[slot].assign(node);
     }
 
 private:

@@ -1,4 +1,4 @@
-// Whether a put or delete with `wants_previous` may end a hash or set. Redis' GETSET and GETDEL must
+// Whether a put or delete with `wants_previous` may end a collection. Redis' GETSET and GETDEL must
 // not. The other protocols do, and show a summary of the previous record.
 //
 // The choice travels in `value_bytes_max`, which these two kinds do not use otherwise. So the
@@ -24,7 +24,7 @@ constexpr void accept_any_previous(Operation& operation) noexcept {
     return is_put_or_delete(operation) && operation.value_bytes_max != 0;
 }
 
-// Makes each read of a hash or set a failed operation, which stops an all-or-nothing command.
+// Makes each read of a collection a failed operation, which stops an all-or-nothing command.
 inline void require_string_reads(Command& command) noexcept {
     for (auto* const operations : {&command.operations, &command.else_operations}) {
         for (Operation& operation : *operations) {

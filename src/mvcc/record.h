@@ -32,13 +32,21 @@ namespace kvstore::mvcc {
 
 // The value of a collection is its header (collection/header.h). Pages are hidden (page_key.h).
 // All but strings are of level 3.
-enum class ValueKind : std::uint8_t { kString = 0, kHash = 1, kSet = 2, kPage = 15 };
+enum class ValueKind : std::uint8_t {
+    kString = 0,
+    kHash = 1,
+    kSet = 2,
+    kSortedSet = 3,
+    kList = 4,
+    kStream = 5,
+    kPage = 15,
+};
 
 [[nodiscard]] constexpr bool is_collection(ValueKind kind) {
-    return kind == ValueKind::kHash || kind == ValueKind::kSet;
+    return kind >= ValueKind::kHash && kind <= ValueKind::kStream;
 }
 [[nodiscard]] constexpr bool is_known(ValueKind kind) {
-    return kind <= ValueKind::kSet || kind == ValueKind::kPage;
+    return kind <= ValueKind::kStream || kind == ValueKind::kPage;
 }
 // As Redis' TYPE names it.
 [[nodiscard]] constexpr std::string_view kind_name(ValueKind kind) {
@@ -46,6 +54,9 @@ enum class ValueKind : std::uint8_t { kString = 0, kHash = 1, kSet = 2, kPage = 
         case ValueKind::kString: return "string";
         case ValueKind::kHash: return "hash";
         case ValueKind::kSet: return "set";
+        case ValueKind::kSortedSet: return "zset";
+        case ValueKind::kList: return "list";
+        case ValueKind::kStream: return "stream";
         case ValueKind::kPage: break;
     }
     return "page";

@@ -1,4 +1,4 @@
-"""Hashes and sets, small and paged, under backup, undo, erasure, encryption and a small memory budget."""
+"""Collections, small and paged, under backup, undo, erasure, encryption and a small memory budget."""
 
 # mypy: allow-untyped-calls
 import itertools
@@ -26,6 +26,8 @@ def samples(prefix: bytes, value: bytes = b"v") -> Contents:
         prefix + b"paged-hash": fields(2000, value),
         prefix + b"small-set": set(fields(3, value).values()),
         prefix + b"paged-set": set(fields(2000, value).values()),
+        prefix + b"paged-list": list(fields(500, value).values()),
+        prefix + b"paged-zset": tuple(fields(500, value).values()),  # in the order of the scores
         prefix + b"string": value,
     }
 
@@ -37,10 +39,11 @@ def write(node: Server, contents: Contents, database: int = 0) -> None:
             if isinstance(value, bytes):
                 client("SET", key, value)
                 continue
-            is_hash = isinstance(value, dict)
-            words = list(itertools.chain(*value.items()) if is_hash else value)
+            command = {dict: "HSET", set: "SADD", list: "RPUSH", tuple: "ZADD"}[type(value)]
+            pairs = value.items() if command == "HSET" else enumerate(value)
+            words = list(itertools.chain(*pairs) if command in ("HSET", "ZADD") else value)
             for first in range(0, len(words), 2000):
-                client("HSET" if is_hash else "SADD", key, *words[first:first + 2000])
+                client(command, key, *words[first:first + 2000])
 
 
 def read(node: Server, database: int = 0) -> Contents:
@@ -52,6 +55,10 @@ def read(node: Server, database: int = 0) -> Contents:
             if kind == "hash":
                 words = client("HGETALL", key)
                 contents[key] = dict(zip(words[::2], words[1::2], strict=True))
+            elif kind == "list":
+                contents[key] = client("LRANGE", key, 0, -1)
+            elif kind == "zset":
+                contents[key] = tuple(client("ZRANGE", key, 0, -1))
             else:
                 contents[key] = set(client("SMEMBERS", key)) if kind == "set" else client("GET", key)
     return contents
@@ -86,12 +93,12 @@ class Backups(CollectionsCase):
             client("SADD", "z:paged-set", "later")
         self.wait_archived(old)
         self.cli(old, "backup", "verify")
-        self.assertEqual(self.status(old)["jobs"][0]["keys"], 9)
+        self.assertEqual(self.status(old)["jobs"][0]["keys"], 13)
         new = self.node("new").start()
         restore = ("backup", "restore", "--from", self.place, "--keyspace", "redis/1")
 
-        self.assertIn("10 keys", self.cli(new, *restore, "--to-time", before))
-        self.assertIn("4 keys", self.cli(new, *restore, "--prefix", "a:", "--as", "redis/2"))
+        self.assertIn("14 keys", self.cli(new, *restore, "--to-time", before))
+        self.assertIn("6 keys", self.cli(new, *restore, "--prefix", "a:", "--as", "redis/2"))
 
         self.assert_holds(new, in_base | in_changes, 1)
         del in_base[b"a:paged-hash"]
@@ -115,9 +122,9 @@ class Undo(CollectionsCase):
         write(nodes[0], {b"i:string": fields(500), b"z:paged-hash": {b"field7": b"wrong"}}, 1)
         undo = ("undo", "--keyspace", "redis/1", "--all", "--to", before, "--until", moment(0.6))
 
-        self.assertIn("9 keys back, 0 removed, 0 changed", self.cli(nodes[1], *undo, "--dry-run"))
+        self.assertIn("11 keys back, 0 removed, 0 changed", self.cli(nodes[1], *undo, "--dry-run"))
         self.assertEqual(client("EXISTS", "a:paged-hash"), 0)
-        self.assertIn("9 keys back, 0 removed, 0 changed", self.cli(nodes[2], *undo))
+        self.assertIn("11 keys back, 0 removed, 0 changed", self.cli(nodes[2], *undo))
 
         self.assert_holds(nodes[0], saved, 1)
         self.assertGreater(client("TTL", "a:paged-hash"), 4000)
@@ -147,7 +154,7 @@ class Erasure(CollectionsCase):
         self.assertEqual(node.http("POST", "/v1/admin/save").status, 200)
         self.assertTrue(files_with(node, PRIVATE))
 
-        self.assertIn("5 keys", self.cli(node, "erase", "--prefix", PERSON))
+        self.assertIn("7 keys", self.cli(node, "erase", "--prefix", PERSON))
 
         self.assertEqual(files_with(node, PRIVATE), [])
         self.assert_holds(node, others)

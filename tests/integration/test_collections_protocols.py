@@ -197,6 +197,8 @@ class Collections(GrpcTestCase):
             if kind == "hash":
                 words = redis("HGETALL", key)
                 return dict(zip(words[::2], words[1::2], strict=True))
+            if kind in ("list", "zset"):
+                return redis("LRANGE", key, 0, -1) if kind == "list" else redis("ZRANGE", key, 0, -1, "WITHSCORES")
             return set(redis("SMEMBERS", key)) if kind == "set" else redis("GET", key)
 
         return {key: (value_of(key), redis("TTL", key) > 0) for key in redis.scan_all("*")}
@@ -204,6 +206,8 @@ class Collections(GrpcTestCase):
     def test_an_export_carries_collections_with_their_expiry(self) -> None:
         self.redis("SADD", b"\xff/ set", "", *(b"\xfe\0%d" % i for i in range(LARGE)))
         self.redis("HSET", "wide", "", "", *(word for i in range(3) for word in (i, bytes([i]) * MEBIBYTE)))
+        self.redis("RPUSH", "list", "", b"\xff", *range(2500))
+        self.redis("ZADD", "zset", "-inf", b"\xff", *(word for i in range(2500) for word in (repr(i / 7), i)))
         self.redis("EXPIRE", "h", 100_000)
         self.redis("EXPIRE", "s", 100_000)
         target = self.session(1)

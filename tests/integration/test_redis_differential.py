@@ -18,6 +18,7 @@ import time
 import unittest
 
 from cluster_support import ClusterTestCase, free_ports
+from redis_list_sessions import ListSessions
 from redis_program_sessions import FORWARDERS, ProgramSessions
 from redis_sessions import DATABASES, SHARDS, Sessions
 from redis_string_sessions import LIBRARIES, StringSessions
@@ -30,7 +31,17 @@ PATIENCE_SECONDS = 60
 # By how much the end of a key may differ, since one server runs a command later than the other.
 SPAN_MS = 60_000
 SHOWN_CHARACTERS_MAX = 400
-READ_BY_TYPE = {b"string": "GET", b"hash": "HGETALL", b"set": "SMEMBERS"}
+# The words of the command, without the key.
+READ_BY_TYPE = {
+    b"hash": ("HGETALL",),
+    b"set": ("SMEMBERS",),
+    b"list": ("LRANGE", 0, -1),
+    b"zset": ("ZRANGE", 0, -1, "WITHSCORES"),
+}
+REPLIES_WITH_SCORES = (
+    "zadd zincrby zscore zmscore zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore "
+    "zunion zinter zdiff"
+).split()
 
 
 # ---- replies: (type, value), values of arrays are lists of replies ----
@@ -113,6 +124,25 @@ def same_cursor_and_pairs(theirs, ours):
     return theirs[1][0] == ours[1][0] and same_pairs(theirs[1][1], ours[1][1])
 
 
+def with_numbers(reply):
+    """The reply with each number in one notation."""
+    kind, value = reply
+    if isinstance(value, list):
+        return kind, [with_numbers(element) for element in value]
+    try:
+        return kind, repr(float(value) + 0.0).encode() if type_of(reply) in ("$", ",") else value
+    except ValueError:
+        return reply
+
+
+def same_scores(theirs, ours):
+    return with_numbers(theirs) == with_numbers(ours)
+
+
+def same_cursor_and_scores(theirs, ours):
+    return same_cursor_and_pairs(*map(with_numbers, (theirs, ours)))
+
+
 def shape_of(reply):
     """The reply without the contents of its strings."""
     kind, value = reply
@@ -123,6 +153,12 @@ def shape_of(reply):
 
 def same_shape(theirs, ours):
     return shape_of(theirs) == shape_of(ours)
+
+
+def same_length(theirs, ours):
+    if theirs[0] == ours[0] == "*":
+        return len(theirs[1]) == len(ours[1])
+    return same_shape(theirs, ours)
 
 
 def same_type_unless_busy(theirs, ours):
@@ -156,6 +192,9 @@ UNLIKE = {
     **dict.fromkeys(("hkeys", "hvals"), (same_rows, "fields have no order")),
     **dict.fromkeys(("smembers", "sscan", "sinter", "sunion", "sdiff"), (same_rows, "members have no order")),
     **dict.fromkeys(("hrandfield", "srandmember", "spop"), (same_shape, "chance; scripts check what is picked")),
+    "zrandmember": (same_length, "chance"),
+    "zscan": (same_cursor_and_scores, "a scan has no order"),
+    **dict.fromkeys(REPLIES_WITH_SCORES, (same_scores, "scores have the fewest digits, as from Redis 7.2")),
     "slowlog len": (same_type, "how slow a command was is chance, and single commands are not timed here"),
     "info": (same_type, "the servers have different things to say"),
     "command count": (same_type, "Redis has more commands"),
@@ -189,7 +228,7 @@ NOT_ASKED = {
     **dict.fromkeys(("publish", "spublish", "ssubscribe", "sunsubscribe"), "test_redis_pubsub.py has it"),
     **dict.fromkeys(("delex", "delifeq"), "Redis 7.0 lacks it; test_redis_programs.py has it"),
     **dict.fromkeys(("msetex", "waitaof"), "Redis 7.0 lacks it; the unit tests of frontend.resp have it"),
-    "dump of a hash or set": "not supported yet",
+    "dump of a collection": "not supported yet",
 }
 
 
@@ -355,12 +394,13 @@ class DifferentialCase(ClusterTestCase):
             client.ask("SELECT", database)
             keys = [key for _kind, key in client.ask("KEYS", "*")[1]]
             types = [name for _kind, name in client.pipeline([("TYPE", key) for key in keys])]
-            values = client.pipeline([(READ_BY_TYPE.get(name, "GET"), key) for key, name in zip(keys, types)])
+            reads = [READ_BY_TYPE.get(name, ("GET",)) for name in types]
+            values = client.pipeline([(read[0], key, *read[1:]) for key, read in zip(keys, reads)])
             ends = client.pipeline([("PEXPIRETIME", key) for key in keys])
             for key, name, value, end in zip(keys, types, values, ends, strict=True):
                 if value != ("$", b"-1"):
-                    unordered = in_pairs(value) if name == b"hash" else in_any_order(value)
-                    data[database, key] = (name, unordered[1]), end[1]
+                    normalize = {b"hash": in_pairs, b"set": in_any_order, b"zset": with_numbers}.get(name, tuple)
+                    data[database, key] = (name, normalize(value)[1]), end[1]
         client.ask("SELECT", 0)
         return data
 
@@ -384,7 +424,7 @@ class RedisDifferential(DifferentialCase):
         self.compare([node], 1, COMMANDS)
         # Each command that there is stands in sessions, or in a table here.
         names = {words[1][0][1].decode() for words in self.connect(node.resp_port).ask("COMMAND")[1]}
-        kinds = [Sessions(random.Random(1)), ProgramSessions(random.Random(1))]
+        kinds = [Sessions(random.Random(1)), ProgramSessions(random.Random(1)), ListSessions(random.Random(1))]
         kinds.append(StringSessions(random.Random(1)))
         turns = (turn for sessions in kinds for _ in range(500) for turn in sessions.session())
         asked = {words[0].decode().lower() for turn in turns for words in turn.commands}
@@ -406,6 +446,9 @@ class ProgramsDifferential(DifferentialCase):
 
     def test_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, ProgramSessions)
+
+    def test_lists_and_sorted_sets_in_several_shards(self):
+        self.compare([self.started("--default-engine", "memory")], len(SHARDS), COMMANDS, ListSessions)
 
 
 class StringsDifferential(DifferentialCase):

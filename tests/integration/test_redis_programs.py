@@ -382,12 +382,14 @@ class AccessRules(SecurityTestCase):
         root = self.redis_as(nodes[0], self.admins[nodes[0]])
         root.pipeline([("HSET", "secret", "a", 1), ("SADD", "secrets", "a"), ("SADD", "public", "a")])
         channels = {"verbs": ["publish"], "channel": "own.*"}
-        ada = self.add_user(nodes[0], "ada", grant("read write", "own"), grant("read", "public"), channels)
+        grants = grant("read write", "own"), grant("read", "public"), grant("write", "drop"), channels
+        ada = self.add_user(nodes[0], "ada", *grants)
         forward = "return redis.call(unpack(ARGV))"
         refused = (
             "HGET secret a", "HSET secret a 2", "DEL secret", "TYPE secret", "SPOP public", "SMOVE public own a",
             "SUNIONSTORE own secrets", "COPY secret own", "RENAME own-set secret", "KEYS *", "RANDOMKEY", "FLUSHDB",
-            "PUBLISH other x",
+            "PUBLISH other x", "LPOP public", "LMOVE public own LEFT LEFT", "ZMPOP 2 own public MIN",
+            "ZUNIONSTORE own 1 secrets", "ZUNIONSTORE public 1 own", "RPOP drop", "ZPOPMIN drop", "ZINCRBY drop 1 a",
         )  # fmt: skip
 
         # Two of these nodes forward to the leader.

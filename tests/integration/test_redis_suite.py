@@ -39,6 +39,7 @@ FILES = [
 PROGRAM_FILES = ["unit/type/hash", "unit/type/set", "unit/pubsub", "unit/pubsubshard", "unit/scripting"]
 PROGRAM_FILES += ["unit/bitops", "unit/bitfield", "unit/hyperloglog", "unit/functions"]
 # Only the long runs have time for these.
+LIST_FILES = ["unit/type/list", "unit/type/list-2", "unit/type/list-3", "unit/type/zset"]
 SLOW_TESTS = ["SCAN regression test for issue #4906", "SDIFF fuzzing"]
 SLOW_TESTS += [
     "BITPOS/BITCOUNT fuzzy testing using SETBIT",

@@ -6,6 +6,7 @@ import base64
 import contextlib
 import dataclasses
 import hashlib
+import itertools
 import os
 import pathlib
 import random
@@ -39,6 +40,9 @@ TEXT = random.Random(0).randbytes(KEYS).hex().encode()
 OK = b"+OK\r\n"
 SCRIPT = b"if redis.call('get', KEYS[1]) then return redis.call('set', KEYS[1], ARGV[1]) end"
 SCRIPT_SHA = hashlib.sha1(SCRIPT).hexdigest()
+SMALL_LENGTH = 4
+ELEMENT = b"job:0000000000"
+LIST_TURNS = itertools.cycle(range(KEYS))
 
 # Makes the request for the key with this number.
 Command = Callable[[int, random.Random], Exchange]
@@ -88,6 +92,17 @@ def hget(key: int, _: random.Random) -> Exchange:
 
 def hset(key: int, chance: random.Random) -> Exchange:
     return encode_command(b"HSET", b"hash:%d" % key, b"number", chance.randrange(10**6)), b":0\r\n"
+
+
+def lpush_and_rpop(_key: int, _: random.Random) -> Exchange:
+    """Both commands, counted as one. Keys take turns, so that no other connection changes the list in between."""
+    key = b"list:%d" % next(LIST_TURNS)
+    push, pop = encode_command(b"LPUSH", key, ELEMENT), encode_command(b"RPOP", key)
+    return push + pop, b":%d\r\n$%d\r\n%b\r\n" % (SMALL_LENGTH + 1, len(ELEMENT), ELEMENT)
+
+
+def zadd(key: int, chance: random.Random) -> Exchange:
+    return encode_command(b"ZADD", b"zset:%d" % key, chance.randrange(10**6), b"ada"), b":0\r\n"
 
 
 def evalsha(key: int, chance: random.Random) -> Exchange:
@@ -151,6 +166,15 @@ def add_hashes_and_script(servers: LockStep) -> bytes:
     return b""
 
 
+def add_lists_and_sorted_sets(servers: LockStep) -> bytes:
+    members = [word for pair in enumerate(("ada", "bob", "eve", "joe")) for word in pair]
+    with servers.nodes[0].redis(timeout=60) as client:
+        for at in range(0, KEYS, 1000):
+            client.pipeline([("RPUSH", b"list:%d" % key, *[ELEMENT] * SMALL_LENGTH) for key in range(at, at + 1000)])
+            client.pipeline([("ZADD", b"zset:%d" % key, *members) for key in range(at, at + 1000)])
+    return b""
+
+
 SCENARIOS = (
     Scenario([
         Case("get-16", get),
@@ -174,6 +198,7 @@ SCENARIOS = (
         Case("forwarded-set", put, leader=1),
     ], nodes=3),
     Scenario([Case("hget", hget), Case("hset", hset), Case("evalsha", evalsha)], set_up=add_hashes_and_script),
+    Scenario([Case("lpush-rpop", lpush_and_rpop), Case("zadd", zadd)], set_up=add_lists_and_sorted_sets),
 )  # fmt: skip
 NAMES = [case.name for scenario in SCENARIOS for case in scenario.cases]
 

@@ -1,18 +1,22 @@
-"""./dev bench redis: hashes, scripts and cache mode without tuning flags, beside Redis with `appendfsync always`."""
+"""./dev bench redis: collections, scripts and cache mode, untuned, beside Redis with `appendfsync always`."""
 
 # mypy: allow-untyped-calls
 import argparse
+import concurrent.futures
+import dataclasses
+import functools
 import hashlib
 import pathlib
+import statistics
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import run
 from installed import running, settle, verdict
 from peer_programs import install
-from peers import PEERS, cell, in_turn, store_of
+from peers import PEERS, ROUND_MARGIN, cell, drive, in_turn, store_of
 from redis_cache import cache
 from redis_tables import CLIENTS, KEYS
 from sections import REST_SECONDS
@@ -23,10 +27,8 @@ from tables import caption, head
 from support import Redis as Client, RedisError
 
 PEER = "Redis 8.8"
-# The least throughput, and the most memory, as ratios to the peer.
+# The least throughput, as a ratio to the peer.
 SMALL_TARGET = 1.0
-LARGE_TARGET = 0.7
-MEMORY_TARGET = 0.8
 PIPELINES = (1, 16)
 # redis-benchmark repeats one command, and a release of a free lock writes nothing. So this also takes free locks.
 LOCK_SCRIPT = (
@@ -40,7 +42,33 @@ SMALL_LOADS = {
     "lock by EVALSHA": f"{LOCK} lock:__rand_int__ token",
     "lock by EVALSHA, one key": f"{LOCK} lock token",
 }
-FIELDS_PER_COMMAND = 100
+ELEMENTS_PER_COMMAND = 100
+
+
+@dataclasses.dataclass(frozen=True)
+class Large:
+    """One collection with many elements. Its targets are ratios to the peer."""
+
+    name: str
+    fill: str  # the command that adds elements
+    element: Callable[[int], tuple[str, ...]]
+    memory_target: float
+    load: str = ""
+    load_target: float = 0
+
+
+LARGE_HASH = Large(
+    "hash", "HSET", lambda number: (f"field:{number:012}", "1000"), 0.8, "HINCRBY large field:__rand_int__ 1", 0.7
+)
+LARGE_SORTED_SET = Large(
+    "sorted set",
+    "ZADD",
+    lambda number: (str(number), f"member:{number:012}"),
+    1.0,
+    "ZADD large __rand_int__ member:__rand_int__",
+    0.4,
+)
+LARGE_LIST = Large("list", "RPUSH", lambda number: (f"job:{number:010}",), 1.3)
 
 
 def both_servers(options: argparse.Namespace, folder: pathlib.Path) -> list[Any]:
@@ -89,30 +117,92 @@ def small(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
                 yield speed_row(options, servers, name, command, SMALL_TARGET, pipeline=pipeline, keys=options.keys)
 
 
-def large_hash(count: int) -> Iterator[list[str]]:
-    for begin in range(0, count, FIELDS_PER_COMMAND):
-        numbers = range(begin, min(begin + FIELDS_PER_COMMAND, count))
-        yield ["HSET", "large", *(word for number in numbers for word in (f"field:{number:012}", "1000"))]
+def queue_row(options: argparse.Namespace, servers: Iterable[Any], name: str, key: str, pipeline: int) -> str:
+    """Half of the connections push while the others pop, in rounds of equal counts, so the lists stay short."""
+    loads = (["LPUSH", key, "job:__rand_int__"], ["RPOP", key])
+    rates = []
+    for store in map(store_of, servers):
+        count, taken = 10 * CLIENTS * pipeline, list[float]()
+        while len(taken) < options.rounds:
+            one = functools.partial(
+                drive, store, operations=count, clients=CLIENTS // 2, pipeline=pipeline, keys=options.keys
+            )
+            with concurrent.futures.ThreadPoolExecutor(len(loads)) as pool:
+                rate = min(sample.rate for sample in pool.map(one, loads))
+            taken += [len(loads) * rate] if count / rate >= options.seconds else []
+            count = max(count, int(rate * options.seconds * ROUND_MARGIN))
+        rates.append(statistics.median(taken))
+    ratio = rates[0] / rates[1]
+    return (
+        f"| {name} | {pipeline} | {rates[0] / 1e3:,.0f} | {rates[1] / 1e3:,.0f} | **{ratio:.2f}** "
+        f"| ≥ {SMALL_TARGET}: {verdict(ratio >= SMALL_TARGET)} |"
+    )
 
 
-def large(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+def lists(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield caption(
+        f"{options.keys:,} short lists",
+        f"{CLIENTS} connections, medians of {options.rounds} rounds of at least {options.seconds:g} s. Cells are "
+        "thousands of commands per second.",
+    )
+    yield head("load", "pipeline", "kvstore", PEER, "throughput ratio", "target")
+    with running(*both_servers(options, folder)) as servers:
+        for server in servers:
+            jobs = [f"job:{number:012}" for number in range(8)]
+            send(server, (["RPUSH", f"list:{number:012}", *jobs] for number in range(options.keys)), pipeline=1000)
+        for name, key in ("LPUSH with RPOP", "list:__rand_int__"), ("LPUSH with RPOP, one key", "list:000000000000"):
+            for pipeline in PIPELINES:
+                yield queue_row(options, servers, name, key, pipeline)
+
+
+def sorted_sets(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield from speed_head(options, f"{options.keys:,} sorted sets of four members")
+    members = "1 ada 2 bob 3 eve 4 joe".split()
+    with running(*both_servers(options, folder)) as servers:
+        for server in servers:
+            send(server, (["ZADD", f"zset:{number:012}", *members] for number in range(options.keys)), pipeline=1000)
+        for name, key in ("ZADD", "zset:__rand_int__"), ("ZADD, one key", "zset:000000000000"):
+            for pipeline in PIPELINES:
+                command = f"ZADD {key} __rand_int__ ada"
+                yield speed_row(options, servers, name, command, SMALL_TARGET, pipeline=pipeline, keys=options.keys)
+
+
+def fill_commands(kind: Large, count: int) -> Iterator[list[str]]:
+    for begin in range(0, count, ELEMENTS_PER_COMMAND):
+        numbers = range(begin, min(begin + ELEMENTS_PER_COMMAND, count))
+        yield [kind.fill, "large", *(word for number in numbers for word in kind.element(number))]
+
+
+def large(kind: Large, options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
     count, rest = options.fields, min(REST_SECONDS, options.seconds)
     with running(*both_servers(options, folder)) as servers:
         empty = [server.rss_bytes() for server in servers]
         for server in servers:
-            send(server, large_hash(count), pipeline=10)
+            send(server, fill_commands(kind, count), pipeline=10)
         time.sleep(rest)
         ours, peer = ((server.rss_bytes() - before) / count for server, before in zip(servers, empty))
-        yield caption("Bytes per field", f"Growth of resident memory, {rest:g} s after loading {count:,} fields.")
+        yield caption(
+            f"Bytes per element of a {kind.name}",
+            f"Growth of resident memory, {rest:g} s after loading {count:,} elements.",
+        )
         yield head("kvstore", PEER, "ratio", "target")
-        ratio = ours / peer
-        yield f"| {ours:.0f} | {peer:.0f} | **{ratio:.2f}** | ≤ {MEMORY_TARGET}: {verdict(ratio <= MEMORY_TARGET)} |\n"
-        yield from speed_head(options, f"One hash of {count:,} fields")
-        command = "HINCRBY large field:__rand_int__ 1"
-        yield speed_row(options, servers, "HINCRBY", command, LARGE_TARGET, pipeline=16, keys=count)
+        ratio, most = ours / peer, kind.memory_target
+        yield f"| {ours:.0f} | {peer:.0f} | **{ratio:.2f}** | ≤ {most}: {verdict(ratio <= most)} |\n"
+        if kind.load:
+            yield from speed_head(options, f"One {kind.name} of {count:,} elements")
+            name = kind.load.split()[0]
+            yield speed_row(options, servers, name, kind.load, kind.load_target, pipeline=16, keys=count)
 
 
-SECTIONS = {"small": small, "large": large, "cache": cache}
+SECTIONS = {
+    "small": small,
+    "lists": lists,
+    "sorted-sets": sorted_sets,
+    "large": functools.partial(large, LARGE_HASH),
+    "large-sorted-set": functools.partial(large, LARGE_SORTED_SET),
+    "large-list": functools.partial(large, LARGE_LIST),
+    "cache": cache,
+}
 
 
 def main() -> int:
@@ -120,8 +210,8 @@ def main() -> int:
     parser.add_argument("only", nargs="*", metavar="TABLE", help="only these, of " + ", ".join(SECTIONS))
     parser.add_argument("--seconds", type=float, default=10, help="least length of a round")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--keys", type=int, default=KEYS, help="small hashes and locks")
-    parser.add_argument("--fields", type=int, default=1_000_000, help="of the large hash")
+    parser.add_argument("--keys", type=int, default=KEYS, help="small collections and locks")
+    parser.add_argument("--fields", type=int, default=1_000_000, help="elements of each large collection")
     options = parser.parse_args()
     if unknown := set(options.only) - set(SECTIONS):
         parser.error(f"unknown table '{min(unknown)}'; available tables: {', '.join(SECTIONS)}")

@@ -99,9 +99,9 @@ export interface KVRecord {
   expiresAt: Date | null;
   /** 0n: none. */
   lease: bigint;
-  /** "hash" or "set", whose `value` is empty. Absent for a string. */
+  /** A Redis type such as "hash" or "list", whose `value` is empty. Absent for a string. */
   valueType?: string;
-  /** The number of elements of a hash or set. */
+  /** The number of elements of a collection. */
   length?: bigint;
 }
 

@@ -33,7 +33,7 @@ async::Task<Status> ensure_dropped(kv::Kv* kv,
     const std::optional<mvcc::Record> marker = mvcc::decode_record(first.record);
     if (!page || !marker || page->address.number != 0) {
         co_return Status(Code::kConflict,
-                         "a large hash or set was written under the prefix during the erasure; "
+                         "a large collection was written under the prefix during the erasure; "
                          "stop the clients that write there, and erase again");
     }
     if (marker->has_expired(marker->version.milliseconds())) {
@@ -69,8 +69,7 @@ async::Task<Result<Revision>> wait_until_pages_gone(kv::Kv* kv,
         KVSTORE_CO_TRY_OK(co_await ensure_dropped(kv, &context, keyspace, rows.front()));
         co_await kv->env().clock.sleep(kPagesPause);
     }
-    co_return Status(Code::kUnavailable,
-                     "large hashes or sets are still being deleted; erase again");
+    co_return Status(Code::kUnavailable, "large collections are still being deleted; erase again");
 }
 
 async::Task<Status> forget_past(kv::Kv* kv,

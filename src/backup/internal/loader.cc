@@ -64,7 +64,7 @@ Status Loader::check_level() const {
     if (!has_collections_) {
         return {};
     }
-    return kv_.programs().check_supported(*goal_.keyspace, "restoring hashes or sets");
+    return kv_.programs().check_supported(*goal_.keyspace, "restoring collections");
 }
 
 async::Task<Status> Loader::put_leaderless(const std::vector<mvcc::Operation>* writes) {

@@ -1,4 +1,4 @@
-// How the command line shows a hash or set in the place of a value.
+// How the command line shows a collection in the place of a value.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ namespace kvstore::cli {
 [[nodiscard]] Bytes value_or_summary(const boost::json::object& record,
                                      const std::string& prefix = {});
 
-// As ApiClient::get_record(), but with the summary of a hash or set, which only a scan shows.
+// As ApiClient::get_record(), but with the summary of a collection, which only a scan shows.
 async::Task<Result<std::optional<boost::json::object>>> load_any_record(ApiClient* api, Bytes key);
 
 }  // namespace kvstore::cli

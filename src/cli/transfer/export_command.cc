@@ -4,6 +4,7 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "base/parse.h"
 #include "base/reason.h"
 #include "cli/client/client_command.h"
 #include "cli/terminal/output.h"
@@ -76,22 +77,25 @@ private:
                 break;
             }
             KVSTORE_CO_TRY_OK(page.status());
-            add_elements(*row, *page, /*continues=*/cursor != "0");
+            add_elements(*row, *page, parse_uint64(cursor).value_or(0));
             KVSTORE_CO_TRY_OK(flush());
             cursor = bytes_of(*page, "cursor").value_or("0");
         } while (cursor != "0");
         co_return Status();
     }
 
-    void add_elements(const json::object& row, const json::object& page, bool continues) {
+    void add_elements(const json::object& row, const json::object& page, std::uint64_t cursor) {
         if (items_of(page, "items").empty()) {
             return;
         }
         json::object line;
         copy_members(row, {"key", "key_base64"}, line);
         line["value_type"] = bytes_of(page, "type").value_or("");
-        if (continues) {
+        if (cursor != 0) {
             line["continues"] = true;
+            if (line["value_type"] == "list") {
+                line["offset"] = cursor;
+            }
         } else {
             copy_members(row, {"ttl_seconds"}, line);
         }
@@ -153,7 +157,7 @@ Commands export_commands() {
                        kConsistencyFlag},
              .description =
                  "Prints one JSON object for each key, in the format that `import` reads. "
-                 "A large hash or set takes several objects. "
+                 "A large collection takes several objects. "
                  "The output is not a consistent snapshot if clients write meanwhile; use "
                  "`backup` for that.",
              .examples = {{"Save the keys of the keyspace `default` to a file.",

@@ -42,7 +42,7 @@ struct Item {
     std::string text;  // as the request holds it
     std::size_t line = 0;
     std::size_t lane = 0;
-    // Of a hash or set, which takes a request of its own. `text` is then the whole body.
+    // Of a collection, which takes a request of its own. `text` is then the whole body.
     std::optional<Bytes> collection_key{};
     bool continues = false;
 };
@@ -373,7 +373,7 @@ Commands import_commands() {
              "keyspace. The input is JSON Lines, a JSON array, or CSV with a header line, and may "
              "be compressed with gzip.\n"
              "A record has the fields key and value (or key_base64 and value_base64), and "
-             "optionally ttl_seconds. A hash or set has value_type and items instead of a value. "
+             "optionally ttl_seconds. A collection has value_type and items instead of a value. "
              "If a key has several records, the last one wins. Invalid "
              "records are reported and skipped, and the exit code is 1.",
          .examples = {{"Load a file that `export` wrote.", "kvstore import all.ndjson"},

@@ -70,7 +70,8 @@ bool is_of_etcd(const json::object& record) {
 // Other records may use the name 'value_type' for their own purposes.
 bool is_of_collection(const json::object& record) {
     const json::value* const type = record.if_contains("value_type");
-    return type != nullptr && (*type == "hash" || *type == "set") &&
+    return type != nullptr &&
+           (*type == "hash" || *type == "set" || *type == "list" || *type == "zset") &&
            bytes_of(record, "value").value_or("").empty();
 }
 
@@ -80,7 +81,7 @@ Result<ImportElements> elements_of(const json::object& record,
     const json::value* const items = record.if_contains("items");
     if (items == nullptr || !items->is_array()) {
         return usage_error(
-            "a hash or set needs the array 'items'; `kvstore export` prints it, but a scan shows "
+            "a collection needs the array 'items'; `kvstore export` prints it, but a scan shows "
             "only a summary");
     }
     const json::value* const continues = record.if_contains("continues");
@@ -90,10 +91,13 @@ Result<ImportElements> elements_of(const json::object& record,
     ImportElements elements{.body = R"({"type":)" + json::serialize(record.at("value_type")),
                             .continues = truth_of(record, "continues")};
     if (ttl_seconds && elements.continues) {
-        return usage_error("'ttl_seconds' belongs in the first record of a hash or set");
+        return usage_error("'ttl_seconds' belongs in the first record of a collection");
     }
     if (ttl_seconds) {
         elements.body += R"(,"ttl_seconds":)" + std::to_string(*ttl_seconds);
+    }
+    if (const json::value* const offset = record.if_contains("offset")) {
+        elements.body += R"(,"offset":)" + json::serialize(*offset);
     }
     elements.body += R"(,"items":)" + json::serialize(*items) + "}";
     return elements;

@@ -13,7 +13,7 @@
 
 namespace kvstore::cli {
 
-// Some elements of a hash or set.
+// Some elements of a collection.
 struct ImportElements {
     std::string body;        // of a request to /v1/elements/{key}
     bool continues = false;  // it adds to the key of an earlier record

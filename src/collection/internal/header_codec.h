@@ -8,12 +8,15 @@
 
 #include "base/bytes.h"
 #include "collection/header.h"
+#include "collection/internal/layout.h"
 #include "collection/internal/tree.h"
 
 namespace kvstore::collection {
 
 // In the first byte of a header.
 inline constexpr std::uint8_t kHasIdFlag = 0x80;
+// It has fields, or elements in a tree other than the first.
+inline constexpr std::uint8_t kHasMoreFlag = 0x40;
 
 inline constexpr std::size_t kEventRunsMax = 8;
 // Of lengths and page numbers in a header. It is so far from overflow that adding needs no check.
@@ -29,14 +32,15 @@ struct EventRuns {
 };
 
 struct Header {
-    Paging paging;
+    Type type = Type::kTable;
+    Paging paging{};
     std::uint64_t change_tag = 0;  // stored only with an id
-    std::uint64_t length = 0;
-    ByteView root = kEmptyLeaf;
-    EventRuns events;
+    std::array<Root, kTreesMax> roots{};
+    ByteView fields{};  // the type's own
+    EventRuns events{};
 };
 
-// Takes any bytes, in constant time. Of the root it checks only the height and the size.
+// Takes any bytes, in constant time. Of a root it checks only the height and the size.
 [[nodiscard]] std::optional<Header> decode_header(ByteView bytes) noexcept;
 [[nodiscard]] Bytes encode_header(const Header& header);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "collection/internal/sort_key.h"
 
 namespace kvstore::collection {
 namespace {
@@ -23,14 +24,12 @@ bool is_before(ByteView one, ByteView other) noexcept {
 }
 
 // Heights fall by one with each step, so no path has a cycle.
-std::optional<ByteView> read_node(Pages& pages,
-                                  const Paging& paging,
-                                  std::uint64_t page,
-                                  unsigned height) {
+std::optional<ByteView> read_node(
+    Pages& pages, const Paging& paging, std::uint64_t page, unsigned height, unsigned slot) {
     if (page >= paging.next_page) {
         return std::nullopt;
     }
-    const std::optional<ByteView> node = pages.read({.id = paging.id, .number = page}, height);
+    const std::optional<ByteView> node = pages.read({.id = paging.id, .number = page}, slot);
     if (!node || node->size() <= kFirstEntry || height_of(*node) != height) {
         return std::nullopt;
     }
@@ -62,30 +61,39 @@ std::optional<Bytes> join_nodes(ByteView left, ByteView separator, ByteView righ
     return joined;
 }
 
-struct PageWalk {
-    bool visit_children(ByteView node) {
-        const unsigned height = height_of(node);
-        for (std::size_t offset = kFirstEntry; height > 0 && offset < node.size();) {
-            const std::optional<Child> child = child_at(node, offset);
-            if (!child || !seen.insert(child->page).second) {
-                return false;
-            }
-            const std::optional<ByteView> below = read_node(pages, paging, child->page, height - 1);
-            if (!below || !visitor(*child, *below) || !visit_children(*below)) {
-                return false;
-            }
-            offset = child->entry.end;
-        }
-        return true;
+// The entry that ends at `end`. Nullopt: there is none, or the node is malformed.
+std::optional<Entry> entry_before(ByteView node, std::size_t end) {
+    std::optional<Entry> entry = entry_at(node, kFirstEntry);
+    while (entry && entry->end < end) {
+        entry = entry_at(node, entry->end);
     }
+    return entry && entry->end == end ? entry : std::nullopt;
+}
 
-    const Paging& paging;
-    Pages& pages;
-    Callback<bool(const Child& child, ByteView node)> visitor;
-    std::set<std::uint64_t> seen;
-};
+std::optional<Entry> entry_by_index(ByteView node, std::uint64_t index) {
+    std::optional<Entry> entry = entry_at(node, kFirstEntry);
+    for (; entry && index > 0; --index) {
+        entry = entry_at(node, entry->end);
+    }
+    return entry;
+}
+
+// The offset that separates the smallest possible node at the front or the back; 0: there is none.
+std::size_t offset_near_end(ByteView node, bool is_front) {
+    const bool is_leaf = height_of(node) == 0;
+    std::optional<Entry> entry =
+        is_front ? entry_by_index(node, is_leaf ? 1 : 2) : entry_before(node, node.size());
+    if (entry && !is_front && !is_leaf) {
+        entry = entry_before(node, entry->begin);
+    }
+    return entry ? entry->begin : 0;
+}
 
 }  // namespace
+
+std::uint64_t draw_id(Pages& pages) {
+    return std::max<std::uint64_t>(pages.random(), 1);
+}
 
 char* Tree::Level::make_room(std::size_t begin, std::size_t end, std::size_t size) {
     if (is_changed) {
@@ -109,15 +117,45 @@ void Tree::Level::clear() {
     is_changed = false;
 }
 
-Tree::Tree(ByteView root, std::uint64_t size, Paging paging, Pages& pages, Options options)
-    : pages_(&pages), options_(options), paging_(paging), size_(size), path_(height_of(root)) {
+Tree::Tree(PageSpace& space, Root root, Options options)
+    : space_(&space), options_(options), size_(root.size), path_(height_of(root.node)) {
     KVSTORE_ASSERT(height() <= kHeightMax);
-    root_.stored = root;
+    root_.stored = root.node;
 }
 
-bool Tree::seek(ByteView sort_key) {
+// ---- moving ----
+
+std::optional<ByteView> Tree::read(std::uint64_t page, unsigned height) {
+    return read_node(
+        *space_->pages, paging(), page, height, height + (options_.number * kHeightMax));
+}
+
+// Makes the child at `offset` of the node at `height` the path's next node.
+bool Tree::follow(unsigned height, std::size_t offset) {
+    is_appending_ = false;
+    Level& parent = level_at(height);
+    const std::optional<Child> child = child_at(parent.node(), offset);
+    if (!child) {
+        return fail();
+    }
+    parent.followed = offset;
+    Level& level = path_[height - 1];
+    if (level.page == child->page) {
+        return true;
+    }
+    flush(level);
+    const std::optional<ByteView> node = read(child->page, height - 1);
+    if (!node) {
+        return fail();
+    }
+    level.page = child->page;
+    level.stored = *node;
+    return true;
+}
+
+bool Tree::seek(ByteView sort_key, Candidate candidate) {
     passed_.clear();
-    for (unsigned height = this->height(); height > 0; --height) {
+    for (unsigned height = this->height(); height > 0 && !has_failed(); --height) {
         const ByteView node = level_at(height).node();
         std::size_t chosen = kFirstEntry;
         for (std::size_t offset = kFirstEntry; offset < node.size();) {
@@ -125,55 +163,91 @@ bool Tree::seek(ByteView sort_key) {
             if (!entry) {
                 return fail();
             }
-            if (!is_before(entry->key, sort_key)) {
+            if (candidate == Candidate::kFirst ? !is_before(entry->key, sort_key)
+                                               : is_before(sort_key, entry->key)) {
                 break;
             }
             chosen = std::exchange(offset, entry->end);
         }
-        if (!follow(height, chosen)) {
-            return false;
-        }
+        follow(height, chosen);
     }
-    return true;
+    return !has_failed();
 }
 
-std::optional<Entry> Tree::seek_rank(std::uint64_t rank) {
+// Goes to the parent of the leaf that has `rank`, and makes `rank` relative to that leaf.
+// Requires: height() > 0. Returns: the leaf's entry; nullopt if the tree fails.
+std::optional<Child> Tree::seek_parent(std::uint64_t& rank) {
     passed_.clear();
-    for (unsigned height = this->height(); height > 0; --height) {
+    for (unsigned height = this->height();; --height) {
         const ByteView node = level_at(height).node();
         std::optional<Child> child = child_at(node, kFirstEntry);
         while (child && rank >= child->count) {
             rank -= child->count;
             child = child_at(node, child->entry.end);
         }
+        if (child && height == 1) {
+            return child;
+        }
         if (!child || !follow(height, child->entry.begin)) {
             fail();
             return std::nullopt;
         }
     }
-    const ByteView node = leaf();
-    std::optional<Entry> entry = entry_at(node, kFirstEntry);
-    for (; entry && rank > 0; --rank) {
-        entry = entry_at(node, entry->end);
+}
+
+std::optional<Entry> Tree::seek_rank(std::uint64_t rank) {
+    if (has_failed()) {
+        return std::nullopt;
     }
+    if (height() > 0) {
+        const std::optional<Child> child = seek_parent(rank);
+        if (!child || !follow(1, child->entry.begin)) {
+            return std::nullopt;
+        }
+    }
+    const std::optional<Entry> entry = entry_by_index(leaf(), rank);
     if (!entry) {
         fail();
     }
     return entry;
 }
 
-bool Tree::next_leaf() {
+std::uint64_t Tree::rank_of_leaf() {
+    std::uint64_t rank = 0;
     for (unsigned height = 1; height <= this->height(); ++height) {
         const Level& level = level_at(height);
-        std::size_t offset = entry_at(level.node(), level.followed)->end;
-        if (offset == level.node().size()) {
+        for (std::size_t offset = kFirstEntry; offset < level.followed;) {
+            const std::optional<Child> child = child_at(level.node(), offset);
+            if (!child || child->count >= size_ - rank) {
+                fail();
+                return 0;
+            }
+            rank += child->count;
+            offset = child->entry.end;
+        }
+    }
+    return rank;
+}
+
+bool Tree::next_leaf(Direction direction) {
+    const bool is_forward = direction == Direction::kForward;
+    for (unsigned height = 1; height <= this->height() && !has_failed(); ++height) {
+        const Level& level = level_at(height);
+        // Where the next child begins, or the previous one ends.
+        std::size_t offset =
+            is_forward ? entry_at(level.node(), level.followed)->end : level.followed;
+        if (offset == (is_forward ? level.node().size() : kFirstEntry)) {
             continue;
         }
         passed_.insert(path_.front().page);
         for (unsigned below = height; below > 0; --below) {
-            if (!follow(below, std::exchange(offset, kFirstEntry))) {
-                return false;
+            const ByteView node = level_at(below).node();
+            const std::optional<Entry> entry =
+                is_forward ? entry_at(node, offset) : entry_before(node, offset);
+            if (!entry || !follow(below, entry->begin)) {
+                return fail();
             }
+            offset = is_forward ? kFirstEntry : path_[below - 1].node().size();
         }
         return !passed_.contains(path_.front().page) || fail();
     }
@@ -191,108 +265,94 @@ bool Tree::continues_in_next_leaf(ByteView sort_key) const {
     return false;
 }
 
-// Makes the child at `offset` of the node at `height` the path's next node.
-bool Tree::follow(unsigned height, std::size_t offset) {
-    Level& parent = level_at(height);
-    const std::optional<Child> child = child_at(parent.node(), offset);
-    if (!child) {
-        return fail();
+bool Tree::is_leaf_at(End end) const {
+    for (unsigned height = 1; height <= this->height(); ++height) {
+        const Level& level = level_at(height);
+        if (end == End::kFront
+                ? level.followed != kFirstEntry
+                : entry_at(level.node(), level.followed)->end < level.node().size()) {
+            return false;
+        }
     }
-    parent.followed = offset;
-    Level& level = path_[height - 1];
-    if (level.page == child->page) {
-        return true;
-    }
-    flush(level);
-    const std::optional<ByteView> node = read_node(*pages_, paging_, child->page, height - 1);
-    if (!node) {
-        return fail();
-    }
-    level.page = child->page;
-    level.stored = *node;
     return true;
+}
+
+void Tree::visit(Range range, Direction direction, Callback<bool(const Entry& entry)> visitor) {
+    if (range.count == 0) {
+        return;
+    }
+    const bool is_forward = direction == Direction::kForward;
+    const std::optional<Entry> first = seek_rank(range.first + (is_forward ? 0 : range.count - 1));
+    Callback<bool(const Entry& entry)> counted = [&](const Entry& entry) {
+        return visitor(entry) && --range.count > 0 && !has_failed();
+    };
+    if (first && counted(*first)) {
+        is_forward ? visit_forward(first->end, counted) : visit_backward(first->begin, counted);
+    }
+}
+
+// This and visit_backward() fail unless `visitor` stops before the end of the tree.
+void Tree::visit_forward(std::size_t offset, Callback<bool(const Entry& entry)>& visitor) {
+    do {
+        const ByteView node = leaf();
+        for (auto entry = entry_at(node, offset); entry; entry = entry_at(node, offset)) {
+            if (!visitor(*entry)) {
+                return;
+            }
+            offset = entry->end;
+        }
+    } while (std::exchange(offset, kFirstEntry) == leaf().size() && next_leaf());
+    fail();
+}
+
+void Tree::visit_backward(std::size_t end, Callback<bool(const Entry& entry)>& visitor) {
+    std::vector<Entry> entries;
+    for (bool has_leaf = true; has_leaf; end = has_leaf ? leaf().size() : 0) {
+        for (std::size_t offset = kFirstEntry; offset < end; offset = entries.back().end) {
+            const std::optional<Entry> entry = entry_at(leaf(), offset);
+            if (!entry) {
+                fail();
+                return;
+            }
+            entries.push_back(*entry);
+        }
+        for (; !entries.empty(); entries.pop_back()) {
+            if (!visitor(entries.back())) {
+                return;
+            }
+        }
+        has_leaf = next_leaf(Direction::kBackward);
+    }
+    fail();
 }
 
 void Tree::flush(Level& level) {
     if (level.is_changed) {
-        pages_->write({.id = paging_.id, .number = level.page}, level.changed);
+        space_->pages->write(address_of(level.page), level.changed);
     }
     level.clear();
 }
 
 void Tree::flush() {
+    is_appending_ = false;
     for (Level& level : path_) {
         flush(level);
     }
 }
 
-void Tree::insert(std::size_t offset, ByteView key, ByteView value) {
-    if (!count_along_path(+1)) {
-        return;
-    }
-    const std::size_t size = entry_size(key, value);
-    if (height() > 0 && leaf().size() + size > options_.page_max && has_one_entry(leaf())) {
-        insert_as_new_leaf(offset, key, value);
-    } else {
-        store_entry(level_at(0).make_room(offset, offset, size), key, value);
-    }
-    split_large_nodes();
-}
+// ---- growing ----
 
-// Does what a split would do, but does not copy or write the old entry, which may be large.
-void Tree::insert_as_new_leaf(std::size_t offset, ByteView key, ByteView value) {
-    Bytes node(kEmptyLeaf);
-    put_entry(node, key, value);
-    const std::uint64_t page = paging_.next_page++;
-    pages_->add({.id = paging_.id, .number = page}, node);
-
-    Level& parent = level_at(1);
-    const Child old = *child_at(parent.node(), parent.followed);
-    const ByteView old_key = entry_at(leaf(), kFirstEntry)->key;
-    Bytes entries;
-    if (offset == kFirstEntry) {
-        put_child(entries, old.entry.key, page, 1);
-        put_child(entries, separator_between(key, old_key), old.page, 1);
-    } else {
-        put_child(entries, old.entry.key, old.page, 1);
-        put_child(entries, separator_between(old_key, key), page, 1);
-    }
-    parent.replace(old.entry.begin, old.entry.end, entries);
-}
-
-void Tree::replace(const Entry& old, ByteView key, ByteView value) {
-    store_entry(level_at(0).make_room(old.begin, old.end, entry_size(key, value)), key, value);
-    split_large_nodes();
-}
-
-void Tree::erase(const Entry& old) {
-    level_at(0).replace(old.begin, old.end, {});
-    if (!count_along_path(-1)) {
-        return;
-    }
-    for (unsigned height = 0; height < this->height() && !has_failed_; ++height) {
-        merge_if_small(height);
-        split(height);
-    }
-    if (height() > 0) {
-        split_root();
-    }
-    lower_root();
-    if ((size_ == 0) != (root() == kEmptyLeaf)) {
-        fail();
-    }
-}
-
-// Changes the counts above the current leaf by one element. The entry of a leaf that became empty
-// keeps its count of 1, since entries cannot hold 0; merge_if_small() removes it.
-bool Tree::count_along_path(int change) {
+// Changes the counts above the current leaf. The entry of a leaf that became empty keeps its count,
+// since entries cannot hold 0; merge_if_small() removes it.
+bool Tree::count_along_path(std::int64_t change) {
     const auto addend = static_cast<std::uint64_t>(change);
     size_ += addend;
     for (unsigned height = 1; height <= this->height(); ++height) {
         Level& level = level_at(height);
         const Child child = *child_at(level.node(), level.followed);
         const bool is_emptied = height == 1 && leaf() == kEmptyLeaf;
-        if ((child.count + addend == 0) != is_emptied) {
+        const auto count = static_cast<std::int64_t>(child.count + addend);
+        if (count < 0 || (count == 0) != is_emptied) {
             return fail();
         }
         if (!is_emptied) {
@@ -304,22 +364,90 @@ bool Tree::count_along_path(int change) {
     return true;
 }
 
-void Tree::split_large_nodes() {
-    for (unsigned height = 0; height < this->height(); ++height) {
-        split(height);
+void Tree::append(ByteView key, ByteView value) {
+    if (!is_appending_ && height() > 0 && seek_rank(size_ - 1) && !is_leaf_at(End::kBack)) {
+        fail();
     }
-    if (height() > 0) {
-        split_root();
+    if (has_failed()) {
+        return;
+    }
+    const std::uint64_t next_page = paging().next_page;
+    insert(leaf().size(), key, value, End::kBack);
+    is_appending_ = paging().next_page == next_page;
+}
+
+void Tree::insert(std::size_t offset, ByteView key, ByteView value) {
+    const End end = offset == leaf().size() ? End::kBack : End::kFront;
+    const bool is_at_end = options_.order != Order::kHash &&
+                           (end == End::kBack || offset == kFirstEntry) && is_leaf_at(end);
+    insert(offset, key, value, is_at_end ? end : End::kNone);
+}
+
+void Tree::insert(std::size_t offset, ByteView key, ByteView value, End end) {
+    if (!count_along_path(+1)) {
+        return;
+    }
+    const std::size_t size = entry_size(key, value);
+    if (height() > 0 && leaf().size() + size > space_->page_max &&
+        (end != End::kNone || has_one_entry(leaf()))) {
+        insert_as_new_leaf(offset, key, value);
+    } else {
+        store_entry(level_at(0).make_room(offset, offset, size), key, value);
+    }
+    split_large_nodes(end);
+}
+
+// Does what a split at an end of the leaf would do, but does not copy or write the old entries.
+void Tree::insert_as_new_leaf(std::size_t offset, ByteView key, ByteView value) {
+    const bool is_first = offset == kFirstEntry;
+    const std::optional<Entry> beside =
+        is_first ? entry_at(leaf(), offset) : entry_before(leaf(), offset);
+    if (!beside) {
+        fail();
+        return;
+    }
+    Bytes node(kEmptyLeaf);
+    put_entry(node, key, value);
+    const std::uint64_t page = space_->paging.next_page++;
+    space_->pages->add(address_of(page), node);
+
+    Level& parent = level_at(1);
+    const Child old = *child_at(parent.node(), parent.followed);
+    Bytes entries;
+    if (is_first) {
+        put_child(entries, old.entry.key, page, 1);
+        put_child(entries, separator_between(key, beside->key), old.page, old.count - 1);
+    } else {
+        put_child(entries, old.entry.key, old.page, old.count - 1);
+        put_child(entries, separator_between(beside->key, key), page, 1);
+    }
+    parent.replace(old.entry.begin, old.entry.end, entries);
+}
+
+void Tree::replace(const Entry& old, ByteView key, ByteView value) {
+    store_entry(level_at(0).make_room(old.begin, old.end, entry_size(key, value)), key, value);
+    split_large_nodes(End::kNone);
+}
+
+void Tree::split_large_nodes(End end) {
+    is_appending_ = false;
+    for (unsigned height = 0; height < this->height(); ++height) {
+        split(height, end);
+    }
+    const bool is_sorted = options_.order != Order::kHash || end == End::kBack;
+    if (height() > 0 || (is_sorted && must_split_root_leaf())) {
+        ensure_id();
+        split_root(end);
     }
 }
 
 // Splits the path's page at `height` if it has changed and is too large.
-void Tree::split(unsigned height) {
+void Tree::split(unsigned height, End end) {
     Level& level = path_[height];
-    if (has_failed_ || !level.is_changed || level.changed.size() <= options_.page_max) {
+    if (has_failed() || !level.is_changed || level.changed.size() <= space_->page_max) {
         return;
     }
-    const std::vector<Piece> pieces = plan_split(level.changed);
+    const std::vector<Piece> pieces = plan_split(level.changed, end);
     if (pieces.size() < 2) {
         return;
     }
@@ -333,18 +461,28 @@ void Tree::split(unsigned height) {
     level.clear();
 }
 
-void Tree::split_root_leaf(Bytes sorted, Paging paging) {
-    KVSTORE_ASSERT(height() == 0);
-    KVSTORE_ASSERT(paging.id != 0);
-    paging_ = paging;
-    root_.changed = std::move(sorted);
-    root_.is_changed = true;
-    split_root();
+bool Tree::must_split_root_leaf() const {
+    return height() == 0 && size() > 1 && root().size() > options_.root_leaf_max;
 }
 
-void Tree::split_root() {
-    while (!has_failed_ && root_.is_changed && root_.changed.size() > options_.page_max) {
-        const std::vector<Piece> pieces = plan_split(root_.changed);
+void Tree::ensure_id() {
+    if (paging().id == 0) {
+        Pages& pages = *space_->pages;
+        space_->paging = {.id = draw_id(pages), .seed = pages.random(), .next_page = 1};
+    }
+}
+
+void Tree::split_root_leaf(Bytes sorted) {
+    KVSTORE_ASSERT(height() == 0);
+    KVSTORE_ASSERT(paging().id != 0);
+    root_.changed = std::move(sorted);
+    root_.is_changed = true;
+    split_root(End::kNone);
+}
+
+void Tree::split_root(End end) {
+    while (!has_failed() && root_.is_changed && root_.changed.size() > space_->page_max) {
+        const std::vector<Piece> pieces = plan_split(root_.changed, end);
         if (pieces.size() < 2) {
             return;
         }
@@ -358,11 +496,13 @@ void Tree::split_root() {
     }
 }
 
-// Plans pages of about equal size. An entry that is larger than a page gets a leaf of its own.
+// Plans pages of about equal size, or full pages and a small one at `end`. An entry that is larger
+// than a page gets a leaf of its own.
 // Returns: nothing if the tree fails.
-std::vector<Tree::Piece> Tree::plan_split(ByteView node) {
+std::vector<Tree::Piece> Tree::plan_split(ByteView node, End end) {
     const bool is_leaf = height_of(node) == 0;
-    const std::size_t target = node.size() / ((node.size() / (options_.page_max + 1)) + 1);
+    const std::size_t target = node.size() / ((node.size() / (space_->page_max + 1)) + 1);
+    const std::size_t cut = end == End::kNone ? 0 : offset_near_end(node, end == End::kFront);
     std::vector<Piece> pieces(1);
     std::size_t entries = 0;  // of the last piece
     for (std::size_t offset = kFirstEntry; offset < node.size();) {
@@ -373,7 +513,8 @@ std::vector<Tree::Piece> Tree::plan_split(ByteView node) {
             return {};
         }
         const std::size_t size = kFirstEntry + offset - pieces.back().begin;
-        const bool is_full = size >= target || size + (entry->end - offset) > options_.page_max;
+        const bool is_full = (cut == 0 ? size >= target : offset == cut) ||
+                             size + (entry->end - offset) > space_->page_max;
         if (is_full && (is_leaf ? entries >= 1 : entries >= 2 && entry->end < node.size())) {
             pieces.emplace_back().begin = offset;
             entries = 0;
@@ -402,10 +543,10 @@ Bytes Tree::write_pieces(ByteView node, const std::vector<Piece>& pieces, Child 
 
         std::uint64_t number = old.page;
         if (i == 0 && number != 0) {
-            pages_->write({.id = paging_.id, .number = number}, page);
+            space_->pages->write(address_of(number), page);
         } else {
-            number = paging_.next_page++;
-            pages_->add({.id = paging_.id, .number = number}, page);
+            number = space_->paging.next_page++;
+            space_->pages->add(address_of(number), page);
         }
         Bytes separator(i == 0 ? old.entry.key : ByteView());
         if (i > 0) {
@@ -419,21 +560,95 @@ Bytes Tree::write_pieces(ByteView node, const std::vector<Piece>& pieces, Child 
 
 // The shortest prefix of the right sort key that is above the left one; all of it if they are equal.
 Bytes Tree::separator_between(ByteView left_key, ByteView right_key) const {
-    const Bytes left = options_.sort_key_of(left_key, paging_.seed);
-    const Bytes right = options_.sort_key_of(right_key, paging_.seed);
+    const Bytes left = sort_key_of(options_.order, left_key, paging().seed);
+    const Bytes right = sort_key_of(options_.order, right_key, paging().seed);
     const auto shared = std::mismatch(left.begin(), left.end(), right.begin(), right.end()).first;
     return right.substr(0, static_cast<std::size_t>(shared - left.begin()) + 1);
 }
 
+// ---- shrinking ----
+
+void Tree::erase(const Entry& old) {
+    level_at(0).replace(old.begin, old.end, {});
+    rebalance_after_erase(1, /*is_at_an_end=*/false);
+}
+
+void Tree::erase(Range range) {
+    const bool is_at_an_end = range.first == 0 || range.first + range.count == size_;
+    while (range.count > 0 && !has_failed()) {
+        if (const std::uint64_t count = erase_in_one_leaf(range); count > 0) {
+            range.count -= count;
+            rebalance_after_erase(count, is_at_an_end);
+        }
+    }
+}
+
+// Erases the first elements of `range`, and changes no counts.
+// Returns: their number; 0 if the tree fails.
+std::uint64_t Tree::erase_in_one_leaf(Range range) {
+    if (height() > 0) {
+        const std::optional<Child> child = seek_parent(range.first);
+        if (child && range.first == 0 && child->count <= range.count &&
+            child->page < paging().next_page) {
+            Level& level = path_.front();
+            level.page == child->page ? level.clear() : flush(level);
+            level.page = child->page;
+            level.replace(0, 0, kEmptyLeaf);
+            level_at(1).followed = child->entry.begin;
+            return child->count;
+        }
+        if (!child || !follow(1, child->entry.begin)) {
+            return 0;
+        }
+    }
+    const std::optional<Entry> first = entry_by_index(leaf(), range.first);
+    if (!first) {
+        fail();
+        return 0;
+    }
+    std::uint64_t count = 1;
+    std::size_t end = first->end;
+    for (; count < range.count && end < leaf().size(); ++count) {
+        const std::optional<Entry> entry = entry_at(leaf(), end);
+        if (!entry) {
+            fail();
+            return 0;
+        }
+        end = entry->end;
+    }
+    level_at(0).replace(first->begin, end, {});
+    return count;
+}
+
+// A node at an end merges only if it must, which saves a pop from reading the full neighbour.
+void Tree::rebalance_after_erase(std::uint64_t count, bool is_at_an_end) {
+    is_appending_ = false;
+    if (count > size_ || !count_along_path(-static_cast<std::int64_t>(count))) {
+        fail();
+        return;
+    }
+    for (unsigned height = 0; height < this->height() && !has_failed(); ++height) {
+        merge_if_small(height, is_at_an_end ? 0 : space_->page_max / 3);
+        split(height, End::kNone);
+    }
+    if (height() > 0) {
+        split_root(End::kNone);
+    }
+    lower_root();
+    if ((size_ == 0) != (root() == kEmptyLeaf)) {
+        fail();
+    }
+}
+
 // Moves the entries of the path's page at `height` into a neighbour, if they are few and fit there.
 // An inner node with one child always moves it, and the caller splits the result if it must.
-void Tree::merge_if_small(unsigned height) {
+void Tree::merge_if_small(unsigned height, std::size_t small_below) {
     Level& level = path_[height];
     KVSTORE_ASSERT(level.is_changed);  // so reading the neighbour leaves it valid
     const ByteView own = level.changed;
     const bool is_empty = own == kEmptyLeaf;
     const bool must_merge = is_empty || (height > 0 && has_one_entry(own));
-    if (!must_merge && own.size() >= options_.page_max / 3) {
+    if (!must_merge && own.size() >= small_below) {
         return;
     }
     Level& parent = level_at(height + 1);
@@ -448,8 +663,8 @@ void Tree::merge_if_small(unsigned height) {
 
     std::optional<Bytes> joined;
     if (!is_empty) {
-        const std::optional<ByteView> other = read_node(*pages_, paging_, neighbour, height);
-        if (other && !must_merge && own.size() + other->size() > options_.page_max) {
+        const std::optional<ByteView> other = read(neighbour, height);
+        if (other && !must_merge && own.size() + other->size() > space_->page_max) {
             return;
         }
         if (other) {
@@ -460,35 +675,49 @@ void Tree::merge_if_small(unsigned height) {
             return;
         }
     }
-    pages_->erase({.id = paging_.id, .number = level.page});
+    space_->pages->erase(address_of(level.page));
     if (joined) {
         level.page = neighbour;
         level.changed = std::move(*joined);
     } else {
         level.clear();
     }
+    const std::uint64_t own_count = is_left ? left.count : right.count;
     Bytes entry;
-    put_child(entry, left.entry.key, neighbour, left.count + right.count - (is_empty ? 1 : 0));
+    put_child(
+        entry, left.entry.key, neighbour, left.count + right.count - (is_empty ? own_count : 0));
     parent.replace(left.entry.begin, right.entry.end, entry);
     parent.followed = left.entry.begin;
 }
 
 // Replaces a root that has one child by that child.
 void Tree::lower_root() {
-    while (!has_failed_ && height() > 0 && has_one_entry(root()) && follow(height(), kFirstEntry)) {
+    while (!has_failed() && height() > 0 && has_one_entry(root()) &&
+           follow(height(), kFirstEntry)) {
         const Level& child = path_.back();
         root_.replace(0, root().size(), child.node());
-        pages_->erase({.id = paging_.id, .number = child.page});
+        space_->pages->erase(address_of(child.page));
         path_.pop_back();
     }
 }
 
-bool visit_pages(ByteView root,
-                 const Paging& paging,
-                 Pages& pages,
-                 Callback<bool(const Child& child, ByteView node)> visitor) {
-    PageWalk walk{.paging = paging, .pages = pages, .visitor = std::move(visitor), .seen = {}};
-    return walk.visit_children(root);
+// ---- all pages ----
+
+bool PageWalk::visit_below(ByteView node, Visitor& visitor) {
+    const unsigned height = height_of(node);
+    for (std::size_t offset = kFirstEntry; height > 0 && offset < node.size();) {
+        const std::optional<Child> child = child_at(node, offset);
+        if (!child || !seen_.insert(child->page).second) {
+            return false;
+        }
+        const std::optional<ByteView> below =
+            read_node(*pages_, paging_, child->page, height - 1, height - 1);
+        if (!below || !visitor(*child, *below) || !visit_below(*below, visitor)) {
+            return false;
+        }
+        offset = child->entry.end;
+    }
+    return true;
 }
 
 }  // namespace kvstore::collection

@@ -9,8 +9,10 @@
 
 #include "base/bytes.h"
 #include "base/callback.h"
+#include "collection/internal/layout.h"
 #include "collection/internal/node.h"
 #include "collection/pages.h"
+#include "collection/range.h"
 
 namespace kvstore::collection {
 
@@ -21,67 +23,104 @@ struct Paging {
     std::uint64_t next_page = 0;
 };
 
-// Gives the bytes by which a key is ordered. Separators are prefixes of them. Different keys may
-// have equal sort keys, so a leaf's sort keys lie between its separators, both included.
-using SortKeyOf = Bytes (*)(ByteView key, std::uint64_t seed);
+[[nodiscard]] std::uint64_t draw_id(Pages& pages);
 
-// The tree finds leaves, and its caller finds the place within a leaf. It holds one node of each
-// height: the path to the current leaf. A changed node is written when the path leaves it.
+// What a header stores of one tree.
+struct Root {
+    ByteView node = kEmptyLeaf;
+    std::uint64_t size = 0;  // the number of elements
+};
+
+// What the trees of one collection share.
+struct PageSpace {
+    Pages* pages = nullptr;
+    Paging paging;
+    std::size_t page_max = 0;
+    bool has_failed = false;
+};
+
+// The tree finds leaves and ranks. HashedTree and OrderedTree find the place of a key in a leaf.
+// It holds one node of each height: the path to the current leaf. A changed node is written when
+// the path leaves it.
 //
-// After a failure only has_failed() has a meaning, and the caller makes no more changes.
+// After a failure, moves fail, and the caller makes no more changes of the current leaf.
 //
-// Lifetime    `root` and `pages` outlive it, and nothing else uses `pages` meanwhile.
+// Lifetime    `root` and `space` outlive it.
 // Invariants  A page that is a leaf has an entry, and an inner node has two.
 //             A leaf page of several entries has at most `page_max` bytes.
+//             The sort keys of a leaf lie between its separators, both included.
 class Tree {
 public:
     struct Options {
-        std::size_t page_max = 0;
-        SortKeyOf sort_key_of = nullptr;
+        unsigned number = 0;  // among the trees of its collection
+        Order order = Order::kPosition;
+        std::size_t root_leaf_max = 0;  // at least `page_max`
     };
 
     // Requires: `root` has a height of at most kHeightMax.
-    Tree(ByteView root, std::uint64_t size, Paging paging, Pages& pages, Options options);
+    Tree(PageSpace& space, Root root, Options options);
 
-    [[nodiscard]] bool has_failed() const { return has_failed_; }
+    [[nodiscard]] bool has_failed() const { return space_->has_failed; }
     // Returns: false, for the caller to return.
     bool fail() {
-        has_failed_ = true;
+        space_->has_failed = true;
         return false;
     }
 
-    [[nodiscard]] std::uint64_t size() const { return size_; }
+    [[nodiscard]] std::uint64_t size() const { return has_failed() ? 0 : size_; }
     [[nodiscard]] unsigned height() const { return static_cast<unsigned>(path_.size()); }
-    [[nodiscard]] const Paging& paging() const { return paging_; }
+    [[nodiscard]] const Paging& paging() const { return space_->paging; }
     [[nodiscard]] ByteView root() const { return root_.node(); }
+
+    // ---- by rank ----
+    // These require ranks within size(), unless the tree has failed. Arguments are not views of it.
+
+    // Goes to the leaf of an element, and returns the element. Nullopt: the tree has failed.
+    [[nodiscard]] std::optional<Entry> seek_rank(std::uint64_t rank);
+    // Until `visitor` returns false. It may use the other trees of the collection.
+    void visit(Range range, Direction direction, Callback<bool(const Entry& entry)> visitor);
+    // Requires: `key` sorts after all keys. Appends need no search, and leave full pages.
+    void append(ByteView key, ByteView value);
+    // Reads only the leaves that keep some elements.
+    void erase(Range range);
+
+    // ---- by leaf ----
+    // Moves return false if the tree fails.
+
     // A root leaf is always current. Another leaf is current from a move until a change.
     [[nodiscard]] ByteView leaf() const { return level_at(0).node(); }
+    // The rank of the current leaf's first element.
+    [[nodiscard]] std::uint64_t rank_of_leaf();
 
-    // Moves. They return false or nullopt if the tree fails.
-
-    // Goes to the first leaf that may hold `sort_key`.
-    [[nodiscard]] bool seek(ByteView sort_key);
-    // Goes to the leaf of an element, and returns the element.
-    [[nodiscard]] std::optional<Entry> seek_rank(std::uint64_t rank);
-    // Also returns false at the last leaf.
-    [[nodiscard]] bool next_leaf();
+    enum class Candidate : std::uint8_t { kFirst, kLast };
+    // Goes to one of the leaves that may hold `sort_key`.
+    [[nodiscard]] bool seek(ByteView sort_key, Candidate candidate = Candidate::kFirst);
+    // Also returns false if there is no leaf in that direction.
+    [[nodiscard]] bool next_leaf(Direction direction = Direction::kForward);
     // Whether the next leaf may hold `sort_key` too.
     [[nodiscard]] bool continues_in_next_leaf(ByteView sort_key) const;
 
     // Changes of the current leaf. `key` and `value` are not views of the tree.
-    // A root leaf grows without a limit, until split_root_leaf().
 
     void insert(std::size_t offset, ByteView key, ByteView value);
     // Changes inner nodes only if the leaf must split.
     void replace(const Entry& old, ByteView key, ByteView value);
     void erase(const Entry& old);
-    // Moves the root leaf into pages. `sorted` is that leaf with its entries in order.
-    void split_root_leaf(Bytes sorted, Paging paging);
+
+    // With Order::kHash, the root leaf is unsorted, so the caller must move it into pages.
+    [[nodiscard]] bool must_split_root_leaf() const;
+    // Gives the collection an id and a seed, unless it has them.
+    void ensure_id();
+    // `sorted` is the root leaf with its entries in order.
+    void split_root_leaf(Bytes sorted);
 
     // Writes the changed pages.
     void flush();
 
 private:
+    // An end of the whole tree. Queues change only there, so their pages need no room to spare.
+    enum class End : std::uint8_t { kNone, kFront, kBack };
+
     struct Level {
         [[nodiscard]] ByteView node() const { return is_changed ? ByteView(changed) : stored; }
         // Replaces the bytes from `begin` to `end` by `size` bytes, which the caller fills in.
@@ -111,38 +150,61 @@ private:
     [[nodiscard]] Level& level_at(unsigned height) {
         return height < path_.size() ? path_[height] : root_;
     }
+    [[nodiscard]] PageAddress address_of(std::uint64_t page) const {
+        return {.id = paging().id, .number = page};
+    }
 
+    [[nodiscard]] std::optional<ByteView> read(std::uint64_t page, unsigned height);
     bool follow(unsigned height, std::size_t offset);
+    [[nodiscard]] std::optional<Child> seek_parent(std::uint64_t& rank);
+    [[nodiscard]] bool is_leaf_at(End end) const;
+    void visit_forward(std::size_t offset, Callback<bool(const Entry& entry)>& visitor);
+    void visit_backward(std::size_t end, Callback<bool(const Entry& entry)>& visitor);
     void flush(Level& level);
-    bool count_along_path(int change);
+
+    bool count_along_path(std::int64_t change);
+    void insert(std::size_t offset, ByteView key, ByteView value, End end);
     void insert_as_new_leaf(std::size_t offset, ByteView key, ByteView value);
-    void split_large_nodes();
-    void split(unsigned height);
-    void split_root();
-    [[nodiscard]] std::vector<Piece> plan_split(ByteView node);
+    void split_large_nodes(End end);
+    void split(unsigned height, End end);
+    void split_root(End end);
+    [[nodiscard]] std::vector<Piece> plan_split(ByteView node, End end);
     [[nodiscard]] Bytes write_pieces(ByteView node, const std::vector<Piece>& pieces, Child old);
     [[nodiscard]] Bytes separator_between(ByteView left_key, ByteView right_key) const;
-    void merge_if_small(unsigned height);
+
+    [[nodiscard]] std::uint64_t erase_in_one_leaf(Range range);
+    void rebalance_after_erase(std::uint64_t count, bool is_at_an_end);
+    void merge_if_small(unsigned height, std::size_t small_below);
     void lower_root();
 
-    Pages* pages_;
+    PageSpace* space_;
     Options options_;
-    Paging paging_;
     std::uint64_t size_;
     Level root_;
     std::vector<Level> path_;  // by height, without the root
+    // The last change was an append() that moved no entry, so the path still leads to the last leaf.
+    bool is_appending_ = false;
     // The leaves that next_leaf() has left since the last seek. Corrupt nodes that share children
     // could otherwise make a few pages look like exponentially many.
     std::set<std::uint64_t> passed_;
-    bool has_failed_ = false;
 };
 
-// Gives each page below `root` to `visitor`, parents first and from left to right, with the entry
-// that leads to it. Decodes no leaf.
-// Returns: false if a page is missing, malformed or reached twice, or `visitor` returns false.
-[[nodiscard]] bool visit_pages(ByteView root,
-                               const Paging& paging,
-                               Pages& pages,
-                               Callback<bool(const Child& child, ByteView node)> visitor);
+// Visits the pages of a collection's trees, parents first and from left to right. Decodes no leaf.
+class PageWalk {
+public:
+    // Gets a page with the entry that leads to it.
+    using Visitor = Callback<bool(const Child& child, ByteView node)>;
+
+    PageWalk(const Paging& paging, Pages& pages) : paging_(paging), pages_(&pages) {}
+
+    // Returns: false if a page is missing, malformed or reached twice, or `visitor` returns false.
+    [[nodiscard]] bool visit_below(ByteView node, Visitor& visitor);
+    [[nodiscard]] std::size_t page_count() const { return seen_.size(); }
+
+private:
+    Paging paging_;
+    Pages* pages_;
+    std::set<std::uint64_t> seen_;
+};
 
 }  // namespace kvstore::collection

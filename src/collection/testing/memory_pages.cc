@@ -4,8 +4,8 @@
 
 namespace kvstore::collection::testing {
 
-std::optional<ByteView> MemoryPages::read(PageAddress page, unsigned height) {
-    View& view = views_[height];
+std::optional<ByteView> MemoryPages::read(PageAddress page, unsigned slot) {
+    View& view = views_[slot];
     expire(view);
     const auto found = nodes.find({page.id, page.number});
     if (calls.reads++ == failing_read || found == nodes.end()) {
@@ -55,7 +55,7 @@ void MemoryPages::expire(View& view) {
 void MemoryPages::begin_change(Key key, ByteView node) {
     KVSTORE_ASSERT(key.first != 0);
     KVSTORE_ASSERT(key.second != 0);
-    for (auto& [height, view] : views_) {
+    for (auto& [slot, view] : views_) {
         calls.misuses += !node.empty() && node.data() == view.bytes.data() ? 1U : 0U;
         if (view.key == key) {
             expire(view);

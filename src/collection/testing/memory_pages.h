@@ -30,7 +30,7 @@ public:
 
     explicit MemoryPages(std::uint64_t seed = 1) : random_(seed) {}
 
-    std::optional<ByteView> read(PageAddress page, unsigned height) override;
+    std::optional<ByteView> read(PageAddress page, unsigned slot) override;
     void write(PageAddress page, ByteView node) override;
     void add(PageAddress page, ByteView node) override;
     void erase(PageAddress page) override;
@@ -53,7 +53,7 @@ private:
     void begin_change(Key key, ByteView node);
 
     Random random_;
-    std::map<unsigned, View> views_;  // by height
+    std::map<unsigned, View> views_;  // by slot
     std::set<Key> erased_;
 };
 

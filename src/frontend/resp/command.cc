@@ -44,7 +44,7 @@ std::string database_name(unsigned database) {
 
 Status long_collection_key_status() {
     return {Code::kTooLarge,
-            "the key of a hash or set has at most " + std::to_string(mvcc::kCollectionKeyBytesMax) +
+            "the key of a collection has at most " + std::to_string(mvcc::kCollectionKeyBytesMax) +
                 " bytes; use a shorter key"};
 }
 

@@ -109,7 +109,7 @@ struct KeySpec {
     int first = 0;  // 0: it has no keys at fixed places
     int last = 0;   // counts from the end if negative
     int step = 0;
-    int count_at = 0;  // if not 0: this argument is their number, and they follow it
+    int count_at = 0;  // if not 0: this argument is the number of further keys, which follow it
 
     [[nodiscard]] constexpr bool has_any() const { return first != 0 || count_at != 0; }
 };

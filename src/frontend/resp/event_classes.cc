@@ -47,8 +47,8 @@ bool EventClasses::has(char letter) const {
 
 bool EventClasses::sends_any() const {
     return (has(kOnKeyspace) || has(kOnKeyevent)) &&
-           (has(kGeneric) || has(kString) || has(kHash) || has(kSet) || has(kExpired) ||
-            has(kEvicted) || has(kNew));
+           (has(kGeneric) || has(kString) || has(kHash) || has(kSet) || has(kList) ||
+            has(kSortedSet) || has(kStream) || has(kExpired) || has(kEvicted) || has(kNew));
 }
 
 }  // namespace kvstore::resp

@@ -19,6 +19,9 @@ public:
     static constexpr char kString = '$';
     static constexpr char kSet = 's';
     static constexpr char kHash = 'h';
+    static constexpr char kList = 'l';
+    static constexpr char kSortedSet = 'z';
+    static constexpr char kStream = 't';
     static constexpr char kExpired = 'x';
     static constexpr char kEvicted = 'e';
     static constexpr char kNew = 'n';

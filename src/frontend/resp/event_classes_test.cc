@@ -22,7 +22,7 @@ TEST(EventClasses, SendOnlyWithAChannelAndAClassThatOccurs) {
     EXPECT_TRUE(EventClasses::parse("Ex")->sends_any());
     EXPECT_FALSE(EventClasses::parse("KE")->sends_any());
     EXPECT_FALSE(EventClasses::parse("A")->sends_any());
-    EXPECT_FALSE(EventClasses::parse("KEl")->sends_any());
+    EXPECT_FALSE(EventClasses::parse("KEm")->sends_any());
     EXPECT_FALSE(EventClasses::parse("KEA")->has(EventClasses::kNew));
 }
 

@@ -2,10 +2,10 @@
 
 #include <array>
 #include <charconv>
-#include <cstdio>
 
 #include "base/clean_text.h"
 #include "base/json_escape.h"
+#include "mvcc/programs/float_text.h"
 
 namespace kvstore::resp {
 namespace {
@@ -138,13 +138,12 @@ void ReplyWriter::set(std::size_t count) {
 }
 
 void ReplyWriter::real(double value) {
-    std::array<char, 48> text;
-    const int size = std::snprintf(text.data(), text.size(), "%.17g", value);
-    const std::string shown(text.data(), static_cast<std::size_t>(size));
+    mvcc::DoubleText room;
+    const ByteView text = mvcc::format_double(value, room);
     if (protocol_ == Protocol::kResp2) {
-        bulk(shown);
+        bulk(text);
     } else {
-        to_->append("," + shown + "\r\n");
+        to_->append(",").append(text).append("\r\n");
     }
 }
 

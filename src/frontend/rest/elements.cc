@@ -1,8 +1,11 @@
-// GET, PUT and POST /v1/elements/{key}: the elements of a hash or set, for export and import.
+// GET, PUT and POST /v1/elements/{key}: the elements of a collection, for export and import.
+#include <algorithm>
+#include <array>
 #include <limits>
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/service.h"
@@ -15,20 +18,45 @@ namespace json = boost::json;
 constexpr std::string_view kElementsPrefix = "/v1/elements/";
 constexpr std::uint64_t kPageElementsMax = 10'000;
 
-Result<kv::OwnedElement> read_element(const json::value& item, mvcc::ValueKind kind) {
+// The members of an item for one type of collection.
+struct ItemForm {
+    mvcc::ValueKind kind;
+    bool has_name;
+    // Empty: it has no value. A score is a string, since JSON has no infinity and many parsers round.
+    std::string_view value;
+};
+
+constexpr auto kItemForms = std::to_array<ItemForm>({
+    {.kind = mvcc::ValueKind::kHash, .has_name = true, .value = "value"},
+    {.kind = mvcc::ValueKind::kSet, .has_name = true, .value = ""},
+    {.kind = mvcc::ValueKind::kList, .has_name = false, .value = "value"},
+    {.kind = mvcc::ValueKind::kSortedSet, .has_name = true, .value = "score"},
+});
+
+// Null: there is none for this type.
+const ItemForm* find_item_form(std::string_view type) {
+    const auto* const found = std::ranges::find(
+        kItemForms, type, [](const ItemForm& form) { return mvcc::kind_name(form.kind); });
+    return found != kItemForms.end() ? found : nullptr;
+}
+
+Result<kv::OwnedElement> read_element(const json::value& item, const ItemForm& form) {
     if (!item.is_object()) {
         return invalid("must be an object");
     }
-    KVSTORE_TRY(auto name, http::bytes_member(item.as_object(), "name"));
-    KVSTORE_TRY(auto value, http::bytes_member(item.as_object(), "value"));
-    if (!name) {
-        return invalid("needs 'name' or 'name_base64'");
+    kv::OwnedElement element;
+    for (const std::string_view member : {"name", "value", "score"}) {
+        KVSTORE_TRY(auto bytes, http::bytes_member(item.as_object(), member));
+        const bool is_name = member == "name";
+        if (bytes.has_value() != (is_name ? form.has_name : member == form.value)) {
+            return invalid("an item of a " + std::string(mvcc::kind_name(form.kind)) +
+                           (bytes ? " has no '" : " needs '") + std::string(member) + "'");
+        }
+        if (bytes) {
+            (is_name ? element.name : element.value) = *std::move(bytes);
+        }
     }
-    if (value.has_value() != (kind == mvcc::ValueKind::kHash)) {
-        return invalid(value ? "a member of a set has no 'value'"
-                             : "a field of a hash needs 'value' or 'value_base64'");
-    }
-    return kv::OwnedElement{.name = *std::move(name), .value = std::move(value).value_or(Bytes())};
+    return element;
 }
 
 Result<kv::ElementWrite> read_element_write(const http::Request& request,
@@ -38,17 +66,26 @@ Result<kv::ElementWrite> read_element_write(const http::Request& request,
     KVSTORE_TRY(write.key, rest_of_path(request, kElementsPrefix));
     KVSTORE_TRY(const json::object body, take_json_body(request));
     KVSTORE_TRY(const auto type, http::bytes_member(body, "type"));
-    if (type != "hash" && type != "set") {
-        return invalid("'type' must be hash or set");
+    const ItemForm* const form = find_item_form(type.value_or(Bytes()));
+    if (form == nullptr) {
+        return invalid("'type' must be hash, set, list or zset");
     }
-    write.kind = type == "hash" ? mvcc::ValueKind::kHash : mvcc::ValueKind::kSet;
+    write.kind = form->kind;
+    KVSTORE_TRY(const auto offset, http::number_member(body, "offset", 0, INT64_MAX));
+    const bool needs_offset =
+        write.kind == mvcc::ValueKind::kList && mode == kv::ElementWrite::Mode::kAdd;
+    if (offset.has_value() != needs_offset) {
+        return invalid(offset ? "'offset' is only for adding to a list; remove it"
+                              : "adding to a list needs 'offset', the position of the first item");
+    }
+    write.offset = offset.value_or(0);
     KVSTORE_TRY(const auto seconds, http::number_member(body, "ttl_seconds", 1, kTtlSecondsMax));
     write.ttl_ms = seconds.value_or(0) * 1000;
     // The size of the body bounds their number.
     KVSTORE_TRY(const json::array* const items,
                 http::array_member(body, "items", std::numeric_limits<std::size_t>::max()));
     for (const json::value& item : *items) {
-        auto element = read_element(item, write.kind);
+        auto element = read_element(item, *form);
         if (!element.ok()) {
             return element.status().with_context("items[" + std::to_string(write.elements.size()) +
                                                  "]");
@@ -75,11 +112,15 @@ RestService::Reply write_elements_of(access::Access* access,
 json::object elements_body(const kv::ElementPage& page) {
     json::object body{{"type", mvcc::kind_name(page.kind)}, {"length", page.length}};
     json::array& items = body["items"].emplace_array();
+    const ItemForm* const form = find_item_form(mvcc::kind_name(page.kind));
+    KVSTORE_ASSERT(form != nullptr);
     for (const kv::OwnedElement& element : page.elements) {
         json::object& item = items.emplace_back(json::object()).as_object();
-        http::put_bytes(item, "name", element.name);
-        if (page.kind == mvcc::ValueKind::kHash) {
-            http::put_bytes(item, "value", element.value);
+        if (form->has_name) {
+            http::put_bytes(item, "name", element.name);
+        }
+        if (!form->value.empty()) {
+            http::put_bytes(item, form->value, element.value);
         }
     }
     if (page.cursor != 0) {

@@ -1,4 +1,4 @@
-// /v1/elements/{key}, and how the other routes treat hashes and sets.
+// /v1/elements/{key}, and how the other routes treat collections.
 #include <set>
 #include <string>
 
@@ -55,6 +55,36 @@ TEST_F(RestCollections, AreAddedToOnlyIfTheyExistWithThatType) {
         post("/v1/elements/h", R"({"type":"set","items":[{"name":"a"}]})"), 409, "wrong type");
     EXPECT_EQ(put("/v1/elements/h", fields(0, 0)).status, 400);
     EXPECT_EQ(get("/v1/elements/h").number("length"), kFieldCount);
+}
+
+TEST_F(RestCollections, AnAdditionToAListIsSafeToRepeat) {
+    ASSERT_EQ(put("/v1/elements/l", R"({"type":"list","items":[{"value":"a"}]})").status, 200);
+    const auto add = [this](const std::string& offset) {
+        return post("/v1/elements/l", R"({"type":"list",)" + offset + R"("items":[{"value":"b"}]})")
+            .status;
+    };
+
+    EXPECT_EQ(add(R"("offset":1,)"), 200);
+    EXPECT_EQ(add(R"("offset":1,)"), 200);
+    EXPECT_EQ(add(R"("offset":3,)"), 400);
+    EXPECT_EQ(add(""), 400);
+
+    EXPECT_EQ(get("/v1/elements/l?limit=1").text("cursor"), "1");
+    EXPECT_EQ(boost::json::serialize(get("/v1/elements/l").at("items")),
+              R"([{"value":"a"},{"value":"b"}])");
+}
+
+TEST_F(RestCollections, ScoresAreNumbersInStrings) {
+    const std::string items = R"([{"name":"b","score":"-inf"},{"name":"a","score":"0.1"}])";
+    const auto replace = [this](const std::string& with) {
+        return put("/v1/elements/z", R"({"type":"zset","items":)" + with + "}").status;
+    };
+
+    EXPECT_EQ(replace(items), 200);
+    EXPECT_EQ(replace(R"([{"name":"a","score":"nan"}])"), 400);
+    EXPECT_EQ(replace(R"([{"name":"a","value":"1"}])"), 400);
+
+    EXPECT_EQ(boost::json::serialize(get("/v1/elements/z").at("items")), items);
 }
 
 TEST_F(RestCollections, AreListedAsSummariesWithoutTheirPages) {

@@ -292,10 +292,10 @@ private:
         const bool is_body = &known != &route_.parameters;
         const NameList& labels = is_body ? route_.member_labels : route_.parameter_labels;
         const bool is_record = is_body && std::ranges::all_of(Names(kOfRecords).last(3), is_given);
-        // Its empty value would replace the hash or set.
+        // Its empty value would replace the collection.
         if (is_record && is_given("value_type") && is_among("value", known)) {
             return refuse_name("value_type",
-                               "marks the summary of a hash or set, which cannot be written back; "
+                               "marks the summary of a collection, which cannot be written back; "
                                "use PUT /v1/elements/{key}");
         }
         for (const GivenName& each : given) {

@@ -35,7 +35,7 @@ constexpr std::string_view kLegacyWrite = "?key key key_base64 expected expected
 constexpr std::string_view kKeyList = "+ keys []key []key_base64";
 constexpr std::string_view kElementWrite =
     "+ Kvstore-Session: ?keyspace ?consistency ?max_staleness "
-    "type items []name []name_base64 []value []value_base64";
+    "type items []name []name_base64 []value []value_base64 []score";
 // Members of the conditions, operations, roles and grants, which their routes check.
 constexpr std::string_view kNestedMembers =
     "present mod_revision version_count op type previous role verbs";
@@ -160,7 +160,8 @@ const std::vector<Route>& RestService::routes() {
             {kData, "?cursor ?limit"}),
         row("PUT /v1/elements/{name}", kKeys, &S::put_elements, kRefused,
             {kElementWrite, "ttl_seconds"}),
-        row("POST /v1/elements/{name}", kKeys, &S::add_elements, kRefused, {kElementWrite}),
+        row("POST /v1/elements/{name}", kKeys, &S::add_elements, kRefused,
+            {kElementWrite, "offset"}),
         row("POST /v1/batch/put", kKeys, &S::batch_put, kWarned,
             {kData,
              "+ ?lease items []key []key_base64 []value []value_base64 []ttl_seconds []lease",

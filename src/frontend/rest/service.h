@@ -78,7 +78,7 @@ private:
     Reply list_keys(http::Request request, kv::CallContext context);
     Reply undo(http::Request request, kv::CallContext context);
 
-    // ---- the elements of hashes and sets ----
+    // ---- the elements of collections ----
     Reply get_elements(http::Request request, kv::CallContext context);
     Reply put_elements(http::Request request, kv::CallContext context);
     Reply add_elements(http::Request request, kv::CallContext context);

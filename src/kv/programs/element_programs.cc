@@ -1,14 +1,19 @@
 #include "kv/programs/element_programs.h"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/clean_text.h"
+#include "collection/list.h"
+#include "collection/sorted_set.h"
 #include "collection/table.h"
 #include "kv/programs/across_shards.h"
 #include "kv/programs/view_source.h"
 #include "kv/shard/internal/far_read.h"
+#include "mvcc/programs/float_text.h"
 
 namespace kvstore::kv {
 namespace {
@@ -46,13 +51,57 @@ private:
 
 Status damaged_collection_status() {
     return {Code::kCorruption,
-            "a page of the hash or set is missing or damaged; nothing was done. Run `kvstore "
+            "a page of the collection is missing or damaged; nothing was done. Run `kvstore "
             "verify-data`, and delete or restore the key"};
 }
 
 // ---- reading ----
 
 using FoundElements = Result<std::optional<ElementPage>>;
+
+// Collects elements until the page is full.
+struct PageFiller {
+    void add(ByteView name, ByteView value) {
+        bytes += name.size() + value.size();
+        page.elements.push_back({.name = Bytes(name), .value = Bytes(value)});
+    }
+    [[nodiscard]] bool has_room() const {
+        return page.elements.size() < scan.limit && bytes < scan.bytes_max;
+    }
+    void operator()(collection::Element element) { add(element.name, element.value); }
+    void operator()(collection::Scored element) {
+        mvcc::DoubleText room;
+        add(element.member, mvcc::format_double(element.score, room));
+    }
+
+    // These two return false if the collection has failed.
+    template <typename Structure>
+    bool fill(Structure collection) {
+        page.length = collection.size();
+        // One at a time, since any element may fill the page.
+        do {
+            page.cursor = collection.scan(page.cursor, /*count=*/1, std::ref(*this));
+        } while (page.cursor != 0 && has_room());
+        return !collection.has_failed();
+    }
+    bool fill(collection::List list) {
+        page.length = list.size();
+        const std::uint64_t first = std::min(page.cursor, page.length);
+        list.visit({.first = first, .count = page.length - first},
+                   collection::Direction::kForward,
+                   [this](ByteView element) {
+                       add({}, element);
+                       return has_room();
+                   });
+        const std::uint64_t next = first + page.elements.size();
+        page.cursor = next < page.length ? next : 0;
+        return !list.has_failed();
+    }
+
+    const ElementScan& scan;
+    ElementPage page;
+    std::size_t bytes = 0;
+};
 
 FoundElements scan_in(mvcc::Workspace& workspace, const ElementScan& scan) {
     const std::optional<mvcc::Record> record = workspace.find(scan.key);
@@ -61,26 +110,30 @@ FoundElements scan_in(mvcc::Workspace& workspace, const ElementScan& scan) {
     }
     if (!mvcc::is_collection(record->kind)) {
         return Status(Code::kWrongType,
-                      "the key holds a string, not a hash or set; read it with GET /v1/keys/{key}");
+                      "the key holds a string, not a collection; read it with GET /v1/keys/{key}");
     }
     const Bytes header(record->value);
     mvcc::WorkspacePages pages(workspace, scan.key);
-    collection::Table table(header, pages);
-    ElementPage page{
-        .kind = record->kind, .length = table.size(), .elements = {}, .cursor = scan.cursor};
-    std::size_t bytes = 0;
-    // One at a time, since any element may fill the page.
-    do {
-        page.cursor = table.scan(page.cursor, /*count=*/1, [&](collection::Element element) {
-            bytes += element.name.size() + element.value.size();
-            page.elements.push_back({.name = Bytes(element.name), .value = Bytes(element.value)});
-        });
-    } while (page.cursor != 0 && page.elements.size() < scan.limit && bytes < scan.bytes_max);
-    if (table.has_failed()) {
+    PageFiller filler{.scan = scan,
+                      .page = {.kind = record->kind, .elements = {}, .cursor = scan.cursor}};
+    bool is_read = false;
+    switch (record->kind) {
+        case mvcc::ValueKind::kHash:
+        case mvcc::ValueKind::kSet: is_read = filler.fill(collection::Table(header, pages)); break;
+        case mvcc::ValueKind::kList: is_read = filler.fill(collection::List(header, pages)); break;
+        case mvcc::ValueKind::kSortedSet:
+            is_read = filler.fill(collection::SortedSet(header, pages));
+            break;
+        default:
+            return Status(Code::kUnimplemented,
+                          "the elements of a " + std::string(mvcc::kind_name(record->kind)) +
+                              " can be read only with Redis commands");
+    }
+    if (!is_read) {
         return damaged_collection_status();
     }
-    KVSTORE_TRY_OK(workspace.source().make_room(bytes));
-    return std::optional(std::move(page));
+    KVSTORE_TRY_OK(workspace.source().make_room(filler.bytes));
+    return std::optional(std::move(filler.page));
 }
 
 // On the shard's core. Returns: false: this node has no replica.
@@ -107,11 +160,11 @@ Status check_element_write(const ElementWrite& write, const Limits& limits) {
     constexpr std::size_t kSmallerPartBytesMax = 64U << 10U;
     if (write.elements.empty()) {
         return {Code::kInvalidArgument,
-                "a hash or set needs at least one element; to remove all, delete the key"};
+                "a collection needs at least one element; to remove all, delete the key"};
     }
     if (write.key.size() > mvcc::kCollectionKeyBytesMax) {
         return {Code::kTooLarge,
-                "the key of a hash or set has at most " +
+                "the key of a collection has at most " +
                     std::to_string(mvcc::kCollectionKeyBytesMax) + " bytes"};
     }
     const std::size_t limit = std::min(limits.value_bytes_max, kElementBytesMax);
@@ -123,13 +176,69 @@ Status check_element_write(const ElementWrite& write, const Limits& limits) {
                         std::to_string(limit) +
                         " are allowed (limits.value_bytes_max, up to 16 MiB)"};
         }
+        if (write.kind == mvcc::ValueKind::kSortedSet && !mvcc::parse_double(value)) {
+            constexpr std::size_t kQuotedBytesMax = 40;
+            return {Code::kInvalidArgument,
+                    "the score '" + clean_text(value.substr(0, kQuotedBytesMax)) +
+                        "' is not a number; write one such as 1.5 or -inf"};
+        }
     }
     return {};
 }
 
+// These add the element at `index` of `write`, and return the event for that.
+
+collection::Event put_element(collection::Table& table,
+                              const ElementWrite& write,
+                              std::size_t index) {
+    table.put(write.elements[index].name, write.elements[index].value);
+    return write.kind == mvcc::ValueKind::kHash ? collection::Event::kHset
+                                                : collection::Event::kSadd;
+}
+
+collection::Event put_element(collection::SortedSet& set,
+                              const ElementWrite& write,
+                              std::size_t index) {
+    const auto& [member, score] = write.elements[index];
+    set.put({.member = member, .score = mvcc::parse_double(score).value_or(0)});
+    return collection::Event::kZadd;
+}
+
+collection::Event put_element(collection::List& list,
+                              const ElementWrite& write,
+                              std::size_t index) {
+    const std::uint64_t rank = write.offset + index;
+    const ByteView element = write.elements[index].value;
+    rank < list.size() ? list.replace(rank, element) : list.insert(rank, element);
+    return collection::Event::kRpush;
+}
+
+// Returns: the new header; empty if the collection has failed.
+template <typename Structure>
+Bytes put_elements(mvcc::Workspace& workspace, const ElementWrite& write, ByteView header) {
+    mvcc::WorkspacePages pages(workspace, write.key);
+    Structure collection(header, pages);
+    auto event = collection::Event::kNone;
+    for (std::size_t i = 0; i < write.elements.size() && workspace.keep_running(kStepsOfElement);
+         ++i) {
+        event = put_element(collection, write, i);
+    }
+    return collection.finish(header.empty() ? collection::Event::kRestore : event,
+                             /*keeps_events=*/false);
+}
+
+Bytes header_with_elements(mvcc::Workspace& workspace, const ElementWrite& write, ByteView header) {
+    switch (write.kind) {
+        case mvcc::ValueKind::kList:
+            return put_elements<collection::List>(workspace, write, header);
+        case mvcc::ValueKind::kSortedSet:
+            return put_elements<collection::SortedSet>(workspace, write, header);
+        default: return put_elements<collection::Table>(workspace, write, header);
+    }
+}
+
 // The caller discards the writes after an error.
 Result<bool> write_in(mvcc::Workspace& workspace, const ElementWrite& write) {
-    using collection::Event;
     using Header = mvcc::Workspace::Header;
     const bool adds = write.mode == ElementWrite::Mode::kAdd;
     const std::optional<mvcc::Record> old = workspace.find(write.key);
@@ -141,19 +250,17 @@ Result<bool> write_in(mvcc::Workspace& workspace, const ElementWrite& write) {
                       "the key holds a " + std::string(mvcc::kind_name(old->kind)) + ", not a " +
                           std::string(mvcc::kind_name(write.kind)) + "; nothing was done");
     }
-    const Bytes old_header(adds ? old->value : ByteView());
-    mvcc::WorkspacePages pages(workspace, write.key);
-    collection::Table table(old_header, pages);
-    for (std::size_t i = 0; i < write.elements.size() && workspace.keep_running(kStepsOfElement);
-         ++i) {
-        table.put(write.elements[i].name, write.elements[i].value);
+    const ByteView old_header = adds ? old->value : ByteView();
+    if (const std::uint64_t length = collection::length_of(old_header); write.offset > length) {
+        return Status(Code::kInvalidArgument,
+                      "'offset' is " + std::to_string(write.offset) + ", but the list has only " +
+                          std::to_string(length) + " elements; write the earlier ones first");
     }
-    const Event added = write.kind == mvcc::ValueKind::kHash ? Event::kHset : Event::kSadd;
-    Bytes header = table.finish(adds ? added : Event::kRestore, /*keeps_events=*/false);
+    Bytes header = header_with_elements(workspace, write, old_header);
     if (workspace.is_too_large()) {
         return Status(Code::kTooLarge, "the request changes too much; divide it into several");
     }
-    if (table.has_failed() || workspace.has_stopped()) {
+    if (header.empty() || workspace.has_stopped()) {
         return damaged_collection_status();
     }
     workspace.put_header(

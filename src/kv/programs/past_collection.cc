@@ -35,7 +35,7 @@ std::uint64_t pages_id_in(const mvcc::ScanRow& row) {
 }
 
 Status damaged_past_status() {
-    return {Code::kCorruption, "a hash or set in the history is corrupt"};
+    return {Code::kCorruption, "a collection in the history is corrupt"};
 }
 
 Result<Bytes> restored_header_of(const mvcc::ScanRow& past, std::uint64_t id) {
@@ -195,7 +195,7 @@ async::Task<Result<PastCollection::Progress>> PastCollection::write(mvcc::Comman
     }
     if (is_staged && outcome.operations.front().code != Code::kOk) {
         co_return Status(Code::kUnavailable,
-                         "restoring a large hash or set was interrupted; try again");
+                         "restoring a large collection was interrupted; try again");
     }
     co_return Progress::kKeyChanged;
 }

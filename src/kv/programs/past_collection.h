@@ -1,4 +1,4 @@
-// Writes a hash or set again as it was in the past.
+// Writes a collection again as it was in the past.
 //
 // Its old pages may be half deleted by now, so they are copied from the history under a new id, as
 // a staged write. The drop marker's value says which state is being copied and how far the copy has

@@ -32,7 +32,7 @@ public:
     PagesByKey(ByteView owner, env::Env& env) : owner_(owner), env_(env) {}
     virtual ~PagesByKey() = default;
 
-    std::optional<ByteView> read(collection::PageAddress page, unsigned /*height*/) override {
+    std::optional<ByteView> read(collection::PageAddress page, unsigned /*slot*/) override {
         const auto found = nodes.find(key_of(page));
         return found != nodes.end() ? std::optional<ByteView>(found->second) : std::nullopt;
     }

@@ -1,4 +1,4 @@
-// The elements of a hash or set, as export and import read and write them.
+// The elements of a collection, as export and import read and write them.
 #pragma once
 
 #include <cstddef>
@@ -11,11 +11,12 @@
 namespace kvstore::kv {
 
 struct OwnedElement {
-    Bytes name;
-    Bytes value;  // empty in a set
+    Bytes name;   // empty in a list
+    Bytes value;  // empty in a set; in a sorted set, the score as text
 };
 
 // An element that stays in the collection is returned at least once, whatever else changes.
+// In a list the cursor is a position, so that holds only while the elements before it stay.
 struct ElementScan {
     Bytes key;
     std::uint64_t cursor = 0;  // 0: the start
@@ -41,6 +42,9 @@ struct ElementWrite {
     Mode mode = Mode::kReplace;
     mvcc::ValueKind kind = mvcc::ValueKind::kHash;
     std::vector<OwnedElement> elements;
+    // Of kAdd to a list: the position of the first element. Elements that are there already are
+    // replaced, so a retry adds nothing twice.
+    std::uint64_t offset = 0;
     std::uint64_t ttl_ms = 0;  // of kReplace; 0: it does not expire
 };
 

@@ -1,4 +1,4 @@
-// How a hash or set appears outside the Redis protocol: as its type and length, never as its header.
+// How a collection appears outside the Redis protocol: as its type and length, never as its header.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "collection/table.h"
+#include "collection/collection.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/page_key.h"
 
@@ -14,7 +14,7 @@ public:
     StoredPages(storage::View& view, ByteView owner) : view_(view), owner_(owner) {}
     virtual ~StoredPages() = default;
 
-    std::optional<ByteView> read(collection::PageAddress page, unsigned height) override {
+    std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override {
         make_page_key(owner_, page, key_);
         ByteView stored;
         const Result<bool> found = view_.find(storage::Table::kCurrent, key_, &stored);
@@ -23,7 +23,7 @@ public:
         if (!record || record->kind != ValueKind::kPage) {
             return std::nullopt;
         }
-        return copies_.keep(height, record->value);
+        return copies_.keep(slot, record->value);
     }
     void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
     void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
@@ -62,7 +62,7 @@ Status verify_collections(storage::View& view, const ShardState& state, Revision
             StoredPages pages(view, cursor->key());
             const std::optional<std::uint64_t> count = collection::verify(record.value, pages);
             KVSTORE_TRY_OK(pages.failure);
-            if (!count || collection::length_of(record.value) == 0) {
+            if (!count || collection::must_be_deleted(record.value)) {
                 return corruption("damaged or empty collection at key", cursor->key());
             }
             reachable += *count;

@@ -1,4 +1,4 @@
-// Decimal numbers as Redis' INCRBYFLOAT reads and prints them.
+// Decimal numbers as Redis reads and prints them: long doubles for INCRBYFLOAT, doubles for scores.
 #pragma once
 
 #include <array>
@@ -20,5 +20,14 @@ using FloatText = std::array<char, kFloatTextMax>;
 // Up to 17 digits after the point, no zeros at the end, no exponent. The view is into `room`.
 // Requires: `value` is finite.
 [[nodiscard]] ByteView format_float(long double value, FloatText& room);
+
+using DoubleText = std::array<char, 32>;
+
+// As parse_float().
+[[nodiscard]] std::optional<double> parse_double(ByteView text);
+
+// The fewest digits that read back as `value`, in the notation that Redis 7.2 chooses.
+// The view is into `room`.
+[[nodiscard]] ByteView format_double(double value, DoubleText& room);
 
 }  // namespace kvstore::mvcc

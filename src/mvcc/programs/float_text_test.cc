@@ -53,9 +53,32 @@ TEST(FloatText, RefusesWhatRedisRefuses) {
                                 ByteView("1\0", 2),
                                 ByteView("\0", 1)}) {
         EXPECT_FALSE(parse_float(text)) << text;
+        EXPECT_FALSE(parse_double(text)) << text;
     }
     EXPECT_FALSE(parse_float(Bytes(kFloatTextMax, '1')));
     EXPECT_TRUE(parse_float(Bytes(kFloatTextMax - 1000, '1')));
+}
+
+TEST(FloatText, DoublesArePrintedAsRedisPrintsThem) {
+    for (const ByteView text : {"0",
+                                "-0",
+                                "inf",
+                                "-inf",
+                                "-7",
+                                "0.1",
+                                "0.000001",
+                                "1e-7",
+                                "1.2345e-4",
+                                "1.234512345678e+4",
+                                "100000000000000000",
+                                "5e+18",
+                                "12345678901234567000",
+                                "-1.7976931348623157e+308",
+                                "5e-324"}) {
+        DoubleText room;
+        EXPECT_EQ(format_double(parse_double(text).value_or(1), room), text);
+    }
+    EXPECT_EQ(parse_double("+0x10"), 16);
 }
 
 }  // namespace

@@ -7,8 +7,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/planted_bug.h"
+#include "collection/collection.h"
 #include "collection/header.h"
-#include "collection/table.h"
 #include "mvcc/internal/condition.h"
 #include "mvcc/internal/key_operations.h"
 #include "mvcc/programs/write_buffer.h"
@@ -43,9 +43,10 @@ Status RecordSource::make_room(std::size_t reply_bytes) {
     if (reply_bytes <= Workspace::kReplyBytesMax) {
         return {};
     }
-    return {Code::kTooLarge,
-            "the reply has more than " + std::to_string(Workspace::kReplyBytesMax) +
-                " bytes; read less at once, for example with HSCAN or SSCAN"};
+    return {
+        Code::kTooLarge,
+        "the reply has more than " + std::to_string(Workspace::kReplyBytesMax) +
+            " bytes; read less at once, for example with HSCAN, SSCAN, ZSCAN or a shorter range"};
 }
 
 class Workspace::Buffer final : public WriteBuffer, public internal::RecordStore {
@@ -372,10 +373,10 @@ void Workspace::erase_page(ByteView owner, collection::PageAddress page) {
     buffer_->store_page({}, /*is_new=*/false);
 }
 
-std::optional<ByteView> WorkspacePages::read(collection::PageAddress page, unsigned height) {
+std::optional<ByteView> WorkspacePages::read(collection::PageAddress page, unsigned slot) {
     has_read_ = true;
     const std::optional<ByteView> node = workspace_.read_page(owner_, page);
-    return node ? std::optional(copies_.keep(height, *node)) : std::nullopt;
+    return node ? std::optional(copies_.keep(slot, *node)) : std::nullopt;
 }
 
 std::uint64_t WorkspacePages::random() {

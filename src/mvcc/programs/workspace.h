@@ -195,7 +195,7 @@ public:
     WorkspacePages(Workspace& workspace, ByteView owner) : workspace_(workspace), owner_(owner) {}
     virtual ~WorkspacePages() = default;
 
-    std::optional<ByteView> read(collection::PageAddress page, unsigned height) override;
+    std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override;
     void write(collection::PageAddress page, ByteView node) override {
         workspace_.write_page(owner_, page, node);
     }

@@ -1,4 +1,4 @@
-"""The long forms of the tests of scripts, hashes and sets. `./dev ci redis` runs them.
+"""The long forms of the tests of scripts and collections. `./dev ci redis` runs them.
 
     KVSTORE_COMMANDS=N    commands of each differential test (50,000 by default)
     KVSTORE_LONG=1        also the slowest tests of the upstream suite
@@ -13,15 +13,16 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
 
 from program_support import TINY_BUDGET, ProgramTestCase  # noqa: E402
+from redis_list_sessions import ListSessions  # noqa: E402
 from redis_program_sessions import ProgramSessions  # noqa: E402
 from redis_sessions import SHARDS  # noqa: E402
 from redis_string_sessions import StringSessions  # noqa: E402
 from test_redis_differential import DifferentialCase  # noqa: E402
-from test_redis_suite import FILES, PROGRAM_FILES, SuiteCase  # noqa: E402
+from test_redis_suite import FILES, LIST_FILES, PROGRAM_FILES, SuiteCase  # noqa: E402
 
 COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "50000"))
 FIELDS = int(os.environ.get("KVSTORE_FIELDS", "2000000"))
-ALL_FILES = FILES + PROGRAM_FILES
+ALL_FILES = FILES + PROGRAM_FILES + LIST_FILES
 
 
 class UpstreamSuite(SuiteCase):
@@ -52,6 +53,12 @@ class Differential(DifferentialCase):
 
     def test_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3), len(SHARDS), COMMANDS, ProgramSessions, variant=4)
+
+    def test_lists_and_sorted_sets_on_one_node(self):
+        self.compare([self.started(*TINY_BUDGET)], 1, COMMANDS, ListSessions, variant=5)
+
+    def test_lists_and_sorted_sets_on_three_nodes_with_several_shards(self):
+        self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, ListSessions, variant=6)
 
     def test_bitmaps_hyperloglogs_and_functions(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), 1, COMMANDS, StringSessions, variant=52)

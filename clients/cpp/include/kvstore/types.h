@@ -23,8 +23,8 @@ struct Record {
     std::uint64_t version_count = 0;
     std::optional<std::chrono::sys_time<Milliseconds>> expires_at{};
     std::uint64_t lease = 0;
-    Bytes value_type{};        // "hash" or "set", whose value is empty; empty: a string
-    std::uint64_t length = 0;  // the number of elements of a hash or set
+    Bytes value_type{};        // such as "hash" or "list", whose value is empty; empty: a string
+    std::uint64_t length = 0;  // the number of elements of a collection
 };
 
 struct Written {

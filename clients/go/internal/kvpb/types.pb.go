@@ -429,10 +429,10 @@ type Record struct {
 	ExpiresAtMs uint64 `protobuf:"varint,6,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
 	// 0 if the key has no lease.
 	Lease uint64 `protobuf:"varint,7,opt,name=lease,proto3" json:"lease,omitempty"`
-	// Empty for a string. "hash" or "set" marks a summary, whose `value` is empty. Scans, watches and
+	// Empty for a string. A type such as "hash" marks a summary with no `value`. Scans, watches and
 	// previous records show summaries; a read of such a key fails with REASON_WRONG_TYPE.
 	ValueType string `protobuf:"bytes,8,opt,name=value_type,json=valueType,proto3" json:"value_type,omitempty"`
-	// The number of elements of a hash or set. 0 in a scan of keys only.
+	// The number of elements of a collection. 0 in a scan of keys only.
 	Length        uint64 `protobuf:"varint,9,opt,name=length,proto3" json:"length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

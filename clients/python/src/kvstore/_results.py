@@ -19,9 +19,9 @@ class Record:
     """In seconds since 1970."""
     lease: int | None = None
     value_type: str = field(default="", repr=False)
-    """Either "hash" or "set", whose value is empty. Empty for a string."""
+    """A Redis type such as "hash" or "list", whose value is empty. Empty for a string."""
     length: int = field(default=0, repr=False)
-    """The number of elements of a hash or set."""
+    """The number of elements of a collection."""
 
 
 @dataclass(slots=True)
@@ -64,9 +64,9 @@ class Event:
     more: bool = False
     """Whether the next event belongs to the same transaction."""
     value_type: str = field(default="", repr=False)
-    """Either "hash" or "set", whose value is empty. Empty for a string."""
+    """A Redis type such as "hash" or "list", whose value is empty. Empty for a string."""
     length: int = field(default=0, repr=False)
-    """The number of elements of a hash or set."""
+    """The number of elements of a collection."""
 
 
 def record_of(record: types_pb2.Record) -> Record:

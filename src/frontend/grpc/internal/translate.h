@@ -82,7 +82,7 @@ Status check_operation_count(std::size_t count, const kv::Limits& limits);
 // Sets `from` and `to` alone.
 [[nodiscard]] mvcc::ScanRequest bounds_of(const v1::Range& range);
 
-// Gives the summary of a hash or set, whose header is `value`.
+// Gives the summary of a collection, whose header is `value`.
 void put_record(ByteView key, Bytes value, const mvcc::Record& record, v1::Record& to);
 [[nodiscard]] Status no_room_status();
 // `revision` is that of the operation's command.

@@ -3,6 +3,7 @@
 #include <array>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "frontend/resp/commands/family.h"
@@ -51,39 +52,49 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
     return names;
 }
 
-void reply_key_specification(ReplyWriter& reply, const CommandSpec& spec) {
-    if (!spec.keys.has_any()) {
-        reply.array(0);
-        return;
-    }
-    reply.array(1);
+// `keys` has either fixed places or a count.
+void reply_key_specification(ReplyWriter& reply, KeySpec keys, bool is_written) {
     reply.map(3);
     reply.bulk("flags");
     reply.set(1);
-    reply.simple(spec.has(kFlagWrite | kFlagMayWrite) ? "RW" : "RO");
+    reply.simple(is_written ? "RW" : "RO");
     reply.bulk("begin_search");
     reply.map(2);
     reply.pair("type", "index");
     reply.bulk("spec");
     reply.map(1);
-    reply.pair("index", std::max(spec.keys.first, spec.keys.count_at));
+    reply.pair("index", std::max(keys.first, keys.count_at));
     reply.bulk("find_keys");
     reply.map(2);
-    if (spec.keys.count_at != 0) {
+    if (keys.count_at != 0) {
         reply.pair("type", "keynum");
         reply.bulk("spec");
         reply.map(3);
         reply.pair("keynumidx", std::int64_t{0});
         reply.pair("firstkey", 1);
-        reply.pair("keystep", std::max(spec.keys.step, 1));
+        reply.pair("keystep", std::max(keys.step, 1));
         return;
     }
     reply.pair("type", "range");
     reply.bulk("spec");
     reply.map(3);
-    reply.pair("lastkey", spec.keys.last < 0 ? spec.keys.last : spec.keys.last - spec.keys.first);
-    reply.pair("keystep", spec.keys.step);
+    reply.pair("lastkey", keys.last < 0 ? keys.last : keys.last - keys.first);
+    reply.pair("keystep", keys.step);
     reply.pair("limit", 0);
+}
+
+void reply_key_specifications(ReplyWriter& reply, const CommandSpec& spec) {
+    KeySpec fixed = spec.keys;
+    const KeySpec counted{.step = fixed.step, .count_at = std::exchange(fixed.count_at, 0)};
+    const bool writes = spec.has(kFlagWrite | kFlagMayWrite);
+    reply.array((fixed.has_any() ? 1U : 0U) + (counted.has_any() ? 1U : 0U));
+    if (fixed.has_any()) {
+        reply_key_specification(reply, fixed, writes);
+    }
+    // Counted keys after a destination are its sources.
+    if (counted.has_any()) {
+        reply_key_specification(reply, counted, writes && !fixed.has_any());
+    }
 }
 
 void reply_info(ReplyWriter& reply, const CommandSpec& spec) {
@@ -111,7 +122,7 @@ void reply_info(ReplyWriter& reply, const CommandSpec& spec) {
         reply.simple(name);
     }
     reply.array(0);  // tips
-    reply_key_specification(reply, spec);
+    reply_key_specifications(reply, spec);
     reply.array(0);  // subcommands
 }
 

@@ -1,6 +1,6 @@
 // The command families, and what their files share.
 //
-// A family is one file of this folder: its handlers, then a function that returns their rows. A new
+// A family is one file of this folder or of collections/: its handlers, then a function that returns their rows. A new
 // command is a handler and a row in that file. The columns of a row are the fields of CommandSpec:
 //
 //     {name, arity, kind, flags, keys, permission, handler, since, summary[, subcommands[, in_program]]}
@@ -27,6 +27,10 @@ CommandRows bitmap_commands();
 CommandRows hyperloglog_commands();
 CommandRows hash_commands();
 CommandRows set_commands();
+CommandRows list_commands();
+CommandRows sorted_set_commands();
+CommandRows sorted_set_range_commands();
+CommandRows sorted_set_combination_commands();
 CommandRows scripting_commands();
 CommandRows function_commands();
 CommandRows generic_commands();
@@ -58,6 +62,10 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {hyperloglog_commands, "hyperloglog", "@hyperloglog"},
     {hash_commands, "hash", "@hash"},
     {set_commands, "set", "@set"},
+    {list_commands, "list", "@list"},
+    {sorted_set_commands, "sorted-set", "@sortedset"},
+    {sorted_set_range_commands, "sorted-set", "@sortedset"},
+    {sorted_set_combination_commands, "sorted-set", "@sortedset"},
     {generic_commands, "generic", "@keyspace"},
     {expire_commands, "generic", "@keyspace"},
     {scan_commands, "generic", "@keyspace"},

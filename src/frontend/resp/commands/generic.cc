@@ -9,8 +9,8 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/programs/collection_reads.h"
 #include "frontend/resp/programs/program_run.h"
-#include "frontend/resp/programs/table_reads.h"
 #include "rdb/payload_reader.h"
 #include "rdb/payload_writer.h"
 
@@ -141,7 +141,7 @@ async::Task<Status> copy_to_database(AwaitedCall* call) {
     const kv::OwnedRecord& record = **found;
     if (mvcc::is_collection(record.record.kind)) {
         co_return Status(Code::kUnimplemented,
-                         "COPY of a hash or set to another database is not supported; use `kvstore "
+                         "COPY of a collection to another database is not supported; use `kvstore "
                          "export` and `kvstore import`");
     }
     mvcc::Command command;
@@ -297,7 +297,7 @@ Outcome copy_command(Call& call) {
 
 Outcome dump(Call& call, const mvcc::Record& record) {
     if (mvcc::is_collection(record.kind)) {
-        return call.fail("ERR DUMP of a hash or set is not supported; use `kvstore export`");
+        return call.fail("ERR DUMP of a collection is not supported; use `kvstore export`");
     }
     return call.bulk(rdb::dump_string(record.value));
 }
@@ -419,7 +419,7 @@ CommandRows generic_commands() {
         {"touch", -2, kRead, kReadsFast, kManyKeys, Permission::kKeyNames, exists_command,
          "3.2.1", "Counts the named keys that are present, and resets their idle time on this node"},
         {"type", 2, kRead, kInspects, kOneKey, Permission::kKeyNames, type_command,
-         "1.0.0", "Returns string, hash or set, or none for a key that is absent"},
+         "1.0.0", "Returns the type of a key's value, or none for a key that is absent"},
         {"unlink", -2, kWrite, kWritesFast, kManyKeys, Permission::kKeys, del_command,
          "4.0.0", "Alias of DEL; the keys are deleted before the reply"},
     };

@@ -69,12 +69,12 @@ Result<bool> choose_program(Session& session) {
                queue.find_plain_write() == nullptr;
     }
     KVSTORE_TRY_OK(session.hub().access().check_programs(
-        *session.keyspace(), "a transaction with a script, hash or set"));
+        *session.keyspace(), "a transaction with a script or a collection"));
     if (const CommandSpec* const plain = queue.find_plain_write()) {
         return Status(
             Code::kInvalidArgument,
             upper_case(plain->name) +
-                " cannot share a transaction with a script, hash or set; send it on its own");
+                " cannot share a transaction with a script or a collection; send it on its own");
     }
     return true;
 }

@@ -15,7 +15,7 @@ namespace kvstore::resp {
 namespace {
 
 constexpr std::size_t kNameBytesMax = 24;
-constexpr std::size_t kSlots = 512;
+constexpr std::size_t kSlots = 1024;
 
 // The name in lower case, padded with zeros.
 struct FoldedName {
@@ -130,11 +130,10 @@ std::string subcommand_error(const CommandSpec& spec, Arguments arguments) {
 KeyPositions::KeyPositions(const CommandSpec& spec, Arguments arguments) {
     const std::size_t size = arguments.size();
     if (const auto count_at = static_cast<std::size_t>(spec.keys.count_at); count_at != 0) {
-        first_ = count_at + 1;
+        counted_first_ = count_at + 1;
         const std::uint64_t count = parse_uint64(arguments[count_at]).value_or(0);
         step_ = static_cast<std::size_t>(std::max(spec.keys.step, 1));
-        count_ = count <= (size - first_) / step_ ? count : 0;
-        return;
+        counted_count_ = count <= (size - counted_first_) / step_ ? count : 0;
     }
     if (spec.keys.first == 0) {
         return;

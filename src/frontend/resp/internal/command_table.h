@@ -34,13 +34,19 @@ public:
 class KeyPositions {
 public:
     KeyPositions(const CommandSpec& spec, Arguments arguments);
-    [[nodiscard]] std::size_t count() const { return count_; }
-    [[nodiscard]] std::size_t at(std::size_t number) const { return first_ + (number * step_); }
+    [[nodiscard]] std::size_t count() const { return count_ + counted_count_; }
+    [[nodiscard]] std::size_t at(std::size_t number) const {
+        return number < count_ ? first_ + (number * step_)
+                               : counted_first_ + ((number - count_) * step_);
+    }
 
 private:
     std::size_t first_ = 0;
     std::size_t step_ = 1;
     std::size_t count_ = 0;
+    // The keys after KeySpec::count_at.
+    std::size_t counted_first_ = 0;
+    std::size_t counted_count_ = 0;
 };
 
 }  // namespace kvstore::resp

@@ -31,6 +31,17 @@ bool makes_key(const kv::WatchEvent& event) {
            event.record.version_count == 1;
 }
 
+char event_class_of(mvcc::ValueKind kind) {
+    switch (kind) {
+        case mvcc::ValueKind::kHash: return EventClasses::kHash;
+        case mvcc::ValueKind::kSet: return EventClasses::kSet;
+        case mvcc::ValueKind::kSortedSet: return EventClasses::kSortedSet;
+        case mvcc::ValueKind::kList: return EventClasses::kList;
+        case mvcc::ValueKind::kStream: return EventClasses::kStream;
+        default: return EventClasses::kString;
+    }
+}
+
 }  // namespace
 
 Notifications::Notifications(access::Access& access, unsigned databases, EventClasses classes)
@@ -227,8 +238,7 @@ void Notifications::announce_put(const Database& database, const kv::WatchEvent&
 void Notifications::announce_collection(const Database& database, const kv::WatchEvent& event) {
     // A script can repeat a command millions of times.
     constexpr std::uint32_t kRepeatsMax = 10'000;
-    const char of_type =
-        event.record.kind == mvcc::ValueKind::kHash ? EventClasses::kHash : EventClasses::kSet;
+    const char of_type = event_class_of(event.record.kind);
     for (const collection::EventRun& run : collection::events_of(event.record.value)) {
         const char of_event =
             run.event == collection::Event::kRestore ? EventClasses::kGeneric : of_type;

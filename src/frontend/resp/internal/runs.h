@@ -25,7 +25,8 @@ namespace kvstore::resp {
     return request.first[1];
 }
 [[nodiscard]] inline bool has_one_key(const Request& request) {
-    return request.spec->keys.last == 1 || request.count == 2;
+    const KeySpec& keys = request.spec->keys;
+    return (keys.last == 1 && keys.count_at == 0) || request.count == 2;
 }
 [[nodiscard]] inline bool is_read_of_one_key(const Request& request) {
     return is_on_keys(request) && request.spec->kind == CommandKind::kRead && has_one_key(request);

@@ -154,7 +154,7 @@ void ProgramRun::fail(std::string error) {
 void ProgramRun::note_damage() {
     if (!workspace_.has_stopped() && !workspace_.is_too_large()) {
         fail(error_text({Code::kCorruption,
-                         "a page of the hash or set is missing or damaged; nothing was done. Run "
+                         "a page of the collection is missing or damaged; nothing was done. Run "
                          "`kvstore verify-data`, and delete or restore the key"}));
     }
 }

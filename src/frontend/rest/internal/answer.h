@@ -29,7 +29,7 @@ inline constexpr std::string_view kJsonType = "application/json";
                                      std::string_view detail);
 [[nodiscard]] http::Response key_not_found(ByteView key);
 
-// Adds `value`, and for a hash or set its summary: `value_type` and `length` beside an empty value.
+// Adds `value`, and for a collection its summary: `value_type` and `length` beside an empty value.
 // Each name begins with `prefix`.
 void put_value(boost::json::object& to,
                std::string_view prefix,

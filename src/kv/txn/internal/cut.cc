@@ -121,7 +121,7 @@ Result<bool> Cut::correct_guesses() {
                 are_right &= std::exchange(guess->second.is_admitted, is_admitted) == is_admitted;
             } else if (outcome.previous && mvcc::is_collection(outcome.previous->record.kind)) {
                 return Status(Code::kWrongType,
-                              "a hash or set cannot be moved to another shard with a request id");
+                              "a collection cannot be moved to another shard with a request id");
             } else if (outcome.lacks_value) {
                 return Status(Code::kTooLarge,
                               "the transaction moves too much data between shards");

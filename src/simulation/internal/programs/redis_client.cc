@@ -22,7 +22,7 @@ bool is_error(const RespReply& reply) {
 const RespReply* find_impossible_error(const RespReply& reply) {
     constexpr std::array<std::string_view, 8> kTexts{"user_script",
                                                      "BROKEN",
-                                                     "page of the hash or set is missing",
+                                                     "page of the collection is missing",
                                                      "malformed",
                                                      "reply is unreadable",
                                                      "unknown command",

@@ -154,7 +154,7 @@ export type Record = Message<"kvstore.v1.Record"> & {
   lease: bigint;
 
   /**
-   * Empty for a string. "hash" or "set" marks a summary, whose `value` is empty. Scans, watches and
+   * Empty for a string. A type such as "hash" marks a summary with no `value`. Scans, watches and
    * previous records show summaries; a read of such a key fails with REASON_WRONG_TYPE.
    *
    * @generated from field: string value_type = 8;
@@ -162,7 +162,7 @@ export type Record = Message<"kvstore.v1.Record"> & {
   valueType: string;
 
   /**
-   * The number of elements of a hash or set. 0 in a scan of keys only.
+   * The number of elements of a collection. 0 in a scan of keys only.
    *
    * @generated from field: uint64 length = 9;
    */

@@ -6,10 +6,11 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "frontend/resp/commands/collections/pops.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
-#include "frontend/resp/programs/table_call.h"
-#include "frontend/resp/programs/table_reads.h"
+#include "frontend/resp/programs/collection_call.h"
+#include "frontend/resp/programs/collection_reads.h"
 
 namespace kvstore::resp {
 namespace {
@@ -19,23 +20,23 @@ using collection::Event;
 
 // ---- read ----
 
-void scard(TableCall& call) {
-    call.integer(call.open(call[1], Use::kRead)->size());
+void scard(CollectionCall& call) {
+    call.integer(call.open_set(call[1], Use::kRead)->size());
 }
 
-void sismember(TableCall& call) {
-    call.integer(call.open(call[1], Use::kRead)->find(call[2]) ? 1 : 0);
+void sismember(CollectionCall& call) {
+    call.integer(call.open_set(call[1], Use::kRead)->find(call[2]) ? 1 : 0);
 }
 
-void smismember(TableCall& call) {
-    OpenTable& set = call.open(call[1], Use::kRead);
+void smismember(CollectionCall& call) {
+    const OpenTable set = call.open_set(call[1], Use::kRead);
     call.reply().array(call.size() - 2);
     for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
         call.integer(set->find(call[i]) ? 1 : 0);
     }
 }
 
-void reply_members(TableCall& call, OpenTable& set) {
+void reply_members(CollectionCall& call, OpenTable set) {
     call.reply().set(set->size());
     std::vector<Bytes> few;
     set->visit([&call, &few, is_large = set->has_pages()](Element member) {
@@ -48,40 +49,30 @@ void reply_members(TableCall& call, OpenTable& set) {
     }
 }
 
-void smembers(TableCall& call) {
-    reply_members(call, call.open(call[1], Use::kRead));
+void smembers(CollectionCall& call) {
+    reply_members(call, call.open_set(call[1], Use::kRead));
 }
 
-void sscan(TableCall& call) {
-    scan_table(call, /*has_values=*/false);
+void sscan(CollectionCall& call) {
+    scan_collection(call, mvcc::ValueKind::kSet);
 }
 
-void srandmember(TableCall& call) {
-    if (call.size() > 3) {
-        call.fail(kSyntaxError);
-    } else if (call.size() == 2) {
-        OpenTable& set = call.open(call[1], Use::kRead);
-        set->size() == 0 ? call.reply().null()
-                         : call.reply().bulk(set->at(call.random() % set->size()).name);
-    } else if (const std::optional<std::int64_t> count = parse_pick_count(call, call[2])) {
-        pick_randomly(
-            call,
-            call.open(call[1], Use::kRead),
-            *count,
-            [&call](std::size_t picked) { call.reply().array(picked); },
-            [&call](Element member) { call.reply().bulk(member.name); });
-    }
+void srandmember(CollectionCall& call) {
+    const auto write = [&call](OpenKey& set, std::uint64_t rank, bool /*with_value*/) {
+        call.reply().bulk(OpenTable(set)->at(rank).name);
+    };
+    reply_random(call, mvcc::ValueKind::kSet, /*option=*/{}, write);
 }
 
 // ---- write ----
 
-void sadd(TableCall& call) {
+void sadd(CollectionCall& call) {
     for (std::size_t i = 2; i < call.size(); ++i) {
         if (!call.check_size(call[i])) {
             return;
         }
     }
-    OpenTable& set = call.open(call[1], Use::kWrite);
+    const OpenTable set = call.open_set(call[1], Use::kWrite);
     std::uint64_t added = 0;
     for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
         added += set->put(call[i], {}) ? 1U : 0U;
@@ -92,8 +83,8 @@ void sadd(TableCall& call) {
     call.integer(added);
 }
 
-void srem(TableCall& call) {
-    OpenTable& set = call.open(call[1], Use::kWrite);
+void srem(CollectionCall& call) {
+    const OpenTable set = call.open_set(call[1], Use::kWrite);
     std::uint64_t removed = 0;
     for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
         removed += set->erase(call[i]) ? 1U : 0U;
@@ -104,13 +95,13 @@ void srem(TableCall& call) {
     call.integer(removed);
 }
 
-void smove(TableCall& call) {
-    OpenTable& from = call.open(call[1], Use::kReadWrite);
+void smove(CollectionCall& call) {
+    const OpenTable from = call.open_set(call[1], Use::kReadWrite);
     if (from->size() == 0 || call[1] == call[2]) {
         call.integer(from->find(call[3]) ? 1 : 0);
         return;
     }
-    OpenTable& to = call.open(call[2], Use::kWrite);
+    const OpenTable to = call.open_set(call[2], Use::kWrite);
     if (!call.is_ok() || !from->erase(call[3])) {
         call.integer(0);
         return;
@@ -122,18 +113,17 @@ void smove(TableCall& call) {
     call.integer(1);
 }
 
-void spop(TableCall& call) {
+void spop(CollectionCall& call) {
     const bool has_count = call.size() == 3;
-    const std::optional<std::int64_t> count = has_count ? parse_int64(call[2]) : 1;
-    if (call.size() > 3 || !count || *count < 0) {
-        call.fail(call.size() > 3 ? kSyntaxError : "ERR value is out of range, must be positive");
+    const std::optional<std::uint64_t> count = parse_pop_count(call);
+    if (!count) {
         return;
     }
-    OpenTable& set = call.open(call[1], Use::kReadWrite);
-    const std::uint64_t popped = std::min(static_cast<std::uint64_t>(*count), set->size());
+    const OpenTable set = call.open_set(call[1], Use::kReadWrite);
+    const std::uint64_t popped = std::min(*count, set->size());
     if (has_count && popped == set->size() && set->has_pages()) {
         reply_members(call, set);
-        call.erase(set);
+        call.store_as_empty(set, Event::kSpop);
         return;
     }
     if (has_count) {
@@ -155,30 +145,30 @@ void spop(TableCall& call) {
 
 enum class Combination : std::uint8_t { kIntersection, kUnion, kDifference };
 
-std::vector<OpenTable*> open_sets(TableCall& call, std::size_t first, std::size_t end) {
-    std::vector<OpenTable*> sets;
+std::vector<OpenTable> open_sets(CollectionCall& call, std::size_t first, std::size_t end) {
+    std::vector<OpenTable> sets;
     for (std::size_t i = first; i < end; ++i) {
-        sets.push_back(&call.open(call[i], Use::kRead));
+        sets.push_back(call.open_set(call[i], Use::kRead));
     }
     return sets;
 }
 
 // Until `take` returns false. A member of a union comes once for each set that has it.
-void combine(TableCall& call,
+void combine(CollectionCall& call,
              Combination how,
-             std::vector<OpenTable*> sets,
+             std::vector<OpenTable> sets,
              Callback<bool(ByteView member)> take) {
     if (how == Combination::kIntersection) {
-        const auto size_of = [](OpenTable* set) {
-            return (*set)->size();
+        const auto size_of = [](OpenTable set) {
+            return set->size();
         };
         std::iter_swap(sets.begin(), std::ranges::min_element(sets, {}, size_of));
     }
-    const std::span<OpenTable*> others = std::span(sets).subspan(1);
+    const std::span<OpenTable> others = std::span(sets).subspan(1);
     bool goes_on = call.is_ok();
     const auto visit = [&](Element member) {
-        const auto passes = [&](OpenTable* set) {
-            const bool has_it = (*set)->find(member.name).has_value();
+        const auto passes = [&](OpenTable set) {
+            const bool has_it = set->find(member.name).has_value();
             return has_it == (how == Combination::kIntersection) && call.keep_running();
         };
         const bool is_taken = how == Combination::kUnion || std::ranges::all_of(others, passes);
@@ -186,12 +176,12 @@ void combine(TableCall& call,
         return goes_on;
     };
     for (std::size_t i = 0; goes_on && i < (how == Combination::kUnion ? sets.size() : 1); ++i) {
-        (*sets[i])->visit(visit);
+        sets[i]->visit(visit);
     }
 }
 
 template <Combination How>
-void reply_combined(TableCall& call) {
+void reply_combined(CollectionCall& call) {
     constexpr std::size_t kSeenOverheadBytes = 64;
     Bytes members;
     ReplyWriter writer(members, call.reply().protocol(), /*errors=*/nullptr);
@@ -209,10 +199,10 @@ void reply_combined(TableCall& call) {
 }
 
 template <Combination How, Event Stored>
-void store_combined(TableCall& call) {
-    std::vector<OpenTable*> sets = open_sets(call, 2, call.size());
-    OpenTable& result = call.open(call[1], Use::kReplace);
-    combine(call, How, std::move(sets), [&result](ByteView member) {
+void store_combined(CollectionCall& call) {
+    std::vector<OpenTable> sets = open_sets(call, 2, call.size());
+    const OpenTable result = call.open_set(call[1], Use::kReplace);
+    combine(call, How, std::move(sets), [result](ByteView member) {
         result->put(member, {});
         return !result->has_failed();
     });
@@ -220,7 +210,7 @@ void store_combined(TableCall& call) {
     call.store(result, Stored);
 }
 
-void sintercard(TableCall& call) {
+void sintercard(CollectionCall& call) {
     const std::int64_t key_count = parse_int64(call[1]).value_or(0);
     if (key_count < 1 || static_cast<std::uint64_t>(key_count) > call.size() - 2) {
         call.fail(key_count < 1 ? "ERR numkeys should be greater than 0"
@@ -257,39 +247,39 @@ CommandRows set_commands() {
     constexpr CommandFlags kStores = kGrows | kFlagProgram;
     // clang-format off
     return {
-        {"sadd", -3, kWrite, kGrowsFast | kFlagProgram, kOneKey, Permission::kKeys, on_sets<sadd>,
+        {"sadd", -3, kWrite, kGrowsFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<sadd>,
          "1.0.0", "Adds members to a set and counts the new ones"},
-        {"scard", 2, kRead, kReadsOne, kOneKey, Permission::kKeys, on_sets<scard>,
+        {"scard", 2, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<scard>,
          "1.0.0", "Counts the members of a set"},
-        {"sdiff", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_sets<reply_combined<kDifference>>,
+        {"sdiff", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_collections<reply_combined<kDifference>>,
          "1.0.0", "Lists the members of the first set that no other set has"},
-        {"sdiffstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_sets<store_combined<kDifference, Event::kSdiffstore>>,
+        {"sdiffstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_collections<store_combined<kDifference, Event::kSdiffstore>>,
          "1.0.0", "Replaces a key with the result of SDIFF"},
-        {"sinter", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_sets<reply_combined<kIntersection>>,
+        {"sinter", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_collections<reply_combined<kIntersection>>,
          "1.0.0", "Lists the members that all the sets have"},
-        {"sintercard", -3, kRead, kReadsMany, keys_counted_at(1), Permission::kKeys, on_sets<sintercard>,
+        {"sintercard", -3, kRead, kReadsMany, keys_counted_at(1), Permission::kKeys, on_collections<sintercard>,
          "7.0.0", "Counts the members that all the sets have, up to a limit"},
-        {"sinterstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_sets<store_combined<kIntersection, Event::kSinterstore>>,
+        {"sinterstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_collections<store_combined<kIntersection, Event::kSinterstore>>,
          "1.0.0", "Replaces a key with the result of SINTER"},
-        {"sismember", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_sets<sismember>,
+        {"sismember", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<sismember>,
          "1.0.0", "Tells whether a set has a member"},
-        {"smembers", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_sets<smembers>,
+        {"smembers", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<smembers>,
          "1.0.0", "Reads a whole set"},
-        {"smismember", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_sets<smismember>,
+        {"smismember", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<smismember>,
          "6.2.0", "As SISMEMBER, for several members"},
-        {"smove", 4, kWrite, kRemoves, kTwoKeys, Permission::kKeys, on_sets<smove>,
+        {"smove", 4, kWrite, kRemoves, kTwoKeys, Permission::kKeys, on_collections<smove>,
          "1.0.0", "Takes a member out of one set and adds it to another, atomically"},
-        {"spop", -2, kWrite, kRemoves, kOneKey, Permission::kKeys, on_sets<spop>,
+        {"spop", -2, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<spop>,
          "1.0.0", "Takes members out of a set at random"},
-        {"srandmember", -2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_sets<srandmember>,
+        {"srandmember", -2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<srandmember>,
          "1.0.0", "Picks members of a set at random"},
-        {"srem", -3, kWrite, kRemoves, kOneKey, Permission::kKeys, on_sets<srem>,
+        {"srem", -3, kWrite, kRemoves, kOneKey, Permission::kKeys, on_collections<srem>,
          "1.0.0", "Deletes members of a set and counts those that existed"},
-        {"sscan", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_sets<sscan>,
+        {"sscan", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<sscan>,
          "2.8.0", "Reads a set a page at a time; the cursor is valid on every node"},
-        {"sunion", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_sets<reply_combined<kUnion>>,
+        {"sunion", -2, kRead, kReadsMany, kManyKeys, Permission::kKeys, on_collections<reply_combined<kUnion>>,
          "1.0.0", "Lists the members that any of the sets has"},
-        {"sunionstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_sets<store_combined<kUnion, Event::kSunionstore>>,
+        {"sunionstore", -3, kWrite, kStores, kManyKeys, Permission::kKeys, on_collections<store_combined<kUnion, Event::kSunionstore>>,
          "1.0.0", "Replaces a key with the result of SUNION"},
     };
     // clang-format on

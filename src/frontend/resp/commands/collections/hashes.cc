@@ -1,15 +1,14 @@
 // Commands on hashes.
 #include <cmath>
 #include <cstdint>
-#include <limits>
 #include <memory>
 #include <string>
 
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
-#include "frontend/resp/programs/table_call.h"
-#include "frontend/resp/programs/table_reads.h"
+#include "frontend/resp/programs/collection_call.h"
+#include "frontend/resp/programs/collection_reads.h"
 #include "mvcc/programs/float_text.h"
 
 namespace kvstore::resp {
@@ -20,7 +19,7 @@ using collection::Event;
 
 // ---- read ----
 
-void reply_field(TableCall& call, OpenTable& hash, ByteView field) {
+void reply_field(CollectionCall& call, OpenTable hash, ByteView field) {
     if (const std::optional<ByteView> value = hash->find(field)) {
         call.reply().bulk(*value);
     } else {
@@ -28,33 +27,33 @@ void reply_field(TableCall& call, OpenTable& hash, ByteView field) {
     }
 }
 
-void hget(TableCall& call) {
-    reply_field(call, call.open(call[1], Use::kRead), call[2]);
+void hget(CollectionCall& call) {
+    reply_field(call, call.open_hash(call[1], Use::kRead), call[2]);
 }
 
-void hmget(TableCall& call) {
-    OpenTable& hash = call.open(call[1], Use::kRead);
+void hmget(CollectionCall& call) {
+    const OpenTable hash = call.open_hash(call[1], Use::kRead);
     call.reply().array(call.size() - 2);
     for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
         reply_field(call, hash, call[i]);
     }
 }
 
-void hexists(TableCall& call) {
-    call.integer(call.open(call[1], Use::kRead)->find(call[2]) ? 1 : 0);
+void hexists(CollectionCall& call) {
+    call.integer(call.open_hash(call[1], Use::kRead)->find(call[2]) ? 1 : 0);
 }
 
-void hstrlen(TableCall& call) {
-    call.integer(call.open(call[1], Use::kRead)->find(call[2]).value_or(ByteView()).size());
+void hstrlen(CollectionCall& call) {
+    call.integer(call.open_hash(call[1], Use::kRead)->find(call[2]).value_or(ByteView()).size());
 }
 
-void hlen(TableCall& call) {
-    call.integer(call.open(call[1], Use::kRead)->size());
+void hlen(CollectionCall& call) {
+    call.integer(call.open_hash(call[1], Use::kRead)->size());
 }
 
 template <bool WithNames, bool WithValues>
-void list_fields(TableCall& call) {
-    OpenTable& hash = call.open(call[1], Use::kRead);
+void list_fields(CollectionCall& call) {
+    const OpenTable hash = call.open_hash(call[1], Use::kRead);
     WithNames&& WithValues ? call.reply().map(hash->size()) : call.reply().array(hash->size());
     hash->visit([&call](Element field) {
         if (WithNames) {
@@ -67,50 +66,25 @@ void list_fields(TableCall& call) {
     });
 }
 
-void hscan(TableCall& call) {
-    scan_table(call, /*has_values=*/true);
+void hscan(CollectionCall& call) {
+    scan_collection(call, mvcc::ValueKind::kHash);
 }
 
-void hrandfield(TableCall& call) {
-    if (call.size() == 2) {
-        OpenTable& hash = call.open(call[1], Use::kRead);
-        hash->size() == 0 ? call.reply().null()
-                          : call.reply().bulk(hash->at(call.random() % hash->size()).name);
-        return;
-    }
-    const std::optional<std::int64_t> count = parse_pick_count(call, call[2]);
-    const bool with_values = call.size() == 4 && equals_ignoring_case(call[3], "withvalues");
-    if (!count || (call.size() > 3 && !with_values)) {
-        call.fail(kSyntaxError);
-        return;
-    }
-    if (with_values && std::abs(*count) > std::numeric_limits<std::int64_t>::max() / 2) {
-        call.fail("ERR value is out of range");
-        return;
-    }
-    const bool has_pairs = with_values && call.reply().protocol() == Protocol::kResp3;
-    pick_randomly(
-        call,
-        call.open(call[1], Use::kRead),
-        *count,
-        [&](std::size_t picked) {
-            call.reply().array(picked * (with_values && !has_pairs ? 2 : 1));
-        },
-        [&](Element field) {
-            if (has_pairs) {
-                call.reply().array(2);
-            }
-            call.reply().bulk(field.name);
-            if (with_values) {
-                call.reply().bulk(field.value);
-            }
-        });
+void hrandfield(CollectionCall& call) {
+    const auto write = [&call](OpenKey& hash, std::uint64_t rank, bool with_value) {
+        const Element field = OpenTable(hash)->at(rank);
+        call.reply().bulk(field.name);
+        if (with_value) {
+            call.reply().bulk(field.value);
+        }
+    };
+    reply_random(call, mvcc::ValueKind::kHash, "withvalues", write);
 }
 
 // ---- write ----
 
 // Returns: how many fields are new.
-std::uint64_t set_fields(TableCall& call) {
+std::uint64_t set_fields(CollectionCall& call) {
     if (call.size() % 2 != 0) {
         call.fail(wrong_arity_text(call.name()));
         return 0;
@@ -120,7 +94,7 @@ std::uint64_t set_fields(TableCall& call) {
             return 0;
         }
     }
-    OpenTable& hash = call.open(call[1], Use::kWrite);
+    const OpenTable hash = call.open_hash(call[1], Use::kWrite);
     std::uint64_t added = 0;
     for (std::size_t i = 2; i < call.size() && call.keep_running(); i += 2) {
         added += hash->put(call[i], call[i + 1]) ? 1U : 0U;
@@ -129,17 +103,17 @@ std::uint64_t set_fields(TableCall& call) {
     return added;
 }
 
-void hset(TableCall& call) {
+void hset(CollectionCall& call) {
     call.integer(set_fields(call));
 }
 
-void hmset(TableCall& call) {
+void hmset(CollectionCall& call) {
     set_fields(call);
     call.reply().ok();
 }
 
 // Returns: false if it is too large.
-bool set_field(TableCall& call, OpenTable& hash, ByteView value, Event event) {
+bool set_field(CollectionCall& call, OpenTable hash, ByteView value, Event event) {
     if (!call.check_size(call[2], value) || !call.keep_running()) {
         return false;
     }
@@ -148,13 +122,13 @@ bool set_field(TableCall& call, OpenTable& hash, ByteView value, Event event) {
     return true;
 }
 
-void hsetnx(TableCall& call) {
-    OpenTable& hash = call.open(call[1], Use::kWrite);
+void hsetnx(CollectionCall& call) {
+    const OpenTable hash = call.open_hash(call[1], Use::kWrite);
     call.integer(!hash->find(call[2]) && set_field(call, hash, call[3], Event::kHset) ? 1 : 0);
 }
 
-void hdel(TableCall& call) {
-    OpenTable& hash = call.open(call[1], Use::kWrite);
+void hdel(CollectionCall& call) {
+    const OpenTable hash = call.open_hash(call[1], Use::kWrite);
     std::uint64_t deleted = 0;
     for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
         deleted += hash->erase(call[i]) ? 1U : 0U;
@@ -165,13 +139,12 @@ void hdel(TableCall& call) {
     call.integer(deleted);
 }
 
-void hincrby(TableCall& call) {
-    const std::optional<std::int64_t> delta = parse_int64(call[3]);
+void hincrby(CollectionCall& call) {
+    const std::optional<std::int64_t> delta = call.integer_at(3);
     if (!delta) {
-        call.fail(kNotAnInteger);
         return;
     }
-    OpenTable& hash = call.open(call[1], Use::kReadWrite);
+    const OpenTable hash = call.open_hash(call[1], Use::kReadWrite);
     const std::optional<std::int64_t> before = parse_int64(hash->find(call[2]).value_or("0"));
     std::int64_t sum = 0;
     if (!before) {
@@ -183,13 +156,13 @@ void hincrby(TableCall& call) {
     }
 }
 
-void hincrbyfloat(TableCall& call) {
+void hincrbyfloat(CollectionCall& call) {
     const std::optional<long double> delta = mvcc::parse_float(call[3]);
     if (!delta || std::isinf(*delta)) {
         call.fail(delta ? "ERR value is NaN or Infinity" : "ERR value is not a valid float");
         return;
     }
-    OpenTable& hash = call.open(call[1], Use::kReadWrite);
+    const OpenTable hash = call.open_hash(call[1], Use::kReadWrite);
     const std::optional<long double> before = mvcc::parse_float(hash->find(call[2]).value_or("0"));
     if (!before || !std::isfinite(*before + *delta)) {
         call.fail(before ? "ERR increment would produce NaN or Infinity"
@@ -211,37 +184,37 @@ CommandRows hash_commands() {
     constexpr CommandFlags kAdds = kGrowsFast | kFlagProgram;
     // clang-format off
     return {
-        {"hdel", -3, kWrite, kWritesFast | kFlagProgram, kOneKey, Permission::kKeys, on_hashes<hdel>,
+        {"hdel", -3, kWrite, kWritesFast | kFlagProgram, kOneKey, Permission::kKeys, on_collections<hdel>,
          "2.0.0", "Deletes fields of a hash and counts those that existed"},
-        {"hexists", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_hashes<hexists>,
+        {"hexists", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hexists>,
          "2.0.0", "Tells whether a hash has a field"},
-        {"hget", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_hashes<hget>,
+        {"hget", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hget>,
          "2.0.0", "Reads one field of a hash"},
-        {"hgetall", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_hashes<list_fields<true, true>>,
+        {"hgetall", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<list_fields<true, true>>,
          "2.0.0", "Reads a whole hash"},
-        {"hincrby", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_hashes<hincrby>,
+        {"hincrby", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hincrby>,
          "2.0.0", "Adds an integer to a field"},
-        {"hincrbyfloat", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_hashes<hincrbyfloat>,
+        {"hincrbyfloat", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hincrbyfloat>,
          "2.6.0", "Adds a decimal number to a field"},
-        {"hkeys", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_hashes<list_fields<true, false>>,
+        {"hkeys", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<list_fields<true, false>>,
          "2.0.0", "Lists the field names of a hash"},
-        {"hlen", 2, kRead, kReadsOne, kOneKey, Permission::kKeys, on_hashes<hlen>,
+        {"hlen", 2, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hlen>,
          "2.0.0", "Counts the fields of a hash"},
-        {"hmget", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_hashes<hmget>,
+        {"hmget", -3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hmget>,
          "2.0.0", "Reads several fields of a hash"},
-        {"hmset", -4, kWrite, kAdds, kOneKey, Permission::kKeys, on_hashes<hmset>,
+        {"hmset", -4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hmset>,
          "2.0.0", "As HSET, but replies OK"},
-        {"hrandfield", -2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_hashes<hrandfield>,
+        {"hrandfield", -2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<hrandfield>,
          "6.2.0", "Picks fields of a hash at random"},
-        {"hscan", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_hashes<hscan>,
+        {"hscan", -3, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<hscan>,
          "2.8.0", "Reads a hash a page at a time; the cursor is valid on every node"},
-        {"hset", -4, kWrite, kAdds, kOneKey, Permission::kKeys, on_hashes<hset>,
+        {"hset", -4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hset>,
          "2.0.0", "Writes fields of a hash and counts the new ones"},
-        {"hsetnx", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_hashes<hsetnx>,
+        {"hsetnx", 4, kWrite, kAdds, kOneKey, Permission::kKeys, on_collections<hsetnx>,
          "2.0.0", "Creates a field unless it exists"},
-        {"hstrlen", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_hashes<hstrlen>,
+        {"hstrlen", 3, kRead, kReadsOne, kOneKey, Permission::kKeys, on_collections<hstrlen>,
          "3.2.0", "Returns the size of a field's value in bytes"},
-        {"hvals", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_hashes<list_fields<false, true>>,
+        {"hvals", 2, kRead, kReadsMany, kOneKey, Permission::kKeys, on_collections<list_fields<false, true>>,
          "2.0.0", "Lists the values of a hash"},
     };
     // clang-format on

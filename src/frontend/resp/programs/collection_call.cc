@@ -1,8 +1,10 @@
-#include "frontend/resp/programs/table_call.h"
+#include "frontend/resp/programs/collection_call.h"
 
 #include <algorithm>
 #include <string>
 
+#include "base/parse.h"
+#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
@@ -21,36 +23,53 @@ constexpr std::size_t kFieldBesideValueBytesMax = 64U << 10U;
 
 // ---- one key ----
 
-OpenTable::OpenTable(Call& call, ByteView key, Use use, ByteView header)
-    : key_(key), use_(use), header_(header), table_(header_, make_pages(call)) {}
-
-collection::Pages& OpenTable::make_pages(Call& call) {
+OpenKey::OpenKey(Call& call, ByteView key, Use use, const mvcc::Record& record)
+    : key_(key), use_(use), kind_(record.kind) {
     if (call.program() != nullptr) {
-        return workspace_pages_.emplace(call.program()->workspace(), key_);
+        collection_ = &make_structure(record.value,
+                                      workspace_pages_.emplace(call.program()->workspace(), key_));
+    } else {
+        collection_ =
+            &make_structure(header_.assign(record.value), shard_pages_.emplace(call, key_));
     }
-    return shard_pages_.emplace(call, key_);
 }
 
-std::optional<ByteView> OpenTable::ShardPages::read(collection::PageAddress page, unsigned height) {
+collection::Collection& OpenKey::make_structure(ByteView header, collection::Pages& pages) {
+    switch (kind_) {
+        case mvcc::ValueKind::kList: return structure_.emplace<collection::List>(header, pages);
+        case mvcc::ValueKind::kSortedSet:
+            return structure_.emplace<collection::SortedSet>(header, pages);
+        default: return structure_.emplace<collection::Table>(header, pages);
+    }
+}
+
+std::optional<ByteView> OpenKey::ShardPages::read(collection::PageAddress page, unsigned slot) {
     const std::optional<ByteView> node = call_.access().find_page(*call_.keyspace(), owner_, page);
-    return node ? std::optional(copies_.keep(height, *node)) : std::nullopt;
+    return node ? std::optional(copies_.keep(slot, *node)) : std::nullopt;
 }
 
 // ---- a command ----
 
-void TableCall::fail(std::string_view error) {
+void CollectionCall::fail(std::string_view error) {
     if (is_ok()) {
         error_ = error;
     }
 }
 
-std::uint64_t TableCall::random() {
+std::uint64_t CollectionCall::random() {
     return call_.program() != nullptr ? call_.program()->workspace().random()
                                       : call_.hub().random();
 }
 
-ByteView TableCall::find_header(ByteView key, Use use) {
-    mvcc::Record record;
+std::optional<std::int64_t> CollectionCall::integer_at(std::size_t at) {
+    const std::optional<std::int64_t> number = parse_int64(call_[at]);
+    if (!number) {
+        fail(kNotAnInteger);
+    }
+    return number;
+}
+
+bool CollectionCall::find_record(ByteView key, Use use, mvcc::Record& record) {
     storage::Lookup found = storage::Lookup::kAbsent;
     if (use == Use::kRead) {
         found = call_.find(open_count_, key, &record);
@@ -67,24 +86,33 @@ ByteView TableCall::find_header(ByteView key, Use use) {
         }
     }
     must_wait_ = found == storage::Lookup::kMustWait;
-    if (found != storage::Lookup::kFound || use == Use::kReplace) {
-        return {};
-    }
-    if (record.kind != kind_) {
+    return found == storage::Lookup::kFound;
+}
+
+OpenKey& CollectionCall::open(ByteView key, Use use, std::initializer_list<mvcc::ValueKind> kinds) {
+    mvcc::Record record;
+    const bool has_old_value =
+        !must_wait_ && error_.empty() && find_record(key, use, record) && use != Use::kReplace;
+    const bool is_of_other_kind =
+        has_old_value && std::ranges::find(kinds, record.kind) == kinds.end();
+    if (is_of_other_kind) {
         error_ = kWrongType;
-        return {};
     }
-    return record.value;
+    if (!has_old_value || is_of_other_kind) {
+        record.kind = *kinds.begin();
+        record.value = {};
+    }
+    return ++open_count_ == 1 ? first_.emplace(call_, key, use, record)
+                              : others_.emplace_front(call_, key, use, record);
 }
 
-OpenTable& TableCall::open(ByteView key, Use use) {
-    const bool may_look = !must_wait_ && error_.empty();
-    const ByteView header = may_look ? find_header(key, use) : ByteView();
-    return ++open_count_ == 1 ? first_.emplace(call_, key, use, header)
-                              : others_.emplace_front(call_, key, use, header);
+void CollectionCall::require_read_and_write(ByteView key) {
+    ProgramRun& program = *call_.program();
+    static_cast<void>(program.permits(security::Verb::kRead, key) &&
+                      program.permits(security::Verb::kWrite, key));
 }
 
-bool TableCall::check_size(ByteView name, ByteView value) {
+bool CollectionCall::check_size(ByteView name, ByteView value) {
     const std::size_t limit = std::min(call_.access().limits().value_bytes_max, kElementBytesMax);
     const auto [small, large] = std::minmax({name.size(), value.size()});
     if (large <= limit && small + large <= limit + kFieldBesideValueBytesMax) {
@@ -97,44 +125,46 @@ bool TableCall::check_size(ByteView name, ByteView value) {
     return false;
 }
 
-bool TableCall::is_ok() const {
-    const auto has_failed = [](const OpenTable& table) {
-        return table.table_.has_failed();
+bool CollectionCall::is_ok() const {
+    const auto has_failed = [](const OpenKey& key) {
+        return key->has_failed();
     };
     return !must_wait_ && error_.empty() && !(first_ && has_failed(*first_)) &&
            std::ranges::none_of(others_, has_failed) &&
            (call_.program() == nullptr || !call_.program()->is_over());
 }
 
-void TableCall::store(OpenTable& table, collection::Event event) {
+void CollectionCall::store(OpenKey& key, collection::Event event) {
     if (!is_ok()) {
         return;
     }
     using Header = mvcc::Workspace::Header;
     mvcc::Workspace& workspace = call_.program()->workspace();
-    const bool is_empty = table->size() == 0;
+    const bool is_empty = key->must_be_deleted();
     // An emptied collection is stored first, so that subscribers get its event before `del`.
-    if (!is_empty || table.use_ != Use::kReplace) {
-        Header how = workspace.can_extend(table.key_, event) ? Header::kExtends : Header::kUpdates;
-        how = table.use_ == Use::kReplace ? Header::kReplaces : how;
-        Bytes header = table->finish(event, how == Header::kExtends);
-        if (table->has_failed()) {
+    if (!is_empty || key.use_ != Use::kReplace) {
+        // A write with other pages does not replace the last one, whose events would come twice.
+        const bool extends = !key.has_abandoned_pages_ && workspace.can_extend(key.key_, event);
+        Header how = extends ? Header::kExtends : Header::kUpdates;
+        how = key.use_ == Use::kReplace ? Header::kReplaces : how;
+        Bytes header = key->finish(event, how == Header::kExtends);
+        if (key->has_failed()) {
             return;
         }
-        workspace.put_header(table.key_, kind_, std::move(header), how);
+        workspace.put_header(key.key_, key.kind_, std::move(header), how);
     }
-    if (is_empty) {
-        erase(table);
-    }
-}
-
-void TableCall::erase(OpenTable& table) {
-    if (is_ok()) {
-        call_.program()->workspace().apply(operation_on(mvcc::OperationKind::kDelete, table.key_));
+    if (is_empty && is_ok()) {
+        workspace.apply(operation_on(mvcc::OperationKind::kDelete, key.key_));
     }
 }
 
-bool TableCall::keep_running(std::size_t other_bytes) {
+void CollectionCall::store_as_empty(OpenKey& key, collection::Event event) {
+    key->abandon_pages();
+    key.has_abandoned_pages_ = true;
+    store(key, event);
+}
+
+bool CollectionCall::keep_running(std::size_t other_bytes) {
     ProgramRun* const program = call_.program();
     const std::size_t bytes = reply().bytes().size() - mark_ + other_bytes;
     if (bytes > allowed_bytes_ + kReplyStepBytes) {
@@ -153,7 +183,7 @@ bool TableCall::keep_running(std::size_t other_bytes) {
     return error_.empty() && !must_wait_;
 }
 
-Outcome TableCall::end() {
+Outcome CollectionCall::end() {
     if (is_ok()) {
         return Outcome::kReplied;
     }
@@ -168,7 +198,7 @@ Outcome TableCall::end() {
     return Outcome::kMustWait;
 }
 
-Outcome run_on_tables(Call& call, mvcc::ValueKind kind, TableHandler handler) {
+Outcome run_on_collections(Call& call, CollectionHandler handler) {
     if (call.program() == nullptr) {
         if (call.spec().kind == CommandKind::kWrite) {
             return call.run_as_program();
@@ -180,9 +210,9 @@ Outcome run_on_tables(Call& call, mvcc::ValueKind kind, TableHandler handler) {
             return Outcome::kMustWait;
         }
     }
-    TableCall tables(call, kind);
-    handler(tables);
-    return tables.end();
+    CollectionCall collections(call);
+    handler(collections);
+    return collections.end();
 }
 
 }  // namespace kvstore::resp

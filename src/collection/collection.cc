@@ -1,0 +1,84 @@
+#include "collection/collection.h"
+
+#include <algorithm>
+
+namespace kvstore::collection {
+
+Collection::Collection(Type type, ByteView header, Pages& pages, NodeSizes sizes)
+    : type_(type), space_{.pages = &pages, .paging = {}, .page_max = sizes.page_max} {
+    std::optional<Header> decoded = header.empty() ? Header{.type = type} : decode_header(header);
+    if (!decoded || decoded->type != type) {
+        decoded.emplace();
+        space_.has_failed = true;
+    }
+    space_.paging = decoded->paging;
+    fields_ = decoded->fields;
+    events_ = decoded->events;
+    const Layout& layout = layout_of(type);
+    for (unsigned number = 0; number < layout.tree_count; ++number) {
+        const std::size_t large = number == 0 && layout.has_large_root ? sizes.root_leaf_max : 0;
+        trees_[number].emplace(space_,
+                               decoded->roots[number],
+                               Tree::Options{.number = number,
+                                             .order = layout.orders[number],
+                                             .root_leaf_max = std::max(large, sizes.page_max)});
+    }
+}
+
+bool Collection::must_be_deleted() const {
+    return size() == 0 && !layout_of(type_).may_be_empty;
+}
+
+void Collection::abandon_pages() {
+    space_.paging = {};
+    for (std::size_t number = 0; number < layout_of(type_).tree_count; ++number) {
+        trees_[number].emplace(space_, Root{}, Tree::Options{});
+    }
+}
+
+Bytes Collection::finish(Event event, bool keeps_events) {
+    if (has_failed()) {
+        return {};
+    }
+    Header header{.type = type_, .paging = space_.paging, .fields = fields_};
+    for (std::size_t number = 0; number < layout_of(type_).tree_count; ++number) {
+        Tree& one = tree(number);
+        one.flush();
+        header.roots[number] = {.node = one.root(), .size = one.size()};
+    }
+    if (header.paging.id != 0) {
+        header.change_tag = space_.pages->random();
+    }
+    if (keeps_events) {
+        header.events = events_;
+    }
+    header.events.add(event);
+    return encode_header(header);
+}
+
+std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to) {
+    const std::optional<Header> source = decode_header(header);
+    if (!source) {
+        return std::nullopt;
+    }
+    Header copy = *source;
+    copy.events = {};
+    if (source->paging.id != 0) {
+        copy.paging.id = draw_id(to);
+        copy.change_tag = to.random();
+    }
+    Bytes page;  // Pages::add() takes no view that read() returned.
+    PageWalk::Visitor copy_page = [&](const Child& child, ByteView node) {
+        to.add({.id = copy.paging.id, .number = child.page}, page.assign(node));
+        return true;
+    };
+    PageWalk walk(source->paging, from);
+    for (const Root& root : source->roots) {
+        if (!walk.visit_below(root.node, copy_page)) {
+            return std::nullopt;
+        }
+    }
+    return encode_header(copy);
+}
+
+}  // namespace kvstore::collection

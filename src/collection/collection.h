@@ -1,0 +1,85 @@
+// What all types of collections share: a header with trees, and the pages of those trees.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "base/bytes.h"
+#include "collection/header.h"
+#include "collection/internal/header_codec.h"
+#include "collection/internal/tree.h"
+#include "collection/pages.h"
+
+namespace kvstore::collection {
+
+// In bytes. Tests use tiny ones; any sizes can read what others wrote.
+struct NodeSizes {
+    std::size_t page_max = 512;
+    std::size_t root_leaf_max = 2048;  // of a hash, set or sorted set
+};
+
+// The base of each type. An empty `header` starts a new collection.
+//
+// After a page was not at hand or anything was malformed, has_failed() holds. All calls then do
+// nothing and find nothing, and the caller must discard what was written.
+//
+// Lifetime  One command. `header` and `pages` outlive it. Views last until the next call, and
+//           arguments are not such views. A visitor may use other collections, but not this one.
+//           It keeps views of `pages` between calls, so each collection needs its own Pages object.
+class Collection {
+public:
+    Collection(const Collection&) = delete;
+    Collection& operator=(const Collection&) = delete;
+
+    [[nodiscard]] bool has_failed() const { return space_.has_failed; }
+    [[nodiscard]] std::uint64_t size() const { return trees_[0]->size(); }
+    // Whether its elements are in pages.
+    [[nodiscard]] bool has_pages() const { return trees_[0]->height() > 0; }
+    // As the function of header.h.
+    [[nodiscard]] bool must_be_deleted() const;
+
+    // Empties it in constant time, and gives up its id. The caller drops the pages of that id.
+    // Requires: nothing was changed before, and only finish() follows.
+    void abandon_pages();
+
+    // Writes what is still buffered, and returns the new header. Also valid when it is empty now.
+    // With `keeps_events`, `event` follows those of the old header, which must have room for it.
+    // Requires: it is the last call.
+    [[nodiscard]] Bytes finish(Event event, bool keeps_events);
+
+protected:
+    // It fails if `header` is of another type.
+    Collection(Type type, ByteView header, Pages& pages, NodeSizes sizes);
+    ~Collection() = default;
+
+    // Requires: the type's Layout has that tree.
+    [[nodiscard]] Tree& tree(std::size_t number) { return *trees_[number]; }
+    // Returns: false, for the caller to return.
+    bool fail() { return tree(0).fail(); }
+
+    // Bytes that the header stores for the type. They are empty in a new collection.
+    [[nodiscard]] ByteView fields() const { return fields_; }
+    // `fields` lasts until finish().
+    void set_fields(ByteView fields) { fields_ = fields; }
+
+private:
+    Type type_;
+    PageSpace space_;
+    ByteView fields_;
+    EventRuns events_;  // of the old header
+    std::array<std::optional<Tree>, kTreesMax> trees_;
+};
+
+// These two work for every type.
+
+// Copies all pages of `header` under a new id, without decoding their elements.
+// Returns: the header of the copy, without events; nullopt: failed as a Collection would.
+[[nodiscard]] std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to);
+
+// Reads all pages, and checks order, heights and counts, and that the trees agree.
+// Returns: the number of pages; nullopt: one is missing or anything is wrong.
+[[nodiscard]] std::optional<std::uint64_t> verify(ByteView header, Pages& pages);
+
+}  // namespace kvstore::collection

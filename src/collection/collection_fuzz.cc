@@ -1,0 +1,172 @@
+// No header or page breaks a collection, and one that verify() accepts stays valid under any calls.
+//
+// The input is a byte for the page size, then length-prefixed parts: the calls (two bytes each), the
+// header, and the pages from number 1 on. An empty part is a missing page.
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/assert.h"
+#include "base/coding.h"
+#include "collection/internal/header_codec.h"
+#include "collection/list.h"
+#include "collection/sorted_set.h"
+#include "collection/table.h"
+#include "collection/testing/memory_pages.h"
+
+namespace kvstore::collection {
+namespace {
+
+void make_call(Table& table, std::uint8_t kind, std::uint8_t number, bool is_valid) {
+    const Bytes name = std::to_string(number);
+    switch (kind % 8) {
+        case 0:
+        case 1: {
+            const Bytes value(kind < 128 ? kind / 32U : kind, 'v');
+            table.put(name, value);
+            KVSTORE_ASSERT(!is_valid || table.find(name) == value);
+            break;
+        }
+        case 2:
+            table.erase(name);
+            KVSTORE_ASSERT(!is_valid || !table.find(name));
+            break;
+        case 3: static_cast<void>(table.find(name)); break;
+        case 4:
+        case 5:
+            if (table.size() > 0) {
+                const bool is_erased = table.erase(Bytes(table.at(number % table.size()).name));
+                KVSTORE_ASSERT(!is_valid || is_erased);
+            }
+            break;
+        case 6: {
+            const std::uint64_t cursor = std::uint64_t{number} << 56U;
+            const std::uint64_t next = table.scan(cursor, kind / 8U, [](Element) {});
+            KVSTORE_ASSERT(next == 0 || next > cursor);
+            break;
+        }
+        default: {
+            std::uint64_t visited = 0;
+            table.visit([&](Element) { return ++visited > 0; });
+            KVSTORE_ASSERT(table.has_failed() || visited == table.size());
+        }
+    }
+}
+
+Range range_of(const Collection& collection, std::uint8_t kind, std::uint8_t number) {
+    const std::uint64_t first = number % (collection.size() + 1);
+    return {.first = first, .count = std::min<std::uint64_t>(kind / 4U, collection.size() - first)};
+}
+
+template <typename Structure>
+void visit_range(Structure& collection, Range range, std::uint8_t kind) {
+    std::uint64_t visited = 0;
+    collection.visit(range,
+                     kind < 128 ? Direction::kForward : Direction::kBackward,
+                     [&](auto /*element*/) { return ++visited > 0; });
+    KVSTORE_ASSERT(collection.has_failed() || visited == range.count);
+}
+
+void make_call(List& list, std::uint8_t kind, std::uint8_t number, bool is_valid) {
+    const Bytes element(kind < 128 ? kind / 32U : kind, 'v');
+    const Range range = range_of(list, kind, number);
+    switch (kind % 4) {
+        case 0:
+            list.insert(range.first, element);
+            KVSTORE_ASSERT(!is_valid || list.at(range.first) == element);
+            break;
+        case 1:
+            range.count > 0 ? list.replace(range.first, element)
+                            : list.insert(list.size(), element);
+            break;
+        case 2: list.erase(range); break;
+        default: visit_range(list, range, kind);
+    }
+}
+
+void make_call(SortedSet& set, std::uint8_t kind, std::uint8_t number, bool is_valid) {
+    const Bytes member = Bytes(number % 2 == 0 ? 0 : 60, 'm') + std::to_string(number);
+    const Scored element{.member = member, .score = kind < 128 ? 0.0 : kind};
+    const Range range = range_of(set, kind, number);
+    switch (kind % 8) {
+        case 0:
+        case 1:
+            set.put(element);
+            KVSTORE_ASSERT(!is_valid || set.find(member) == element.score);
+            KVSTORE_ASSERT(!is_valid || set.at(set.rank_of(element)).member == member);
+            break;
+        case 2:
+            set.erase(member);
+            KVSTORE_ASSERT(!is_valid || !set.find(member));
+            break;
+        case 3: set.erase(range); break;
+        case 4: set.scan(std::uint64_t{number} << 56U, kind / 8U, [](Scored) {}); break;
+        case 5: {
+            const std::uint64_t size = set.size();
+            KVSTORE_ASSERT(set.count_up_to_score(number, Bound::kInclusive) <= size);
+            KVSTORE_ASSERT(set.count_up_to_member(member, Bound::kExclusive) <= size);
+            break;
+        }
+        default: visit_range(set, range, kind);
+    }
+}
+
+// Returns: the new header.
+template <typename Structure>
+Bytes make_calls(ByteView header, Pages& pages, NodeSizes sizes, Decoder calls, bool is_valid) {
+    Structure collection(header, pages, sizes);
+    while (calls.rest().size() >= 2) {
+        const auto kind = calls.fixed<std::uint8_t>();
+        make_call(collection, kind, calls.fixed<std::uint8_t>(), is_valid);
+    }
+    return collection.finish(Event::kHset, has_room_for_event(header, Event::kHset));
+}
+
+void fuzz_collection(Decoder input) {
+    const std::size_t page_max = input.fixed<std::uint8_t>();
+    const Decoder calls(input.length_prefixed().substr(0, 128));
+    const Bytes header(input.length_prefixed());
+    const std::optional<Header> decoded = decode_header(header);
+    testing::MemoryPages pages;
+    for (std::uint64_t number = 1; decoded && input.ok() && !input.at_end(); ++number) {
+        const ByteView node = input.length_prefixed();
+        if (!node.empty() && number < decoded->paging.next_page) {
+            pages.nodes[{decoded->paging.id, number}] = node;
+        }
+    }
+
+    const std::optional<std::uint64_t> page_count = verify(header, pages);
+    testing::MemoryPages copied_pages;
+    const std::optional<Bytes> copy = copy_pages(header, pages, copied_pages);
+    KVSTORE_ASSERT(copied_pages.calls.misuses == 0);
+    KVSTORE_ASSERT(!page_count || (copy && verify(*copy, copied_pages) == page_count));
+
+    const bool is_valid = page_count && decoded->paging.next_page < kNumberMax / 2;
+    const std::size_t unused_pages = pages.nodes.size() - page_count.value_or(0);
+    const NodeSizes sizes{.page_max = page_max, .root_leaf_max = 2 * page_max};
+    Bytes after = header;
+    switch (decoded ? decoded->type : Type::kTable) {
+        case Type::kTable: after = make_calls<Table>(header, pages, sizes, calls, is_valid); break;
+        case Type::kList: after = make_calls<List>(header, pages, sizes, calls, is_valid); break;
+        case Type::kSortedSet:
+            after = make_calls<SortedSet>(header, pages, sizes, calls, is_valid);
+            break;
+        case Type::kStream: break;
+    }
+    if (is_valid) {
+        KVSTORE_ASSERT(verify(after, pages) == pages.nodes.size() - unused_pages);
+        KVSTORE_ASSERT(pages.calls.misuses == 0);
+    }
+}
+
+}  // namespace
+}  // namespace kvstore::collection
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): libFuzzer's bytes are unsigned
+    const kvstore::ByteView input(reinterpret_cast<const char*>(data), size);
+    kvstore::collection::fuzz_collection(kvstore::Decoder(input));
+    return 0;
+}

@@ -1,0 +1,89 @@
+#include "collection/internal/ordered_tree.h"
+
+#include "collection/internal/sort_key.h"
+
+namespace kvstore::collection {
+
+bool OrderedTree::seek_leaf(ByteView key) {
+    // Such a key is its own sort key, so the keys on the left of a separator are smaller than it.
+    if (key.size() < kSortKeyBytesMax) {
+        return tree_->seek(key, Tree::Candidate::kLast);
+    }
+    const ByteView sort_key = key.substr(0, kSortKeyBytesMax);
+    if (!tree_->seek(sort_key) || !tree_->continues_in_next_leaf(sort_key)) {
+        return !tree_->has_failed();
+    }
+    // Looks for the last element that is not above `key`, up to the first of the last candidate.
+    std::uint64_t low = tree_->rank_of_leaf();
+    std::uint64_t high = tree_->seek(sort_key, Tree::Candidate::kLast) ? tree_->rank_of_leaf() : 0;
+    while (low < high) {
+        const std::uint64_t middle = high - ((high - low) / 2);
+        const std::optional<Entry> entry = tree_->seek_rank(middle);
+        if (entry && entry->key <= key) {
+            low = middle;
+        } else {
+            high = middle - 1;
+        }
+    }
+    return tree_->seek_rank(low).has_value();
+}
+
+std::optional<OrderedTree::Place> OrderedTree::locate(ByteView key) {
+    if (!seek_leaf(key)) {
+        return std::nullopt;
+    }
+    const ByteView leaf = tree_->leaf();
+    Place place;
+    for (; place.offset < leaf.size(); ++place.index) {
+        const std::optional<Entry> entry = entry_at(leaf, place.offset);
+        if (!entry) {
+            tree_->fail();
+            return std::nullopt;
+        }
+        if (const int order = entry->key.compare(key); order >= 0) {
+            place.entry = order == 0 ? entry : std::nullopt;
+            break;
+        }
+        place.offset = entry->end;
+    }
+    return place;
+}
+
+std::optional<ByteView> OrderedTree::find(ByteView key) {
+    const std::optional<Place> place = locate(key);
+    return place && place->entry ? std::optional(place->entry->value) : std::nullopt;
+}
+
+std::uint64_t OrderedTree::count_below(ByteView key) {
+    const std::optional<Place> place = locate(key);
+    const std::uint64_t count = place ? tree_->rank_of_leaf() + place->index : 0;
+    if (count > tree_->size()) {
+        tree_->fail();
+        return 0;
+    }
+    return count;
+}
+
+bool OrderedTree::put(ByteView key, ByteView value) {
+    const std::optional<Place> place = locate(key);
+    if (!place) {
+        return false;
+    }
+    if (!place->entry) {
+        tree_->insert(place->offset, key, value);
+    } else if (place->entry->value != value) {
+        tree_->replace(*place->entry, key, value);
+    }
+    return !place->entry && !tree_->has_failed();
+}
+
+bool OrderedTree::erase(ByteView key) {
+    const std::optional<Place> place = locate(key);
+    if (!place || !place->entry) {
+        return false;
+    }
+    tree_->erase(*place->entry);
+    return !tree_->has_failed();
+}
+
+}  // namespace kvstore::collection

@@ -1,0 +1,34 @@
+// A sort key is a short form of a key that sorts as the key does. Separators are prefixes of sort
+// keys, so inner nodes stay small however long the keys are. Different keys may have equal sort keys.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "base/bytes.h"
+#include "base/coding.h"
+#include "base/hash.h"
+#include "collection/internal/layout.h"
+
+namespace kvstore::collection {
+
+// Part of the format.
+inline constexpr std::size_t kSortKeyBytesMax = 48;
+
+// Has 63 bits, since clients read cursors as signed numbers.
+[[nodiscard]] inline std::uint64_t hash_of_name(ByteView name, std::uint64_t seed) {
+    return hash64(name, seed) >> 1U;
+}
+
+[[nodiscard]] inline Bytes sort_key_of_hash(std::uint64_t hash) {
+    Bytes key;
+    put_big_endian64(key, hash << 1U);
+    return key;
+}
+
+[[nodiscard]] inline Bytes sort_key_of(Order order, ByteView key, std::uint64_t seed) {
+    return order == Order::kHash ? sort_key_of_hash(hash_of_name(key, seed))
+                                 : Bytes(key.substr(0, kSortKeyBytesMax));
+}
+
+}  // namespace kvstore::collection

@@ -1,0 +1,308 @@
+// The first tree has the keys (score, member). While that tree is a single leaf, a lookup by member
+// reads the leaf. Once it has pages, the second tree is an index from member to score.
+#include "collection/sorted_set.h"
+
+#include <bit>
+#include <cmath>
+#include <deque>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/assert.h"
+#include "base/coding.h"
+#include "base/hash.h"
+#include "collection/internal/ordered_tree.h"
+#include "collection/internal/sort_in_steps.h"
+
+namespace kvstore::collection {
+namespace {
+
+constexpr std::size_t kScoreBytes = 8;
+constexpr std::uint64_t kSignBit = std::uint64_t{1} << 63U;
+
+// A number that sorts as the score does.
+std::uint64_t order_of_score(double score) {
+    KVSTORE_DEBUG_ASSERT(!std::isnan(score));
+    const auto bits = std::bit_cast<std::uint64_t>(score == 0 ? 0.0 : score);
+    return (bits & kSignBit) != 0 ? ~bits : bits | kSignBit;
+}
+
+// Short enough to need no allocation.
+Bytes bytes_of_order(std::uint64_t order) {
+    Bytes bytes;
+    put_big_endian64(bytes, order);
+    return bytes;
+}
+
+Bytes bytes_of_score(double score) {
+    return bytes_of_order(order_of_score(score));
+}
+
+void sort_scored(std::span<Scored> members, Callback<bool()>& keep_running) {
+    const auto is_less = [](const Scored& one, const Scored& other) {
+        return one.score != other.score ? one.score < other.score : one.member < other.member;
+    };
+    sort_in_steps(members, is_less, keep_running);
+}
+
+}  // namespace
+
+void sort_by_score(std::span<Scored> members, Callback<bool()> keep_running) {
+    sort_scored(members, keep_running);
+}
+
+SortedSet::SortedSet(ByteView header, Pages& pages, NodeSizes sizes)
+    : Collection(Type::kSortedSet, header, pages, sizes), index_(tree(1)) {
+    if (tree(1).size() != (has_pages() ? size() : 0)) {
+        fail();
+    }
+}
+
+// ---- keys ----
+
+ByteView SortedSet::score_key(Scored element) {
+    score_key_.clear();
+    put_big_endian64(score_key_, order_of_score(element.score));
+    return score_key_.append(element.member);
+}
+
+ByteView SortedSet::index_key(ByteView member) {
+    if (member.size() <= kIndexedBytesMax) {
+        return member;
+    }
+    index_key_.assign(member.substr(0, kIndexedBytesMax));
+    put_fixed(index_key_, hash64(member, by_score().paging().seed));
+    return index_key_;
+}
+
+// The set fails unless `score` is what order_of_score() can return.
+std::optional<Scored> SortedSet::decode(ByteView score, ByteView member) {
+    if (score.size() == kScoreBytes) {
+        const std::uint64_t order = Decoder(score).big_endian64();
+        const std::uint64_t bits = (order & kSignBit) != 0 ? order ^ kSignBit : ~order;
+        if (const auto number = std::bit_cast<double>(bits);
+            !std::isnan(number) && bits != kSignBit) {
+            return Scored{.member = member, .score = number};
+        }
+    }
+    fail();
+    return std::nullopt;
+}
+
+std::optional<Scored> SortedSet::decode(const Entry& entry) {
+    const ByteView score = entry.key.substr(0, kScoreBytes);
+    return decode(score, entry.key.substr(score.size()));
+}
+
+// ---- reading ----
+
+std::optional<double> SortedSet::find(ByteView member) {
+    std::optional<Scored> found;
+    if (has_pages()) {
+        const std::optional<ByteView> score = index_.find(index_key(member));
+        found = score ? decode(*score, member) : std::nullopt;
+        return found ? std::optional(found->score) : std::nullopt;
+    }
+    const ByteView leaf = by_score().root();
+    for (std::size_t offset = kFirstEntry; offset < leaf.size() && !found && !has_failed();) {
+        const std::optional<Entry> entry = entry_at(leaf, offset);
+        if (!entry) {
+            fail();
+            break;
+        }
+        if (entry->key.size() == kScoreBytes + member.size() &&
+            are_equal(entry->key.substr(kScoreBytes), member)) {
+            found = decode(*entry);
+        }
+        offset = entry->end;
+    }
+    return found ? std::optional(found->score) : std::nullopt;
+}
+
+std::uint64_t SortedSet::rank_of(Scored element) {
+    return OrderedTree(by_score()).count_below(score_key(element));
+}
+
+std::uint64_t SortedSet::count_up_to_score(double score, Bound bound) {
+    const std::uint64_t order = order_of_score(score) + (bound == Bound::kInclusive ? 1U : 0U);
+    return OrderedTree(by_score()).count_below(bytes_of_order(order));
+}
+
+std::uint64_t SortedSet::count_up_to_member(ByteView member, Bound bound) {
+    std::uint64_t low = 0;
+    for (std::uint64_t high = size(); low < high && !has_failed();) {
+        const std::uint64_t middle = low + ((high - low) / 2);
+        const int order = at(middle).member.compare(member);
+        if (order < 0 || (order == 0 && bound == Bound::kInclusive)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return has_failed() ? 0 : low;
+}
+
+Scored SortedSet::at(std::uint64_t rank) {
+    KVSTORE_ASSERT(has_failed() || rank < size());
+    const std::optional<Entry> entry = by_score().seek_rank(rank);
+    return entry ? decode(*entry).value_or(Scored{}) : Scored{};
+}
+
+void SortedSet::visit(Range range, Direction direction, Callback<bool(Scored element)> visitor) {
+    by_score().visit(range, direction, [this, &visitor](const Entry& entry) {
+        const std::optional<Scored> element = decode(entry);
+        return element && visitor(*element);
+    });
+}
+
+// Returns: the whole member for an entry of the index that has only its beginning.
+std::optional<Scored> SortedSet::find_shortened(Scored indexed) {
+    const ByteView prefix = indexed.member.substr(0, kIndexedBytesMax);
+    const std::uint64_t first = rank_of({.member = prefix, .score = indexed.score});
+    std::optional<Scored> found;
+    visit({.first = first, .count = size() - first}, Direction::kForward, [&](Scored element) {
+        if (element.score == indexed.score && index_key(element.member) == indexed.member) {
+            found = element;
+        }
+        return !found && element.member.starts_with(prefix);
+    });
+    if (!found) {
+        fail();
+    }
+    return found;
+}
+
+std::uint64_t SortedSet::scan(std::uint64_t cursor,
+                              std::size_t count,
+                              Callback<void(Scored)> visitor) {
+    if (!has_pages()) {
+        visit({.count = size()}, Direction::kForward, [&visitor](Scored element) {
+            visitor(element);
+            return true;
+        });
+        return 0;
+    }
+    return index_.scan(cursor, count, [this, &visitor](Element indexed) {
+        std::optional<Scored> element = decode(indexed.value, indexed.name);
+        if (element && indexed.name.size() > kIndexedBytesMax) {
+            element = find_shortened(*element);
+        }
+        if (element) {
+            visitor(*element);
+        }
+    });
+}
+
+// ---- writing ----
+
+bool SortedSet::put(Scored element) {
+    const std::optional<double> old_score = find(element.member);
+    put(element, old_score);
+    return !old_score && !has_failed();
+}
+
+void SortedSet::put(Scored element, std::optional<double> old_score) {
+    if (old_score == element.score) {
+        return;
+    }
+    OrderedTree ordered(by_score());
+    if ((old_score && !ordered.erase(score_key({.member = element.member, .score = *old_score}))) ||
+        !ordered.put(score_key(element), {})) {
+        fail();
+    }
+    if (is_indexed() && has_pages()) {
+        index_.put(index_key(element.member), bytes_of_score(element.score));
+    }
+    update_index();
+}
+
+bool SortedSet::erase(ByteView member) {
+    const std::optional<double> score = find(member);
+    if (!score) {
+        return false;
+    }
+    if (!OrderedTree(by_score()).erase(score_key({.member = member, .score = *score})) ||
+        (is_indexed() && !index_.erase(index_key(member)))) {
+        return fail();
+    }
+    update_index();
+    return !has_failed();
+}
+
+void SortedSet::erase(Range range) {
+    if (is_indexed()) {
+        visit(range, Direction::kForward, [this](Scored element) {
+            return index_.erase(index_key(element.member)) || fail();
+        });
+    }
+    by_score().erase(range);
+    update_index();
+}
+
+// Builds the index when the set has got pages, and drops it when the set has lost them.
+void SortedSet::update_index() {
+    if (has_failed() || is_indexed() == has_pages()) {
+        return;
+    }
+    if (is_indexed()) {
+        index_.clear();
+        return;
+    }
+    std::deque<Bytes> members;
+    std::vector<Scored> elements;
+    visit({.count = size()}, Direction::kForward, [&](Scored element) {
+        elements.push_back(
+            {.member = members.emplace_back(element.member), .score = element.score});
+        return true;
+    });
+    Callback<bool()> keep_running = [this] {
+        return !has_failed();
+    };
+    fill_index(elements, keep_running);
+}
+
+void SortedSet::fill_index(std::span<const Scored> elements, Callback<bool()>& keep_running) {
+    Bytes score;
+    const auto element_at = [&](std::size_t index) {
+        score = bytes_of_score(elements[index].score);
+        return Element{.name = index_key(elements[index].member), .value = score};
+    };
+    index_.assign(elements.size(), element_at, keep_running);
+}
+
+void SortedSet::assign(std::span<Scored> elements, Callback<bool()> keep_running) {
+    KVSTORE_ASSERT(size() == 0);
+    sort_scored(elements, keep_running);
+    for (const Scored& element : elements) {
+        if (!keep_running()) {
+            fail();
+            return;
+        }
+        by_score().append(score_key(element), {});
+    }
+    if (has_pages()) {
+        fill_index(elements, keep_running);
+    }
+}
+
+bool SortedSet::is_consistent() {
+    // Equal sums of hashes stand for equal contents, whatever their order.
+    std::uint64_t difference = 0;
+    std::set<Bytes> unindexed;
+    visit({.count = size()}, Direction::kForward, [&](Scored element) {
+        if (!has_pages()) {
+            return unindexed.emplace(element.member).second || fail();
+        }
+        difference += hash64(index_key(element.member), order_of_score(element.score));
+        return true;
+    });
+    index_.visit([&](Element indexed) {
+        const std::optional<Scored> element = decode(indexed.value, indexed.name);
+        difference -= element ? hash64(element->member, order_of_score(element->score)) : 0;
+        return element.has_value();
+    });
+    return !has_failed() && difference == 0;
+}
+
+}  // namespace kvstore::collection

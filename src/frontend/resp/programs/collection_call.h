@@ -1,0 +1,182 @@
+// What the handlers of collections work with. It hides where the pages are.
+//
+// A handler opens all its keys before it writes, and otherwise ignores failures: the collections
+// are empty then, nothing is stored, and its reply is replaced.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <forward_list>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "collection/list.h"
+#include "collection/sorted_set.h"
+#include "collection/table.h"
+#include "frontend/resp/command.h"
+#include "mvcc/programs/workspace.h"
+
+namespace kvstore::resp {
+
+// The permissions that a command needs on a key, and whether the old value counts.
+enum class Use : std::uint8_t { kRead, kWrite, kReadWrite, kReplace };
+
+// One key of a command. An absent key is an empty collection.
+//
+// Lifetime  Usable until its key is written, also through another OpenKey.
+class OpenKey {
+public:
+    OpenKey(Call& call, ByteView key, Use use, const mvcc::Record& record);
+    OpenKey(const OpenKey&) = delete;
+    OpenKey& operator=(const OpenKey&) = delete;
+    ~OpenKey() = default;
+
+    [[nodiscard]] ByteView key() const { return key_; }
+    [[nodiscard]] mvcc::ValueKind kind() const { return kind_; }
+    collection::Collection* operator->() const { return collection_; }
+    // Requires: kind() has that structure.
+    template <typename Structure>
+    [[nodiscard]] Structure& as() {
+        return std::get<Structure>(structure_);
+    }
+
+private:
+    friend class CollectionCall;
+
+    // The pages in memory, for a read outside a program.
+    class ShardPages final : public collection::Pages {
+    public:
+        ShardPages(Call& call, ByteView owner) : call_(call), owner_(owner) {}
+        virtual ~ShardPages() = default;
+
+        std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override;
+        void write(collection::PageAddress /*page*/, ByteView /*node*/) override {}
+        void add(collection::PageAddress /*page*/, ByteView /*node*/) override {}
+        void erase(collection::PageAddress /*page*/) override {}
+        std::uint64_t random() override { return 0; }
+
+    private:
+        Call& call_;
+        ByteView owner_;
+        mvcc::PageCopies copies_;
+    };
+
+    collection::Collection& make_structure(ByteView header, collection::Pages& pages);
+
+    const ByteView key_;
+    const Use use_;
+    const mvcc::ValueKind kind_;
+    bool has_abandoned_pages_ = false;
+    Bytes header_;  // outside a program, where the next lookup ends the record's view
+    std::optional<ShardPages> shard_pages_;
+    std::optional<mvcc::WorkspacePages> workspace_pages_;
+    std::variant<std::monostate, collection::Table, collection::List, collection::SortedSet>
+        structure_;
+    collection::Collection* collection_ = nullptr;
+};
+
+// A reference to an OpenKey whose structure is known.
+template <typename Structure>
+class Open {
+public:
+    explicit Open(OpenKey& key) : key_(&key) {}
+
+    Structure* operator->() const { return &key_->as<Structure>(); }
+    operator OpenKey&() const {
+        return *key_;
+    }  // NOLINT(google-explicit-constructor): the same key
+
+private:
+    OpenKey* key_;
+};
+
+using OpenTable = Open<collection::Table>;
+using OpenList = Open<collection::List>;
+using OpenSortedSet = Open<collection::SortedSet>;
+
+// Lifetime  One run of a handler.
+class CollectionCall {
+public:
+    explicit CollectionCall(Call& call) : call_(call), mark_(call.reply().bytes().size()) {}
+
+    [[nodiscard]] ByteView operator[](std::size_t at) const { return call_[at]; }
+    [[nodiscard]] std::size_t size() const { return call_.size(); }
+    [[nodiscard]] std::string_view name() const { return call_.name(); }
+    [[nodiscard]] ReplyWriter& reply() { return call_.reply(); }
+    void integer(std::uint64_t number) { reply().integer(static_cast<std::int64_t>(number)); }
+    // Replies with this error, unless something has failed before.
+    void fail(std::string_view error);
+    [[nodiscard]] std::uint64_t random();
+    // Nullopt: the argument is no integer, and the error is the reply.
+    [[nodiscard]] std::optional<std::int64_t> integer_at(std::size_t at);
+
+    // A key of any other kind is an error. An absent or replaced key gets the first of `kinds`.
+    // Requires: a read opens the command's keys in their order.
+    OpenKey& open(ByteView key, Use use, std::initializer_list<mvcc::ValueKind> kinds);
+    OpenTable open_hash(ByteView key, Use use) {
+        return OpenTable(open(key, use, {mvcc::ValueKind::kHash}));
+    }
+    OpenTable open_set(ByteView key, Use use) {
+        return OpenTable(open(key, use, {mvcc::ValueKind::kSet}));
+    }
+    OpenList open_list(ByteView key, Use use) {
+        return OpenList(open(key, use, {mvcc::ValueKind::kList}));
+    }
+    OpenSortedSet open_sorted_set(ByteView key, Use use) {
+        return OpenSortedSet(open(key, use, {mvcc::ValueKind::kSortedSet}));
+    }
+    // For a key that the command might not open. Without these permissions it is refused.
+    void require_read_and_write(ByteView key);
+
+    // Whether an element is within the limits. If not, the command is refused.
+    [[nodiscard]] bool check_size(ByteView name, ByteView value = {});
+    // Stores the collection, or deletes its key if it is empty. Only size() may be used afterwards.
+    void store(OpenKey& key, collection::Event event);
+    // Erases `range` and stores the rest, unless the range is empty.
+    // Requires: the collection was not changed before.
+    template <typename Structure>
+    void erase_and_store(Open<Structure> key, collection::Range range, collection::Event event) {
+        if (range.count == key->size() && key->has_pages()) {
+            store_as_empty(key, event);
+        } else if (range.count > 0) {
+            key->erase(range);
+            store(key, event);
+        }
+    }
+    // Empties and stores it in constant time; the shard deletes its pages later.
+    // Requires: the collection was not changed before.
+    void store_as_empty(OpenKey& key, collection::Event event);
+
+    [[nodiscard]] bool is_ok() const;
+    // To be called for each element. `other_bytes` is what the handler holds beside its reply.
+    // Returns: false if it should end.
+    [[nodiscard]] bool keep_running(std::size_t other_bytes = 0);
+
+    // Replaces the reply if anything has failed.
+    Outcome end();
+
+private:
+    [[nodiscard]] bool find_record(ByteView key, Use use, mvcc::Record& record);
+
+    Call& call_;
+    const std::size_t mark_;  // where the reply begins
+    std::optional<OpenKey> first_;
+    std::forward_list<OpenKey> others_;
+    std::size_t open_count_ = 0;
+    std::size_t allowed_bytes_ = 0;
+    bool must_wait_ = false;
+    std::string error_;
+};
+
+using CollectionHandler = void (*)(CollectionCall& call);
+
+// The handler of a row with kFlagProgram.
+Outcome run_on_collections(Call& call, CollectionHandler handler);
+template <CollectionHandler Function>
+Outcome on_collections(Call& call) {
+    return run_on_collections(call, Function);
+}
+
+}  // namespace kvstore::resp
