@@ -225,6 +225,14 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
     return verb == Verb::kList ? without_values(std::move(task)) : std::move(task);
 }
 
+async::Task<Result<Access::Records>> Access::poll(KeyspaceHandle keyspace,
+                                                  std::vector<Bytes> keys,
+                                                  std::size_t values_bytes_max,
+                                                  async::Deadline deadline) {
+    return without_values(reads_.get_many(
+        {.deadline = deadline}, std::move(keyspace), std::move(keys), values_bytes_max));
+}
+
 async::Task<Result<mvcc::ScanPage>> Access::scan(CallContext context,
                                                  KeyspaceHandle keyspace,
                                                  mvcc::ScanRequest request) {

@@ -227,6 +227,12 @@ public:
     async::Task<kv::Confirmation> confirm(const kv::CallContext* context, kv::ShardHandle shard) {
         return reads_.confirm(context, std::move(shard));
     }
+    // A linearizable get_many() without values, permission or audit. The result may only decide when
+    // an authorized command is retried. Requires: no key is that of a page.
+    async::Task<Result<Records>> poll(kv::KeyspaceHandle keyspace,
+                                      std::vector<Bytes> keys,
+                                      std::size_t values_bytes_max,
+                                      async::Deadline deadline);
     async::Task<Result<std::optional<kv::OwnedRecord>>> get(kv::CallContext context,
                                                             kv::KeyspaceHandle keyspace,
                                                             Bytes key,

@@ -149,6 +149,7 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "program-retries-unnumbered",
     "program-reads-unconfirmed",
     "pages-keep-change-tag",
+    "blocked-pop-drops-late-reply",
 };
 static_assert(!kNames.back().empty(), "every planted bug has a name");
 

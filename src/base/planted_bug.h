@@ -171,6 +171,7 @@ enum class PlantedBug : std::uint8_t {
     kProgramRetriesUnnumbered,    // a retried batch gets a new number
     kProgramReadsUnconfirmed,     // a program that only reads skips the barrier
     kPagesKeepChangeTag,          // a write to a page leaves the change tag as it is
+    kBlockedPopDropsLateReply,    // an element that is popped during the timeout is not sent
 
     kCount,
 };

@@ -145,13 +145,29 @@ class ListSessions(ProgramSessions):
         makers = [self.lists] * 4 + [self.sorted_sets] * 3 + [self.ranges] * 2 + [self.name_ranges, self.combinations]
         return self.one_of(*makers)
 
+    def blocking(self) -> Words:
+        """Not for scripts, where Redis 7.0 refuses most of them."""
+        timeout = self.rarely(b"0.001", b"x", b"-1", b"")
+        lists, sets = ([self.key_of(endings) for _ in range(2)] for endings in (LIST_KEYS, SORTED_KEYS))
+        ends = [self.rarely(self.word(b"LEFT", b"RIGHT"), b"UP") for _ in range(2)]
+        return self.pick(
+            [self.word(b"BLPOP", b"BRPOP"), *lists, timeout],
+            [self.word(b"BZPOPMIN", b"BZPOPMAX"), *sets, timeout],
+            [b"BLMOVE", *lists, *ends, timeout],
+            [b"BRPOPLPUSH", *lists, timeout],
+            [b"BLMPOP", timeout, *self.multi_pop(LIST_KEYS, b"LEFT", b"RIGHT")],
+            [b"BZMPOP", timeout, *self.multi_pop(SORTED_KEYS, b"MIN", b"MAX")],
+        )  # fmt: skip
+
     def forwarded(self) -> Words:
         return [b"EVAL", self.chance.choice(FORWARDERS), b"0", *self.ordered()]
 
     # ---- sessions ----
 
     def weights(self) -> dict[Callable[[], Words], int]:
-        return super().weights() | {self.hashes: 2, self.sets: 20, self.scripts: 2, self.ordered: 250}
+        # Redis notices a timeout only every 100 ms, so blocking commands are rare outside MULTI.
+        own = {self.hashes: 2, self.sets: 20, self.scripts: 2, self.ordered: 250, self.blocking: 2}
+        return super().weights() | own
 
     def queued_makers(self) -> list[Callable[[], Words]]:
-        return [*super().queued_makers(), *[self.ordered] * 15]
+        return [*super().queued_makers(), *[self.ordered] * 15, *[self.blocking] * 3]

@@ -40,7 +40,7 @@ READ_BY_TYPE = {
 }
 REPLIES_WITH_SCORES = (
     "zadd zincrby zscore zmscore zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore "
-    "zunion zinter zdiff"
+    "zunion zinter zdiff bzpopmin bzpopmax bzmpop"
 ).split()
 
 

@@ -18,6 +18,12 @@ constexpr char lower(char c) {
     return c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
 }
 
+std::string several_steps_text(std::string_view command) {
+    return "ERR this '" + std::string(command) +
+           "' runs in several steps, so CLIENT REQUEST cannot deduplicate it; nothing was done: "
+           "send it without a request id";
+}
+
 }  // namespace
 
 bool equals_ignoring_case(std::string_view text, std::string_view word) {
@@ -279,6 +285,18 @@ Outcome Call::run_as_program() {
     return session().pipeline().run_program(spec_, arguments_);
 }
 
+Outcome Call::run_as_waiter(const WaitRule& rule) {
+    KVSTORE_ASSERT(!is_in_transaction() && plan_ == nullptr && spec_.has(kFlagBlocks));
+    if (const Status supported = check_programs(); !supported.ok()) {
+        return fail(error_text(supported));
+    }
+    if (spec_.kind == CommandKind::kWrite && session().has_request()) {
+        return fail(several_steps_text(name()));
+    }
+    session().pipeline().run_waiter(spec_, arguments_, rule);
+    return Outcome::kSubmitted;
+}
+
 Outcome Call::await(AwaitedHandler handler, Bytes note) {
     KVSTORE_ASSERT(program_ == nullptr);
     if (plan_ != nullptr) {
@@ -290,9 +308,7 @@ Outcome Call::await(AwaitedHandler handler, Bytes note) {
         return Outcome::kSubmitted;
     }
     if (spec_.kind == CommandKind::kWrite && session().has_request()) {
-        return fail("ERR this '" + std::string(name()) +
-                    "' runs in several steps, so CLIENT REQUEST cannot deduplicate it; nothing was "
-                    "done: send it without a request id");
+        return fail(several_steps_text(name()));
     }
     return session().pipeline().await(spec_, arguments_, handler);
 }

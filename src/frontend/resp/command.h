@@ -25,6 +25,7 @@ class Session;
 class Call;
 class Slot;
 class TransactionStep;
+struct WaitRule;
 struct WritePlan;
 
 // How a handler left its call.
@@ -68,7 +69,8 @@ inline constexpr CommandFlags kFlagProgram = 1U << 23U;
 inline constexpr CommandFlags kFlagWhileSubscribed = 1U << 24U;
 // Gets no trace span, because it only prepares the command after it.
 inline constexpr CommandFlags kFlagNoSpan = 1U << 25U;
-// Waits as long as the client asks, so the latency metrics leave it out.
+// May wait as long as the client asks. It starts when all earlier commands are answered, and the
+// latency metrics leave it out. COMMAND INFO shows it for commands with keys.
 inline constexpr CommandFlags kFlagBlocks = 1U << 26U;
 // Its first argument is the database for the commands after it.
 inline constexpr CommandFlags kFlagSelects = 1U << 27U;
@@ -306,6 +308,8 @@ public:
 
     // Has the shard's leader call the handler again, inside a program.
     Outcome run_as_program();
+    // The same until its reply is not null (internal/blocking/waiter.h). Requires: kFlagBlocks.
+    Outcome run_as_waiter(const WaitRule& rule);
     // Errors: the database or the cluster cannot run programs.
     [[nodiscard]] Status check_programs();
 

@@ -97,6 +97,11 @@ private:
     Protocol protocol_;
 };
 
+// Whether these bytes are one null or null array, in either version.
+[[nodiscard]] inline bool is_null_reply(ByteView reply) {
+    return reply == "*-1\r\n" || reply == "$-1\r\n" || reply == "_\r\n";
+}
+
 // A write's or read's error in Redis' words: "ERR ...", "BUSY ...", "MISCONF ...".
 [[nodiscard]] std::string error_text(const Status& why);
 

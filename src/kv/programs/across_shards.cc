@@ -195,7 +195,7 @@ public:
           writes_(writes),
           runner_(runner),
           keyspace_(std::move(keyspace)),
-          program_(call.program),
+          call_(call),
           context_{.session = call.session, .trace = call.program_trace},
           keys_(call.named_keys()),
           tries_(reader.proposer(), context_.deadline) {}
@@ -215,6 +215,9 @@ public:
 
 private:
     async::Task<Result<Bytes>> attempt() {
+        if (call_.is_withdrawn) {
+            co_return Bytes();
+        }
         std::optional<Hold> hold;
         if (tries_.count() >= kTriesWithoutHold) {
             ask_for_hold(hold.emplace(reader_.proposer(), tries_, context_.deadline));
@@ -231,12 +234,12 @@ private:
         Callback<void(async::Fiber&)> work = [&](async::Fiber& fiber) {
             source.wait_on(fiber);
             workspace.begin_program();
-            runner_.run(program_, workspace, reply);
+            runner_.run(call_.program, workspace, reply);
         };
         co_await async::Fiber::run(std::move(work));
         KVSTORE_CO_TRY_OK(source.failure());
-        if (workspace.is_cancelled()) {
-            co_return reply;
+        if (workspace.is_cancelled() || call_.is_withdrawn) {
+            co_return call_.is_withdrawn ? Bytes() : reply;
         }
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         keys_ = workspace.read_keys();
@@ -302,7 +305,7 @@ private:
     Writes& writes_;
     ProgramRunner& runner_;
     const KeyspaceHandle keyspace_;
-    const Bytes& program_;
+    const ProgramCall& call_;
     const CallContext context_;
     std::vector<Bytes> keys_;  // that the last attempt has read
     bool has_listed_ = false;

@@ -62,17 +62,17 @@ void BatchSender::run_at_turn_end() {
 // A program with a client's request id goes alone.
 void BatchSender::gather() {
     std::vector<Waiting> passed;
-    batch_.clear();
+    std::size_t bytes = 0;
     trace = {};
     while (!waiting_.empty() && sent_.size() < kBatchProgramsMax) {
         const ProgramCall& call = *waiting_.front().call;
         if (senders_across_.contains(call.sender)) {
             passed.push_back(waiting_.front());
         } else if (sent_.empty() ||
-                   (batch_.size() + call.program.size() <= kBatchBytesMax &&
-                    !call.request.is_set() && !sent_.front().call->request.is_set())) {
+                   (bytes + call.program.size() <= kBatchBytesMax && !call.request.is_set() &&
+                    !sent_.front().call->request.is_set())) {
             sent_.push_back(waiting_.front());
-            put_length_prefixed(batch_, call.program);
+            bytes += kVarintBytesMax + call.program.size();
             trace = trace.is_set() ? trace : call.program_trace;
         } else {
             break;
@@ -103,7 +103,12 @@ void BatchSender::choose_control() {
         .request = id_, .fingerprint = ++number_, .is_of_programs = true, .is_numbered = true};
 }
 
+// If an earlier attempt was applied, a retry gets its replies whatever programs it has.
 void BatchSender::send() {
+    batch_.clear();
+    for (const Waiting& sent : sent_) {
+        put_length_prefixed(batch_, sent.call->is_withdrawn ? ByteView() : sent.call->program);
+    }
     const bool is_of_client = control_ && !control_->is_numbered;
     const mvcc::Command command{
         .operations = {{.kind = mvcc::OperationKind::kRun,

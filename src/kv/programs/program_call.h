@@ -38,6 +38,9 @@ public:
     txn::RequestId request;         // as CallContext::request
     std::uint64_t fingerprint = 0;  // of that request and its user
     trace::Context program_trace;
+    // The caller may set it at any time. If the program has not been sent for the last time yet, an
+    // empty one runs in its place, whose reply is empty.
+    bool is_withdrawn = false;
 
 protected:
     ~ProgramCall() = default;

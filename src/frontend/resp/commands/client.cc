@@ -11,6 +11,7 @@
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
+#include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
@@ -180,6 +181,7 @@ std::string flags_of(Session& session) {
     std::string flags;
     flags += session.is_subscribed() ? "P" : "";
     flags += session.transaction().is_open() ? "x" : "";
+    flags += session.is_blocked() ? "b" : "";
     flags += session.allows_stale_reads() ? "r" : "";
     return flags.empty() ? "N" : flags;
 }
@@ -390,6 +392,49 @@ async::Task<Status> kill_everywhere(AwaitedCall* call) {
     co_return Status();
 }
 
+// ---- UNBLOCK ----
+
+// Requires: the arguments were checked. Returns: whether the client was blocked on this core.
+bool unblock_here(Hub& hub, Arguments arguments) {
+    const std::optional<std::uint64_t> id = parse_uint64(arguments[2]);
+    const bool fails = arguments.size() > 3 && equals_ignoring_case(arguments[3], "error");
+    bool was_blocked = false;
+    hub.for_each_session([&](Session& session) {
+        if (session.id() == id && session.is_blocked()) {
+            session.waiter()->stop(fails ? Waiter::Stop::kUnblock : Waiter::Stop::kTimeout);
+            was_blocked = true;
+        }
+    });
+    return was_blocked;
+}
+
+async::Task<Status> unblock_everywhere(AwaitedCall* call) {
+    std::atomic<std::int64_t> count = 0;
+    const auto unblock = [&count, call](Hub& hub) {
+        count += unblock_here(hub, call->arguments()) ? 1 : 0;
+    };
+    co_await call->hub.call_on_all(unblock);
+    call->reply.integer(count);
+    co_return Status();
+}
+
+// CLIENT UNBLOCK id [TIMEOUT|ERROR]
+Outcome client_unblock(Call& call) {
+    if (call.size() > 4) {
+        return call.fail("ERR unknown subcommand or wrong number of arguments for '" +
+                         std::string(call[1]) + "'. Try CLIENT HELP.");
+    }
+    if (call.size() == 4 && !equals_ignoring_case(call[3], "timeout") &&
+        !equals_ignoring_case(call[3], "error")) {
+        return call.fail("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+    }
+    if (!parse_int64(call[2])) {
+        return call.fail(kNotAnInteger);
+    }
+    return call.hub().is_only() ? call.integer(unblock_here(call.hub(), call.arguments()) ? 1 : 0)
+                                : call.await(unblock_everywhere);
+}
+
 // ---- PAUSE and UNPAUSE ----
 
 // Requires: the arguments were checked.
@@ -480,7 +525,8 @@ constexpr auto kClientSubcommands = std::to_array<Subcommand>({
     {"setname", 3, client_setname, "Names this connection"},
     {"trace", 3, client_trace, "Makes the next command or transaction part of a W3C trace",
      Permission::kLogin, kFlagNoMulti},
-    {"unblock", -3, reply_integer<0>, "Compatibility only: always returns 0",
+    {"unblock", -3, client_unblock,
+     "Ends the wait of a blocked client of this node, with a null reply or an error",
      Permission::kOperate},
     {"unpause", 2, set_pause, "Ends a CLIENT PAUSE", Permission::kOperate},
     kHelp,

@@ -25,6 +25,7 @@ constexpr auto kFlagNames = std::to_array<FlagName>({
     {kFlagAdmin, "admin"},
     {kFlagPubsub, "pubsub"},
     {kFlagNoscript, "noscript"},
+    {kFlagBlocks, "blocking"},
     {kFlagLoading, "loading"},
     {kFlagStale, "stale"},
     {kFlagFast, "fast"},
@@ -32,6 +33,10 @@ constexpr auto kFlagNames = std::to_array<FlagName>({
     {kFlagNoMulti, "no_multi"},
     {kFlagAllowBusy, "allow_busy"},
 });
+
+bool shows(const CommandSpec& spec, CommandFlags flag) {
+    return spec.has(flag) && (flag != kFlagBlocks || spec.has(kFlagProgram));
+}
 
 std::vector<std::string_view> categories(const CommandSpec& spec) {
     std::vector<std::string_view> names;
@@ -49,6 +54,9 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         names.emplace_back("@dangerous");
     }
     names.emplace_back(spec.has(kFlagFast) ? "@fast" : "@slow");
+    if (shows(spec, kFlagBlocks)) {
+        names.emplace_back("@blocking");
+    }
     return names;
 }
 
@@ -103,10 +111,10 @@ void reply_info(ReplyWriter& reply, const CommandSpec& spec) {
     reply.integer(spec.arity);
     const bool has_movable_keys = spec.keys.count_at != 0;
     const auto flag_count = static_cast<std::size_t>(std::ranges::count_if(
-        kFlagNames, [&spec](const FlagName& flag) { return spec.has(flag.flag); }));
+        kFlagNames, [&spec](const FlagName& flag) { return shows(spec, flag.flag); }));
     reply.set(flag_count + (has_movable_keys ? 1 : 0));
     for (const FlagName& flag : kFlagNames) {
-        if (spec.has(flag.flag)) {
+        if (shows(spec, flag.flag)) {
             reply.simple(flag.name);
         }
     }

@@ -28,9 +28,11 @@ CommandRows hyperloglog_commands();
 CommandRows hash_commands();
 CommandRows set_commands();
 CommandRows list_commands();
+CommandRows blocking_list_commands();
 CommandRows sorted_set_commands();
 CommandRows sorted_set_range_commands();
 CommandRows sorted_set_combination_commands();
+CommandRows blocking_sorted_set_commands();
 CommandRows scripting_commands();
 CommandRows function_commands();
 CommandRows generic_commands();
@@ -63,9 +65,11 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {hash_commands, "hash", "@hash"},
     {set_commands, "set", "@set"},
     {list_commands, "list", "@list"},
+    {blocking_list_commands, "list", "@list"},
     {sorted_set_commands, "sorted-set", "@sortedset"},
     {sorted_set_range_commands, "sorted-set", "@sortedset"},
     {sorted_set_combination_commands, "sorted-set", "@sortedset"},
+    {blocking_sorted_set_commands, "sorted-set", "@sortedset"},
     {generic_commands, "generic", "@keyspace"},
     {expire_commands, "generic", "@keyspace"},
     {scan_commands, "generic", "@keyspace"},

@@ -66,11 +66,11 @@ void add_server(Hub& hub, const Totals& /*totals*/, Lines& lines) {
     lines.add("config_file", "");
 }
 
-void add_clients(Hub& hub, const Totals& /*totals*/, Lines& lines) {
+void add_clients(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("connected_clients", hub.assembly().connections.value());
     lines.add("cluster_connections", "0");
     lines.add("maxclients", hub.options().connections_max);
-    lines.add("blocked_clients", "0");
+    lines.add("blocked_clients", totals.blocked_clients);
     lines.add("tracking_clients", "0");
 }
 

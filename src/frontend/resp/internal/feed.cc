@@ -41,9 +41,11 @@ async::Task<void> Feed::run(std::shared_ptr<Feed> feed) {
         feed->has_begun_ = feed->has_begun_ || feed->failure_.ok();
         feed->tell_waiters();
         if (feed->watch_ != nullptr) {
+            feed->tell_following();
             feed->failure_ = co_await feed->take_changes();
             feed->position_ = feed->watch_->position();
             feed->watch_.reset();
+            feed->tell_following();
         }
         if (!feed->has_ended_) {
             feed->wake_.reset();
@@ -77,6 +79,12 @@ async::Task<Status> Feed::wait_until_begun(std::shared_ptr<Feed> feed, Monotonic
 void Feed::tell_waiters() {
     attempted_.set();
     attempted_.reset();
+}
+
+void Feed::tell_following() {
+    if (!has_ended_) {
+        listener_.on_following(database_, is_following());
+    }
 }
 
 async::Task<Status> Feed::open() {

@@ -1,4 +1,4 @@
-// The changes of one database, for as long as a core has subscribers to it.
+// The changes of one database, for as long as a core has subscribers, waiters or trackers there.
 #pragma once
 
 #include <cstddef>
@@ -32,7 +32,9 @@ public:
         // Takes the first of `events`, which are the rest of one transaction. May end the feed.
         virtual Progress on_events(unsigned database, std::span<const kv::WatchEvent> events) = 0;
         // History has dropped changes that the feed had not read.
-        virtual void on_gap(unsigned database) = 0;
+        virtual void on_gap(unsigned /*database*/) {}
+        // The value of Feed::is_following() has changed.
+        virtual void on_following(unsigned /*database*/, bool /*is_following*/) {}
 
     protected:
         ~Listener() = default;
@@ -44,6 +46,8 @@ public:
     static async::Task<void> run(std::shared_ptr<Feed> feed);
     // The listener is not called again.
     void end();
+    // Whether a watch is open. It shows every change that was acknowledged after this became true.
+    [[nodiscard]] bool is_following() const { return watch_ != nullptr; }
 
     // Suspends: until the listener will get every change that is acknowledged from now on. Does not
     //           wait for a keyspace without history, or for a feed that has ended.
@@ -56,6 +60,7 @@ private:
     async::Task<Status> take_changes();
     void note_failure();
     void tell_waiters();
+    void tell_following();
 
     access::Access& access_;
     const unsigned database_;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/programs/program_run.h"
 
 namespace kvstore::resp {
@@ -163,6 +164,7 @@ async::Task<void> Hub::stop() {
         co_await stop_programs();
     }
     co_await notifications_.stop();
+    co_await wait_queues_.stop();
     co_await publisher_.stop();
     if (access_.is_home()) {
         co_await stop_serving_broadcasts(this);
@@ -177,7 +179,9 @@ async::Task<void> Hub::stop_programs() {
 }
 
 void Hub::run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) {
-    ProgramRun(*this, workspace, program).run(reply);
+    if (!program.empty()) {  // see kv::ProgramCall::is_withdrawn
+        ProgramRun(*this, workspace, program).run(reply);
+    }
 }
 
 ByteView Hub::likely_key(ByteView program) const {
@@ -429,6 +433,9 @@ void Hub::on_rules_changed() {
         if (session.is_subscribed() && access_.is_guarded()) {
             session.subscriber().close_if_logged_out();
         }
+        if (Waiter* const waiter = session.waiter()) {
+            waiter->wake();  // each attempt is authorized
+        }
     });
 }
 
@@ -560,6 +567,8 @@ void Hub::count_error(std::string_view error, Code cause) {
 }
 
 Totals Hub::totals() {
+    std::size_t blocked_clients = 0;
+    for_each_session([&](Session& session) { blocked_clients += session.is_blocked() ? 1U : 0U; });
     return {.statistics = statistics_,
             .commands_per_second = rate_.per_second(turn_ms()),
             .commands = command_statistics_,
@@ -567,7 +576,8 @@ Totals Hub::totals() {
             .channels = hashes_of(notifications_.index(Topic::kChannel)),
             .patterns = hashes_of(notifications_.index(Topic::kPattern)),
             .shard_channels = hashes_of(notifications_.index(Topic::kShardChannel)),
-            .cached_scripts = scripts_.texts().size()};
+            .cached_scripts = scripts_.texts().size(),
+            .blocked_clients = blocked_clients};
 }
 
 void Hub::reset_statistics() {

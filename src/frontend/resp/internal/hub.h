@@ -23,6 +23,7 @@
 #include "env/timer.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/assembly.h"
+#include "frontend/resp/internal/blocking/wait_queues.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
 #include "frontend/resp/internal/messages/broadcast.h"
@@ -96,6 +97,7 @@ struct Totals {
     std::set<std::size_t> patterns;
     std::set<std::size_t> shard_channels;
     std::size_t cached_scripts = 0;  // on the core that has the most
+    std::size_t blocked_clients = 0;
 
     void add(const Totals& other);
 };
@@ -124,6 +126,7 @@ public:
     [[nodiscard]] env::ClientBudget& budget() { return budget_; }
     [[nodiscard]] Options& options() { return options_; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
+    [[nodiscard]] WaitQueues& wait_queues() { return wait_queues_; }
     [[nodiscard]] Scripts& scripts() { return scripts_; }
     [[nodiscard]] Functions& functions() { return functions_; }
     // Whether the cluster takes commands over several shards, and request ids.
@@ -279,6 +282,7 @@ private:
     Options options_;
     Configuration configuration_;
     Notifications notifications_;
+    WaitQueues wait_queues_{access_};
     Publisher publisher_;
     Delivery delivery_;
     Scripts scripts_{*this};

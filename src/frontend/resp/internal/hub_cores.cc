@@ -27,6 +27,7 @@ void Totals::add(const Totals& other) {
     patterns.insert(other.patterns.begin(), other.patterns.end());
     shard_channels.insert(other.shard_channels.begin(), other.shard_channels.end());
     cached_scripts = std::max(cached_scripts, other.cached_scripts);
+    blocked_clients += other.blocked_clients;
 }
 
 // ---- commands for all cores ----

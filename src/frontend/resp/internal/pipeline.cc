@@ -88,6 +88,9 @@ void Pipeline::push_reply(ByteView reply) {
 }
 
 bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
+    if (spec.has(kFlagBlocks) && !empty()) {
+        return false;
+    }
     if (programs_ > 0 && spec.kind != CommandKind::kInstant && !spec.has(kFlagEndsMulti)) {
         return may_follow_programs(spec) && run_program(spec, arguments) == Outcome::kSubmitted;
     }

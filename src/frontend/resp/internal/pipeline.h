@@ -95,6 +95,8 @@ public:
     [[nodiscard]] bool may_start(const ProgramRoute& route) const;
     // Call::run_as_program(). Requires: the database can run programs.
     Outcome run_program(const CommandSpec& spec, Arguments arguments);
+    // Call::run_as_waiter(). No command starts until it is answered. Requires: empty().
+    void run_waiter(const CommandSpec& spec, Arguments arguments, const WaitRule& rule);
     // To be called right before the slot of a program is finished.
     void on_program_done();
 
@@ -171,7 +173,7 @@ private:
     std::size_t request_bytes_ = 0;
     std::size_t read_bytes_;    // the likely size of the next read that has to wait
     const std::uint16_t lane_;  // of its proposals
-    bool is_awaiting_ = false;  // a coroutine command runs, alone
+    bool is_awaiting_ = false;  // a coroutine or a waiter runs, alone
     bool is_draining_ = false;
 };
 

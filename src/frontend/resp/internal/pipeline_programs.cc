@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/pipeline.h"
 #include "frontend/resp/internal/session.h"
@@ -65,6 +66,15 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
     submit_program(
         slot, route, spec.kind == CommandKind::kWrite ? session_.request() : txn::RequestId());
     return Outcome::kSubmitted;
+}
+
+void Pipeline::run_waiter(const CommandSpec& spec, Arguments arguments, const WaitRule& rule) {
+    KVSTORE_ASSERT(empty());
+    Slot& slot = push_slot(spec, Slot::State::kRunning);
+    is_awaiting_ = true;
+    slot.arguments.assign(arguments);
+    slot.keyspace = session_.keyspace();
+    async::spawn(Waiter::run(&slot, rule));
 }
 
 Outcome Pipeline::propose_program(Slot& slot) {

@@ -98,7 +98,7 @@ std::size_t reply_to_reads(Session& session, Requests requests, const LoadedReco
 // Has the handler fill the next place of the plan. Returns: false if the request must run alone.
 bool plan_write(Session& session, const Request& request, WritePlan& plan) {
     if (!is_on_keys(request) || request.spec->kind != CommandKind::kWrite ||
-        !has_one_key(request)) {
+        !has_one_key(request) || request.spec->has(kFlagProgram)) {
         return false;
     }
     Hub& hub = session.hub();

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
+#include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/runs.h"
 
@@ -88,7 +89,7 @@ void Session::on_input(env::Connection& /*connection*/) {
     if (!can_parse()) {
         is_stalled_ = true;
         unfinished_since_.reset();
-        flow_.update(is_stalled_);
+        update_flow();
         report_memory();
         return;
     }
@@ -107,6 +108,7 @@ void Session::on_input_end(env::Connection& /*connection*/) {
 
 void Session::close_when_idle() {
     has_input_ended_ = true;
+    stop_waiter();
     if (can_parse()) {
         process();
     } else {
@@ -120,15 +122,35 @@ void Session::on_closed(env::Connection& /*connection*/, const Status& reason) {
     }
     account_->close();
     is_closing_ = true;
+    stop_waiter();
     pipeline_.abandon();
     hub_.notifications().unsubscribe_all(*this);
     hub_.remove(*this);
 }
 
 void Session::on_command_done() {
-    flow_.update(is_stalled_);
+    update_flow();
     if (!close_if_over()) {
         wake_when_possible();
+    }
+}
+
+bool Session::is_blocked() const {
+    return waiter_ != nullptr && waiter_->is_blocked();
+}
+
+void Session::on_blocked() {
+    update_flow();
+}
+
+// The input of a blocked client is read on, or the end of its connection would go unnoticed.
+void Session::update_flow() {
+    flow_.update(is_stalled_ && !is_blocked());
+}
+
+void Session::stop_waiter() {
+    if (waiter_ != nullptr) {
+        waiter_->stop(Waiter::Stop::kDisconnect);
     }
 }
 
@@ -142,6 +164,7 @@ void Session::close_after_replies() {
 
 void Session::close_now() {
     is_closing_ = true;
+    stop_waiter();
     connection_.close(env::Connection::CloseMode::kNow);
 }
 
@@ -331,7 +354,7 @@ bool Session::run_alone(const Request& request, std::size_t begin) {
 
 void Session::end_processing(std::size_t taken) {
     note_rest_of_input(taken);
-    flow_.update(is_stalled_);
+    update_flow();
     report_memory();
     if (!is_stalled_ && !is_closing_) {
         if (connection_.input().size() > hub_.options().request_bytes_max) {
@@ -399,6 +422,9 @@ void Session::give_up_request() {
 }
 
 void Session::resume() {
+    if (waiter_ != nullptr) {
+        waiter_->resume();
+    }
     if (can_parse()) {
         process();
     }

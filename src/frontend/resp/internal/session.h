@@ -28,6 +28,7 @@
 namespace kvstore::resp {
 
 class Hub;
+class Waiter;
 struct MovingSession;
 
 // What CLIENT PAUSE holds back.
@@ -69,6 +70,10 @@ public:
     [[nodiscard]] ReadBarrier& barrier() { return barrier_; }
     [[nodiscard]] TransactionQueue& transaction() { return transaction_; }
     [[nodiscard]] Subscriber& subscriber() { return subscriber_; }
+    // Null unless a blocking command is under way.
+    [[nodiscard]] Waiter* waiter() const { return waiter_; }
+    void use_waiter(Waiter* waiter) { waiter_ = waiter; }
+    [[nodiscard]] bool is_blocked() const;
 
     // ---- what its commands run with ----
 
@@ -107,6 +112,8 @@ public:
     void send_error(std::string_view error);
     // For the pipeline, when a command has finished.
     void on_command_done();
+    // For the waiter, when an attempt has found nothing.
+    void on_blocked();
     // Whether the next request may start.
     [[nodiscard]] bool can_parse() const;
     // Continues with stalled input.
@@ -166,6 +173,8 @@ private:
     bool close_if_over();
     void note_rest_of_input(std::size_t taken);
     void wake_when_possible();
+    void update_flow();
+    void stop_waiter();
     void look_up_keyspace();
 
     // A request passes these in this order. A plain one starts at dispatch().
@@ -193,6 +202,7 @@ private:
     ReadBarrier barrier_;
     TransactionQueue transaction_;
     Subscriber subscriber_{*this};
+    Waiter* waiter_ = nullptr;
     ClientInfo client_;
     kv::KeyspaceHandle keyspace_;
     kv::CallContext reads_;  // its session is never null

@@ -89,13 +89,16 @@ bool CollectionCall::find_record(ByteView key, Use use, mvcc::Record& record) {
     return found == storage::Lookup::kFound;
 }
 
-OpenKey& CollectionCall::open(ByteView key, Use use, std::initializer_list<mvcc::ValueKind> kinds) {
+OpenKey& CollectionCall::open(ByteView key,
+                              Use use,
+                              std::initializer_list<mvcc::ValueKind> kinds,
+                              OtherKind other_kind) {
     mvcc::Record record;
     const bool has_old_value =
         !must_wait_ && error_.empty() && find_record(key, use, record) && use != Use::kReplace;
     const bool is_of_other_kind =
         has_old_value && std::ranges::find(kinds, record.kind) == kinds.end();
-    if (is_of_other_kind) {
+    if (is_of_other_kind && other_kind == OtherKind::kIsError) {
         error_ = kWrongType;
     }
     if (!has_old_value || is_of_other_kind) {
@@ -110,6 +113,35 @@ void CollectionCall::require_read_and_write(ByteView key) {
     ProgramRun& program = *call_.program();
     static_cast<void>(program.permits(security::Verb::kRead, key) &&
                       program.permits(security::Verb::kWrite, key));
+}
+
+bool CollectionCall::declare_wait(const std::optional<WaitRule>& rule) {
+    const bool goes_on = is_ok();
+    if (!goes_on || call_.program() != nullptr) {
+        return goes_on;
+    }
+    if (rule) {
+        started_ = call_.run_as_waiter(*rule);
+    } else if (call_.spec().kind == CommandKind::kWrite) {
+        started_ = call_.run_as_program();
+    } else if (call_.must_load_together()) {
+        started_ = Outcome::kMustWait;
+    }
+    return !started_;
+}
+
+bool CollectionCall::is_retry() const {
+    return call_.program() != nullptr && call_.program()->head().is_retry;
+}
+
+OpenKey& CollectionCall::open_waited(ByteView key, Use use, mvcc::ValueKind kind) {
+    return open(key, use, {kind}, is_retry() ? OtherKind::kIsAbsent : OtherKind::kIsError);
+}
+
+void CollectionCall::retry_with(Arguments arguments) {
+    if (call_.program() != nullptr) {
+        call_.program()->retry_with(arguments);
+    }
 }
 
 bool CollectionCall::check_size(ByteView name, ByteView value) {
@@ -184,6 +216,9 @@ bool CollectionCall::keep_running(std::size_t other_bytes) {
 }
 
 Outcome CollectionCall::end() {
+    if (started_) {
+        return *started_;
+    }
     if (is_ok()) {
         return Outcome::kReplied;
     }
@@ -200,13 +235,15 @@ Outcome CollectionCall::end() {
 
 Outcome run_on_collections(Call& call, CollectionHandler handler) {
     if (call.program() == nullptr) {
-        if (call.spec().kind == CommandKind::kWrite) {
+        // declare_wait() does the same for the others.
+        const bool never_waits = !call.spec().has(kFlagBlocks);
+        if (never_waits && call.spec().kind == CommandKind::kWrite) {
             return call.run_as_program();
         }
         if (const Status supported = call.check_programs(); !supported.ok()) {
             return call.fail(error_text(supported));
         }
-        if (call.must_load_together()) {
+        if (never_waits && call.must_load_together()) {
             return Outcome::kMustWait;
         }
     }

@@ -16,6 +16,7 @@
 #include "collection/sorted_set.h"
 #include "collection/table.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/blocking/wait_rule.h"
 #include "mvcc/programs/workspace.h"
 
 namespace kvstore::resp {
@@ -114,7 +115,9 @@ public:
 
     // A key of any other kind is an error. An absent or replaced key gets the first of `kinds`.
     // Requires: a read opens the command's keys in their order.
-    OpenKey& open(ByteView key, Use use, std::initializer_list<mvcc::ValueKind> kinds);
+    OpenKey& open(ByteView key, Use use, std::initializer_list<mvcc::ValueKind> kinds) {
+        return open(key, use, kinds, OtherKind::kIsError);
+    }
     OpenTable open_hash(ByteView key, Use use) {
         return OpenTable(open(key, use, {mvcc::ValueKind::kHash}));
     }
@@ -129,6 +132,20 @@ public:
     }
     // For a key that the command might not open. Without these permissions it is refused.
     void require_read_and_write(ByteView key);
+
+    // ---- for rows with kFlagBlocks ----
+    // Such a handler first runs on the client's core, where it only parses. It then runs as a program
+    // whenever its keys may have changed, until its reply is not null. In MULTI or a script it runs once.
+
+    // To be called before a key is opened. Nullopt: this request does not wait.
+    // Returns: false if the handler must return now.
+    [[nodiscard]] bool declare_wait(const std::optional<WaitRule>& rule);
+    // Whether an earlier attempt has found nothing.
+    [[nodiscard]] bool is_retry() const;
+    // As open(). In a retry, a key of another kind counts as absent.
+    OpenKey& open_waited(ByteView key, Use use, mvcc::ValueKind kind);
+    // Later attempts get these arguments. Requires: it has the same name, size and keys.
+    void retry_with(Arguments arguments);
 
     // Whether an element is within the limits. If not, the command is refused.
     [[nodiscard]] bool check_size(ByteView name, ByteView value = {});
@@ -159,6 +176,11 @@ public:
 
 private:
     [[nodiscard]] bool find_record(ByteView key, Use use, mvcc::Record& record);
+    enum class OtherKind : std::uint8_t { kIsError, kIsAbsent };
+    OpenKey& open(ByteView key,
+                  Use use,
+                  std::initializer_list<mvcc::ValueKind> kinds,
+                  OtherKind other_kind);
 
     Call& call_;
     const std::size_t mark_;  // where the reply begins
@@ -168,6 +190,7 @@ private:
     std::size_t allowed_bytes_ = 0;
     bool must_wait_ = false;
     std::string error_;
+    std::optional<Outcome> started_;  // by declare_wait()
 };
 
 using CollectionHandler = void (*)(CollectionCall& call);

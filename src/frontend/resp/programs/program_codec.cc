@@ -7,6 +7,7 @@ constexpr unsigned kProgramIsResp3 = 1;
 constexpr unsigned kProgramIsTransaction = 2;
 constexpr unsigned kProgramIsInMemory = 4;
 constexpr unsigned kProgramHasRights = 8;
+constexpr unsigned kProgramIsRetry = 16;
 
 }  // namespace
 
@@ -15,6 +16,7 @@ void put_program_head(Bytes& to, const ProgramHead& head) {
     to.push_back(static_cast<char>((head.protocol == Protocol::kResp3 ? kProgramIsResp3 : 0) |
                                    (head.is_transaction ? kProgramIsTransaction : 0) |
                                    (head.is_in_memory ? kProgramIsInMemory : 0) |
+                                   (head.is_retry ? kProgramIsRetry : 0) |
                                    (has_rights ? kProgramHasRights : 0)));
     put_varint(to, head.database);
     if (has_rights) {
@@ -44,11 +46,21 @@ void put_program_command(Bytes& to, Arguments arguments) {
     to.resize(static_cast<std::size_t>(end - to.data()));
 }
 
+std::optional<std::vector<ByteView>> decode_program_command(ByteView bytes) {
+    Decoder from(bytes);
+    std::vector<ByteView> arguments;
+    for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
+        arguments.push_back(from.length_prefixed());
+    }
+    return from.ok() ? std::optional(std::move(arguments)) : std::nullopt;
+}
+
 ProgramReader::ProgramReader(ByteView program) : from_(program) {
     const unsigned flags = from_.fixed<std::uint8_t>();
     head_.protocol = (flags & kProgramIsResp3) != 0 ? Protocol::kResp3 : Protocol::kResp2;
     head_.is_transaction = (flags & kProgramIsTransaction) != 0;
     head_.is_in_memory = (flags & kProgramIsInMemory) != 0;
+    head_.is_retry = (flags & kProgramIsRetry) != 0;
     head_.database = static_cast<unsigned>(from_.varint());
     if ((flags & kProgramHasRights) != 0) {
         head_.key_rights = from_.length_prefixed();

@@ -1,6 +1,7 @@
 // A Redis program and its reply as bytes. Numbers are varints, and texts stand behind their length.
 //
-//     program  flags (1 byte: 1 RESP3, 2 transaction, 4 memory engine, 8 rights follow), database
+//     program  flags (1 byte: 1 RESP3, 2 transaction, 4 memory engine, 8 rights follow,
+//                     16 retry of a blocked command), database
 //              with rights:       those on keys, those on channels
 //              in a transaction:  the number of watched keys, and each with its mod_revision
 //              then each command: the number of its arguments, and each
@@ -27,6 +28,7 @@ struct ProgramHead {
     Protocol protocol = Protocol::kResp2;
     bool is_transaction = false;
     bool is_in_memory = false;  // so the memory limit applies
+    bool is_retry = false;      // of a blocked command
     unsigned database = 0;
     // Both are empty if the caller may do everything.
     ByteView key_rights{};      // access/portable_rights.h
@@ -36,6 +38,9 @@ struct ProgramHead {
 
 void put_program_head(Bytes& to, const ProgramHead& head);
 void put_program_command(Bytes& to, Arguments arguments);
+
+// Nullopt: it is not what put_program_command() writes. The result views `bytes`.
+[[nodiscard]] std::optional<std::vector<ByteView>> decode_program_command(ByteView bytes);
 
 // Views the program, which may be any bytes.
 class ProgramReader {
@@ -70,6 +75,7 @@ enum class ReplyItem : std::uint8_t {
     kUsed = 7,     // as kRefused, for a permitted use that is audited
     kLookups = 8,  // the numbers of hits and of misses
     kScript = 9,   // the SHA-1 of a script that compiles; its offset and length in the program
+    kRetry = 10,   // the command for the next attempts of a waiter, as in a program
 };
 
 // Returns: what end_item() needs. The item's bytes are appended to `to` between the two calls.

@@ -90,7 +90,7 @@ void ProgramRun::run_commands(Bytes& reply) {
             fail("ERR the shard's leader does not know a command of this request");
             return;
         }
-        if (spec->has(kFlagDenyOom) && is_memory_full()) {
+        if (spec->has(kFlagDenyOom) && !head().is_retry && is_memory_full()) {
             fail(std::string(kOutOfMemory));
             return;
         }
@@ -283,6 +283,12 @@ void ProgramRun::publish(bool is_sharded, ByteView channel, ByteView text) {
         fail("ERR the script publishes more than " +
              std::to_string(mvcc::Workspace::kReplyBytesMax) + " bytes; nothing was done");
     }
+}
+
+void ProgramRun::retry_with(Arguments arguments) {
+    const std::size_t begin = begin_item(notes_, ReplyItem::kRetry);
+    put_program_command(notes_, arguments);
+    end_item(notes_, begin);
 }
 
 void ProgramRun::note_script(std::string_view sha, ByteView text) {

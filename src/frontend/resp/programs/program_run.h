@@ -61,6 +61,8 @@ public:
     void publish(bool is_sharded, ByteView channel, ByteView text);
     // The client's node keeps it too. `text` is a part of the program.
     void note_script(std::string_view sha, ByteView text);
+    // The waiter's later attempts use these arguments.
+    void retry_with(Arguments arguments);
 
     // ---- for scripts ----
 

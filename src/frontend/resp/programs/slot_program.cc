@@ -36,13 +36,16 @@ void publish_item(Hub& hub, ByteView item) {
 
 // ---- the way there ----
 
-Status SlotProgram::begin() {
+Status SlotProgram::begin(Attempt which) {
+    is_retry_ = which == Attempt::kRetry;
+    is_withdrawn = false;
     Session& client = *slot_.session;
     const kv::Keyspace& keyspace = *slot_.keyspace;
     ProgramHead head{
         .protocol = slot_.answer.reply.protocol(),
         .is_transaction = slot_.transaction != nullptr,
         .is_in_memory = keyspace.info().options.engine == replication::EngineKind::kMemory,
+        .is_retry = is_retry_,
         .database = client.client().database};
     Bytes key_rights;
     Bytes channel_rights;
@@ -140,6 +143,22 @@ async::Task<void> SlotProgram::read() {
     }
 }
 
+async::Task<Status> SlotProgram::attempt(Attempt which) {
+    async::OneShot<Status> outcome(hub_.env().scheduler);
+    attempt_ = &outcome;
+    Status begun = slot_.keyspace->check_not_dropped();
+    begun = begun.ok() ? begin(which) : begun;
+    if (begun.ok()) {
+        add(slot_.arguments.views());
+        ProgramRoute route{.keyspace = *slot_.keyspace};
+        route.add(*slot_.spec, slot_.arguments.views());
+        submit(route.shard());
+    } else {
+        on_program_failed(begun);
+    }
+    co_return co_await outcome;
+}
+
 // ---- the way back ----
 
 void SlotProgram::end() {
@@ -163,7 +182,7 @@ void SlotProgram::on_program_failed(const Status& why) {
         }
     }
     end();
-    slot_.on_failed(why);
+    attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(why) : slot_.on_failed(why);
 }
 
 void SlotProgram::on_reply(ByteView reply) {
@@ -186,16 +205,20 @@ void SlotProgram::on_reply(ByteView reply) {
         slot_.on_command({});
         return;
     }
-    if (slot_.reply.empty()) {
+    if (slot_.reply.empty() && !is_withdrawn) {
         slot_.answer.reply.status(
             {Code::kCorruption, Effect::kUnknown, "the leader's reply is unreadable"});
     } else if (slot_.spec->kind == CommandKind::kRead && slot_.session != nullptr) {
         slot_.session->pipeline().note_read_size(slot_.reply.size());
     }
-    slot_.finish();
+    attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(Status()) : slot_.finish();
 }
 
 bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
+    // The client has sent one command, however often it is tried.
+    if (is_retry_ && is_null_reply(slot_.reply) && kind != ReplyItem::kRetry) {
+        return false;
+    }
     Decoder from(bytes);
     switch (kind) {
         case ReplyItem::kReply: take_reply(bytes); return false;
@@ -207,6 +230,7 @@ bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
             take_permission_item(kind, bytes);
             return kind == ReplyItem::kRefused;
         case ReplyItem::kMessage: take_message(bytes); return false;
+        case ReplyItem::kRetry: take_retry(bytes); return false;
         case ReplyItem::kLookups:
             hub_.statistics().hits += from.varint();
             hub_.statistics().misses += from.varint();
@@ -252,6 +276,14 @@ void SlotProgram::take_message(ByteView item) {
         }
     }
     publish_item(hub_, item);
+}
+
+void SlotProgram::take_retry(ByteView item) {
+    const std::optional<std::vector<ByteView>> arguments = decode_program_command(item);
+    if (attempt_ != nullptr && arguments && arguments->size() == slot_.arguments.views().size() &&
+        CommandTable::find(arguments->front()) == slot_.spec) {
+        slot_.arguments.assign(*arguments);
+    }
 }
 
 void SlotProgram::take_reply(ByteView reply) {

@@ -1,9 +1,11 @@
 // A slot's command or transaction as a program, on the client's core: from its bytes to its reply.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <vector>
 
+#include "async/sync.h"
 #include "async/task.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/programs/program_codec.h"
@@ -15,12 +17,14 @@ namespace kvstore::resp {
 // Runs on   One core.
 class SlotProgram final : public kv::ProgramCall {
 public:
+    enum class Attempt : std::uint8_t { kFirst, kRetry };
+
     SlotProgram(Hub& hub, Slot& slot) : hub_(hub), slot_(slot) {}
     virtual ~SlotProgram() = default;
 
     // Begins the program, for the slot's keyspace and transaction. Requires: it has a session.
     // Errors: those of access::Authorizer.
-    Status begin();
+    Status begin(Attempt which = Attempt::kFirst);
     void add(Arguments arguments) { put_program_command(program, arguments); }
     // Each of these three finishes the slot, perhaps within the call.
     // `shard` is null if the program needs several. Returns: the lane in which others can follow it.
@@ -28,6 +32,10 @@ public:
     // For a read of collections. It goes to the leader only if this node has no replica.
     async::Task<void> read();
     void on_program_failed(const Status& why) override;
+
+    // Runs the slot's blocking command once, and leaves its reply in the slot without finishing it.
+    // The reply is empty if the attempt was withdrawn in time. Requires: the slot has a session.
+    async::Task<Status> attempt(Attempt which);
 
     // Whether the pipeline counts it.
     bool is_counted = false;
@@ -41,6 +49,7 @@ private:
     void take_permission_item(ReplyItem kind, ByteView bytes);
     void take_message(ByteView item);
     void take_reply(ByteView reply);
+    void take_retry(ByteView item);
     void end();
 
     Hub& hub_;
@@ -48,6 +57,8 @@ private:
     kv::CallContext caller_;         // for the audit log; the connection may close first
     std::size_t next_step_ = 0;      // of the transaction
     std::size_t first_publish_ = 0;  // its first step that is a PUBLISH, or its size
+    async::OneShot<Status>* attempt_ = nullptr;  // gets the outcome instead of the slot
+    bool is_retry_ = false;
 };
 
 // Sends the message of an item of kind kMessage.

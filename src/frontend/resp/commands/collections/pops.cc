@@ -75,7 +75,7 @@ OpenKey* open_first_existing(CollectionCall& call, Range keys, mvcc::ValueKind k
         call.require_read_and_write(call[keys.first + i]);
     }
     for (std::size_t i = 0; i < keys.count && call.keep_running(); ++i) {
-        OpenKey& key = call.open(call[keys.first + i], Use::kReadWrite, {kind});
+        OpenKey& key = call.open_waited(call[keys.first + i], Use::kReadWrite, kind);
         if (key->size() > 0) {
             return &key;
         }
@@ -125,7 +125,7 @@ void multi_pop(CollectionCall& call, const MultiPop& pop) {
 
 // Subscribers get the event of the push first, as from Redis.
 void move_element(CollectionCall& call, End from, End to) {
-    OpenList source = call.open_list(call[1], Use::kReadWrite);
+    OpenList source(call.open_waited(call[1], Use::kReadWrite, mvcc::ValueKind::kList));
     if (source->size() == 0) {
         call.reply().null();
         return;
