@@ -3,6 +3,7 @@
 // The input is a byte for the page size, then length-prefixed parts: the calls (two bytes each), the
 // header, and the pages from number 1 on. An empty part is a missing page.
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -10,9 +11,11 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "collection/consumer_group.h"
 #include "collection/internal/header_codec.h"
 #include "collection/list.h"
 #include "collection/sorted_set.h"
+#include "collection/stream_transfer.h"
 #include "collection/table.h"
 #include "collection/testing/memory_pages.h"
 
@@ -113,6 +116,70 @@ void make_call(SortedSet& set, std::uint8_t kind, std::uint8_t number, bool is_v
     }
 }
 
+void make_call(ConsumerGroup& group, std::uint8_t kind, std::uint8_t number, bool is_valid) {
+    const Bytes name(1, static_cast<char>('a' + (number % 3)));
+    const StreamId id{.ms = number};
+    switch (kind % 8) {
+        case 0:
+        case 1:
+            group.put_consumer({.name = name});
+            group.deliver({.count_max = kind / 32U, .consumer = name},
+                          [](StreamId, StreamFields) { return true; });
+            break;
+        case 2:
+            group.put_consumer({.name = name});
+            group.put_pending({.id = id, .consumer = name});
+            KVSTORE_ASSERT(!is_valid || group.find_pending_from(id, name).value().id == id);
+            break;
+        case 3:
+        case 4:
+            group.erase_pending(id);
+            KVSTORE_ASSERT(!is_valid || !group.find_pending(id));
+            break;
+        case 5: group.erase_consumer(name, [] { return true; }); break;
+        case 6:
+            static_cast<void>(group.lag());
+            static_cast<void>(group.last_pending_id());
+            break;
+        default: kind < 128 ? group.set_position({.last_delivered_id = id}) : group.destroy();
+    }
+}
+
+void make_call(Stream& stream, std::uint8_t kind, std::uint8_t number, bool is_valid) {
+    const StreamId id{.ms = (number / 2U) + 1U};
+    const Bytes name(1, kind % 64 < 48 ? 'g' : 'h');
+    const Range range = range_of(stream, kind, number);
+    if (number % 2 == 0) {
+        std::optional<ConsumerGroup> group = ConsumerGroup::find(stream, name);
+        if (!group) {
+            group = ConsumerGroup::create(stream, name, {});
+        }
+        make_call(*group, kind, number / 2U, is_valid);
+        return;
+    }
+    switch (kind % 6) {
+        case 0:
+        case 1:
+            stream.put(id, std::to_array<ByteView>({"f", Bytes(kind < 128 ? 1 : kind, 'v')}));
+            KVSTORE_ASSERT(!is_valid || stream.range_of(id, id).count == 1);
+            break;
+        case 2: stream.erase(id); break;
+        case 3:
+            stream.trim(stream.round_to_blocks(range.count, {.entries_max = 4, .bytes_max = 64}));
+            break;
+        case 4:
+            stream.visit(stream.range_after(id), Direction::kBackward, [](StreamId, StreamFields) {
+                return true;
+            });
+            break;
+        default: {
+            const Bytes cursor{
+                static_cast<char>(kind / 48U), 1, 'g', 0, static_cast<char>(number), 0};
+            static_cast<void>(scan_items(stream, cursor, [](const StreamItem&) { return true; }));
+        }
+    }
+}
+
 // Returns: the new header.
 template <typename Structure>
 Bytes make_calls(ByteView header, Pages& pages, NodeSizes sizes, Decoder calls, bool is_valid) {
@@ -153,7 +220,9 @@ void fuzz_collection(Decoder input) {
         case Type::kSortedSet:
             after = make_calls<SortedSet>(header, pages, sizes, calls, is_valid);
             break;
-        case Type::kStream: break;
+        case Type::kStream:
+            after = make_calls<Stream>(header, pages, sizes, calls, is_valid);
+            break;
     }
     if (is_valid) {
         KVSTORE_ASSERT(verify(after, pages) == pages.nodes.size() - unused_pages);

@@ -40,6 +40,16 @@ std::string_view event_name(Event event) {
         case Event::kZunionstore: return "zunionstore";
         case Event::kZdiffstore: return "zdiffstore";
         case Event::kZrangestore: return "zrangestore";
+        case Event::kXadd:
+        case Event::kXaddAndXtrim: return "xadd";
+        case Event::kXtrim: return "xtrim";
+        case Event::kXdel: return "xdel";
+        case Event::kXsetid: return "xsetid";
+        case Event::kXgroupCreate: return "xgroup-create";
+        case Event::kXgroupSetid: return "xgroup-setid";
+        case Event::kXgroupDestroy: return "xgroup-destroy";
+        case Event::kXgroupCreateconsumer: return "xgroup-createconsumer";
+        case Event::kXgroupDelconsumer: return "xgroup-delconsumer";
     }
     return {};
 }

@@ -51,6 +51,16 @@ enum class Event : std::uint8_t {
     kZunionstore = 29,
     kZdiffstore = 30,
     kZrangestore = 31,
+    kXadd = 32,
+    kXtrim = 33,
+    kXaddAndXtrim = 34,  // these two in one run, since a capped stream alternates them
+    kXdel = 35,
+    kXsetid = 36,
+    kXgroupCreate = 37,
+    kXgroupSetid = 38,
+    kXgroupDestroy = 39,
+    kXgroupCreateconsumer = 40,
+    kXgroupDelconsumer = 41,
 };
 
 // As Redis names it, such as "hset". Empty for an unknown number.

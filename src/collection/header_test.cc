@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "collection/consumer_group.h"
 #include "collection/internal/header_codec.h"
 #include "collection/list.h"
 #include "collection/sorted_set.h"
@@ -79,6 +80,12 @@ TEST(CollectionHeader, HasTheDocumentedBytes) {
     SortedSet scores({}, pages);
     scores.put({.member = "Ada", .score = 1.5});
     expect_documented(scores.finish(Event::kZadd, /*keeps_events=*/false));
+    Stream stream({}, pages);
+    stream.put({.ms = 300, .sequence = 1}, std::vector<ByteView>{"a", "b"});
+    ConsumerGroup group = ConsumerGroup::create(stream, "g", {});
+    group.put_consumer({.name = "c", .seen_at_ms = 9, .active_at_ms = 9});
+    group.deliver({.consumer = "c", .now_ms = 9}, [](StreamId, StreamFields) { return true; });
+    expect_documented(stream.finish(Event::kNone, /*keeps_events=*/false));
     ASSERT_EQ(pages.nodes.size(), 2U);
     for (const auto& [key, node] : pages.nodes) {
         expect_documented(node);

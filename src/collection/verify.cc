@@ -5,6 +5,7 @@
 #include "collection/internal/hashed_tree.h"
 #include "collection/internal/sort_key.h"
 #include "collection/sorted_set.h"
+#include "collection/stream.h"
 
 namespace kvstore::collection {
 namespace {
@@ -86,7 +87,11 @@ bool verify_tree(Root root, Order order, std::uint64_t seed, PageWalk& walk) {
 
 // What only the type knows: the contents of its entries and fields, and how its trees relate.
 bool verify_type(Type type, ByteView header, Pages& pages) {
-    return type != Type::kSortedSet || SortedSet(header, pages).is_consistent();
+    switch (type) {
+        case Type::kSortedSet: return SortedSet(header, pages).is_consistent();
+        case Type::kStream: return Stream(header, pages).is_consistent();
+        default: return true;
+    }
 }
 
 }  // namespace

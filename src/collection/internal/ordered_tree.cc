@@ -54,6 +54,22 @@ std::optional<ByteView> OrderedTree::find(ByteView key) {
     return place && place->entry ? std::optional(place->entry->value) : std::nullopt;
 }
 
+std::optional<Entry> OrderedTree::find_from(ByteView key) {
+    const std::optional<Place> place = locate(key);
+    const bool is_in_next_leaf = place && place->offset == tree_->leaf().size();
+    if (!place || (is_in_next_leaf && !tree_->next_leaf())) {
+        return std::nullopt;
+    }
+    const std::optional<Entry> entry =
+        entry_at(tree_->leaf(), is_in_next_leaf ? kFirstEntry : place->offset);
+    // A walk over damaged pages must still advance.
+    if (!entry || entry->key < key) {
+        tree_->fail();
+        return std::nullopt;
+    }
+    return entry;
+}
+
 std::uint64_t OrderedTree::count_below(ByteView key) {
     const std::optional<Place> place = locate(key);
     const std::uint64_t count = place ? tree_->rank_of_leaf() + place->index : 0;

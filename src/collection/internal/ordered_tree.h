@@ -21,6 +21,8 @@ public:
 
     // The view lasts until the tree is used again.
     [[nodiscard]] std::optional<ByteView> find(ByteView key);
+    // The first entry whose key is not smaller. Its views last as above.
+    [[nodiscard]] std::optional<Entry> find_from(ByteView key);
     // The number of smaller keys, which is the rank of `key` if it is there.
     [[nodiscard]] std::uint64_t count_below(ByteView key);
 
