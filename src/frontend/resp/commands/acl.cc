@@ -204,19 +204,20 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
     step.arguments.assign(arguments);
     const security::Rights rights(policy->grants_of(user->second));
     const security::KeyRights& keys = rights.in(call->keyspace->info().name);
-    // Plans the command as a transaction does, without running it.
+    // Plans the command as a transaction does, without running it. A program has no such plan.
     mvcc::Command command;
-    if (step.spec->kind == CommandKind::kWrite && !step.spec->has(kFlagEndsMulti)) {
+    const bool has_plan = step.spec->kind == CommandKind::kWrite && !step.spec->has(kFlagProgram);
+    if (has_plan && !step.spec->has(kFlagEndsMulti)) {
         step.command = &command;
         step.run(*call->session(), Protocol::kResp2, /*errors=*/nullptr);
     }
     const auto lack = access::find_lack(keys, command);
     std::optional<security::Verb> lacked = lack ? std::optional(lack->verb) : std::nullopt;
     const KeyPositions positions(*step.spec, arguments);
-    for (std::size_t i = 0; step.spec->kind != CommandKind::kWrite && i < positions.count(); ++i) {
-        lacked = keys.of(step.spec->read_verb()).contains(arguments[positions.at(i)])
-                     ? lacked
-                     : step.spec->read_verb();
+    const security::Verb verb =
+        step.spec->has(kFlagWrite) ? security::Verb::kWrite : step.spec->read_verb();
+    for (std::size_t i = 0; !has_plan && i < positions.count(); ++i) {
+        lacked = keys.of(verb).contains(arguments[positions.at(i)]) ? lacked : verb;
     }
     const security::KeySet& listed = keys.of(security::Verb::kList);
     if (step.spec->kind == CommandKind::kInstant && step.spec->has(kFlagReadonly)) {
