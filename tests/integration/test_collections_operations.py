@@ -1,6 +1,7 @@
 """Collections, small and paged, under backup, undo, erasure, encryption and a small memory budget."""
 
 # mypy: allow-untyped-calls
+import dataclasses
 import itertools
 import json
 import unittest
@@ -13,6 +14,14 @@ from test_erasure import FLAGS, PERSON, PRIVATE, files_with
 from test_undo import moment
 
 Contents = dict[bytes, Any]
+
+
+@dataclasses.dataclass
+class Stream:
+    """All entries that were ever added are pending in the group g."""
+
+    values: list[bytes]
+    added_count: int
 
 
 def fields(count: int, value: bytes = b"v") -> dict[bytes, bytes]:
@@ -28,6 +37,8 @@ def samples(prefix: bytes, value: bytes = b"v") -> Contents:
         prefix + b"paged-set": set(fields(2000, value).values()),
         prefix + b"paged-list": list(fields(500, value).values()),
         prefix + b"paged-zset": tuple(fields(500, value).values()),  # in the order of the scores
+        prefix + b"paged-stream": Stream(list(fields(100, value).values()), 100),
+        prefix + b"empty-stream": Stream([], 100),
         prefix + b"string": value,
     }
 
@@ -38,6 +49,12 @@ def write(node: Server, contents: Contents, database: int = 0) -> None:
         for key, value in contents.items():
             if isinstance(value, bytes):
                 client("SET", key, value)
+                continue
+            if isinstance(value, Stream):
+                client.pipeline([("XADD", key, "*", "f", one) for one in value.values or [b""] * value.added_count])
+                client("XGROUP", "CREATE", key, "g", 0)
+                client("XREADGROUP", "GROUP", "g", "c", "STREAMS", key, ">")
+                client("XTRIM", key, "MAXLEN", len(value.values))
                 continue
             command = {dict: "HSET", set: "SADD", list: "RPUSH", tuple: "ZADD"}[type(value)]
             pairs = value.items() if command == "HSET" else enumerate(value)
@@ -57,6 +74,9 @@ def read(node: Server, database: int = 0) -> Contents:
                 contents[key] = dict(zip(words[::2], words[1::2], strict=True))
             elif kind == "list":
                 contents[key] = client("LRANGE", key, 0, -1)
+            elif kind == "stream":
+                values = [words[1] for _id, words in client("XRANGE", key, "-", "+")]
+                contents[key] = Stream(values, len(client("XPENDING", key, "g", "-", "+", 1000, "c")))
             elif kind == "zset":
                 contents[key] = tuple(client("ZRANGE", key, 0, -1))
             else:
@@ -93,12 +113,12 @@ class Backups(CollectionsCase):
             client("SADD", "z:paged-set", "later")
         self.wait_archived(old)
         self.cli(old, "backup", "verify")
-        self.assertEqual(self.status(old)["jobs"][0]["keys"], 13)
+        self.assertEqual(self.status(old)["jobs"][0]["keys"], 17)
         new = self.node("new").start()
         restore = ("backup", "restore", "--from", self.place, "--keyspace", "redis/1")
 
-        self.assertIn("14 keys", self.cli(new, *restore, "--to-time", before))
-        self.assertIn("6 keys", self.cli(new, *restore, "--prefix", "a:", "--as", "redis/2"))
+        self.assertIn("18 keys", self.cli(new, *restore, "--to-time", before))
+        self.assertIn("8 keys", self.cli(new, *restore, "--prefix", "a:", "--as", "redis/2"))
 
         self.assert_holds(new, in_base | in_changes, 1)
         del in_base[b"a:paged-hash"]
@@ -122,9 +142,9 @@ class Undo(CollectionsCase):
         write(nodes[0], {b"i:string": fields(500), b"z:paged-hash": {b"field7": b"wrong"}}, 1)
         undo = ("undo", "--keyspace", "redis/1", "--all", "--to", before, "--until", moment(0.6))
 
-        self.assertIn("11 keys back, 0 removed, 0 changed", self.cli(nodes[1], *undo, "--dry-run"))
+        self.assertIn("13 keys back, 0 removed, 0 changed", self.cli(nodes[1], *undo, "--dry-run"))
         self.assertEqual(client("EXISTS", "a:paged-hash"), 0)
-        self.assertIn("11 keys back, 0 removed, 0 changed", self.cli(nodes[2], *undo))
+        self.assertIn("13 keys back, 0 removed, 0 changed", self.cli(nodes[2], *undo))
 
         self.assert_holds(nodes[0], saved, 1)
         self.assertGreater(client("TTL", "a:paged-hash"), 4000)
@@ -154,7 +174,7 @@ class Erasure(CollectionsCase):
         self.assertEqual(node.http("POST", "/v1/admin/save").status, 200)
         self.assertTrue(files_with(node, PRIVATE))
 
-        self.assertIn("7 keys", self.cli(node, "erase", "--prefix", PERSON))
+        self.assertIn("9 keys", self.cli(node, "erase", "--prefix", PERSON))
 
         self.assertEqual(files_with(node, PRIVATE), [])
         self.assert_holds(node, others)

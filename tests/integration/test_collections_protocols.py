@@ -197,6 +197,8 @@ class Collections(GrpcTestCase):
             if kind == "hash":
                 words = redis("HGETALL", key)
                 return dict(zip(words[::2], words[1::2], strict=True))
+            if kind == "stream":
+                return redis("XINFO", "STREAM", key, "FULL", "COUNT", 0)
             if kind in ("list", "zset"):
                 return redis("LRANGE", key, 0, -1) if kind == "list" else redis("ZRANGE", key, 0, -1, "WITHSCORES")
             return set(redis("SMEMBERS", key)) if kind == "set" else redis("GET", key)
@@ -208,6 +210,10 @@ class Collections(GrpcTestCase):
         self.redis("HSET", "wide", "", "", *(word for i in range(3) for word in (i, bytes([i]) * MEBIBYTE)))
         self.redis("RPUSH", "list", "", b"\xff", *range(2500))
         self.redis("ZADD", "zset", "-inf", b"\xff", *(word for i in range(2500) for word in (repr(i / 7), i)))
+        self.redis.pipeline([("XADD", "stream", "*", b"\xff", i) for i in range(1200)])
+        for key in ("stream", "empty stream"):
+            self.redis("XGROUP", "CREATE", key, b"\xfe", 0, "MKSTREAM")
+            self.redis("XREADGROUP", "GROUP", b"\xfe", "ada", "COUNT", 900, "STREAMS", key, ">")
         self.redis("EXPIRE", "h", 100_000)
         self.redis("EXPIRE", "s", 100_000)
         target = self.session(1)

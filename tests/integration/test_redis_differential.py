@@ -21,6 +21,8 @@ from cluster_support import ClusterTestCase, free_ports
 from redis_list_sessions import ListSessions
 from redis_program_sessions import FORWARDERS, ProgramSessions
 from redis_sessions import DATABASES, SHARDS, Sessions
+from redis_stream_replies import same_pending_entries, same_stream_facts
+from redis_stream_sessions import StreamSessions
 from redis_string_sessions import LIBRARIES, StringSessions
 from support import encode_command
 from waiting import WaitTimeout, wait_until
@@ -37,6 +39,7 @@ READ_BY_TYPE = {
     b"set": ("SMEMBERS",),
     b"list": ("LRANGE", 0, -1),
     b"zset": ("ZRANGE", 0, -1, "WITHSCORES"),
+    b"stream": ("XRANGE", "-", "+"),
 }
 REPLIES_WITH_SCORES = (
     "zadd zincrby zscore zmscore zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore "
@@ -195,6 +198,9 @@ UNLIKE = {
     "zrandmember": (same_length, "chance"),
     "zscan": (same_cursor_and_scores, "a scan has no order"),
     **dict.fromkeys(REPLIES_WITH_SCORES, (same_scores, "scores have the fewest digits, as from Redis 7.2")),
+    "xpending": (same_pending_entries, "the servers run a command at different moments"),
+    "xinfo": (same_stream_facts, "it has times, and the fields of Redis 7.2"),
+    "xgroup createconsumer": (same_type, "a read without entries creates the consumer, as in Redis 7.2"),
     "slowlog len": (same_type, "how slow a command was is chance, and single commands are not timed here"),
     "info": (same_type, "the servers have different things to say"),
     "command count": (same_type, "Redis has more commands"),
@@ -425,7 +431,7 @@ class RedisDifferential(DifferentialCase):
         # Each command that there is stands in sessions, or in a table here.
         names = {words[1][0][1].decode() for words in self.connect(node.resp_port).ask("COMMAND")[1]}
         kinds = [Sessions(random.Random(1)), ProgramSessions(random.Random(1)), ListSessions(random.Random(1))]
-        kinds.append(StringSessions(random.Random(1)))
+        kinds += [StringSessions(random.Random(1)), StreamSessions(random.Random(1))]
         turns = (turn for sessions in kinds for _ in range(500) for turn in sessions.session())
         asked = {words[0].decode().lower() for turn in turns for words in turn.commands}
         self.assertEqual(names - asked - set(NOT_ASKED), set())
@@ -449,6 +455,9 @@ class ProgramsDifferential(DifferentialCase):
 
     def test_lists_and_sorted_sets_in_several_shards(self):
         self.compare([self.started("--default-engine", "memory")], len(SHARDS), COMMANDS, ListSessions)
+
+    def test_streams_in_several_shards(self):
+        self.compare([self.started("--default-engine", "memory")], len(SHARDS), COMMANDS, StreamSessions)
 
 
 class StringsDifferential(DifferentialCase):

@@ -40,6 +40,7 @@ PROGRAM_FILES = ["unit/type/hash", "unit/type/set", "unit/pubsub", "unit/pubsubs
 PROGRAM_FILES += ["unit/bitops", "unit/bitfield", "unit/hyperloglog", "unit/functions"]
 # Only the long runs have time for these.
 LIST_FILES = ["unit/type/list", "unit/type/list-2", "unit/type/list-3", "unit/type/zset"]
+STREAM_FILES = ["unit/type/stream", "unit/type/stream-cgroups"]
 SLOW_TESTS = ["SCAN regression test for issue #4906", "SDIFF fuzzing"]
 SLOW_TESTS += [
     "BITPOS/BITCOUNT fuzzy testing using SETBIT",
@@ -51,6 +52,11 @@ SLOW_TESTS += [
 EDITS = [
     # The first block needs only one server.
     ("unit/pubsubshard", '"pubsubshard external:skip"', '"pubsubshard"'),
+]
+# These remove the stream without waiting until the client is blocked. Here the removal could come first.
+EDITS += [
+    ("unit/type/stream-cgroups", f'">"\n        r {words}\n', f'">"\nwait_for_blocked_client\nr {words}\n')
+    for words in ("DEL mystream", "SET mystream val1", "MULTI", "FLUSHALL")
 ]
 SPLITS = "b,foo,key2,mykey1,mykey2,myset2,set2,set4,y,z"
 TAGS = (

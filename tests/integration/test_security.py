@@ -214,6 +214,7 @@ class Logins(SecurityTestCase):
             root("ACL", "SETUSER", "bob", "<two")
             self.assertRaises(redis.exceptions.AuthenticationError, bob.get, "a")
         self.assertEqual(root("ACL", "DRYRUN", "bob", "SET", "c", "v"), "OK")
+        self.assertEqual(root("ACL", "DRYRUN", "bob", "XADD", "c", "*", "f", "v"), "OK")
         self.assertIn(b"'read'", root("ACL", "DRYRUN", "bob", "SET", "c", "v", "GET"))
         self.assertIn(b"bob", root("ACL", "LOG", 1)[0])
         for rules, words in (

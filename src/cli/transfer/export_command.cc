@@ -77,24 +77,26 @@ private:
                 break;
             }
             KVSTORE_CO_TRY_OK(page.status());
-            add_elements(*row, *page, parse_uint64(cursor).value_or(0));
+            add_elements(*row, *page, cursor);
             KVSTORE_CO_TRY_OK(flush());
             cursor = bytes_of(*page, "cursor").value_or("0");
         } while (cursor != "0");
         co_return Status();
     }
 
-    void add_elements(const json::object& row, const json::object& page, std::uint64_t cursor) {
+    void add_elements(const json::object& row,
+                      const json::object& page,
+                      const std::string& cursor) {
         if (items_of(page, "items").empty()) {
             return;
         }
         json::object line;
         copy_members(row, {"key", "key_base64"}, line);
         line["value_type"] = bytes_of(page, "type").value_or("");
-        if (cursor != 0) {
+        if (cursor != "0") {
             line["continues"] = true;
             if (line["value_type"] == "list") {
-                line["offset"] = cursor;
+                line["offset"] = parse_uint64(cursor).value_or(0);
             }
         } else {
             copy_members(row, {"ttl_seconds"}, line);

@@ -71,7 +71,8 @@ bool is_of_etcd(const json::object& record) {
 bool is_of_collection(const json::object& record) {
     const json::value* const type = record.if_contains("value_type");
     return type != nullptr &&
-           (*type == "hash" || *type == "set" || *type == "list" || *type == "zset") &&
+           (*type == "hash" || *type == "set" || *type == "list" || *type == "zset" ||
+            *type == "stream") &&
            bytes_of(record, "value").value_or("").empty();
 }
 

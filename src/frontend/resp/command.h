@@ -106,14 +106,23 @@ enum class Permission : std::uint8_t {
 
 using Handler = Outcome (*)(Call& call);
 
+// Consecutive arguments that are keys.
+struct KeyRun {
+    std::size_t first = 0;
+    std::size_t count = 0;
+};
+
 // The positions of a command's keys among its arguments. The name is at 0.
 struct KeySpec {
     int first = 0;  // 0: it has no keys at fixed places
     int last = 0;   // counts from the end if negative
     int step = 0;
     int count_at = 0;  // if not 0: this argument is the number of further keys, which follow it
+    KeyRun (*find)(Arguments arguments) = nullptr;  // instead of `count_at`: finds further keys
 
-    [[nodiscard]] constexpr bool has_any() const { return first != 0 || count_at != 0; }
+    // Whether the places of some keys depend on other arguments.
+    [[nodiscard]] constexpr bool are_movable() const { return count_at != 0 || find != nullptr; }
+    [[nodiscard]] constexpr bool has_any() const { return first != 0 || are_movable(); }
 };
 
 // One of several commands under a name, chosen by the first argument.
@@ -123,7 +132,7 @@ struct Subcommand {
     Handler handler = nullptr;
     std::string_view summary;
     std::optional<Permission> permission{};  // nullopt: that of the command
-    CommandFlags flags = 0;                  // 0 or kFlagNoMulti
+    CommandFlags flags = 0;                  // only kFlagNoMulti and kFlagDenyOom
 };
 
 // The row of one command.

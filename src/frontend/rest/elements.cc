@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "frontend/rest/internal/answer.h"
 #include "frontend/rest/internal/keys.h"
+#include "frontend/rest/internal/stream_items.h"
 #include "frontend/rest/service.h"
 
 namespace kvstore::rest {
@@ -31,6 +32,7 @@ constexpr auto kItemForms = std::to_array<ItemForm>({
     {.kind = mvcc::ValueKind::kSet, .has_name = true, .value = ""},
     {.kind = mvcc::ValueKind::kList, .has_name = false, .value = "value"},
     {.kind = mvcc::ValueKind::kSortedSet, .has_name = true, .value = "score"},
+    {.kind = mvcc::ValueKind::kStream, .has_name = false, .value = ""},  // see stream_items.h
 });
 
 // Null: there is none for this type.
@@ -40,9 +42,14 @@ const ItemForm* find_item_form(std::string_view type) {
     return found != kItemForms.end() ? found : nullptr;
 }
 
-Result<kv::OwnedElement> read_element(const json::value& item, const ItemForm& form) {
+Status add_item(const json::value& item, const ItemForm& form, kv::ElementWrite& write) {
     if (!item.is_object()) {
         return invalid("must be an object");
+    }
+    if (form.kind == mvcc::ValueKind::kStream) {
+        KVSTORE_TRY(collection::StreamItem parsed, read_stream_item(item.as_object()));
+        write.stream_items.push_back(std::move(parsed));
+        return {};
     }
     kv::OwnedElement element;
     for (const std::string_view member : {"name", "value", "score"}) {
@@ -56,7 +63,8 @@ Result<kv::OwnedElement> read_element(const json::value& item, const ItemForm& f
             (is_name ? element.name : element.value) = *std::move(bytes);
         }
     }
-    return element;
+    write.elements.push_back(std::move(element));
+    return {};
 }
 
 Result<kv::ElementWrite> read_element_write(const http::Request& request,
@@ -68,7 +76,7 @@ Result<kv::ElementWrite> read_element_write(const http::Request& request,
     KVSTORE_TRY(const auto type, http::bytes_member(body, "type"));
     const ItemForm* const form = find_item_form(type.value_or(Bytes()));
     if (form == nullptr) {
-        return invalid("'type' must be hash, set, list or zset");
+        return invalid("'type' must be hash, set, list, zset or stream");
     }
     write.kind = form->kind;
     KVSTORE_TRY(const auto offset, http::number_member(body, "offset", 0, INT64_MAX));
@@ -84,13 +92,10 @@ Result<kv::ElementWrite> read_element_write(const http::Request& request,
     // The size of the body bounds their number.
     KVSTORE_TRY(const json::array* const items,
                 http::array_member(body, "items", std::numeric_limits<std::size_t>::max()));
-    for (const json::value& item : *items) {
-        auto element = read_element(item, *form);
-        if (!element.ok()) {
-            return element.status().with_context("items[" + std::to_string(write.elements.size()) +
-                                                 "]");
+    for (std::size_t i = 0; i < items->size(); ++i) {
+        if (const Status added = add_item((*items)[i], *form, write); !added.ok()) {
+            return added.with_context("items[" + std::to_string(i) + "]");
         }
-        write.elements.push_back(*std::move(element));
     }
     return write;
 }
@@ -106,7 +111,8 @@ RestService::Reply write_elements_of(access::Access* access,
     if (!is_done) {
         co_return key_not_found(write.key);
     }
-    co_return json_response(200, json::object{{"written", write.elements.size()}});
+    co_return json_response(
+        200, json::object{{"written", write.elements.size() + write.stream_items.size()}});
 }
 
 json::object elements_body(const kv::ElementPage& page) {
@@ -123,8 +129,11 @@ json::object elements_body(const kv::ElementPage& page) {
             http::put_bytes(item, form->value, element.value);
         }
     }
-    if (page.cursor != 0) {
-        body["cursor"] = std::to_string(page.cursor);  // too large for a number of JavaScript
+    for (const collection::StreamItem& item : page.stream_items) {
+        items.push_back(stream_item_body(item));
+    }
+    if (!page.cursor.empty()) {
+        body["cursor"] = page.cursor;
     }
     return body;
 }
@@ -134,9 +143,8 @@ json::object elements_body(const kv::ElementPage& page) {
 RestService::Reply RestService::get_elements(http::Request request, kv::CallContext context) {
     kv::ElementScan scan;
     KVSTORE_CO_TRY(scan.key, rest_of_path(request, kElementsPrefix));
-    KVSTORE_CO_TRY(const auto cursor, number_parameter(request, "cursor", 0, INT64_MAX));
     KVSTORE_CO_TRY(const auto limit, number_parameter(request, "limit", 1, kPageElementsMax));
-    scan.cursor = cursor.value_or(0);
+    scan.cursor = request.parameter("cursor").value_or("");
     scan.limit = limit.value_or(scan.limit);
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace, keyspace_of(request));
     KVSTORE_CO_TRY(const auto page,

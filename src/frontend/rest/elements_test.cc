@@ -87,6 +87,44 @@ TEST_F(RestCollections, ScoresAreNumbersInStrings) {
     EXPECT_EQ(boost::json::serialize(get("/v1/elements/z").at("items")), items);
 }
 
+TEST_F(RestCollections, AStreamIsWrittenAndReadWithItsGroups) {
+    const std::string items = R"([
+        {"kind":"entry","id":"1-0","fields":[{"name":"f","value_base64":"/w=="}]},
+        {"kind":"info","last_id":"5-0","max_deleted_id":"2-0","entries_added":3},
+        {"kind":"group","group":"g","last_delivered_id":"2-0","entries_read":2},
+        {"kind":"consumer","group":"g","consumer":"c","seen_at_ms":8},
+        {"kind":"pending","group":"g","consumer":"c","id":"2-0","delivered_at_ms":7,"delivery_count":1}])";
+    const std::string body = R"({"type":"stream","items":)" + items + "}";
+    ASSERT_EQ(put("/v1/elements/s", body).status, 200);
+    ASSERT_EQ(post("/v1/elements/s", body).status, 200);
+
+    boost::json::array read;
+    std::string cursor = "0";
+    do {
+        const testing::Answer page = get("/v1/elements/s?limit=1&cursor=" + cursor);
+        ASSERT_EQ(page.status, 200) << page.body;
+        read.push_back(page.at("items").at(0));
+        cursor = page.has("cursor") ? page.text("cursor") : "0";
+    } while (cursor != "0");
+    EXPECT_EQ(read, http::parse_json(items).value());
+}
+
+TEST_F(RestCollections, ABadItemOfAStreamOrABadCursorIsRefused) {
+    for (const std::string item :
+         {R"({"name":"a"})",
+          R"({"kind":"entry","id":"x","fields":[{"name":"f","value":"v"}]})",
+          R"({"kind":"entry","id":"1-0","fields":[1]})",
+          R"({"kind":"entry","id":"1-0","fields":[]})",
+          R"({"kind":"consumer","group":"none","consumer":"c","seen_at_ms":1})"}) {
+        const testing::Answer answer =
+            put("/v1/elements/h", R"({"type":"stream","items":[)" + item + "]}");
+        EXPECT_EQ(answer.status, 400) << item;
+        EXPECT_NE(answer.body.find("items[0]"), std::string::npos) << answer.body;
+    }
+    EXPECT_EQ(get("/v1/elements/h?cursor=x").status, 400);
+    EXPECT_EQ(get("/v1/elements/h").number("length"), kFieldCount);
+}
+
 TEST_F(RestCollections, AreListedAsSummariesWithoutTheirPages) {
     const boost::json::value keys = get("/v1/keys").at("keys");
     ASSERT_EQ(keys.as_array().size(), 1U);

@@ -1,14 +1,18 @@
 #include "kv/programs/element_programs.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/clean_text.h"
+#include "base/parse.h"
+#include "collection/element_size.h"
 #include "collection/list.h"
 #include "collection/sorted_set.h"
+#include "collection/stream_transfer.h"
 #include "collection/table.h"
 #include "kv/programs/across_shards.h"
 #include "kv/programs/view_source.h"
@@ -66,7 +70,8 @@ struct PageFiller {
         page.elements.push_back({.name = Bytes(name), .value = Bytes(value)});
     }
     [[nodiscard]] bool has_room() const {
-        return page.elements.size() < scan.limit && bytes < scan.bytes_max;
+        return page.elements.size() + page.stream_items.size() < scan.limit &&
+               bytes < scan.bytes_max;
     }
     void operator()(collection::Element element) { add(element.name, element.value); }
     void operator()(collection::Scored element) {
@@ -74,19 +79,21 @@ struct PageFiller {
         add(element.member, mvcc::format_double(element.score, room));
     }
 
-    // These two return false if the collection has failed.
+    // These return false if the collection has failed.
     template <typename Structure>
     bool fill(Structure collection) {
         page.length = collection.size();
+        std::uint64_t cursor = numeric_cursor();
         // One at a time, since any element may fill the page.
         do {
-            page.cursor = collection.scan(page.cursor, /*count=*/1, std::ref(*this));
-        } while (page.cursor != 0 && has_room());
+            cursor = collection.scan(cursor, /*count=*/1, std::ref(*this));
+        } while (cursor != 0 && has_room());
+        page.cursor = cursor != 0 ? std::to_string(cursor) : "";
         return !collection.has_failed();
     }
     bool fill(collection::List list) {
         page.length = list.size();
-        const std::uint64_t first = std::min(page.cursor, page.length);
+        const std::uint64_t first = std::min(numeric_cursor(), page.length);
         list.visit({.first = first, .count = page.length - first},
                    collection::Direction::kForward,
                    [this](ByteView element) {
@@ -94,13 +101,33 @@ struct PageFiller {
                        return has_room();
                    });
         const std::uint64_t next = first + page.elements.size();
-        page.cursor = next < page.length ? next : 0;
+        page.cursor = next < page.length ? std::to_string(next) : "";
         return !list.has_failed();
+    }
+    bool fill(collection::Stream stream) {
+        page.length = stream.size();
+        const std::optional<Bytes> cursor = base64_decode(scan.cursor == "0" ? "" : scan.cursor);
+        const std::optional<Bytes> next =
+            scan_items(stream, cursor.value_or(""), [this](collection::StreamItem item) {
+                bytes += size_of(item);
+                page.stream_items.push_back(std::move(item));
+                return has_room();
+            });
+        has_valid_cursor = cursor && next;
+        page.cursor = base64url_encode(next.value_or(""));
+        return !stream.has_failed();
+    }
+    std::uint64_t numeric_cursor() {
+        const std::optional<std::int64_t> cursor =
+            scan.cursor.empty() ? 0 : parse_int64(scan.cursor);
+        has_valid_cursor = cursor && *cursor >= 0;
+        return has_valid_cursor ? static_cast<std::uint64_t>(*cursor) : 0;
     }
 
     const ElementScan& scan;
-    ElementPage page;
+    ElementPage page{};
     std::size_t bytes = 0;
+    bool has_valid_cursor = true;
 };
 
 FoundElements scan_in(mvcc::Workspace& workspace, const ElementScan& scan) {
@@ -114,20 +141,23 @@ FoundElements scan_in(mvcc::Workspace& workspace, const ElementScan& scan) {
     }
     const Bytes header(record->value);
     mvcc::WorkspacePages pages(workspace, scan.key);
-    PageFiller filler{.scan = scan,
-                      .page = {.kind = record->kind, .elements = {}, .cursor = scan.cursor}};
+    PageFiller filler{.scan = scan};
+    filler.page.kind = record->kind;
     bool is_read = false;
     switch (record->kind) {
-        case mvcc::ValueKind::kHash:
-        case mvcc::ValueKind::kSet: is_read = filler.fill(collection::Table(header, pages)); break;
         case mvcc::ValueKind::kList: is_read = filler.fill(collection::List(header, pages)); break;
         case mvcc::ValueKind::kSortedSet:
             is_read = filler.fill(collection::SortedSet(header, pages));
             break;
-        default:
-            return Status(Code::kUnimplemented,
-                          "the elements of a " + std::string(mvcc::kind_name(record->kind)) +
-                              " can be read only with Redis commands");
+        case mvcc::ValueKind::kStream:
+            is_read = filler.fill(collection::Stream(header, pages));
+            break;
+        default: is_read = filler.fill(collection::Table(header, pages));
+    }
+    if (!filler.has_valid_cursor) {
+        return Status(Code::kInvalidArgument,
+                      "'cursor' is not from a page of this " +
+                          std::string(mvcc::kind_name(record->kind)) + "; start again without it");
     }
     if (!is_read) {
         return damaged_collection_status();
@@ -155,10 +185,7 @@ async::Task<Result<bool>> scan_on_replica(ShardReader* reader,
 // ---- writing ----
 
 Status check_element_write(const ElementWrite& write, const Limits& limits) {
-    // As for HSET: a node holds one such element and a little more, and must fit into a record.
-    constexpr std::size_t kElementBytesMax = 16U << 20U;
-    constexpr std::size_t kSmallerPartBytesMax = 64U << 10U;
-    if (write.elements.empty()) {
+    if (write.elements.empty() && write.stream_items.empty()) {
         return {Code::kInvalidArgument,
                 "a collection needs at least one element; to remove all, delete the key"};
     }
@@ -167,15 +194,15 @@ Status check_element_write(const ElementWrite& write, const Limits& limits) {
                 "the key of a collection has at most " +
                     std::to_string(mvcc::kCollectionKeyBytesMax) + " bytes"};
     }
-    const std::size_t limit = std::min(limits.value_bytes_max, kElementBytesMax);
-    for (const auto& [name, value] : write.elements) {
-        const std::size_t size = name.size() + value.size();
-        if (std::max(name.size(), value.size()) > limit || size > limit + kSmallerPartBytesMax) {
-            return {Code::kTooLarge,
-                    "an element has " + std::to_string(size) + " bytes, at most " +
-                        std::to_string(limit) +
-                        " are allowed (limits.value_bytes_max, up to 16 MiB)"};
+    for (const collection::StreamItem& item : write.stream_items) {
+        if (const auto* const entry = std::get_if<collection::StreamEntry>(&item.part)) {
+            const std::vector<ByteView> fields(entry->fields.begin(), entry->fields.end());
+            KVSTORE_TRY_OK(collection::check_element_size(fields, limits.value_bytes_max));
         }
+    }
+    for (const auto& [name, value] : write.elements) {
+        KVSTORE_TRY_OK(collection::check_element_size(std::to_array<ByteView>({name, value}),
+                                                      limits.value_bytes_max));
         if (write.kind == mvcc::ValueKind::kSortedSet && !mvcc::parse_double(value)) {
             constexpr std::size_t kQuotedBytesMax = 40;
             return {Code::kInvalidArgument,
@@ -227,8 +254,29 @@ Bytes put_elements(mvcc::Workspace& workspace, const ElementWrite& write, ByteVi
                              /*keeps_events=*/false);
 }
 
-Bytes header_with_elements(mvcc::Workspace& workspace, const ElementWrite& write, ByteView header) {
+// Returns: as put_elements(). Errors: an item does not suit the stream.
+Result<Bytes> put_stream_items(mvcc::Workspace& workspace,
+                               const ElementWrite& write,
+                               ByteView header) {
+    mvcc::WorkspacePages pages(workspace, write.key);
+    collection::Stream stream(header, pages);
+    for (std::size_t i = 0;
+         i < write.stream_items.size() && workspace.keep_running(kStepsOfElement);
+         ++i) {
+        const Status restored = restore_item(stream, write.stream_items[i]).status();
+        if (!restored.ok() && !stream.has_failed()) {
+            return restored.with_context("items[" + std::to_string(i) + "]");
+        }
+    }
+    return stream.finish(header.empty() ? collection::Event::kRestore : collection::Event::kXadd,
+                         /*keeps_events=*/false);
+}
+
+Result<Bytes> header_with_elements(mvcc::Workspace& workspace,
+                                   const ElementWrite& write,
+                                   ByteView header) {
     switch (write.kind) {
+        case mvcc::ValueKind::kStream: return put_stream_items(workspace, write, header);
         case mvcc::ValueKind::kList:
             return put_elements<collection::List>(workspace, write, header);
         case mvcc::ValueKind::kSortedSet:
@@ -256,7 +304,7 @@ Result<bool> write_in(mvcc::Workspace& workspace, const ElementWrite& write) {
                       "'offset' is " + std::to_string(write.offset) + ", but the list has only " +
                           std::to_string(length) + " elements; write the earlier ones first");
     }
-    Bytes header = header_with_elements(workspace, write, old_header);
+    KVSTORE_TRY(Bytes header, header_with_elements(workspace, write, old_header));
     if (workspace.is_too_large()) {
         return Status(Code::kTooLarge, "the request changes too much; divide it into several");
     }

@@ -3,9 +3,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "base/bytes.h"
+#include "collection/stream_items.h"
 #include "mvcc/record.h"
 
 namespace kvstore::kv {
@@ -19,7 +21,7 @@ struct OwnedElement {
 // In a list the cursor is a position, so that holds only while the elements before it stay.
 struct ElementScan {
     Bytes key;
-    std::uint64_t cursor = 0;  // 0: the start
+    std::string cursor;  // empty or "0": the start
     // A page has about so many elements or bytes. A small collection is returned whole.
     std::size_t limit = 1000;
     std::size_t bytes_max = 1U << 20U;
@@ -29,7 +31,8 @@ struct ElementPage {
     mvcc::ValueKind kind = mvcc::ValueKind::kHash;
     std::uint64_t length = 0;  // of the whole collection
     std::vector<OwnedElement> elements;
-    std::uint64_t cursor = 0;  // of the next page; 0: this is the last
+    std::vector<collection::StreamItem> stream_items;  // instead of `elements`
+    std::string cursor;                                // of the next page; empty: this is the last
 };
 
 struct ElementWrite {
@@ -42,6 +45,7 @@ struct ElementWrite {
     Mode mode = Mode::kReplace;
     mvcc::ValueKind kind = mvcc::ValueKind::kHash;
     std::vector<OwnedElement> elements;
+    std::vector<collection::StreamItem> stream_items;  // instead of `elements`
     // Of kAdd to a list: the position of the first element. Elements that are there already are
     // replaced, so a retry adds nothing twice.
     std::uint64_t offset = 0;

@@ -16,13 +16,14 @@ from program_support import TINY_BUDGET, ProgramTestCase  # noqa: E402
 from redis_list_sessions import ListSessions  # noqa: E402
 from redis_program_sessions import ProgramSessions  # noqa: E402
 from redis_sessions import SHARDS  # noqa: E402
+from redis_stream_sessions import StreamSessions  # noqa: E402
 from redis_string_sessions import StringSessions  # noqa: E402
 from test_redis_differential import DifferentialCase  # noqa: E402
-from test_redis_suite import FILES, LIST_FILES, PROGRAM_FILES, SuiteCase  # noqa: E402
+from test_redis_suite import FILES, LIST_FILES, PROGRAM_FILES, STREAM_FILES, SuiteCase  # noqa: E402
 
 COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "50000"))
 FIELDS = int(os.environ.get("KVSTORE_FIELDS", "2000000"))
-ALL_FILES = FILES + PROGRAM_FILES + LIST_FILES
+ALL_FILES = FILES + PROGRAM_FILES + LIST_FILES + STREAM_FILES
 
 
 class UpstreamSuite(SuiteCase):
@@ -59,6 +60,12 @@ class Differential(DifferentialCase):
 
     def test_lists_and_sorted_sets_on_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, ListSessions, variant=6)
+
+    def test_streams_on_one_node(self):
+        self.compare([self.started(*TINY_BUDGET)], 1, COMMANDS, StreamSessions, variant=7)
+
+    def test_streams_on_three_nodes_with_several_shards(self):
+        self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, StreamSessions, variant=8)
 
     def test_bitmaps_hyperloglogs_and_functions(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), 1, COMMANDS, StringSessions, variant=52)

@@ -60,12 +60,22 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
     return names;
 }
 
-// `keys` has either fixed places or a count.
+// `keys` has either fixed places or movable ones.
 void reply_key_specification(ReplyWriter& reply, KeySpec keys, bool is_written) {
     reply.map(3);
     reply.bulk("flags");
     reply.set(1);
     reply.simple(is_written ? "RW" : "RO");
+    if (keys.find != nullptr) {  // The client then asks COMMAND GETKEYS.
+        for (const std::string_view step : {"begin_search", "find_keys"}) {
+            reply.bulk(step);
+            reply.map(2);
+            reply.pair("type", "unknown");
+            reply.bulk("spec");
+            reply.map(0);
+        }
+        return;
+    }
     reply.bulk("begin_search");
     reply.map(2);
     reply.pair("type", "index");
@@ -93,7 +103,9 @@ void reply_key_specification(ReplyWriter& reply, KeySpec keys, bool is_written) 
 
 void reply_key_specifications(ReplyWriter& reply, const CommandSpec& spec) {
     KeySpec fixed = spec.keys;
-    const KeySpec counted{.step = fixed.step, .count_at = std::exchange(fixed.count_at, 0)};
+    const KeySpec counted{.step = fixed.step,
+                          .count_at = std::exchange(fixed.count_at, 0),
+                          .find = std::exchange(fixed.find, nullptr)};
     const bool writes = spec.has(kFlagWrite | kFlagMayWrite);
     reply.array((fixed.has_any() ? 1U : 0U) + (counted.has_any() ? 1U : 0U));
     if (fixed.has_any()) {
@@ -109,7 +121,7 @@ void reply_info(ReplyWriter& reply, const CommandSpec& spec) {
     reply.array(10);
     reply.bulk(spec.name);
     reply.integer(spec.arity);
-    const bool has_movable_keys = spec.keys.count_at != 0;
+    const bool has_movable_keys = spec.keys.are_movable();
     const auto flag_count = static_cast<std::size_t>(std::ranges::count_if(
         kFlagNames, [&spec](const FlagName& flag) { return shows(spec, flag.flag); }));
     reply.set(flag_count + (has_movable_keys ? 1 : 0));

@@ -33,6 +33,10 @@ CommandRows sorted_set_commands();
 CommandRows sorted_set_range_commands();
 CommandRows sorted_set_combination_commands();
 CommandRows blocking_sorted_set_commands();
+CommandRows stream_commands();
+CommandRows stream_read_commands();
+CommandRows stream_group_commands();
+CommandRows stream_info_commands();
 CommandRows scripting_commands();
 CommandRows function_commands();
 CommandRows generic_commands();
@@ -70,6 +74,10 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {sorted_set_range_commands, "sorted-set", "@sortedset"},
     {sorted_set_combination_commands, "sorted-set", "@sortedset"},
     {blocking_sorted_set_commands, "sorted-set", "@sortedset"},
+    {stream_commands, "stream", "@stream"},
+    {stream_read_commands, "stream", "@stream"},
+    {stream_group_commands, "stream", "@stream"},
+    {stream_info_commands, "stream", "@stream"},
     {generic_commands, "generic", "@keyspace"},
     {expire_commands, "generic", "@keyspace"},
     {scan_commands, "generic", "@keyspace"},

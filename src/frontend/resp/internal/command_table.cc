@@ -127,6 +127,12 @@ std::string subcommand_error(const CommandSpec& spec, Arguments arguments) {
     return {};
 }
 
+bool may_add_data(const CommandSpec& spec, Arguments arguments) {
+    const Subcommand* const subcommand = find_subcommand(spec, arguments);
+    return spec.has(kFlagDenyOom) ||
+           (subcommand != nullptr && (subcommand->flags & kFlagDenyOom) != 0);
+}
+
 KeyPositions::KeyPositions(const CommandSpec& spec, Arguments arguments) {
     const std::size_t size = arguments.size();
     if (const auto count_at = static_cast<std::size_t>(spec.keys.count_at); count_at != 0) {
@@ -134,6 +140,10 @@ KeyPositions::KeyPositions(const CommandSpec& spec, Arguments arguments) {
         const std::uint64_t count = parse_uint64(arguments[count_at]).value_or(0);
         step_ = static_cast<std::size_t>(std::max(spec.keys.step, 1));
         counted_count_ = count <= (size - counted_first_) / step_ ? count : 0;
+    } else if (spec.keys.find != nullptr) {
+        const KeyRun found = spec.keys.find(arguments);
+        counted_first_ = found.first;
+        counted_count_ = found.count;
     }
     if (spec.keys.first == 0) {
         return;

@@ -30,6 +30,9 @@ public:
 // Returns: the error for an unknown subcommand or its wrong arity; otherwise an empty string.
 [[nodiscard]] std::string subcommand_error(const CommandSpec& spec, Arguments arguments);
 
+// Whether the request is refused while memory is full.
+[[nodiscard]] bool may_add_data(const CommandSpec& spec, Arguments arguments);
+
 // The positions of the keys in a request that suits the command.
 class KeyPositions {
 public:
@@ -44,7 +47,7 @@ private:
     std::size_t first_ = 0;
     std::size_t step_ = 1;
     std::size_t count_ = 0;
-    // The keys after KeySpec::count_at.
+    // The keys of KeySpec::count_at or KeySpec::find.
     std::size_t counted_first_ = 0;
     std::size_t counted_count_ = 0;
 };

@@ -244,6 +244,9 @@ void Notifications::announce_collection(const Database& database, const kv::Watc
             run.event == collection::Event::kRestore ? EventClasses::kGeneric : of_type;
         for (std::uint32_t i = 0; i < std::min(run.count, kRepeatsMax); ++i) {
             announce(database, of_event, collection::event_name(run.event), event.key);
+            if (run.event == collection::Event::kXaddAndXtrim) {
+                announce(database, of_event, event_name(collection::Event::kXtrim), event.key);
+            }
         }
     }
 }

@@ -245,7 +245,7 @@ void Pipeline::defer(const CommandSpec& spec, Arguments arguments) {
 
 bool Pipeline::may_read_across(const CommandSpec& spec, std::size_t size) const {
     const bool is_of_one_key =
-        (spec.keys.first == spec.keys.last && spec.keys.count_at == 0) || size == 2;
+        (spec.keys.first == spec.keys.last && !spec.keys.are_movable()) || size == 2;
     return spec.kind != CommandKind::kRead || (is_of_one_key && uncertain_reads_ == 0);
 }
 

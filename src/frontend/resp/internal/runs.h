@@ -26,7 +26,7 @@ namespace kvstore::resp {
 }
 [[nodiscard]] inline bool has_one_key(const Request& request) {
     const KeySpec& keys = request.spec->keys;
-    return (keys.last == 1 && keys.count_at == 0) || request.count == 2;
+    return (keys.last == 1 && !keys.are_movable()) || request.count == 2;
 }
 [[nodiscard]] inline bool is_read_of_one_key(const Request& request) {
     return is_on_keys(request) && request.spec->kind == CommandKind::kRead && has_one_key(request);

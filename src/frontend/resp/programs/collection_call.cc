@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/parse.h"
+#include "collection/element_size.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
@@ -15,9 +16,6 @@ namespace {
 constexpr std::uint64_t kElementSteps = 20;
 // A reply asks for memory in such steps.
 constexpr std::size_t kReplyStepBytes = 256U << 10U;
-// A node holds one such element and a little more, and must fit into a record.
-constexpr std::size_t kElementBytesMax = 16U << 20U;
-constexpr std::size_t kFieldBesideValueBytesMax = 64U << 10U;
 
 }  // namespace
 
@@ -39,6 +37,7 @@ collection::Collection& OpenKey::make_structure(ByteView header, collection::Pag
         case mvcc::ValueKind::kList: return structure_.emplace<collection::List>(header, pages);
         case mvcc::ValueKind::kSortedSet:
             return structure_.emplace<collection::SortedSet>(header, pages);
+        case mvcc::ValueKind::kStream: return structure_.emplace<collection::Stream>(header, pages);
         default: return structure_.emplace<collection::Table>(header, pages);
     }
 }
@@ -59,6 +58,10 @@ void CollectionCall::fail(std::string_view error) {
 std::uint64_t CollectionCall::random() {
     return call_.program() != nullptr ? call_.program()->workspace().random()
                                       : call_.hub().random();
+}
+
+const Configuration& CollectionCall::configuration() {
+    return call_.hub().configuration();
 }
 
 std::optional<std::int64_t> CollectionCall::integer_at(std::size_t at) {
@@ -109,6 +112,14 @@ OpenKey& CollectionCall::open(ByteView key,
                               : others_.emplace_front(call_, key, use, record);
 }
 
+// After a failure they stay, since end() asks them.
+void CollectionCall::close_keys() {
+    if (is_ok()) {
+        first_.reset();
+        others_.clear();
+    }
+}
+
 void CollectionCall::require_read_and_write(ByteView key) {
     ProgramRun& program = *call_.program();
     static_cast<void>(program.permits(security::Verb::kRead, key) &&
@@ -144,17 +155,13 @@ void CollectionCall::retry_with(Arguments arguments) {
     }
 }
 
-bool CollectionCall::check_size(ByteView name, ByteView value) {
-    const std::size_t limit = std::min(call_.access().limits().value_bytes_max, kElementBytesMax);
-    const auto [small, large] = std::minmax({name.size(), value.size()});
-    if (large <= limit && small + large <= limit + kFieldBesideValueBytesMax) {
-        return true;
+bool CollectionCall::check_size(std::span<const ByteView> parts) {
+    const Status within =
+        collection::check_element_size(parts, call_.access().limits().value_bytes_max);
+    if (!within.ok()) {
+        call_.program()->refuse(within);
     }
-    call_.program()->refuse({Code::kTooLarge,
-                             "the element has " + std::to_string(small + large) +
-                                 " bytes, at most " + std::to_string(limit) +
-                                 " are allowed (limits.value_bytes_max, up to 16 MiB)"});
-    return false;
+    return within.ok();
 }
 
 bool CollectionCall::is_ok() const {

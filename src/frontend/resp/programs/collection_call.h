@@ -4,22 +4,27 @@
 // are empty then, nothing is stored, and its reply is replaced.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <forward_list>
 #include <initializer_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 
 #include "collection/list.h"
 #include "collection/sorted_set.h"
+#include "collection/stream.h"
 #include "collection/table.h"
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/blocking/wait_rule.h"
 #include "mvcc/programs/workspace.h"
 
 namespace kvstore::resp {
+
+class Configuration;
 
 // The permissions that a command needs on a key, and whether the old value counts.
 enum class Use : std::uint8_t { kRead, kWrite, kReadWrite, kReplace };
@@ -73,7 +78,11 @@ private:
     Bytes header_;  // outside a program, where the next lookup ends the record's view
     std::optional<ShardPages> shard_pages_;
     std::optional<mvcc::WorkspacePages> workspace_pages_;
-    std::variant<std::monostate, collection::Table, collection::List, collection::SortedSet>
+    std::variant<std::monostate,
+                 collection::Table,
+                 collection::List,
+                 collection::SortedSet,
+                 collection::Stream>
         structure_;
     collection::Collection* collection_ = nullptr;
 };
@@ -85,6 +94,7 @@ public:
     explicit Open(OpenKey& key) : key_(&key) {}
 
     Structure* operator->() const { return &key_->as<Structure>(); }
+    Structure& operator*() const { return key_->as<Structure>(); }
     operator OpenKey&() const {
         return *key_;
     }  // NOLINT(google-explicit-constructor): the same key
@@ -96,6 +106,7 @@ private:
 using OpenTable = Open<collection::Table>;
 using OpenList = Open<collection::List>;
 using OpenSortedSet = Open<collection::SortedSet>;
+using OpenStream = Open<collection::Stream>;
 
 // Lifetime  One run of a handler.
 class CollectionCall {
@@ -104,12 +115,16 @@ public:
 
     [[nodiscard]] ByteView operator[](std::size_t at) const { return call_[at]; }
     [[nodiscard]] std::size_t size() const { return call_.size(); }
+    [[nodiscard]] Arguments arguments() const { return call_.arguments(); }
     [[nodiscard]] std::string_view name() const { return call_.name(); }
     [[nodiscard]] ReplyWriter& reply() { return call_.reply(); }
     void integer(std::uint64_t number) { reply().integer(static_cast<std::int64_t>(number)); }
     // Replies with this error, unless something has failed before.
     void fail(std::string_view error);
     [[nodiscard]] std::uint64_t random();
+    [[nodiscard]] std::uint64_t now_ms() { return call_.now_ms(); }
+    // That of the node that runs the command. Requires: it is a write.
+    [[nodiscard]] const Configuration& configuration();
     // Nullopt: the argument is no integer, and the error is the reply.
     [[nodiscard]] std::optional<std::int64_t> integer_at(std::size_t at);
 
@@ -130,6 +145,11 @@ public:
     OpenSortedSet open_sorted_set(ByteView key, Use use) {
         return OpenSortedSet(open(key, use, {mvcc::ValueKind::kSortedSet}));
     }
+    OpenStream open_stream(ByteView key, Use use) {
+        return OpenStream(open(key, use, {mvcc::ValueKind::kStream}));
+    }
+    // Ends the use of the open keys, so that a command can go through many in linear time.
+    void close_keys();
     // For a key that the command might not open. Without these permissions it is refused.
     void require_read_and_write(ByteView key);
 
@@ -148,7 +168,10 @@ public:
     void retry_with(Arguments arguments);
 
     // Whether an element is within the limits. If not, the command is refused.
-    [[nodiscard]] bool check_size(ByteView name, ByteView value = {});
+    [[nodiscard]] bool check_size(std::span<const ByteView> parts);
+    [[nodiscard]] bool check_size(ByteView name, ByteView value = {}) {
+        return check_size(std::to_array({name, value}));
+    }
     // Stores the collection, or deletes its key if it is empty. Only size() may be used afterwards.
     void store(OpenKey& key, collection::Event event);
     // Erases `range` and stores the rest, unless the range is empty.

@@ -90,7 +90,7 @@ void ProgramRun::run_commands(Bytes& reply) {
             fail("ERR the shard's leader does not know a command of this request");
             return;
         }
-        if (spec->has(kFlagDenyOom) && !head().is_retry && is_memory_full()) {
+        if (may_add_data(*spec, *arguments) && !head().is_retry && is_memory_full()) {
             fail(std::string(kOutOfMemory));
             return;
         }

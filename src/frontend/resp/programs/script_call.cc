@@ -111,7 +111,7 @@ private:
             return "ERR Write commands are not allowed from read-only scripts.";
         }
         const bool lacks_memory =
-            spec->has(kFlagDenyOom) && !ignores_memory_limit_ && program_.is_memory_full();
+            may_add_data(*spec, arguments) && !ignores_memory_limit_ && program_.is_memory_full();
         return lacks_memory ? kOutOfMemory : std::string_view();
     }
 
