@@ -229,8 +229,8 @@ async::Task<Result<Access::Records>> Access::poll(KeyspaceHandle keyspace,
                                                   std::vector<Bytes> keys,
                                                   std::size_t values_bytes_max,
                                                   async::Deadline deadline) {
-    return without_values(reads_.get_many(
-        {.deadline = deadline}, std::move(keyspace), std::move(keys), values_bytes_max));
+    return reads_.get_many(
+        {.deadline = deadline}, std::move(keyspace), std::move(keys), values_bytes_max);
 }
 
 async::Task<Result<mvcc::ScanPage>> Access::scan(CallContext context,

@@ -227,7 +227,7 @@ public:
     async::Task<kv::Confirmation> confirm(const kv::CallContext* context, kv::ShardHandle shard) {
         return reads_.confirm(context, std::move(shard));
     }
-    // A linearizable get_many() without values, permission or audit. The result may only decide when
+    // A linearizable get_many() without permission or audit. The result may only decide when
     // an authorized command is retried. Requires: no key is that of a page.
     async::Task<Result<Records>> poll(kv::KeyspaceHandle keyspace,
                                       std::vector<Bytes> keys,

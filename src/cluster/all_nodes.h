@@ -32,6 +32,7 @@ enum class Subject : std::uint8_t {
     kRedisMessages = 1,
     kRedisSubscriptions = 2,
     kRedisScripts = 3,
+    kRedisKeyspaceEvents = 4,
 };
 
 // Below this cluster version no other node is called.

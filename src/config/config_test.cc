@@ -37,6 +37,7 @@ constexpr Sample kSamples[] = {
     {"grpc.addr", "localhost:2", "localhost:2"},
     {"resp.addr", "[::1]:3", "[::1]:3"},
     {"resp.notify_keyspace_events", "KEA", "AKE"},
+    {"resp.config_scope", "cluster", "cluster"},
     {"peer.addr", "127.0.0.2:4", "127.0.0.2:4"},
     {"advertise", "db1.example.org:5", "db1.example.org:5"},
     {"advertise_http", "db1.example.org:6", "db1.example.org:6"},

@@ -503,6 +503,34 @@ TEST_F(RedisPrograms, ABatchThatIsRetriedOnANewLeaderRunsOnce) {
     EXPECT_THAT(increment_with_a_lost_reply(), ElementsAre(":1", "1"));
 }
 
+TEST_F(RedisPrograms, ABlockedClientOutlivesItsLeader) {
+    Member& old_leader = leader();
+    const auto client = connect(follower());
+    client->send(redis_arrays("BLPOP jobs 0;"));
+    world().run_for(seconds(2));
+
+    cut_off(old_leader);
+    EXPECT_THAT(ask(*connect(leader(&old_leader)), "RPUSH jobs one;", 1), ElementsAre(":1"));
+
+    EXPECT_THAT(wait_for_replies(*client, 2), ElementsAre("jobs", "one"));
+}
+
+TEST_F(RedisPrograms, ABlockingPopWhoseLeaderIsLostBeforeItsReplyDeliversOneElement) {
+    Member& old_leader = leader();
+    Member& sender = follower();
+    const auto client = connect(sender);
+    const auto producer = connect(old_leader);
+    ask(*producer, "RPUSH jobs one two;", 1);
+    delay(old_leader, sender, seconds(60));
+
+    client->send(redis_arrays("BLPOP jobs 0.01;"));
+    world().run_for(milliseconds(100));
+    EXPECT_THAT(ask(*producer, "LLEN jobs;", 1), ElementsAre(":1"));
+    cut_off(old_leader);
+
+    EXPECT_THAT(ask(*client, "LLEN jobs;", 3), ElementsAre("jobs", "one", ":1"));
+}
+
 TEST_F(RedisPrograms, AScriptThatOnlyReadsNeedsAMajority) {
     EXPECT_THAT(read_by_script_without_a_majority(), StartsWith("-"));
 }

@@ -41,6 +41,8 @@ PROGRAM_FILES += ["unit/bitops", "unit/bitfield", "unit/hyperloglog", "unit/func
 # Only the long runs have time for these.
 LIST_FILES = ["unit/type/list", "unit/type/list-2", "unit/type/list-3", "unit/type/zset"]
 STREAM_FILES = ["unit/type/stream", "unit/type/stream-cgroups"]
+# Some of its tests expect an invalidation before the next reply, which is likely only on one core.
+TRACKING_FILES = ["unit/tracking"]
 SLOW_TESTS = ["SCAN regression test for issue #4906", "SDIFF fuzzing"]
 SLOW_TESTS += [
     "BITPOS/BITCOUNT fuzzy testing using SETBIT",
@@ -185,7 +187,7 @@ class SuiteCase(unittest.TestCase):
         if self.suite is None:
             self.skipTest("the source package of redis cannot be fetched")
 
-    def start_server(self, durability):
+    def start_server(self, durability, *flags):
         port = free_ports(1)[0]
         log = open(self.folder / "server.log", "wb")
         self.addCleanup(log.close)
@@ -207,6 +209,7 @@ class SuiteCase(unittest.TestCase):
                 "memory",
                 "--durability",
                 durability,
+                *flags,
             ],
             stdout=log,
             stderr=log,
@@ -267,8 +270,8 @@ class SuiteCase(unittest.TestCase):
         stale = sorted((passed - failed) & set(exceptions))
         self.assertEqual(stale, [], "these pass now: take them out of " + EXCEPTIONS.name)
 
-    def check(self, durability, files):
-        server, port = self.start_server(durability)
+    def check(self, durability, files, *flags):
+        server, port = self.start_server(durability, *flags)
         text = self.run_suite(port, files)
         self.assertIsNone(server.poll(), "the server has ended:\n" + text[-4000:])
         self.judge(text, files)

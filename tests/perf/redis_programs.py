@@ -1,18 +1,21 @@
-"""./dev bench redis: collections, scripts and cache mode, untuned, beside Redis with `appendfsync always`."""
+"""./dev bench redis: collections, queues, scripts and caches, untuned, beside Redis with `appendfsync always`."""
 
 # mypy: allow-untyped-calls
 import argparse
 import concurrent.futures
+import contextlib
 import dataclasses
 import functools
 import hashlib
 import pathlib
+import resource
 import statistics
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+import clusters
 import run
 from installed import running, settle, verdict
 from peer_programs import install
@@ -24,7 +27,7 @@ from servers import Installed, Redis
 from tables import caption, head
 
 # peers has put tests/integration on the path.
-from support import Redis as Client, RedisError
+from support import Redis as Client, RedisError, encode_command
 
 PEER = "Redis 8.8"
 # The least throughput, as a ratio to the peer.
@@ -43,6 +46,13 @@ SMALL_LOADS = {
     "lock by EVALSHA, one key": f"{LOCK} lock token",
 }
 ELEMENTS_PER_COMMAND = 100
+# A blocked pop may take two durable SETs and this much more, from the start of the push.
+WAKE_MARGIN_SECONDS = 0.002
+WAKE_SAMPLES = 200
+# Long enough for the first attempt of a blocking command to find nothing.
+BLOCK_SECONDS = 0.01
+# Together with the measuring connections, the default limit of a node.
+IDLE_WAITERS = 9990
 
 
 @dataclasses.dataclass(frozen=True)
@@ -167,6 +177,48 @@ def sorted_sets(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[s
                 yield speed_row(options, servers, name, command, SMALL_TARGET, pipeline=pipeline, keys=options.keys)
 
 
+def wake_row(name: str, producer_port: int, consumer_port: int) -> str:
+    sets, wakes = [], []
+    with Client(producer_port) as producer, Client(consumer_port) as consumer:
+        for _ in range(WAKE_SAMPLES):
+            consumer.send_raw(encode_command("BLPOP", "jobs", 0))
+            time.sleep(BLOCK_SECONDS)
+            began = time.perf_counter()
+            producer.send_raw(encode_command("RPUSH", "jobs", "job"))
+            if consumer.read() != [b"jobs", b"job"]:
+                raise AssertionError("BLPOP has not returned the pushed element")
+            wakes.append(time.perf_counter() - began)
+            producer.read()
+            # The push is a write through one node, and the pop through the other.
+            for client in producer, consumer:
+                began = time.perf_counter()
+                client("SET", "key", "value")
+                sets.append(time.perf_counter() - began)
+    two_sets = statistics.median(sets[0::2]) + statistics.median(sets[1::2])
+    wake, most = statistics.median(wakes), two_sets + WAKE_MARGIN_SECONDS
+    return (
+        f"| {name} | {two_sets * 1e3:.2f} | **{wake * 1e3:.2f}** | {max(wakes) * 1e3:.2f} "
+        f"| ≤ {most * 1e3:.2f}: {verdict(wake <= most)} |"
+    )
+
+
+def wake_latency(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield caption("BLPOP woken by RPUSH", f"Three nodes with one core each. Milliseconds, of {WAKE_SAMPLES} pushes.")
+    yield head("producer, consumer", "two SETs", "median", "slowest", "target")
+    # A node inherits the limit of this process.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with clusters.Ours(options.binary, folder, "lsm", history="10m") as cluster, contextlib.ExitStack() as idle:
+        leader = cluster.leader()
+        one, other = (node for node in cluster.nodes if node is not leader)
+        yield wake_row("leader, leader", leader.port, leader.port)
+        yield wake_row("follower, other follower", one.port, other.port)
+        for number in range(IDLE_WAITERS):
+            waiter = idle.enter_context(Client(other.port))
+            waiter.send_raw(encode_command("BLPOP", f"own:{number}", "high", "low", 0))
+        settle(other)
+        yield wake_row(f"the same, beside {IDLE_WAITERS:,} blocked clients", one.port, other.port)
+
+
 def fill_commands(kind: Large, count: int) -> Iterator[list[str]]:
     for begin in range(0, count, ELEMENTS_PER_COMMAND):
         numbers = range(begin, min(begin + ELEMENTS_PER_COMMAND, count))
@@ -198,6 +250,7 @@ SECTIONS = {
     "small": small,
     "lists": lists,
     "sorted-sets": sorted_sets,
+    "wake": wake_latency,
     "large": functools.partial(large, LARGE_HASH),
     "large-sorted-set": functools.partial(large, LARGE_SORTED_SET),
     "large-list": functools.partial(large, LARGE_LIST),

@@ -308,6 +308,7 @@ INSTANTIATE_TEST_SUITE_P(Programs,
                          testing::Values(Planted{PlantedBug::kPagesLackDropMarker, "programs"},
                                          Planted{PlantedBug::kProgramSkipsReadConditions,
                                                  "programs"},
+                                         Planted{PlantedBug::kBlockedPopDropsLateReply, "programs"},
                                          Planted{PlantedBug::kProgramIgnoresPending, "programs"}),
                          planted_name);
 

@@ -62,12 +62,15 @@ TEST_F(RespCollections, HaveTheTypesAndEncodingsOfRedis) {
     call("RPUSH small a");
     push_many("large");
     call("ZADD z 1 a");
+    call("SADD numbers 1\r\nSADD words a");
     call("ZADD long 1 " + std::string(65, 'm'));
 
     EXPECT_EQ(call("TYPE large\r\nTYPE z"), "+list\r\n+zset\r\n");
     EXPECT_EQ(call("OBJECT ENCODING small"), "$8\r\nlistpack\r\n");
     EXPECT_EQ(call("OBJECT ENCODING large"), "$9\r\nquicklist\r\n");
     EXPECT_EQ(call("OBJECT ENCODING z"), "$8\r\nlistpack\r\n");
+    EXPECT_EQ(call("OBJECT ENCODING numbers"), "$6\r\nintset\r\n");
+    EXPECT_EQ(call("OBJECT ENCODING words"), "$8\r\nlistpack\r\n");
     EXPECT_EQ(call("OBJECT ENCODING long"), "$8\r\nskiplist\r\n");
 }
 

@@ -181,7 +181,8 @@ storage::Lookup Call::find(std::size_t at, ByteView key, mvcc::Record* record) {
         *record = **known;
         found = storage::Lookup::kFound;
     }
-    if (found == storage::Lookup::kFound && !spec_.has(kFlagNoTouch)) {
+    if (found == storage::Lookup::kFound && !spec_.has(kFlagNoTouch) &&
+        (!session().client().is_no_touch || spec_.has(kFlagTouches))) {
         hub_.accesses().note(key, session().client().last_used_ms, hub_.env().cores.self().value());
         hub_.access().note_cache_read(*keyspace(), key);
     }

@@ -57,6 +57,8 @@ inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
 inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
 // The flags below are internal, and COMMAND INFO does not show them.
+// Resets the idle time of its keys also after CLIENT NO-TOUCH.
+inline constexpr CommandFlags kFlagTouches = 1U << 19U;
 // May write, although COMMAND INFO does not say so.
 inline constexpr CommandFlags kFlagMayWrite = 1U << 20U;
 // Runs other commands, on any keys.
@@ -67,7 +69,7 @@ inline constexpr CommandFlags kFlagMovesPages = 1U << 22U;
 inline constexpr CommandFlags kFlagProgram = 1U << 23U;
 // A RESP2 connection may run it while it has subscriptions.
 inline constexpr CommandFlags kFlagWhileSubscribed = 1U << 24U;
-// Gets no trace span, because it only prepares the command after it.
+// Only prepares the command after it, so it gets no trace span and does not end CLIENT CACHING.
 inline constexpr CommandFlags kFlagNoSpan = 1U << 25U;
 // May wait as long as the client asks. It starts when all earlier commands are answered, and the
 // latency metrics leave it out. COMMAND INFO shows it for commands with keys.

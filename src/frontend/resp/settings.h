@@ -3,11 +3,15 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 #include "base/time.h"
 #include "frontend/resp/event_classes.h"
 
 namespace kvstore::resp {
+
+// Where CONFIG SET changes notify-keyspace-events.
+enum class ConfigScope : std::uint8_t { kNode, kCluster };
 
 struct Settings {
     std::size_t connections_max = 10'000;  // a node sets it from `limits.*`
@@ -30,6 +34,7 @@ struct Settings {
     std::size_t script_bytes_max = 256U << 20U;
     // The first value of notify-keyspace-events.
     EventClasses keyspace_events;
+    ConfigScope config_scope = ConfigScope::kNode;
 };
 
 }  // namespace kvstore::resp

@@ -22,6 +22,10 @@ constexpr Duration kBusyCheckInterval = std::chrono::milliseconds(250);
 constexpr Duration kSenderIdLifetime = std::chrono::minutes(1);
 constexpr unsigned kIdTimeShift = 16;
 
+bool needs_own_batch(const ProgramCall& call) {
+    return call.request.is_set() || call.runs_alone;
+}
+
 }  // namespace
 
 BatchSender::BatchSender(Programs& programs, KeyspaceHandle keyspace, ShardHandle shard)
@@ -59,7 +63,6 @@ void BatchSender::run_at_turn_end() {
     }
 }
 
-// A program with a client's request id goes alone.
 void BatchSender::gather() {
     std::vector<Waiting> passed;
     std::size_t bytes = 0;
@@ -69,8 +72,8 @@ void BatchSender::gather() {
         if (senders_across_.contains(call.sender)) {
             passed.push_back(waiting_.front());
         } else if (sent_.empty() ||
-                   (bytes + call.program.size() <= kBatchBytesMax && !call.request.is_set() &&
-                    !sent_.front().call->request.is_set())) {
+                   (bytes + call.program.size() <= kBatchBytesMax && !needs_own_batch(call) &&
+                    !needs_own_batch(*sent_.front().call))) {
             sent_.push_back(waiting_.front());
             bytes += kVarintBytesMax + call.program.size();
             trace = trace.is_set() ? trace : call.program_trace;
@@ -159,6 +162,9 @@ void BatchSender::on_command(const mvcc::CommandResult& result) {
         ProgramCall* const call = sent_[answered++].call;
         if (call->session != nullptr) {
             call->session->note(shard_->id(), result.revision);
+        }
+        if (call->runs_alone && result.changed && !result.is_repeat) {
+            call->on_written(shard_->id(), result.revision);
         }
         if (replies.ok() && ending == replication::Ending::kDone) {
             reply(call, text);

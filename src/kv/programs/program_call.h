@@ -25,6 +25,8 @@ public:
     virtual void on_reply(ByteView reply) = 0;
     // With effect none, nothing was done.
     virtual void on_program_failed(const Status& why) = 0;
+    // Comes before on_reply() if `runs_alone` is set, and it has made this revision of one shard.
+    virtual void on_written(ShardId /*shard*/, Revision /*revision*/) {}
     // The keys that it names. It may use others.
     [[nodiscard]] virtual std::vector<Bytes> named_keys() const = 0;
 
@@ -38,6 +40,7 @@ public:
     txn::RequestId request;         // as CallContext::request
     std::uint64_t fingerprint = 0;  // of that request and its user
     trace::Context program_trace;
+    bool runs_alone = false;  // it shares its batch with no other program
     // The caller may set it at any time. If the program has not been sent for the last time yet, an
     // empty one runs in its place, whose reply is empty.
     bool is_withdrawn = false;

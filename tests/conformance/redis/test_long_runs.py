@@ -19,7 +19,7 @@ from redis_sessions import SHARDS  # noqa: E402
 from redis_stream_sessions import StreamSessions  # noqa: E402
 from redis_string_sessions import StringSessions  # noqa: E402
 from test_redis_differential import DifferentialCase  # noqa: E402
-from test_redis_suite import FILES, LIST_FILES, PROGRAM_FILES, STREAM_FILES, SuiteCase  # noqa: E402
+from test_redis_suite import FILES, LIST_FILES, PROGRAM_FILES, STREAM_FILES, TRACKING_FILES, SuiteCase  # noqa: E402
 
 COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "50000"))
 FIELDS = int(os.environ.get("KVSTORE_FIELDS", "2000000"))
@@ -29,6 +29,9 @@ ALL_FILES = FILES + PROGRAM_FILES + LIST_FILES + STREAM_FILES
 class UpstreamSuite(SuiteCase):
     def test_one_node(self):
         self.check("always", ALL_FILES)
+
+    def test_client_tracking(self):
+        self.check("memory", FILES + TRACKING_FILES, "--cores", "1")
 
     def test_three_nodes(self):
         self.check_on_cluster(lambda node, leader: node is not leader, ALL_FILES)

@@ -8,12 +8,14 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "frontend/resp/commands/client_tracking.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/internal/tracking/tracker.h"
 
 namespace kvstore::resp {
 namespace {
@@ -168,6 +170,20 @@ Outcome client_flag(Call& call) {
     return suits ? call.ok() : call.syntax_error();
 }
 
+Outcome client_no_touch(Call& call) {
+    // Reads that wait behind writes were sent before it.
+    if (call.session().has_slots() && !call.is_in_transaction()) {
+        return Outcome::kNotNow;
+    }
+    const bool is_on = equals_ignoring_case(call[2], "on");
+    if (!is_on && !equals_ignoring_case(call[2], "off")) {
+        return call.syntax_error();
+    }
+    call.session().client().is_no_touch = is_on;
+    call.session().note_mode();
+    return call.ok();
+}
+
 // ---- the connections of all cores ----
 
 // `type` is in lower case; empty: any.
@@ -182,7 +198,12 @@ std::string flags_of(Session& session) {
     flags += session.is_subscribed() ? "P" : "";
     flags += session.transaction().is_open() ? "x" : "";
     flags += session.is_blocked() ? "b" : "";
+    if (const Tracker* const tracker = session.tracker()) {
+        flags += tracker->has_broken_redirect() ? "tR" : "t";
+        flags += tracker->mode().is_broadcast ? "B" : "";
+    }
     flags += session.allows_stale_reads() ? "r" : "";
+    flags += session.client().is_no_touch ? "T" : "";
     return flags.empty() ? "N" : flags;
 }
 
@@ -216,7 +237,8 @@ std::string describe(Session& session, std::uint64_t turn_ms) {
         " tot-mem=" + std::to_string(session.connection().input().size() +
                                      session.connection().output_size() + session.command_bytes());
     text += " events=r cmd=" + std::string(client.last_command);
-    text += " user=" + as_one_word(user_of(session)) + " redir=-1 resp=";
+    text += " user=" + as_one_word(user_of(session));
+    text += " redir=" + std::to_string(redirect_of(session)) + " resp=";
     text += session.client().protocol == Protocol::kResp2 ? "2" : "3";
     text += " lib-name=" + client.library_name + " lib-ver=" + client.library_version;
     return text;
@@ -501,17 +523,20 @@ Outcome client_pause(Call& call) {
 
 // clang-format off
 constexpr auto kClientSubcommands = std::to_array<Subcommand>({
+    {"caching", 3, client_caching,
+     "Chooses whether the next command or transaction is tracked, with OPTIN or OPTOUT",
+     Permission::kLogin, kFlagNoMulti},
     {"consistency", -2, client_consistency,
      "Returns or sets the consistency level of this connection's reads"},
     {"getname", 2, client_getname, "Returns this connection's name"},
-    {"getredir", 2, reply_integer<-1>, "Compatibility only: always returns -1"},
+    {"getredir", 2, client_getredir, "Returns the connection that gets this one's invalidations"},
     {"id", 2, client_id, "Returns this connection's number on this node"},
     {"info", 2, client_info, "Describes this connection"},
     {"kill", -3, client_kill, "Closes the connections to this node that match a filter",
      Permission::kOperate},
     {"list", -2, client_list, "Describes the connections to this node", Permission::kObserve},
     {"no-evict", 3, client_flag, "Compatibility only: ON and OFF change nothing"},
-    {"no-touch", 3, client_flag, "Compatibility only: ON and OFF change nothing"},
+    {"no-touch", 3, client_no_touch, "Chooses whether this connection's reads count as uses of keys"},
     {"pause", -3, client_pause,
      "Delays this node's Redis commands, or only its writes, for some milliseconds",
      Permission::kOperate},
@@ -525,6 +550,9 @@ constexpr auto kClientSubcommands = std::to_array<Subcommand>({
     {"setname", 3, client_setname, "Names this connection"},
     {"trace", 3, client_trace, "Makes the next command or transaction part of a W3C trace",
      Permission::kLogin, kFlagNoMulti},
+    {"tracking", -3, client_tracking,
+     "Turns on or off the messages that tell a client's cache which keys have changed"},
+    {"trackinginfo", 2, client_trackinginfo, "Describes this connection's tracking options"},
     {"unblock", -3, client_unblock,
      "Ends the wait of a blocked client of this node, with a null reply or an error",
      Permission::kOperate},

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "admin/operations/keyspaces.h"
+#include "base/log.h"
 #include "env/on_core.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/glob.h"
@@ -95,21 +96,47 @@ void set_all_but_cache(Hub& hub, Arguments arguments) {
     }
 }
 
+bool sets_events_everywhere(Hub& hub) {
+    return hub.options().config_scope == ConfigScope::kCluster;
+}
+
+// A node that is down does not fail the command, since applications send it when they start.
+async::Task<Status> send_events_to_all_nodes(Hub* hub) {
+    Bytes value(hub->configuration().value(kKeyspaceEventsParameter));
+    const BroadcastResult sent =
+        co_await hub->broadcast(Broadcast::kKeyspaceEvents, std::move(value));
+    if (sent.missing_nodes > 0) {
+        log_warning("CONFIG SET notify-keyspace-events has not reached every node",
+                    {{"missing_nodes", sent.missing_nodes}});
+    }
+    co_return sent.responses.empty() ? Status()
+                                     : Status(Code::kUnavailable, sent.responses.front());
+}
+
+async::Task<Status> wait_for_feeds_of_all_cores(Hub* hub) {
+    for (std::uint32_t core = 0; core < hub->assembly().hubs.size(); ++core) {
+        async::Task<Status> wait = hub->assembly().hubs[core]->notifications().wait_for_feeds();
+        KVSTORE_CO_TRY_OK(co_await env::on_core(&hub->env(), env::CoreId(core), std::move(wait)));
+    }
+    co_return Status();
+}
+
 // Subscribers are to hear of every write that follows the answer.
 template <void (*Set)(Hub&, Arguments)>
 async::Task<Status> set_and_wait_for_feeds(AwaitedCall* call) {
     KVSTORE_CO_TRY_OK(co_await apply_on_all_cores<Set>(call));
-    for (std::uint32_t core = 0; core < call->hub.assembly().hubs.size(); ++core) {
-        async::Task<Status> wait =
-            call->hub.assembly().hubs[core]->notifications().wait_for_feeds();
-        const Status begun =
-            co_await env::on_core(&call->hub.env(), env::CoreId(core), std::move(wait));
-        if (!begun.ok()) {
-            call->reply.bytes().clear();
-            call->reply.error("ERR the values are set, but keyspace events are not sent yet: " +
-                              std::string(begun.message()));
-            co_return Status();
-        }
+    bool is_for_all_nodes = false;
+    for (std::size_t at = 2; at < call->arguments().size(); at += 2) {
+        is_for_all_nodes |= sets_events_everywhere(call->hub) &&
+                            equals_ignoring_case(call->arguments()[at], kKeyspaceEventsParameter);
+    }
+    async::Task<Status> wait = is_for_all_nodes ? send_events_to_all_nodes(&call->hub)
+                                                : wait_for_feeds_of_all_cores(&call->hub);
+    const Status begun = co_await std::move(wait);
+    if (!begun.ok()) {
+        call->reply.bytes().clear();
+        call->reply.error("ERR the values are set, but keyspace events are not sent yet: " +
+                          std::string(begun.message()));
     }
     co_return Status();
 }
@@ -175,10 +202,17 @@ Outcome config_set(Call& call) {
             return fail_to_set(call, name, why);
         }
     }
+    const bool sets_events = names.contains(std::string(kKeyspaceEventsParameter));
+    if (sets_events && sets_events_everywhere(call.hub()) && !call.access().can_call_all_nodes()) {
+        return fail_to_set(
+            call,
+            std::string(kKeyspaceEventsParameter),
+            "resp.config_scope 'cluster' needs cluster version 3; upgrade all nodes, "
+            "then run `kvstore cluster upgrade`");
+    }
     if (change.cache_bytes_max || change.cache_policy) {
         return call.await(set_with_cache);
     }
-    const bool sets_events = names.contains(std::string(kKeyspaceEventsParameter));
     // Later commands of a transaction run before it waits, and must see the new values.
     if ((call.hub().is_only() && !sets_events) || call.is_in_transaction()) {
         set_all(call.hub(), call.arguments());

@@ -98,7 +98,7 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
 });
 
 // The version whose behaviour is shown to clients.
-inline constexpr std::string_view kRedisVersion = "7.0.15";
+inline constexpr std::string_view kRedisVersion = "7.2.4";
 
 // ---- for rows ----
 

@@ -416,7 +416,7 @@ CommandRows generic_commands() {
          "1.0.0", "Moves a value to another key unless that key exists"},
         {"restore", -4, kWrite, kGrows, kOneKey, Permission::kKeys, restore_command,
          "2.6.0", "Writes a key from the output of DUMP"},
-        {"touch", -2, kRead, kReadsFast, kManyKeys, Permission::kKeyNames, exists_command,
+        {"touch", -2, kRead, kReadsFast | kFlagTouches, kManyKeys, Permission::kKeyNames, exists_command,
          "3.2.1", "Counts the named keys that are present, and resets their idle time on this node"},
         {"type", 2, kRead, kInspects, kOneKey, Permission::kKeyNames, type_command,
          "1.0.0", "Returns the type of a key's value, or none for a key that is absent"},

@@ -71,7 +71,7 @@ void add_clients(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("cluster_connections", "0");
     lines.add("maxclients", hub.options().connections_max);
     lines.add("blocked_clients", totals.blocked_clients);
-    lines.add("tracking_clients", "0");
+    lines.add("tracking_clients", totals.tracking_clients);
 }
 
 env::ProcessUsage usage_of(Hub& hub) {
@@ -148,6 +148,9 @@ void add_stats(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("pubsub_channels", totals.channels.size());
     lines.add("pubsub_patterns", totals.patterns.size());
     lines.add("pubsubshard_channels", totals.shard_channels.size());
+    lines.add("tracking_total_keys", totals.tracked_keys);
+    lines.add("tracking_total_items", totals.tracked_keys);
+    lines.add("tracking_total_prefixes", totals.tracked_prefixes);
     lines.add("total_error_replies", statistics.errors);
 }
 

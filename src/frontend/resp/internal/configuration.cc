@@ -106,6 +106,8 @@ constexpr auto kParameters = std::to_array<Parameter>({
     {"sanitize-dump-payload", "no", Kind::kText},
     {"save", "", Kind::kText, kSnapshots},
     {"set-max-intset-entries", "512", Kind::kNumber},
+    {"set-max-listpack-entries", "128", Kind::kNumber},
+    {"set-max-listpack-value", "64", Kind::kMemory},
     {"slave-read-only", "yes", Kind::kFlag, kReplicas},
     {"slave-serve-stale-data", "yes", Kind::kFlag, kReplicas},
     {"slowlog-log-slower-than", "-1", Kind::kNumber, kLatencies},
@@ -115,6 +117,7 @@ constexpr auto kParameters = std::to_array<Parameter>({
     {"stream-node-max-entries", "100", Kind::kNumber},
     {"tcp-keepalive", "120", Kind::kNumber, kFixedHere},
     {"timeout", "0", Kind::kNumber},
+    {kTrackingKeysParameter, "1000000", Kind::kNumber},
     {"unixsocket", "", Kind::kFixed},
     {"zset-max-listpack-entries", "128", Kind::kNumber},
     {"zset-max-listpack-value", "64", Kind::kMemory},
@@ -217,6 +220,9 @@ std::string out_of_range(std::string_view name, std::string_view value) {
     }
     if (name == "timeout" && (number < 0 || number > INT32_MAX)) {
         return "argument must be between 0 and 2147483647 inclusive";
+    }
+    if (name == kTrackingKeysParameter && number < 0) {
+        return "argument must be between 0 and 9223372036854775807 inclusive";
     }
     if (name == "loglevel" &&
         std::ranges::find(kLogNames, lower_case(value), &LogName::name) == kLogNames.end()) {

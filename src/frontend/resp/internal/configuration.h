@@ -18,6 +18,7 @@
 namespace kvstore::resp {
 
 inline constexpr std::string_view kKeyspaceEventsParameter = "notify-keyspace-events";
+inline constexpr std::string_view kTrackingKeysParameter = "tracking-table-max-keys";
 
 // "100mb": k, m, g are powers of 1000, kb, mb, gb of 1024.
 [[nodiscard]] std::optional<std::uint64_t> parse_memory(std::string_view text);

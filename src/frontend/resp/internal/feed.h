@@ -46,6 +46,7 @@ public:
     static async::Task<void> run(std::shared_ptr<Feed> feed);
     // The listener is not called again.
     void end();
+    [[nodiscard]] const std::string& keyspace_name() const { return name_; }
     // Whether a watch is open. It shows every change that was acknowledged after this became true.
     [[nodiscard]] bool is_following() const { return watch_ != nullptr; }
 

@@ -22,6 +22,9 @@ constexpr std::size_t kKeptKeysMax = 4096;
 // map without a bound is not worth the trust.
 constexpr std::size_t kErrorCodesMax = 128;
 
+// The tracking tables of all cores together may take this fraction, beside the budget.
+constexpr std::size_t kTrackingShareOfBudget = 4;
+
 // Tells a client that there are too many, and closes.
 class Refusal final : public env::ConnectionHandler {
 public:
@@ -52,6 +55,7 @@ Hub::Hub(access::Access& access,
       options_(std::move(options)),
       configuration_(options_, access.limits()),
       notifications_(access, options_.databases, options_.keyspace_events),
+      tracking_(access, budget.bytes_max() / kTrackingShareOfBudget / access.env().cores.count()),
       publisher_(*this, registry),
       delivery_(access, notifications_, registry),
       assembly_(home != nullptr
@@ -165,6 +169,7 @@ async::Task<void> Hub::stop() {
     }
     co_await notifications_.stop();
     co_await wait_queues_.stop();
+    co_await tracking_.stop();
     co_await publisher_.stop();
     if (access_.is_home()) {
         co_await stop_serving_broadcasts(this);
@@ -429,6 +434,8 @@ async::Task<void> Hub::run_transaction_rest(Slot* slot) {
 // ---- clients ----
 
 void Hub::on_rules_changed() {
+    // A client must not keep what it may no longer read, and is no longer told about.
+    tracking_.invalidate_everything();
     for_each_session([this](Session& session) {
         if (session.is_subscribed() && access_.is_guarded()) {
             session.subscriber().close_if_logged_out();
@@ -527,6 +534,8 @@ void Hub::configure(std::string_view name, std::string_view value) {
         access_.limit_memory(configuration_.number(name));
     } else if (name == kKeyspaceEventsParameter) {
         notifications_.use_classes(EventClasses::parse(value).value_or(EventClasses()));
+    } else if (name == kTrackingKeysParameter) {
+        tracking_.limit_keys(configuration_.number(name));
     } else if (name == "timeout") {
         idle_timer_.cancel();
         end_idle_sessions();
@@ -577,7 +586,10 @@ Totals Hub::totals() {
             .patterns = hashes_of(notifications_.index(Topic::kPattern)),
             .shard_channels = hashes_of(notifications_.index(Topic::kShardChannel)),
             .cached_scripts = scripts_.texts().size(),
-            .blocked_clients = blocked_clients};
+            .blocked_clients = blocked_clients,
+            .tracking_clients = tracking_.tracker_count(),
+            .tracked_keys = tracking_.key_count(),
+            .tracked_prefixes = tracking_.prefix_count()};
 }
 
 void Hub::reset_statistics() {

@@ -33,6 +33,7 @@
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/slot.h"
+#include "frontend/resp/internal/tracking/tracking_table.h"
 #include "frontend/resp/programs/functions.h"
 #include "frontend/resp/programs/scripts.h"
 #include "frontend/resp/reply_writer.h"
@@ -98,6 +99,9 @@ struct Totals {
     std::set<std::size_t> shard_channels;
     std::size_t cached_scripts = 0;  // on the core that has the most
     std::size_t blocked_clients = 0;
+    std::size_t tracking_clients = 0;
+    std::size_t tracked_keys = 0;
+    std::size_t tracked_prefixes = 0;
 
     void add(const Totals& other);
 };
@@ -127,6 +131,7 @@ public:
     [[nodiscard]] Options& options() { return options_; }
     [[nodiscard]] Notifications& notifications() { return notifications_; }
     [[nodiscard]] WaitQueues& wait_queues() { return wait_queues_; }
+    [[nodiscard]] TrackingTable& tracking() { return tracking_; }
     [[nodiscard]] Scripts& scripts() { return scripts_; }
     [[nodiscard]] Functions& functions() { return functions_; }
     // Whether the cluster takes commands over several shards, and request ids.
@@ -283,6 +288,7 @@ private:
     Configuration configuration_;
     Notifications notifications_;
     WaitQueues wait_queues_{access_};
+    TrackingTable tracking_;
     Publisher publisher_;
     Delivery delivery_;
     Scripts scripts_{*this};

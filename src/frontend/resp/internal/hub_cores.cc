@@ -28,6 +28,9 @@ void Totals::add(const Totals& other) {
     shard_channels.insert(other.shard_channels.begin(), other.shard_channels.end());
     cached_scripts = std::max(cached_scripts, other.cached_scripts);
     blocked_clients += other.blocked_clients;
+    tracking_clients += other.tracking_clients;
+    tracked_keys += other.tracked_keys;
+    tracked_prefixes += other.tracked_prefixes;
 }
 
 // ---- commands for all cores ----

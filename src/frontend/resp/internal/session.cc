@@ -10,6 +10,7 @@
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/runs.h"
+#include "frontend/resp/internal/tracking/tracker.h"
 
 namespace kvstore::resp {
 namespace {
@@ -83,6 +84,8 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
     client_.last_used_ms = hub.turn_ms();
 }
 
+Session::~Session() = default;
+
 // ---- the connection ----
 
 void Session::on_input(env::Connection& /*connection*/) {
@@ -123,12 +126,17 @@ void Session::on_closed(env::Connection& /*connection*/, const Status& reason) {
     account_->close();
     is_closing_ = true;
     stop_waiter();
+    stop_redirects();
+    stop_tracking();
     pipeline_.abandon();
     hub_.notifications().unsubscribe_all(*this);
     hub_.remove(*this);
 }
 
 void Session::on_command_done() {
+    if (tracker_ != nullptr) [[unlikely]] {
+        tracker_->send_if_due();
+    }
     update_flow();
     if (!close_if_over()) {
         wake_when_possible();
@@ -140,6 +148,9 @@ bool Session::is_blocked() const {
 }
 
 void Session::on_blocked() {
+    if (tracker_ != nullptr) {
+        tracker_->send_if_due();
+    }
     update_flow();
 }
 
@@ -156,6 +167,7 @@ void Session::stop_waiter() {
 
 void Session::close_after_replies() {
     is_closing_ = true;
+    stop_redirects();
     if (!has_slots() && !is_processing_) {
         connection_.flush_later();
         connection_.close(env::Connection::CloseMode::kAfterFlush);
@@ -165,12 +177,16 @@ void Session::close_after_replies() {
 void Session::close_now() {
     is_closing_ = true;
     stop_waiter();
+    stop_redirects();
     connection_.close(env::Connection::CloseMode::kNow);
 }
 
 void Session::select(unsigned database, kv::KeyspaceHandle keyspace) {
     client_.database = database;
     keyspace_ = std::move(keyspace);
+    if (tracker_ != nullptr) {
+        tracker_->join_selected_database();
+    }
 }
 
 // The database's keyspace was dropped. The one that was made in its place is used from now on.
@@ -198,6 +214,8 @@ void Session::use_consistency(kv::Consistency level, Duration max_staleness) {
 void Session::reset() {
     transaction_.close();
     hub_.notifications().unsubscribe_all(*this);
+    client_.is_no_touch = false;
+    stop_tracking();
     use_request({});
     select(0, hub_.access().default_keyspace());
     client_.protocol = Protocol::kResp2;
@@ -209,6 +227,34 @@ void Session::reset() {
 
 ReplyWriter Session::writer(Bytes& to) {
     return {to, client_.protocol, &hub_};
+}
+
+// ---- tracking ----
+
+Tracker& Session::start_tracking() {
+    if (tracker_ == nullptr) {
+        tracker_ = std::make_unique<Tracker>(*this);
+        note_mode();
+    }
+    return *tracker_;
+}
+
+void Session::stop_tracking() {
+    tracker_.reset();
+    note_mode();
+}
+
+std::shared_ptr<RedirectTarget> Session::as_redirect_target() {
+    if (redirect_target_ == nullptr) {
+        redirect_target_ = std::make_shared<RedirectTarget>(id_, hub_.env().cores.self(), *this);
+    }
+    return redirect_target_;
+}
+
+void Session::stop_redirects() {
+    if (redirect_target_ != nullptr) {
+        redirect_target_->session = nullptr;
+    }
 }
 
 // ---- parse ----
@@ -570,7 +616,7 @@ bool Session::run_first(const CommandSpec& spec, Arguments arguments) {
     return false;
 }
 
-// ---- permissions, subscriber mode and request ids ----
+// ---- permissions, subscriber mode, tracking and request ids ----
 
 bool Session::dispatch_in_mode(const CommandSpec* spec, Arguments arguments) {
     const bool ends_request = uses_request_up(spec, transaction_);
@@ -584,8 +630,12 @@ bool Session::dispatch_in_mode(const CommandSpec* spec, Arguments arguments) {
     } else if (takes_only_messages() && spec != nullptr &&
                arity_suits(spec->arity, arguments.size()) && !spec->has(kFlagWhileSubscribed)) {
         reject(spec, refusal_to_subscriber(*spec, arguments));
-    } else if (!dispatch(spec, arguments)) {
+    } else if ((tracker_ != nullptr && !tracker_->before_command(spec, arguments)) ||
+               !dispatch(spec, arguments)) {
         return false;
+    }
+    if (tracker_ != nullptr) {
+        tracker_->after_command(spec);
     }
     if (ends_request) {
         use_request({});
@@ -646,7 +696,7 @@ bool Session::dispatch_traced(const CommandSpec* spec, Arguments arguments) {
 std::size_t Session::command_bytes() const {
     return reader_.parser().byte_count() + transaction_.byte_count() + subscriber_.byte_count() +
            pipeline_.byte_count() + client_.name.capacity() + client_.library_name.capacity() +
-           client_.library_version.capacity();
+           client_.library_version.capacity() + (tracker_ != nullptr ? tracker_->byte_count() : 0);
 }
 
 env::Holding Session::measure() {
@@ -687,7 +737,7 @@ void Session::close_as_too_large() {
 std::optional<MovingSession> Session::try_release() {
     const bool is_idle = !has_slots() && !is_processing_ && !is_closing_ && !has_input_ended_ &&
                          !has_mode_ && !next_trace_ && !transaction_.is_open() &&
-                         transaction_.watched().empty();
+                         transaction_.watched().empty() && redirect_target_ == nullptr;
     std::unique_ptr<env::DetachedConnection> stream = is_idle ? connection_.detach() : nullptr;
     if (stream == nullptr) {
         return std::nullopt;

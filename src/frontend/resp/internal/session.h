@@ -28,8 +28,10 @@
 namespace kvstore::resp {
 
 class Hub;
+class Tracker;
 class Waiter;
 struct MovingSession;
+struct RedirectTarget;
 
 // What CLIENT PAUSE holds back.
 enum class Pause : std::uint8_t { kNone, kWrites, kAll };
@@ -41,6 +43,7 @@ struct ClientInfo {
     unsigned database = 0;  // changed only by Session::select()
     Protocol protocol = Protocol::kResp2;
     ReplyMode reply_mode = ReplyMode::kOn;
+    bool is_no_touch = false;  // its reads leave the idle times of keys alone
     std::string name;
     std::string library_name;
     std::string library_version;
@@ -54,6 +57,7 @@ struct ClientInfo {
 class Session final : public env::DuplexHandler, private env::MemoryHolder {
 public:
     Session(Hub& hub, env::Connection& connection, std::uint64_t id);
+    ~Session() override;
 
     void on_input(env::Connection& connection) override;
     void on_output_drained(env::Connection& connection) override;
@@ -74,6 +78,13 @@ public:
     [[nodiscard]] Waiter* waiter() const { return waiter_; }
     void use_waiter(Waiter* waiter) { waiter_ = waiter; }
     [[nodiscard]] bool is_blocked() const;
+    // Null while CLIENT TRACKING is off.
+    [[nodiscard]] Tracker* tracker() const { return tracker_.get(); }
+    // Returns the tracker that it has, if there is one.
+    Tracker& start_tracking();
+    void stop_tracking();
+    // The session stays on this core from now on.
+    [[nodiscard]] std::shared_ptr<RedirectTarget> as_redirect_target();
 
     // ---- what its commands run with ----
 
@@ -98,8 +109,11 @@ public:
     [[nodiscard]] bool takes_only_messages() const {
         return is_subscribed() && client_.protocol == Protocol::kResp2;
     }
-    // To be called when the subscriptions have changed.
-    void note_mode() { has_mode_ = request_.is_set() || is_subscribed(); }
+    // To be called when the subscriptions or `is_no_touch` have changed.
+    void note_mode() {
+        has_mode_ =
+            request_.is_set() || is_subscribed() || tracker_ != nullptr || client_.is_no_touch;
+    }
     // Makes it like a new connection, except for its id.
     void reset();
 
@@ -132,8 +146,7 @@ public:
     void close_now();
     [[nodiscard]] bool is_closing() const { return is_closing_; }
     [[nodiscard]] bool has_input_ended() const { return has_input_ended_; }
-    // Ends the session on this core, if it is between two requests and has no transaction, request
-    // id or subscription.
+    // Ends the session on this core, if it is between two requests and has no transaction or mode.
     std::optional<MovingSession> try_release();
     // Continues a released session. Requires: this one is new.
     void take_over(MovingSession& moved);
@@ -175,6 +188,7 @@ private:
     void wake_when_possible();
     void update_flow();
     void stop_waiter();
+    void stop_redirects();
     void look_up_keyspace();
 
     // A request passes these in this order. A plain one starts at dispatch().
@@ -203,6 +217,8 @@ private:
     TransactionQueue transaction_;
     Subscriber subscriber_{*this};
     Waiter* waiter_ = nullptr;
+    std::unique_ptr<Tracker> tracker_;
+    std::shared_ptr<RedirectTarget> redirect_target_;
     ClientInfo client_;
     kv::KeyspaceHandle keyspace_;
     kv::CallContext reads_;  // its session is never null
@@ -222,7 +238,7 @@ private:
     bool is_closing_ = false;  // nothing more is parsed
     bool has_input_ended_ = false;
     bool has_moved_ = false;
-    bool has_mode_ = false;   // a request id or a subscription: one test for plain commands
+    bool has_mode_ = false;   // see note_mode(): one test for plain commands
     const Pause& pause_;      // of the core
     const bool& is_guarded_;  // of the core
 };

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/internal/transaction.h"
 #include "frontend/resp/programs/slot_program.h"
 
@@ -52,6 +53,9 @@ void Slot::on_command(const mvcc::CommandResult& result) {
     KVSTORE_DEBUG_ASSERT(owed_count_ == 0);
     if (session != nullptr && shard != ShardId()) {
         session->reads().session->note(shard, result.revision);
+        if (session->tracker() != nullptr && result.changed && !result.is_repeat) [[unlikely]] {
+            session->tracker()->note_own_write(shard, result.revision);
+        }
     }
     if (transaction != nullptr) {
         transaction->on_end(listener(), result.conditions_held);

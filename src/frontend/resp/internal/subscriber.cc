@@ -50,6 +50,11 @@ void Subscriber::send(std::initializer_list<ByteView> words) {
     for (const ByteView word : words) {
         message.bulk(word);
     }
+    note_sent(before);
+}
+
+void Subscriber::note_sent(std::size_t size_before) {
+    env::Connection& connection = session_.connection();
     connection.flush_later();
     if (exceeds_output_limits()) {
         log_warning("a subscriber is not reading its messages; the connection is closed",
@@ -57,7 +62,7 @@ void Subscriber::send(std::initializer_list<ByteView> words) {
         session_.close_now();
         return;
     }
-    session_.note_growth(connection.output_size() - before);
+    session_.note_growth(connection.output_size() - size_before);
 }
 
 void Subscriber::close_if_logged_out() {

@@ -54,6 +54,9 @@ public:
     // Sends a message. May disconnect the client, or evict any connection.
     // Requires: no handler of this core is running, and the session is not closing.
     void send(std::initializer_list<ByteView> words);
+    // Does the rest of send() for a message that the caller has written behind `size_before` bytes
+    // of output.
+    void note_sent(std::size_t size_before);
     // Calls send() for a message about `key`, if the client may list that key.
     void deliver(std::string_view keyspace, ByteView key, std::initializer_list<ByteView> words);
     // Sends the error and closes the connection if its login is no longer valid.

@@ -89,19 +89,21 @@ void pick_ranks(CollectionCall& call,
 std::string_view table_encoding_of(const mvcc::Record& record) {
     NoPages none;
     collection::Table table(record.value, none);
-    const bool is_hash = record.kind == mvcc::ValueKind::kHash;
-    bool is_compact =
-        table.size() <= (is_hash ? kListpackElementsMax : kIntsetElementsMax) && !table.has_pages();
-    table.visit([&](collection::Element element) {
-        is_compact = is_compact && (is_hash ? std::max(element.name.size(), element.value.size()) <=
-                                                  kListpackBytesMax
-                                            : parse_int64(element.name).has_value());
-        return is_compact;
-    });
-    if (!is_compact) {
+    if (table.has_pages()) {
         return "hashtable";
     }
-    return is_hash ? "listpack" : "intset";
+    bool is_intset = record.kind == mvcc::ValueKind::kSet && table.size() <= kIntsetElementsMax;
+    bool is_listpack = table.size() <= kListpackElementsMax;
+    table.visit([&](collection::Element element) {
+        is_intset = is_intset && parse_int64(element.name).has_value();
+        is_listpack =
+            is_listpack && std::max(element.name.size(), element.value.size()) <= kListpackBytesMax;
+        return is_intset || is_listpack;
+    });
+    if (is_intset) {
+        return "intset";
+    }
+    return is_listpack ? "listpack" : "hashtable";
 }
 
 std::string_view sorted_set_encoding_of(ByteView header) {

@@ -8,16 +8,17 @@ constexpr unsigned kProgramIsTransaction = 2;
 constexpr unsigned kProgramIsInMemory = 4;
 constexpr unsigned kProgramHasRights = 8;
 constexpr unsigned kProgramIsRetry = 16;
+constexpr unsigned kProgramIsTracked = 32;
 
 }  // namespace
 
 void put_program_head(Bytes& to, const ProgramHead& head) {
     const bool has_rights = !head.key_rights.empty() || !head.channel_rights.empty();
-    to.push_back(static_cast<char>((head.protocol == Protocol::kResp3 ? kProgramIsResp3 : 0) |
-                                   (head.is_transaction ? kProgramIsTransaction : 0) |
-                                   (head.is_in_memory ? kProgramIsInMemory : 0) |
-                                   (head.is_retry ? kProgramIsRetry : 0) |
-                                   (has_rights ? kProgramHasRights : 0)));
+    to.push_back(static_cast<char>(
+        (head.protocol == Protocol::kResp3 ? kProgramIsResp3 : 0) |
+        (head.is_transaction ? kProgramIsTransaction : 0) |
+        (head.is_in_memory ? kProgramIsInMemory : 0) | (head.is_retry ? kProgramIsRetry : 0) |
+        (head.is_tracked ? kProgramIsTracked : 0) | (has_rights ? kProgramHasRights : 0)));
     put_varint(to, head.database);
     if (has_rights) {
         put_length_prefixed(to, head.key_rights);
@@ -61,6 +62,7 @@ ProgramReader::ProgramReader(ByteView program) : from_(program) {
     head_.is_transaction = (flags & kProgramIsTransaction) != 0;
     head_.is_in_memory = (flags & kProgramIsInMemory) != 0;
     head_.is_retry = (flags & kProgramIsRetry) != 0;
+    head_.is_tracked = (flags & kProgramIsTracked) != 0;
     head_.database = static_cast<unsigned>(from_.varint());
     if ((flags & kProgramHasRights) != 0) {
         head_.key_rights = from_.length_prefixed();

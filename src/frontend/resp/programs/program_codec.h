@@ -1,7 +1,7 @@
 // A Redis program and its reply as bytes. Numbers are varints, and texts stand behind their length.
 //
 //     program  flags (1 byte: 1 RESP3, 2 transaction, 4 memory engine, 8 rights follow,
-//                     16 retry of a blocked command), database
+//                     16 retry of a blocked command, 32 tracked), database
 //              with rights:       those on keys, those on channels
 //              in a transaction:  the number of watched keys, and each with its mod_revision
 //              then each command: the number of its arguments, and each
@@ -29,6 +29,7 @@ struct ProgramHead {
     bool is_transaction = false;
     bool is_in_memory = false;  // so the memory limit applies
     bool is_retry = false;      // of a blocked command
+    bool is_tracked = false;    // the reply names the keys that scripts have read
     unsigned database = 0;
     // Both are empty if the caller may do everything.
     ByteView key_rights{};      // access/portable_rights.h
@@ -76,6 +77,7 @@ enum class ReplyItem : std::uint8_t {
     kLookups = 8,  // the numbers of hits and of misses
     kScript = 9,   // the SHA-1 of a script that compiles; its offset and length in the program
     kRetry = 10,   // the command for the next attempts of a waiter, as in a program
+    kRead = 11,    // a key to track
 };
 
 // Returns: what end_item() needs. The item's bytes are appended to `to` between the two calls.

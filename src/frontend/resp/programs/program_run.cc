@@ -97,6 +97,10 @@ void ProgramRun::run_commands(Bytes& reply) {
         const std::size_t begin = begin_item(reply, ReplyItem::kReply);
         run_handler(*spec, *arguments, {reply, head().protocol, /*errors=*/nullptr});
         end_item(reply, begin);
+        // Clients cache the reply of a script under its declared keys.
+        if (!tracked_.empty() && spec->has(kFlagScript)) {
+            track_keys(*spec, *arguments);
+        }
         reply.append(messages_);
         messages_.clear();
         if (!is_over() && reply.size() > mvcc::Workspace::kReplyBytesMax) {
@@ -124,6 +128,9 @@ void ProgramRun::run_for_script(const CommandSpec& spec, Arguments arguments, Re
     const std::size_t mark = reply.bytes().size();
     run_handler(spec, arguments, reply);
     if (!std::exchange(is_refused_, false)) {
+        if (head().is_tracked && spec.has(kFlagReadonly)) {
+            track_keys(spec, arguments);
+        }
         return;
     }
     reply.bytes().resize(mark);
@@ -282,6 +289,16 @@ void ProgramRun::publish(bool is_sharded, ByteView channel, ByteView text) {
     if (messages_.size() > mvcc::Workspace::kReplyBytesMax) {
         fail("ERR the script publishes more than " +
              std::to_string(mvcc::Workspace::kReplyBytesMax) + " bytes; nothing was done");
+    }
+}
+
+void ProgramRun::track_keys(const CommandSpec& spec, Arguments arguments) {
+    const KeyPositions positions(spec, arguments);
+    for (std::size_t i = 0; i < positions.count(); ++i) {
+        const ByteView key = arguments[positions.at(i)];
+        if (can_exist(key) && tracked_.emplace(key).second) {
+            put_item(notes_, ReplyItem::kRead, key);
+        }
     }
 }
 

@@ -81,6 +81,7 @@ private:
                Answer& answer);
     void deny(security::Verb verb, ByteView key);
     void note_use(security::Verb verb, ByteView key);
+    void track_keys(const CommandSpec& spec, Arguments arguments);
 
     Hub& hub_;
     mvcc::Workspace& workspace_;
@@ -98,6 +99,7 @@ private:
     Bytes messages_;  // items of the command that runs
     Bytes notes_;     // items that follow all replies
     std::set<std::pair<security::Verb, Bytes>> audited_;
+    std::set<Bytes, std::less<>> tracked_;
     std::vector<std::string> missing_scripts_;
     std::size_t denial_count_ = 0;
     std::uint64_t hits_ = 0;

@@ -8,6 +8,7 @@
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/internal/tracking/tracker.h"
 
 namespace kvstore::resp {
 namespace {
@@ -47,6 +48,14 @@ Status SlotProgram::begin(Attempt which) {
         .is_in_memory = keyspace.info().options.engine == replication::EngineKind::kMemory,
         .is_retry = is_retry_,
         .database = client.client().database};
+    runs_alone = false;
+    if (const Tracker* const tracking = client.tracker()) [[unlikely]] {
+        // With watched keys it may begin after later commands, which have their own CLIENT CACHING.
+        head.is_tracked = tracking->tracks_reads() ||
+                          (slot_.transaction != nullptr && !slot_.transaction->watched().empty());
+        change_count_ = hub_.tracking().change_count();
+        runs_alone = tracking->mode().is_no_loop;
+    }
     Bytes key_rights;
     Bytes channel_rights;
     if (access::Access& access = hub_.access(); access.is_guarded()) {
@@ -110,6 +119,10 @@ std::uint8_t SlotProgram::submit(const kv::ShardHandle& shard) {
 }
 
 async::Task<void> SlotProgram::run_across() {
+    if (attempt_ != nullptr) {
+        // The end of the connection may have arrived with the command.
+        co_await async::yield(hub_.env().scheduler);
+    }
     const Result<Bytes> reply = co_await hub_.access().run_program_across(slot_.keyspace, this);
     reply.ok() ? on_reply(*reply) : on_program_failed(reply.status());
 }
@@ -185,6 +198,16 @@ void SlotProgram::on_program_failed(const Status& why) {
     attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(why) : slot_.on_failed(why);
 }
 
+Tracker* SlotProgram::tracker() const {
+    return slot_.session != nullptr ? slot_.session->tracker() : nullptr;
+}
+
+void SlotProgram::on_written(ShardId shard, Revision revision) {
+    if (tracker() != nullptr) {
+        tracker()->note_own_write(shard, revision);
+    }
+}
+
 void SlotProgram::on_reply(ByteView reply) {
     bool is_answered = false;
     if (slot_.transaction != nullptr) {
@@ -231,6 +254,11 @@ bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
             return kind == ReplyItem::kRefused;
         case ReplyItem::kMessage: take_message(bytes); return false;
         case ReplyItem::kRetry: take_retry(bytes); return false;
+        case ReplyItem::kRead:
+            if (tracker() != nullptr) {
+                tracker()->track_after_read(bytes, change_count_);
+            }
+            return false;
         case ReplyItem::kLookups:
             hub_.statistics().hits += from.varint();
             hub_.statistics().misses += from.varint();

@@ -13,6 +13,8 @@
 
 namespace kvstore::resp {
 
+class Tracker;
+
 // Lifetime  Owned by its slot, and used again with it.
 // Runs on   One core.
 class SlotProgram final : public kv::ProgramCall {
@@ -42,6 +44,9 @@ public:
 
 private:
     void on_reply(ByteView reply) override;
+    void on_written(ShardId shard, Revision revision) override;
+    // Null if the connection has closed, or does not track keys.
+    [[nodiscard]] Tracker* tracker() const;
     [[nodiscard]] std::vector<Bytes> named_keys() const override;
     async::Task<void> run_across();
     // Returns: whether it is the reply of the whole program.
@@ -59,6 +64,7 @@ private:
     std::size_t first_publish_ = 0;  // its first step that is a PUBLISH, or its size
     async::OneShot<Status>* attempt_ = nullptr;  // gets the outcome instead of the slot
     bool is_retry_ = false;
+    std::uint64_t change_count_ = 0;  // of the tracking table, when it began
 };
 
 // Sends the message of an item of kind kMessage.

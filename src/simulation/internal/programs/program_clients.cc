@@ -19,6 +19,7 @@ using transactions::border_of;
 // Keys change after so many operations, which keeps the checkers' work small.
 constexpr std::size_t kStepsOfGeneration = 40;
 constexpr std::uint64_t kKeysInShard = 2;
+constexpr std::uint32_t kQueueClients = 3;
 constexpr const char* kBalance = "balance";
 
 // ---- scripts ----
@@ -151,17 +152,21 @@ ProgramClients::ProgramClients(sim::World& world, Fleet& fleet, const ProgramPla
 void ProgramClients::start() {
     keyspace_.start();
     for (std::uint32_t i = 0; i < plan_.clients; ++i) {
-        caller_.spawn(act());
+        caller_.spawn(act(Role::kPrograms));
+    }
+    for (std::uint32_t i = 0; i < kQueueClients; ++i) {
+        caller_.spawn(act(Role::kQueues));
     }
 }
 
 // All clients act at the same moments, so that their calls overlap.
-async::Task<void> ProgramClients::act() {
+async::Task<void> ProgramClients::act(Role role) {
     RedisClient client(caller_, fleet_, calls_);
     while (!caller_.is_stopping()) {
         co_await caller_.sleep(plan_.beat - (caller_.stamp().time_since_epoch() % plan_.beat));
         for (int i = 0; i < 3 && has_begun() && !caller_.is_stopping(); ++i) {
-            co_await act_once(&client);
+            auto step = role == Role::kQueues ? queues_.act_once(&client) : act_once(&client);
+            co_await std::move(step);
         }
     }
 }
@@ -468,6 +473,9 @@ async::Task<void> ProgramClients::read_final_state() {
         for (std::size_t i = 0; is_done && i < collections.size(); ++i) {
             is_done = co_await read_collection(&client, collections[i]);
         }
+        if (is_done) {
+            is_done = co_await queues_.read_final_state(&client);
+        }
     }
     has_read_final_state_ = true;
 }
@@ -483,7 +491,7 @@ std::string ProgramClients::judge() const {
         }
     }
     return has_read_final_state_
-               ? ""
+               ? queues_.judge()
                : "programs: not every key could be read after everything was healed";
 }
 

@@ -5,6 +5,7 @@
 //     accounts     fields between which scripts, MULTI and WATCH move amounts: their sum stays 0
 //     collections  hashes and sets that always hold the elements 1 to n, whatever is done to them
 //     pipelines    a command sees the writes that its connection has sent before it
+//     queues       see queue_clients.h
 //
 // ReplicaWatch::verify() checks that each page has a header or a drop marker.
 #pragma once
@@ -19,6 +20,7 @@
 #include "simulation/internal/keyspaces.h"
 #include "simulation/internal/own_clients.h"
 #include "simulation/internal/plan.h"
+#include "simulation/internal/programs/queue_clients.h"
 #include "simulation/internal/programs/redis_client.h"
 
 namespace kvstore::simulation::internal::programs {
@@ -47,7 +49,9 @@ private:
         Bytes field;  // empty: the key is a string
     };
 
-    async::Task<void> act();
+    enum class Role : std::uint8_t { kPrograms, kQueues };
+
+    async::Task<void> act(Role role);
     async::Task<void> act_once(RedisClient* client);
     async::Task<bool> run_steps(RedisClient* client, std::vector<Step> steps);
     async::Task<void> transfer(RedisClient* client);
@@ -69,6 +73,7 @@ private:
     const ProgramPlan plan_;
     transactions::Caller caller_;
     Keyspaces keyspace_;
+    QueueClients queues_{caller_};
     history::History calls_;
     history::History counter_history_;
     history::History register_history_;

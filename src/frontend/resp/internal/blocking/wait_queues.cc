@@ -110,9 +110,7 @@ std::size_t WaitQueues::on_change(WaitedKey& key, const mvcc::Record* record) {
         if (name.kind == mvcc::ValueKind::kStream) {
             count = 1;
         } else if (record != nullptr && record->kind == name.kind) {
-            // A poll does not show the header.
-            count = std::clamp<std::uint64_t>(
-                collection::length_of(record->value), 1, kWokenWaitersMax);
+            count = std::min(collection::length_of(record->value), kWokenWaitersMax);
         }
         for (auto waiter = queue.begin(); waiter != queue.end() && count > 0; ++waiter, --count) {
             waiter->second->wake();
@@ -227,9 +225,11 @@ async::Task<void> WaitQueues::poll_keys(Database* database, std::vector<Bytes> k
             wake_each_queue(key->second);
             continue;
         }
-        const mvcc::Record* const record = (*records)[i] ? &(*records)[i]->record : nullptr;
-        if (key->second.revision != (record != nullptr ? record->mod_revision : Revision())) {
-            on_change(key->second, record);
+        const std::optional<kv::OwnedRecord>& found = (*records)[i];
+        mvcc::Record record = found ? found->record : mvcc::Record();
+        record.value = found ? ByteView(found->value) : ByteView();
+        if (key->second.revision != record.mod_revision) {
+            on_change(key->second, found ? &record : nullptr);
         }
     }
 }

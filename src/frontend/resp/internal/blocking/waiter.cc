@@ -87,6 +87,7 @@ async::Task<Status> Waiter::keep_trying() {
             is_retry_ ? SlotProgram::Attempt::kRetry : SlotProgram::Attempt::kFirst);
         is_trying_ = false;
         if (is_retry_ && is_temporary_refusal(tried)) {
+            block();
             co_await hub_.env().clock.sleep(kFailedAttemptPause);
             // The next waiter may not need the shard that has failed.
             hub_.wait_queues().move_to_end(places_);

@@ -35,11 +35,23 @@ async::Task<Bytes> answer_scripts(Hub* hub, NodeId /*from*/, ByteView request) {
     co_return answer_script_request(*hub, request);
 }
 
+// The request is a value of notify-keyspace-events. Returns: empty, or why no events are sent yet.
+async::Task<Bytes> answer_keyspace_events(Hub* hub, NodeId /*from*/, ByteView request) {
+    const std::string refusal = hub->configuration().refusal(kKeyspaceEventsParameter, request);
+    if (!refusal.empty()) {
+        co_return refusal;
+    }
+    hub->configure(kKeyspaceEventsParameter, request);
+    const Status begun = co_await hub->notifications().wait_for_feeds();
+    co_return Bytes(begun.message());
+}
+
 // clang-format off
 constexpr auto kBroadcastRows = std::to_array<BroadcastRow>({
     {Broadcast::kMessages, cluster::Subject::kRedisMessages, std::chrono::milliseconds(100), answer_messages},
     {Broadcast::kSubscriptions, cluster::Subject::kRedisSubscriptions, std::chrono::seconds(1), answer_subscriptions},
     {Broadcast::kScript, cluster::Subject::kRedisScripts, std::chrono::seconds(1), answer_scripts},
+    {Broadcast::kKeyspaceEvents, cluster::Subject::kRedisKeyspaceEvents, std::chrono::seconds(2), answer_keyspace_events},
 });
 // clang-format on
 

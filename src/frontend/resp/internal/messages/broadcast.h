@@ -17,7 +17,7 @@ namespace kvstore::resp {
 class Hub;
 
 // A new one needs a row in broadcast.cc, which has its handler and its timeout.
-enum class Broadcast : std::uint8_t { kMessages, kSubscriptions, kScript };
+enum class Broadcast : std::uint8_t { kMessages, kSubscriptions, kScript, kKeyspaceEvents };
 
 struct BroadcastResult {
     std::vector<Bytes> responses;   // of all cores, without the empty ones, in no order
