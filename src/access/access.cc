@@ -290,6 +290,26 @@ async::Task<Result<bool>> Access::write_elements(CallContext context,
         &kv_.shard_reader(), &writes_, std::move(context), std::move(keyspace), write);
 }
 
+async::Task<Result<bool>> Access::transfer_key(CallContext context,
+                                               const kv::KeyTransfer* transfer) {
+    const bool is_move = transfer->mode == kv::KeyTransfer::Mode::kMove;
+    const Keyspace& from = *transfer->source_keyspace;
+    const Keyspace& to = *transfer->target_keyspace;
+    const std::span source(&transfer->source_key, 1);
+    KVSTORE_CO_TRY_OK(authorizer_.authorize(context, from, Verb::kRead, source));
+    KVSTORE_CO_TRY_OK(is_move ? authorizer_.authorize(context, from, Verb::kWrite, source)
+                              : Status());
+    KVSTORE_CO_TRY_OK(
+        authorizer_.authorize(context, to, Verb::kWrite, std::span(&transfer->target_key, 1)));
+    for (const Keyspace* const keyspace : {&from, &to}) {
+        KVSTORE_CO_TRY_OK(check_programs(*keyspace, is_move ? "MOVE" : "a collection"));
+    }
+    KVSTORE_CO_TRY_OK(check_limits({.key = transfer->source_key}));
+    KVSTORE_CO_TRY_OK(check_limits({.key = transfer->target_key}));
+    co_return co_await kv::transfer_key(
+        &kv_.shard_reader(), &writes_, std::move(context), transfer);
+}
+
 async::Task<Result<kv::CommandOutcome>> Access::execute(CallContext context,
                                                         KeyspaceHandle keyspace,
                                                         const mvcc::Command* command) {

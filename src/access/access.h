@@ -20,6 +20,7 @@
 #include "env/on_core.h"
 #include "kv/catalog/function_store.h"
 #include "kv/kv.h"
+#include "kv/programs/key_transfer.h"
 #include "kv/shard/holders.h"
 #include "kv/types/elements.h"
 
@@ -56,6 +57,11 @@ public:
     [[nodiscard]] std::uint64_t now_ms() { return kv_.now_ms(); }
     [[nodiscard]] std::uint64_t age_ms(const kv::Keyspace& keyspace, ByteView key, Version stamp) {
         return kv_.age_ms(keyspace, key, stamp);
+    }
+    // The date by which the key's shard expires hash fields. Requires: it is not dropped.
+    [[nodiscard]] static std::uint64_t date_ms(const kv::Keyspace& keyspace, ByteView key) {
+        const replication::Group& group = keyspace.shard_of(key)->group();
+        return group.now_ms() - static_cast<std::uint64_t>(group.ahead_ms());
     }
     [[nodiscard]] bool is_memory_full() const { return kv_.admission().is_memory_full(); }
     Status check_limits(const mvcc::Operation& operation) const {
@@ -255,6 +261,9 @@ public:
     async::Task<Result<bool>> write_elements(kv::CallContext context,
                                              kv::KeyspaceHandle keyspace,
                                              const kv::ElementWrite* write);
+    // Needs `read` on the source, `write` on the target, and for a move `write` on the source.
+    async::Task<Result<bool>> transfer_key(kv::CallContext context,
+                                           const kv::KeyTransfer* transfer);
     // Outcomes have no previous record of a key that the caller may not read.
     async::Task<Result<kv::CommandOutcome>> execute(kv::CallContext context,
                                                     kv::KeyspaceHandle keyspace,

@@ -15,14 +15,22 @@ Collection::Collection(Type type, ByteView header, Pages& pages, NodeSizes sizes
     fields_ = decoded->fields;
     events_ = decoded->events;
     const Layout& layout = layout_of(type);
-    for (unsigned number = 0; number < layout.tree_count; ++number) {
-        const std::size_t large = number == 0 && layout.has_large_root ? sizes.root_leaf_max : 0;
-        trees_[number].emplace(space_,
-                               decoded->roots[number],
-                               Tree::Options{.number = number,
-                                             .order = layout.orders[number],
-                                             .root_leaf_max = std::max(large, sizes.page_max)});
+    const std::size_t large = layout.has_large_root ? sizes.root_leaf_max : 0;
+    make_tree(0, decoded->roots[0], std::max(large, sizes.page_max));
+    for (std::size_t number = 1; has_more_flag(header) && number < layout.tree_count; ++number) {
+        if (decoded->roots[number].size > 0) {
+            make_tree(number, decoded->roots[number], sizes.page_max);
+        }
     }
+}
+
+Tree& Collection::make_tree(std::size_t number, Root root, std::size_t root_leaf_max) {
+    made_end_ = std::max(made_end_, number + 1);
+    return trees_[number].emplace(space_,
+                                  root,
+                                  Tree::Options{.number = static_cast<unsigned>(number),
+                                                .order = layout_of(type_).orders[number],
+                                                .root_leaf_max = root_leaf_max});
 }
 
 bool Collection::must_be_deleted() const {
@@ -31,7 +39,8 @@ bool Collection::must_be_deleted() const {
 
 void Collection::abandon_pages() {
     space_.paging = {};
-    for (std::size_t number = 0; number < layout_of(type_).tree_count; ++number) {
+    hidden_count_ = 0;
+    for (std::size_t number = 0; number < made_end_; ++number) {
         trees_[number].emplace(space_, Root{}, Tree::Options{});
     }
 }
@@ -41,10 +50,11 @@ Bytes Collection::finish(Event event, bool keeps_events) {
         return {};
     }
     Header header{.type = type_, .paging = space_.paging, .fields = fields_};
-    for (std::size_t number = 0; number < layout_of(type_).tree_count; ++number) {
-        Tree& one = tree(number);
-        one.flush();
-        header.roots[number] = {.node = one.root(), .size = one.size()};
+    for (std::size_t number = 0; number < made_end_; ++number) {
+        if (std::optional<Tree>& one = trees_[number]) {
+            one->flush();
+            header.roots[number] = {.node = one->root(), .size = one->size()};
+        }
     }
     if (header.paging.id != 0) {
         header.change_tag = space_.pages->random();

@@ -1,6 +1,7 @@
 // What all types of collections share: a header with trees, and the pages of those trees.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -34,7 +35,10 @@ public:
     Collection& operator=(const Collection&) = delete;
 
     [[nodiscard]] bool has_failed() const { return space_.has_failed; }
-    [[nodiscard]] std::uint64_t size() const { return trees_[0]->size(); }
+    // Without the elements that the type hides.
+    [[nodiscard]] std::uint64_t size() const {
+        return std::max(trees_[0]->size(), hidden_count_) - hidden_count_;
+    }
     // Whether its elements are in pages.
     [[nodiscard]] bool has_pages() const { return trees_[0]->height() > 0; }
     // As the function of header.h.
@@ -55,7 +59,9 @@ protected:
     ~Collection() = default;
 
     // Requires: the type's Layout has that tree.
-    [[nodiscard]] Tree& tree(std::size_t number) { return *trees_[number]; }
+    [[nodiscard]] Tree& tree(std::size_t number) {
+        return trees_[number] ? *trees_[number] : make_tree(number, Root{}, space_.page_max);
+    }
     // Returns: false, for the caller to return.
     bool fail() { return tree(0).fail(); }
 
@@ -64,11 +70,20 @@ protected:
     // `fields` lasts until finish().
     void set_fields(ByteView fields) { fields_ = fields; }
 
+    // Elements of the first tree that are stored, but do not count.
+    [[nodiscard]] std::uint64_t hidden_count() const { return hidden_count_; }
+    void set_hidden_count(std::uint64_t count) { hidden_count_ = count; }
+
 private:
+    Tree& make_tree(std::size_t number, Root root, std::size_t root_leaf_max);
+
     Type type_;
     PageSpace space_;
     ByteView fields_;
     EventRuns events_;  // of the old header
+    std::uint64_t hidden_count_ = 0;
+    std::size_t made_end_ = 0;  // no tree from this number on was made
+    // An empty tree other than the first is made at its first use.
     std::array<std::optional<Tree>, kTreesMax> trees_;
 };
 

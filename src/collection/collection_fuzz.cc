@@ -28,7 +28,7 @@ void make_call(Table& table, std::uint8_t kind, std::uint8_t number, bool is_val
         case 0:
         case 1: {
             const Bytes value(kind < 128 ? kind / 32U : kind, 'v');
-            table.put(name, value);
+            table.put(name, value, kind % 8 == 0 ? 0 : table.now_ms() + (kind / 8U) + 1);
             KVSTORE_ASSERT(!is_valid || table.find(name) == value);
             break;
         }
@@ -36,8 +36,10 @@ void make_call(Table& table, std::uint8_t kind, std::uint8_t number, bool is_val
             table.erase(name);
             KVSTORE_ASSERT(!is_valid || !table.find(name));
             break;
-        case 3: static_cast<void>(table.find(name)); break;
-        case 4:
+        case 3:
+            kind < 128 ? table.hide_due(number % 64U) : static_cast<void>(table.find(name));
+            break;
+        case 4: table.erase_due(number); break;
         case 5:
             if (table.size() > 0) {
                 const bool is_erased = table.erase(Bytes(table.at(number % table.size()).name));

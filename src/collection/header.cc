@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "base/coding.h"
 #include "collection/internal/header_codec.h"
 
 namespace kvstore::collection {
@@ -50,6 +51,12 @@ std::string_view event_name(Event event) {
         case Event::kXgroupDestroy: return "xgroup-destroy";
         case Event::kXgroupCreateconsumer: return "xgroup-createconsumer";
         case Event::kXgroupDelconsumer: return "xgroup-delconsumer";
+        case Event::kHexpire: return "hexpire";
+        case Event::kHpersist: return "hpersist";
+        case Event::kHexpired: return "hexpired";
+        case Event::kGeoradiusstore: return "georadiusstore";
+        case Event::kGeosearchstore: return "geosearchstore";
+        case Event::kSortstore: return "sortstore";
     }
     return {};
 }
@@ -65,6 +72,14 @@ std::uint64_t id_of(ByteView header) noexcept {
 std::uint64_t length_of(ByteView header) noexcept {
     const std::optional<Header> decoded = decode_header(header);
     return decoded ? decoded->roots[0].size : 0;
+}
+
+std::uint64_t next_deadline_of(ByteView header) noexcept {
+    if (!has_more_flag(header)) {
+        return 0;
+    }
+    const std::optional<Header> decoded = decode_header(header);
+    return decoded && decoded->type == Type::kTable ? Decoder(decoded->fields).big_endian64() : 0;
 }
 
 bool must_be_deleted(ByteView header) noexcept {

@@ -61,6 +61,12 @@ enum class Event : std::uint8_t {
     kXgroupDestroy = 39,
     kXgroupCreateconsumer = 40,
     kXgroupDelconsumer = 41,
+    kHexpire = 48,
+    kHpersist = 49,
+    kHexpired = 50,
+    kGeoradiusstore = 51,
+    kGeosearchstore = 52,
+    kSortstore = 53,
 };
 
 // As Redis names it, such as "hset". Empty for an unknown number.
@@ -77,6 +83,8 @@ struct EventRun {
 [[nodiscard]] std::uint64_t id_of(ByteView header) noexcept;
 // The number of its elements.
 [[nodiscard]] std::uint64_t length_of(ByteView header) noexcept;
+// The earliest deadline of a table's elements; 0: none has one.
+[[nodiscard]] std::uint64_t next_deadline_of(ByteView header) noexcept;
 // Whether it has no elements, and is of a type whose key is then deleted.
 [[nodiscard]] bool must_be_deleted(ByteView header) noexcept;
 // The events of the log entry that wrote it, in order.

@@ -143,7 +143,7 @@ TEST(CollectionHeader, MalformedHeaderGivesNothingAndFailsATable) {
 
     const std::array headers{
         Bytes("\x3f\x00\x00\x01", 4),                      // an unknown type
-        Bytes("\x41\x00\x00\x00\x01\x00\x01\x00\x05", 9),  // a tree that the type lacks
+        Bytes("\x42\x00\x00\x00\x01\x00\x01\x00\x05", 9),  // a tree that the type lacks
         Bytes("\x41\x00\x00\x00\x09\x03", 6),              // fields that are too long
         Bytes("\x01\x00\x00\x03", 4),                      // a trailer that is too long
         Bytes("\x01\x00\x01", 3),                          // no root

@@ -13,7 +13,7 @@
 #include "base/coding.h"
 #include "base/hash.h"
 #include "collection/internal/ordered_tree.h"
-#include "collection/internal/sort_in_steps.h"
+#include "collection/sort_in_steps.h"
 
 namespace kvstore::collection {
 namespace {

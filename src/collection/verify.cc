@@ -6,6 +6,7 @@
 #include "collection/internal/sort_key.h"
 #include "collection/sorted_set.h"
 #include "collection/stream.h"
+#include "collection/table.h"
 
 namespace kvstore::collection {
 namespace {
@@ -88,6 +89,7 @@ bool verify_tree(Root root, Order order, std::uint64_t seed, PageWalk& walk) {
 // What only the type knows: the contents of its entries and fields, and how its trees relate.
 bool verify_type(Type type, ByteView header, Pages& pages) {
     switch (type) {
+        case Type::kTable: return Table(header, pages).is_consistent();
         case Type::kSortedSet: return SortedSet(header, pages).is_consistent();
         case Type::kStream: return Stream(header, pages).is_consistent();
         default: return true;

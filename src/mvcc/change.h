@@ -37,6 +37,8 @@ struct Change {
         // These are of a put, and need level 3. 15 is Kind::kTooMany, and 31 is the highest that can be stored.
         kSetBit = 16,
         kHyperLogLogAdd = 17,
+        kMovedIn = 18,   // from another keyspace
+        kMovedOut = 19,  // of the delete that follows there
     };
 
     Kind kind = Kind::kPut;
@@ -50,11 +52,11 @@ struct Change {
 // Whether it is a known cause other than kNone.
 [[nodiscard]] constexpr bool names_operation(Change::Cause cause) {
     using enum Change::Cause;
-    return (cause >= kIncrement && cause <= kEvicted) ||
-           (cause >= kSetBit && cause <= kHyperLogLogAdd);
+    return (cause >= kIncrement && cause <= kEvicted) || (cause >= kSetBit && cause <= kMovedOut);
 }
 [[nodiscard]] constexpr bool is_of_delete(Change::Cause cause) {
-    return cause == Change::Cause::kMovedFrom || cause == Change::Cause::kEvicted;
+    return cause == Change::Cause::kMovedFrom || cause == Change::Cause::kEvicted ||
+           cause == Change::Cause::kMovedOut;
 }
 
 }  // namespace kvstore::mvcc

@@ -5,6 +5,7 @@
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/field_timers.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::mvcc {
@@ -49,17 +50,6 @@ struct DroppedPages {
 }  // namespace
 
 using storage::Table;
-
-Result<std::optional<std::uint64_t>> Shard::next_expiry_ms(storage::View* view) {
-    const auto cursor = view->cursor(Table::kExpiry);
-    cursor->seek({});
-    if (!cursor->valid()) {
-        KVSTORE_TRY_OK(cursor->status());
-        return std::optional<std::uint64_t>();
-    }
-    KVSTORE_TRY(const auto entry, internal::read_expiry_key(cursor->key()));
-    return std::optional<std::uint64_t>(entry.expires_at_ms);
-}
 
 Result<std::vector<ExpiredKey>> Shard::expired(storage::View* view,
                                                std::uint64_t now_ms,
@@ -108,7 +98,7 @@ Result<DatedKeys> Shard::dated(storage::View* view, ByteView from, std::size_t c
     const auto cursor = view->cursor(Table::kExpiry);
     std::size_t count = 0;
     std::size_t bytes = 0;
-    for (cursor->seek(from); cursor->valid(); cursor->next()) {
+    for (cursor->seek(from); cursor->valid() && cursor->key() < kTimerPrefix; cursor->next()) {
         if (++count > count_max || bytes >= kFoundBytesMax) {
             dated.next = cursor->key();
             break;

@@ -314,7 +314,6 @@ TEST(TtlCleanup, NamesWhatHasExpiredOldestFirst) {
     fixture.put_until("first", "v", now + 10);
     fixture.put_until("third", "v", now + 30);
     const auto view = fixture.shard().view();
-    EXPECT_EQ(*Shard::next_expiry_ms(view.get()), now + 10);
     EXPECT_TRUE(Shard::expired(view.get(), now + 9, 10)->empty());
     const auto two = Shard::expired(view.get(), now + 20, 10);
     ASSERT_EQ(two->size(), 2U);
@@ -328,7 +327,7 @@ TEST(TtlCleanup, NothingToExpireIsToldAsSuch) {
     ShardFixture fixture;
     fixture.put("never", "v");
     const auto view = fixture.shard().view();
-    EXPECT_FALSE(Shard::next_expiry_ms(view.get())->has_value());
+    EXPECT_TRUE(Shard::expired(view.get(), ~0ULL, 10)->empty());
 }
 
 TEST(TtlCleanup, SaysWhenTheExpiryTableIsWrong) {
@@ -343,7 +342,6 @@ TEST(TtlCleanup, SaysWhenTheExpiryTableIsWrong) {
     fixture.engine().rows(Table::kExpiry)["short"] = "";
     const auto view = fixture.shard().view();
     EXPECT_EQ(Shard::expired(view.get(), ~0ULL, 10).status().code(), Code::kCorruption);
-    EXPECT_EQ(Shard::next_expiry_ms(view.get()).status().code(), Code::kCorruption);
 }
 
 }  // namespace

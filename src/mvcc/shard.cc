@@ -178,6 +178,10 @@ std::uint64_t Shard::expired_count() const {
     return applier_->writer().expired_count();
 }
 
+Bytes& Shard::timer_floor() {
+    return applier_->writer().timer_floor();
+}
+
 ShardCache* Shard::cache() const {
     return applier_->writer().cache();
 }

@@ -56,7 +56,7 @@ inline constexpr std::uint64_t kClosingHistoryMs = 315'360'000'001;  // ten year
 // Of the pages of collections, which no client sees.
 struct HiddenCounts {
     std::uint64_t count = 0;
-    std::uint64_t expiring_count = 0;  // drop markers
+    std::uint64_t expiring_count = 0;  // drop markers, and the timers of hashes
 
     friend bool operator==(const HiddenCounts&, const HiddenCounts&) = default;
 };
@@ -308,8 +308,8 @@ public:
 
     // ---- what a leader proposes by itself ----
 
-    // When the first record expires; nullopt: none will. A hint: it may be deleted already.
-    static Result<std::optional<std::uint64_t>> next_expiry_ms(storage::View* view);
+    // No timer (programs/field_timers.h) is below it. Writes lower it, and scans raise it.
+    [[nodiscard]] Bytes& timer_floor();
     // Up to `count_max` records that have expired at `now_ms`, oldest first; fewer of large ones.
     // Behind them come pages whose drop marker has expired, and markers that have no pages left.
     static Result<std::vector<ExpiredKey>> expired(storage::View* view,

@@ -9,6 +9,7 @@
 #include "mvcc/internal/reading.h"
 #include "mvcc/internal/verify_collections.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/field_timers.h"
 #include "mvcc/shard.h"
 
 namespace kvstore::mvcc {
@@ -90,6 +91,14 @@ private:
             KVSTORE_TRY(const bool found, has(Table::kExpiry, scratch_));
             if (!found) {
                 return corruption("no expiry entry of key", key);
+            }
+            ++expiring_count_;
+        }
+        if (const std::uint64_t deadline_ms = timer_of(record); deadline_ms != 0) {
+            make_timer_key(deadline_ms, key, scratch_);
+            KVSTORE_TRY(const bool found, has(Table::kExpiry, scratch_));
+            if (!found) {
+                return corruption("no timer for the expiring fields of key", key);
             }
             ++expiring_count_;
         }

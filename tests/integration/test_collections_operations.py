@@ -14,6 +14,7 @@ from test_erasure import FLAGS, PERSON, PRIVATE, files_with
 from test_undo import moment
 
 Contents = dict[bytes, Any]
+FAR = 4102444800  # a date in seconds
 
 
 @dataclasses.dataclass
@@ -61,6 +62,8 @@ def write(node: Server, contents: Contents, database: int = 0) -> None:
             words = list(itertools.chain(*pairs) if command in ("HSET", "ZADD") else value)
             for first in range(0, len(words), 2000):
                 client(command, key, *words[first:first + 2000])
+            if command == "HSET":  # assert_holds() expects this deadline
+                client("HEXPIREAT", key, FAR, "FIELDS", 1, "field1")
 
 
 def read(node: Server, database: int = 0) -> Contents:
@@ -89,6 +92,10 @@ class CollectionsCase(BackupTestCase, EncryptionCase):
         found = read(node, database)
         wrong = [key for key in sorted(found.keys() | expected.keys()) if found.get(key) != expected.get(key)]
         self.assertEqual(wrong, [])
+        with node.redis() as client:
+            client("SELECT", database)
+            for key in (key for key, value in expected.items() if isinstance(value, dict) and b"field1" in value):
+                self.assertEqual(client("HEXPIRETIME", key, "FIELDS", 2, "field0", "field1"), [-1, FAR], key)
 
     def assert_sound(self, node: Server, *flags: str) -> None:
         """Stops the node. `verify-data` finds a page that is missing or has neither header nor drop marker."""

@@ -216,6 +216,7 @@ class Collections(GrpcTestCase):
             self.redis("XREADGROUP", "GROUP", b"\xfe", "ada", "COUNT", 900, "STREAMS", key, ">")
         self.redis("EXPIRE", "h", 100_000)
         self.redis("EXPIRE", "s", 100_000)
+        self.redis("HEXPIRE", "h", 50_000, "FIELDS", 1, "field7")
         target = self.session(1)
         self.fill(target, "s")
         target("HSET", "h", "stale", 1)
@@ -227,6 +228,7 @@ class Collections(GrpcTestCase):
             self.command("import", "-", "--keyspace", "redis/1", stdin=export)
             self.assertTrue(self.content(target) == self.content(self.redis))
         self.assertGreater(target("TTL", "h"), 90_000)
+        self.assertEqual([round(ttl, -3) for ttl in target("HTTL", "h", "FIELDS", 2, "field7", "field8")], [50_000, 0])
 
     def test_import_rejects_summaries_and_parts_without_their_start(self) -> None:
         summaries = self.command("scan", "--output", "json")

@@ -18,8 +18,10 @@ import time
 import unittest
 
 from cluster_support import ClusterTestCase, free_ports
+from redis_field_sessions import FieldSessions
 from redis_list_sessions import ListSessions
 from redis_program_sessions import FORWARDERS, ProgramSessions
+from redis_search_sessions import SearchSessions
 from redis_sessions import DATABASES, SHARDS, Sessions
 from redis_stream_replies import same_pending_entries, same_stream_facts
 from redis_stream_sessions import StreamSessions
@@ -103,6 +105,15 @@ def close_by(span):
     return compare
 
 
+def each_close_by(span):
+    def compare(theirs, ours):
+        if theirs[0] != "*" or ours[0] != "*" or len(theirs[1]) != len(ours[1]):
+            return theirs == ours
+        return all(map(close_by(span), theirs[1], ours[1]))
+
+    return compare
+
+
 def same_type(theirs, ours):
     return type_of(theirs) == type_of(ours)
 
@@ -180,6 +191,8 @@ UNLIKE = {
     "pttl": (close_by(SPAN_MS), "the servers run a command at different moments"),
     "expiretime": (close_by(SPAN_MS // 1000), "the servers run a command at different moments"),
     "pexpiretime": (close_by(SPAN_MS), "the servers run a command at different moments"),
+    **dict.fromkeys(("httl", "hexpiretime"), (each_close_by(SPAN_MS // 1000), "as for the TTL of a key")),
+    **dict.fromkeys(("hpttl", "hpexpiretime"), (each_close_by(SPAN_MS), "as for the TTL of a key")),
     "object idletime": (close_by(SPAN_MS // 1000), "the servers run a command at different moments"),
     "dbsize": (same_type, "keys whose time is up count until they are removed; both come to the same, see below"),
     "time": (same_type, "the servers run a command at different moments"),
@@ -273,7 +286,8 @@ class Judge:
 class RedisServer:
     """A redis-server that keeps its data when it starts again."""
 
-    def __init__(self, test, folder):
+    def __init__(self, test, folder, program="redis-server"):
+        self.program = program
         self.test = test
         self.folder = folder
         self.port = free_ports(1)[0]
@@ -281,7 +295,7 @@ class RedisServer:
         test.addCleanup(self.stop)
 
     def start(self):
-        words = ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "yes"]
+        words = [self.program, "--port", str(self.port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "yes"]
         with open(self.folder / "redis-log", "ab") as log:
             self.process = subprocess.Popen(words, cwd=self.folder, stdout=log, stderr=log)
 
@@ -292,11 +306,13 @@ class RedisServer:
 
 
 class DifferentialCase(ClusterTestCase):
+    redis_program = "redis-server"
+
     def setUp(self):
         super().setUp()
-        if shutil.which("redis-server") is None:
+        if shutil.which(self.redis_program) is None:
             self.skipTest("redis-server is not installed")
-        self.theirs = RedisServer(self, self.folder)
+        self.theirs = RedisServer(self, self.folder, self.redis_program)
         self.theirs.start()
 
     def connect(self, port):
@@ -432,6 +448,7 @@ class RedisDifferential(DifferentialCase):
         names = {words[1][0][1].decode() for words in self.connect(node.resp_port).ask("COMMAND")[1]}
         kinds = [Sessions(random.Random(1)), ProgramSessions(random.Random(1)), ListSessions(random.Random(1))]
         kinds += [StringSessions(random.Random(1)), StreamSessions(random.Random(1))]
+        kinds += [SearchSessions(random.Random(1)), FieldSessions(random.Random(1))]
         turns = (turn for sessions in kinds for _ in range(500) for turn in sessions.session())
         asked = {words[0].decode().lower() for turn in turns for words in turn.commands}
         self.assertEqual(names - asked - set(NOT_ASKED), set())
@@ -455,6 +472,9 @@ class ProgramsDifferential(DifferentialCase):
 
     def test_lists_and_sorted_sets_in_several_shards(self):
         self.compare([self.started("--default-engine", "memory")], len(SHARDS), COMMANDS, ListSessions)
+
+    def test_geo_sort_and_move_in_several_shards(self):
+        self.compare([self.started("--default-engine", "memory")], len(SHARDS), COMMANDS, SearchSessions)
 
     def test_streams_in_several_shards(self):
         self.compare([self.started("--default-engine", "memory")], len(SHARDS), COMMANDS, StreamSessions)

@@ -390,6 +390,9 @@ class AccessRules(SecurityTestCase):
             "SUNIONSTORE own secrets", "COPY secret own", "RENAME own-set secret", "KEYS *", "RANDOMKEY", "FLUSHDB",
             "PUBLISH other x", "LPOP public", "LMOVE public own LEFT LEFT", "ZMPOP 2 own public MIN",
             "ZUNIONSTORE own 1 secrets", "ZUNIONSTORE public 1 own", "RPOP drop", "ZPOPMIN drop", "ZINCRBY drop 1 a",
+            "HGETDEL drop FIELDS 1 a", "HGETEX drop FIELDS 1 a", "HEXPIRE public 9 FIELDS 1 a", "SORT secrets",
+            "SORT public BY secret*", "SORT_RO public ALPHA GET secret*->a", "SORT public ALPHA STORE secret",
+            "GEORADIUS own 0 0 1 m STORE secret",
         )  # fmt: skip
 
         # Two of these nodes forward to the leader.
@@ -401,6 +404,9 @@ class AccessRules(SecurityTestCase):
                 with self.subTest(text, node=node.name):
                     self.assertRaisesRegex(RedisError, "NOPERM|can't", redis, "EVAL", forward, 0, *text.split())
             for text in ("HGET secret a", "SPOP public", "SINTER own-set secrets", "SCRIPT KILL", "SCRIPT FLUSH"):
+                self.assertRaisesRegex(RedisError, "^NOPERM", redis, *text.split())
+            self.assertEqual(redis("SORT", "public", "BY", "own*", "GET", "#"), [b"a"])
+            for text in ("SORT_RO public BY secret*", "MOVE public 1", "MOVE own-set 1", "COPY own-set own DB 1"):
                 self.assertRaisesRegex(RedisError, "^NOPERM", redis, *text.split())
             checks = "return {redis.acl_check_cmd('get', 'public'), redis.acl_check_cmd('set', 'public', 1)}"
             self.assertEqual(redis("EVAL", checks, 0), [1, None])

@@ -40,6 +40,7 @@ PROGRAM_FILES = ["unit/type/hash", "unit/type/set", "unit/pubsub", "unit/pubsubs
 PROGRAM_FILES += ["unit/bitops", "unit/bitfield", "unit/hyperloglog", "unit/functions"]
 # Only the long runs have time for these.
 LIST_FILES = ["unit/type/list", "unit/type/list-2", "unit/type/list-3", "unit/type/zset"]
+SEARCH_FILES = ["unit/geo", "unit/sort"]
 STREAM_FILES = ["unit/type/stream", "unit/type/stream-cgroups"]
 # Some of its tests expect an invalidation before the next reply, which is likely only on one core.
 TRACKING_FILES = ["unit/tracking"]

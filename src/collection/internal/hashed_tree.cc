@@ -8,8 +8,8 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
-#include "collection/internal/sort_in_steps.h"
 #include "collection/internal/sort_key.h"
+#include "collection/sort_in_steps.h"
 
 namespace kvstore::collection {
 namespace {
@@ -151,6 +151,18 @@ std::optional<ByteView> HashedTree::find(ByteView name) {
     }
     found_offset_ = entry->begin;
     return entry->value;
+}
+
+std::optional<std::uint64_t> HashedTree::rank_of(ByteView name) {
+    const std::optional<Entry> entry = locate(name);
+    if (!entry) {
+        return std::nullopt;
+    }
+    std::uint64_t rank = tree_->rank_of_leaf();
+    for (std::size_t offset = kFirstEntry; offset < entry->begin; ++rank) {
+        offset = entry_at(tree_->leaf(), offset)->end;  // locate() has decoded these
+    }
+    return rank;
 }
 
 Element HashedTree::at(std::uint64_t rank) {

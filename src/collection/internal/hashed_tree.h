@@ -23,6 +23,7 @@ public:
     explicit HashedTree(Tree& tree) : tree_(&tree) {}
 
     [[nodiscard]] std::optional<ByteView> find(ByteView name);
+    [[nodiscard]] std::optional<std::uint64_t> rank_of(ByteView name);
     // By position in the order of visit(). Requires: a rank within the size, unless it has failed.
     [[nodiscard]] Element at(std::uint64_t rank);
     // Until `visitor` returns false. Without pages the order is that of insertion.

@@ -18,6 +18,10 @@ inline constexpr std::uint8_t kHasIdFlag = 0x80;
 // It has fields, or elements in a tree other than the first.
 inline constexpr std::uint8_t kHasMoreFlag = 0x40;
 
+[[nodiscard]] inline bool has_more_flag(ByteView header) noexcept {
+    return !header.empty() && (static_cast<std::uint8_t>(header.front()) & kHasMoreFlag) != 0;
+}
+
 inline constexpr std::size_t kEventRunsMax = 8;
 // Of lengths and page numbers in a header. It is so far from overflow that adding needs no check.
 inline constexpr std::uint64_t kNumberMax = std::uint64_t{1} << 62U;

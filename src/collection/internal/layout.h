@@ -29,7 +29,7 @@ struct Layout {
 
 // By Type, from 1 on.
 inline constexpr auto kLayouts = std::to_array<Layout>({
-    {.orders = {Order::kHash}, .has_large_root = true},
+    {.tree_count = 3, .orders = {Order::kHash, Order::kKey, Order::kHash}, .has_large_root = true},
     {.orders = {Order::kPosition}},
     {.tree_count = 2, .orders = {Order::kKey, Order::kHash}, .has_large_root = true},
     {.tree_count = 5,

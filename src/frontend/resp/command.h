@@ -57,6 +57,8 @@ inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
 inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
 // The flags below are internal, and COMMAND INFO does not show them.
+// Reads keys that are not among its arguments, so it always runs as a program.
+inline constexpr CommandFlags kFlagOtherKeys = 1U << 18U;
 // Resets the idle time of its keys also after CLIENT NO-TOUCH.
 inline constexpr CommandFlags kFlagTouches = 1U << 19U;
 // May write, although COMMAND INFO does not say so.

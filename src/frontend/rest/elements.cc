@@ -63,6 +63,12 @@ Status add_item(const json::value& item, const ItemForm& form, kv::ElementWrite&
             (is_name ? element.name : element.value) = *std::move(bytes);
         }
     }
+    KVSTORE_TRY(const auto seconds,
+                http::number_member(item.as_object(), "ttl_seconds", 1, kTtlSecondsMax));
+    if (seconds && form.kind != mvcc::ValueKind::kHash) {
+        return invalid("only an item of a hash can have 'ttl_seconds'; remove it");
+    }
+    element.ttl_ms = seconds.value_or(0) * 1000;
     write.elements.push_back(std::move(element));
     return {};
 }
@@ -127,6 +133,9 @@ json::object elements_body(const kv::ElementPage& page) {
         }
         if (!form->value.empty()) {
             http::put_bytes(item, form->value, element.value);
+        }
+        if (element.ttl_ms != 0) {
+            item["ttl_seconds"] = (element.ttl_ms + 999) / 1000;
         }
     }
     for (const collection::StreamItem& item : page.stream_items) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -73,23 +72,32 @@ struct PageFiller {
         return page.elements.size() + page.stream_items.size() < scan.limit &&
                bytes < scan.bytes_max;
     }
-    void operator()(collection::Element element) { add(element.name, element.value); }
-    void operator()(collection::Scored element) {
-        mvcc::DoubleText room;
-        add(element.member, mvcc::format_double(element.score, room));
-    }
 
     // These return false if the collection has failed.
-    template <typename Structure>
-    bool fill(Structure collection) {
+    template <typename Structure, typename Visitor>
+    bool fill_by_scan(Structure& collection, Visitor visitor) {
         page.length = collection.size();
         std::uint64_t cursor = numeric_cursor();
         // One at a time, since any element may fill the page.
         do {
-            cursor = collection.scan(cursor, /*count=*/1, std::ref(*this));
+            cursor = collection.scan(cursor, /*count=*/1, visitor);
         } while (cursor != 0 && has_room());
         page.cursor = cursor != 0 ? std::to_string(cursor) : "";
         return !collection.has_failed();
+    }
+    bool fill(collection::Table table, std::uint64_t date_ms) {
+        table.hide_due(date_ms);
+        return fill_by_scan(table, [&](collection::Element element) {
+            add(element.name, element.value);
+            page.elements.back().ttl_ms =
+                std::max(table.deadline_of(element.name), date_ms) - date_ms;
+        });
+    }
+    bool fill(collection::SortedSet set) {
+        return fill_by_scan(set, [this](collection::Scored element) {
+            mvcc::DoubleText room;
+            add(element.member, mvcc::format_double(element.score, room));
+        });
     }
     bool fill(collection::List list) {
         page.length = list.size();
@@ -152,7 +160,7 @@ FoundElements scan_in(mvcc::Workspace& workspace, const ElementScan& scan) {
         case mvcc::ValueKind::kStream:
             is_read = filler.fill(collection::Stream(header, pages));
             break;
-        default: is_read = filler.fill(collection::Table(header, pages));
+        default: is_read = filler.fill(collection::Table(header, pages), workspace.date_ms());
     }
     if (!filler.has_valid_cursor) {
         return Status(Code::kInvalidArgument,
@@ -175,7 +183,7 @@ async::Task<Result<bool>> scan_on_replica(ShardReader* reader,
     const std::vector<Bytes> keys{scan->key};
     ShardReader::ViewReader read = [&](storage::View* view, const ShardReader::Moment& at) {
         ViewSource source(*view, at.cleared_below, context->loan);
-        mvcc::Workspace workspace(source, {.now_ms = at.now_ms});
+        mvcc::Workspace workspace(source, {.now_ms = at.now_ms, .ahead_ms = at.ahead_ms});
         *found = scan_in(workspace, *scan);
         return source.failure();
     };
@@ -200,7 +208,12 @@ Status check_element_write(const ElementWrite& write, const Limits& limits) {
             KVSTORE_TRY_OK(collection::check_element_size(fields, limits.value_bytes_max));
         }
     }
-    for (const auto& [name, value] : write.elements) {
+    for (const auto& [name, value, ttl_ms] : write.elements) {
+        if (ttl_ms != 0 && name.size() > collection::Table::kExpiringNameBytesMax) {
+            return {Code::kTooLarge,
+                    "the name of a field with a TTL has at most " +
+                        std::to_string(collection::Table::kExpiringNameBytesMax) + " bytes"};
+        }
         KVSTORE_TRY_OK(collection::check_element_size(std::to_array<ByteView>({name, value}),
                                                       limits.value_bytes_max));
         if (write.kind == mvcc::ValueKind::kSortedSet && !mvcc::parse_double(value)) {
@@ -217,23 +230,29 @@ Status check_element_write(const ElementWrite& write, const Limits& limits) {
 
 collection::Event put_element(collection::Table& table,
                               const ElementWrite& write,
-                              std::size_t index) {
-    table.put(write.elements[index].name, write.elements[index].value);
+                              std::size_t index,
+                              std::uint64_t date_ms) {
+    const auto& [name, value, ttl_ms] = write.elements[index];
+    table.put(name,
+              value,
+              ttl_ms != 0 ? std::min(date_ms + ttl_ms, collection::Table::kDeadlineMsMax) : 0);
     return write.kind == mvcc::ValueKind::kHash ? collection::Event::kHset
                                                 : collection::Event::kSadd;
 }
 
 collection::Event put_element(collection::SortedSet& set,
                               const ElementWrite& write,
-                              std::size_t index) {
-    const auto& [member, score] = write.elements[index];
-    set.put({.member = member, .score = mvcc::parse_double(score).value_or(0)});
+                              std::size_t index,
+                              std::uint64_t /*date_ms*/) {
+    const OwnedElement& element = write.elements[index];
+    set.put({.member = element.name, .score = mvcc::parse_double(element.value).value_or(0)});
     return collection::Event::kZadd;
 }
 
 collection::Event put_element(collection::List& list,
                               const ElementWrite& write,
-                              std::size_t index) {
+                              std::size_t index,
+                              std::uint64_t /*date_ms*/) {
     const std::uint64_t rank = write.offset + index;
     const ByteView element = write.elements[index].value;
     rank < list.size() ? list.replace(rank, element) : list.insert(rank, element);
@@ -248,7 +267,7 @@ Bytes put_elements(mvcc::Workspace& workspace, const ElementWrite& write, ByteVi
     auto event = collection::Event::kNone;
     for (std::size_t i = 0; i < write.elements.size() && workspace.keep_running(kStepsOfElement);
          ++i) {
-        event = put_element(collection, write, i);
+        event = put_element(collection, write, i, workspace.date_ms());
     }
     return collection.finish(header.empty() ? collection::Event::kRestore : event,
                              /*keeps_events=*/false);

@@ -24,6 +24,12 @@ mvcc::Operation page_edit(ByteView key, ByteView value) {
             .delta = mvcc::Edit{.kind = mvcc::ValueKind::kPage}.pack()};
 }
 
+Bytes page_key_of(ByteView owner, collection::PageAddress page) {
+    Bytes key;
+    mvcc::make_page_key(owner, page, key);
+    return key;
+}
+
 mvcc::Condition has_mod_revision(Revision revision) {
     return {.kind = mvcc::ConditionKind::kModRevision, .revision = revision};
 }
@@ -77,6 +83,17 @@ mvcc::Operation restoring_edit(const mvcc::ScanRow& past, ByteView value) {
             .expires_at_ms = end_ms};
 }
 
+mvcc::Operation copying_edit(const mvcc::ScanRow& past, ByteView value, const CopyTarget& target) {
+    mvcc::Operation edit = restoring_edit(past, value);
+    edit.key = target.key;
+    edit.delta = mvcc::Edit{.kind = past.record.kind, .cause = target.cause}.pack();
+    return edit;
+}
+
+Status source_changed_status() {
+    return {Code::kLocked, "the key changed while it was copied; nothing was done, try again"};
+}
+
 bool has_pages(const mvcc::ScanRow& row) {
     return pages_id_in(row) != 0;
 }
@@ -93,16 +110,20 @@ PastCollection::PastCollection(ShardReader& reader, Writes& writes, CallContext 
       writes_(writes),
       context_(std::move(context)),
       goal_(std::move(goal)),
+      target_(
+          goal_.target.value_or(CopyTarget{.keyspace = goal_.keyspace, .key = goal_.past->key})),
       old_id_(pages_id_in(*goal_.past)),
       new_id_(reader.core().env().entropy.next() | 1U) {
     KVSTORE_ASSERT(old_id_ != 0);
     context_.loan = nullptr;  // no page stays until the response is sent
 }
 
-Bytes PastCollection::page_key(std::uint64_t id, std::uint64_t number) const {
-    Bytes key;
-    mvcc::make_page_key(goal_.past->key, {.id = id, .number = number}, key);
-    return key;
+Bytes PastCollection::old_page_key(std::uint64_t number) const {
+    return page_key_of(goal_.past->key, {.id = old_id_, .number = number});
+}
+
+Bytes PastCollection::new_page_key(std::uint64_t number) const {
+    return page_key_of(target_.key, {.id = new_id_, .number = number});
 }
 
 Bytes PastCollection::marker_value(std::uint64_t next_page) const {
@@ -114,18 +135,18 @@ Bytes PastCollection::marker_value(std::uint64_t next_page) const {
 }
 
 Bytes PastCollection::position() const {
-    return page_key(new_id_, next_page_);
+    return new_page_key(next_page_);
 }
 
 // A position comes from a client, so only the marker says how far the copy has come.
 async::Task<Status> PastCollection::resume(Bytes position) {
     const std::optional<mvcc::PageName> page = mvcc::parse_page_key(position);
-    if (!page || page->owner != goal_.past->key) {
+    if (!page || page->owner != target_.key) {
         co_return Status();
     }
-    KVSTORE_CO_TRY_OK(goal_.keyspace->check_not_dropped());
-    const ShardHandle shard = goal_.keyspace->shard_of(page->owner);
-    Bytes key = page_key(page->address.id, 0);
+    KVSTORE_CO_TRY_OK(target_.keyspace->check_not_dropped());
+    const ShardHandle shard = target_.keyspace->shard_of(page->owner);
+    Bytes key = page_key_of(page->owner, {.id = page->address.id, .number = 0});
     KVSTORE_CO_TRY(const auto marker, co_await reader_.get(&context_, shard, &key, Revision()));
     const auto next_page = Decoder(marker ? marker->value : ByteView()).fixed<std::uint64_t>();
     if (marker && marker->value == marker_value(next_page)) {
@@ -138,38 +159,64 @@ async::Task<Status> PastCollection::resume(Bytes position) {
 
 // A transaction over shards may count at a moment, and still be later than the moment's revision.
 async::Task<Result<mvcc::ScanPage>> PastCollection::read_pages() {
-    return reader_.scan(&context_,
-                        goal_.keyspace->shard_of(goal_.past->key),
-                        {.from = page_key(old_id_, next_page_),
-                         .to = page_key(old_id_, UINT64_MAX),
-                         .limit = kCopiedPagesMax,
-                         .bytes_max = kCopiedPageBytes,
-                         .as_of = std::max(goal_.as_of, goal_.past->record.mod_revision),
-                         .shows_pages = true});
+    return reader_.scan(
+        &context_,
+        goal_.keyspace->shard_of(goal_.past->key),
+        {.from = old_page_key(next_page_),
+         .to = old_page_key(UINT64_MAX),
+         .limit = kCopiedPagesMax,
+         .bytes_max = kCopiedPageBytes,
+         .as_of =
+             goal_.as_of ? std::max(*goal_.as_of, goal_.past->record.mod_revision) : Revision(),
+         .shows_pages = true});
+}
+
+// Pages change only together with their header.
+async::Task<Status> PastCollection::check_source_is_current() {
+    KVSTORE_CO_TRY_OK(goal_.keyspace->check_not_dropped());
+    Bytes key = goal_.past->key;
+    const ShardHandle shard = goal_.keyspace->shard_of(key);
+    KVSTORE_CO_TRY(const auto now, co_await reader_.get(&context_, shard, &key, Revision()));
+    if (now && now->record.mod_revision == goal_.past->record.mod_revision) {
+        co_return Status();
+    }
+    if (marker_revision_ != Revision()) {
+        const Bytes marker = new_page_key(0);
+        mvcc::Command abandon;
+        abandon.operations.push_back(abandon_stages(marker, marker_revision_));
+        // If this fails, the marker expires later.
+        static_cast<void>(
+            co_await writes_.execute_in_keyspace(&context_, target_.keyspace, &abandon));
+    }
+    co_return source_changed_status();
 }
 
 async::Task<Result<PastCollection::Progress>> PastCollection::step() {
     KVSTORE_CO_TRY_OK(goal_.keyspace->check_not_dropped());
-    KVSTORE_CO_TRY_OK(reader_.proposer().admission().check_room(*goal_.keyspace));
+    KVSTORE_CO_TRY_OK(reader_.proposer().admission().check_room(*target_.keyspace));
     KVSTORE_CO_TRY(mvcc::ScanPage old, co_await read_pages());
     mvcc::Command command;
     for (mvcc::ScanRow& page : old.rows) {
         KVSTORE_CO_TRY(const std::uint64_t number, page_number_of(page.key));
-        page.key = page_key(new_id_, number);
+        page.key = new_page_key(number);
         command.operations.push_back(page_edit(page.key, page.value));
     }
     if (old.has_more) {
         KVSTORE_CO_TRY(next_page_, page_number_of(old.next));
+    } else if (!goal_.as_of) {
+        KVSTORE_CO_TRY_OK(co_await check_source_is_current());
     }
     co_return co_await write(std::move(command), !old.has_more);
 }
 
 async::Task<Result<PastCollection::Progress>> PastCollection::write(mvcc::Command command,
                                                                     bool is_last) {
-    const Bytes marker = page_key(new_id_, 0);
+    const Bytes marker = new_page_key(0);
     const bool is_staged = marker_revision_ != Revision();
-    command.conditions.push_back(
-        {.key = goal_.past->key, .condition = has_mod_revision(goal_.replaced)});
+    if (goal_.replaced) {
+        command.conditions.push_back(
+            {.key = target_.key, .condition = has_mod_revision(*goal_.replaced)});
+    }
     if (is_staged) {
         command.conditions.push_back(
             {.key = marker, .condition = has_mod_revision(marker_revision_)});
@@ -185,17 +232,17 @@ async::Task<Result<PastCollection::Progress>> PastCollection::write(mvcc::Comman
                                       .key = marker,
                                       .delta = mvcc::Edit{.is_erase = true}.pack()});
     }
-    command.operations.push_back(is_last ? restoring_edit(*goal_.past, header) : mark);
+    command.operations.push_back(is_last ? copying_edit(*goal_.past, header, target_) : mark);
 
     KVSTORE_CO_TRY(const CommandOutcome outcome,
-                   co_await writes_.execute_in_keyspace(&context_, goal_.keyspace, &command));
+                   co_await writes_.execute_in_keyspace(&context_, target_.keyspace, &command));
     if (outcome.conditions_held) {
         marker_revision_ = outcome.revision;
         co_return is_last ? Progress::kDone : Progress::kUnderWay;
     }
     if (is_staged && outcome.operations.front().code != Code::kOk) {
         co_return Status(Code::kUnavailable,
-                         "restoring a large collection was interrupted; try again");
+                         "copying a large collection was interrupted; try again");
     }
     co_return Progress::kKeyChanged;
 }

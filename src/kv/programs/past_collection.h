@@ -1,4 +1,4 @@
-// Writes a collection again as it was in the past.
+// Writes a collection again as it was in the past, under its own key or another.
 //
 // Its old pages may be half deleted by now, so they are copied from the history under a new id, as
 // a staged write. The drop marker's value says which state is being copied and how far the copy has
@@ -10,6 +10,7 @@
 
 #include "kv/data/writes.h"
 #include "kv/shard/shard_reader.h"
+#include "mvcc/change.h"
 
 namespace kvstore::kv {
 
@@ -20,6 +21,19 @@ namespace kvstore::kv {
 [[nodiscard]] Result<Bytes> restored_value(const mvcc::ScanRow& past);
 // Writes `value` as the record of that collection, with its kind and expiry. Views both.
 [[nodiscard]] mvcc::Operation restoring_edit(const mvcc::ScanRow& past, ByteView value);
+
+struct CopyTarget {
+    KeyspaceHandle keyspace;
+    Bytes key;
+    mvcc::Change::Cause cause = mvcc::Change::Cause::kNone;
+};
+// As restoring_edit(), for any type, and at the target. Views all three.
+[[nodiscard]] mvcc::Operation copying_edit(const mvcc::ScanRow& past,
+                                           ByteView value,
+                                           const CopyTarget& target);
+// kLocked, without effect.
+[[nodiscard]] Status source_changed_status();
+
 // Whether it is a collection that needs a PastCollection instead.
 [[nodiscard]] bool has_pages(const mvcc::ScanRow& row);
 
@@ -33,8 +47,12 @@ public:
     struct Goal {
         KeyspaceHandle keyspace;
         const mvcc::ScanRow* past = nullptr;  // requires has_pages()
-        Revision as_of;                       // of its shard, at which `past` was read
-        Revision replaced;                    // the key's mod_revision now; 0: it is absent
+        // Of its shard, at which `past` was read. Nullopt: the newest pages are read, and the last
+        // step fails with source_changed_status() unless `past` is still current.
+        std::optional<Revision> as_of;
+        // The target's mod_revision now; 0: it is absent. Nullopt: it is replaced in any case.
+        std::optional<Revision> replaced;
+        std::optional<CopyTarget> target{};  // nullopt: the key of `past`
     };
     enum class Progress : std::uint8_t { kUnderWay, kDone, kKeyChanged };
 
@@ -49,11 +67,15 @@ public:
     // Errors: kUnavailable: the copy was dropped, or another request has continued it. kCompacted,
     //         kCorruption, kMemoryFull; those of a write. The object is of no use afterwards.
     async::Task<Result<Progress>> step();
+    // Of the last step.
+    [[nodiscard]] Revision revision() const { return marker_revision_; }
 
 private:
-    [[nodiscard]] Bytes page_key(std::uint64_t id, std::uint64_t number) const;
+    [[nodiscard]] Bytes old_page_key(std::uint64_t number) const;
+    [[nodiscard]] Bytes new_page_key(std::uint64_t number) const;
     [[nodiscard]] Bytes marker_value(std::uint64_t next_page) const;
     async::Task<Result<mvcc::ScanPage>> read_pages();
+    async::Task<Status> check_source_is_current();
     // `command` has the pages.
     async::Task<Result<Progress>> write(mvcc::Command command, bool is_last);
 
@@ -61,6 +83,7 @@ private:
     Writes& writes_;
     CallContext context_;
     const Goal goal_;
+    const CopyTarget target_;
     const std::uint64_t old_id_;
     std::uint64_t new_id_;
     std::uint64_t next_page_ = 1;

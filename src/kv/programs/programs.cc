@@ -35,7 +35,8 @@ async::Task<Result<std::optional<Bytes>>> read_on_replica(ShardReader* reader,
     ShardReader::ViewReader read = [&, seed = env.entropy.next()](storage::View* view,
                                                                   const ShardReader::Moment& at) {
         ViewSource source(*view, at.cleared_below, context->loan);
-        mvcc::Workspace workspace(source, {.now_ms = at.now_ms, .seed = seed});
+        mvcc::Workspace workspace(source,
+                                  {.now_ms = at.now_ms, .ahead_ms = at.ahead_ms, .seed = seed});
         reply.clear();
         runner->run(*program, workspace, reply);
         return source.failure();

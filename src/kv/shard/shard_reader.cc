@@ -435,12 +435,15 @@ async::Task<Result<bool>> ShardReader::read_view(const CallContext* context,
         co_return false;
     }
     const std::uint64_t now_ms = hiding_time(core_.env(), shard->group(), began);
+    const std::int64_t ahead_ms = shard->group().ahead_ms();
     Revision revision;
     RowsRead read_rows = [&] {
         return shard->group().read(
             [&](storage::View* view, const replication::ReplicaFacts& facts) {
                 revision = facts.revision;
-                return read(view, {.now_ms = now_ms, .cleared_below = facts.cleared_below});
+                return read(
+                    view,
+                    {.now_ms = now_ms, .ahead_ms = ahead_ms, .cleared_below = facts.cleared_below});
             });
     };
     async::Task<Status> reading =

@@ -55,6 +55,7 @@ public:
     // Requires: the shard is not on another core. Returns: false: this node has no replica.
     struct Moment {
         std::uint64_t now_ms = 0;
+        std::int64_t ahead_ms = 0;  // of that time, over the date
         Revision cleared_below;
     };
     using ViewReader = Callback<Status(storage::View* view, const Moment& at)>;

@@ -13,8 +13,9 @@
 namespace kvstore::kv {
 
 struct OwnedElement {
-    Bytes name;   // empty in a list
-    Bytes value;  // empty in a set; in a sorted set, the score as text
+    Bytes name;                // empty in a list
+    Bytes value;               // empty in a set; in a sorted set, the score as text
+    std::uint64_t ttl_ms = 0;  // of a hash field; 0: it does not expire
 };
 
 // An element that stays in the collection is returned at least once, whatever else changes.

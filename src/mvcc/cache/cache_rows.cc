@@ -4,6 +4,7 @@
 #include "mvcc/internal/entries.h"
 #include "mvcc/internal/reading.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/field_timers.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -50,6 +51,9 @@ Result<CacheRows> read_cache_rows(storage::View& view, CacheRowKind kind, ByteVi
     for (cursor->seek(from); cursor->valid(); cursor->next()) {
         if (kind == CacheRowKind::kKeys && is_page_key(cursor->key())) {
             slice.next = Bytes(kPagesEnd);
+            break;
+        }
+        if (kind == CacheRowKind::kExpiringKeys && cursor->key() >= kTimerPrefix) {
             break;
         }
         if (++count > kCacheSliceRowsMax || bytes >= kCacheSliceBytesMax) {

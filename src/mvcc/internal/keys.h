@@ -3,7 +3,7 @@
 //     kLog     revision (BE64), number (BE32)
 //     kIndex   key with 0x00 written as 0x00 0xff, then 0x00 0x01, then ~revision (BE64): all of a
 //              key's entries stand together, the newest first, and keys stand in their own order
-//     kExpiry  expires_at_ms (BE64), key
+//     kExpiry  expires_at_ms (BE64), key; after these the timers of mvcc/programs/field_timers.h
 //     kMeta    names
 //
 // The functions write into a string of the caller, which keeps its capacity from call to call.

@@ -10,6 +10,7 @@
 #include "mvcc/internal/inline_decoding.h"
 #include "mvcc/internal/keys.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/field_timers.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -222,6 +223,7 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
         return;
     }
     const std::uint64_t old_pages = pages_id_of(old.record);
+    const std::uint64_t old_timer = timer_of(old.record);
     begin_put(old);
     const bool had_expired = old.exists && !old.present;
     expired_count_ += had_expired ? 1U : 0U;
@@ -248,6 +250,9 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     end_put(key, old, record, head.bytes());
     count_as_hidden(old.record, -1);
     count_as_hidden(record, 1);
+    if (const std::uint64_t timer = timer_of(record); timer != old_timer) {
+        move_timer(key, old_timer, timer);
+    }
     if (old_pages != 0 && old_pages != pages_id_of(record)) {
         drop_pages(key, old_pages);
     }
@@ -326,6 +331,7 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     begin_change();
     const bool is_page = old.record.kind == ValueKind::kPage;
     const std::uint64_t old_pages = pages_id_of(old.record);
+    const std::uint64_t old_timer = timer_of(old.record);
     expired_count_ += old.present || is_page ? 0U : 1U;
     state_.digest -= hash_of(old);
     --state_.key_count;
@@ -349,6 +355,9 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     if (old.present) {  // an expired key had left its range before
         ledger_.deleted_keys.note(key, state_.revision);
     }
+    if (old_timer != 0) {
+        move_timer(key, old_timer, 0);
+    }
     if (old_pages != 0) {
         drop_pages(key, old_pages);
     }
@@ -363,6 +372,7 @@ void RecordWriter::load(ByteView key, const Found& nothing, const Record& record
     engine_.put(Table::kCurrent, key, head.bytes(), record.value);
     written_bytes_ += record.value.size();
     move_lease(key, 0, record.lease);
+    move_timer(key, 0, timer_of(record));
     count_as_hidden(record, 1);
     if (cache_ != nullptr) {
         count_in_cache(key, nothing, cache_bytes_of(key, record));
@@ -495,6 +505,22 @@ void RecordWriter::move_expiry(ByteView key, std::uint64_t from_ms, std::uint64_
         make_expiry_key(to_ms, key, table_key_);
         engine_.put(Table::kExpiry, table_key_, ByteView());
         ++state_.expiring_key_count;
+    }
+}
+
+void RecordWriter::move_timer(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms) {
+    if (from_ms != 0) {
+        make_timer_key(from_ms, key, table_key_);
+        engine_.erase(Table::kExpiry, table_key_);
+        --state_.hidden.expiring_count;
+    }
+    if (to_ms != 0) {
+        make_timer_key(to_ms, key, table_key_);
+        engine_.put(Table::kExpiry, table_key_, ByteView());
+        ++state_.hidden.expiring_count;
+        if (table_key_ < timer_floor_) {
+            timer_floor_ = table_key_;
+        }
     }
 }
 

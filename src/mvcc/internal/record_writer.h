@@ -32,6 +32,7 @@ namespace kvstore::mvcc::internal {
 //   the digest, the counts and the expiry table agree with kCurrent between any two calls
 //   every change of a command has the command's one revision; the log numbers them from 0
 //   when the header of a collection with pages goes, its drop marker is written
+//   a hash has a timer exactly if its header has a deadline
 class RecordWriter final : public RecordStore {
 public:
     RecordWriter(storage::Engine& engine, ShardState& state, Ledger& ledger)
@@ -106,6 +107,8 @@ public:
         }
     }
 
+    [[nodiscard]] Bytes& timer_floor() { return timer_floor_; }
+
     [[nodiscard]] ShardCache* cache() const { return cache_.get(); }
     void set_cache(std::shared_ptr<ShardCache> cache) { cache_ = std::move(cache); }
 
@@ -152,6 +155,7 @@ private:
     void fill_in(const Found& old, Revision revision, Record& record) const;
     void move_lease(ByteView key, std::uint64_t from, std::uint64_t to);
     void move_expiry(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms);
+    void move_timer(ByteView key, std::uint64_t from_ms, std::uint64_t to_ms);
     void keep_base(ByteView key, const Found& old);
     void track(ByteView key, const Found& old);
     Status remove_cleared(ByteView key, const Found& old, Clearing& clearing);
@@ -187,6 +191,8 @@ private:
     Bytes table_key_;
     Bytes entry_;
     Found replaced_by_put_;
+
+    Bytes timer_floor_;
 };
 
 }  // namespace kvstore::mvcc::internal

@@ -5,6 +5,7 @@
 #include "collection/collection.h"
 #include "mvcc/internal/entries.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/field_timers.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
@@ -66,6 +67,7 @@ Status verify_collections(storage::View& view, const ShardState& state, Revision
                 return corruption("damaged or empty collection at key", cursor->key());
             }
             reachable += *count;
+            hidden.expiring_count += timer_of(record) != 0 ? 1U : 0U;
             continue;
         }
         const std::optional<PageName> page = parse_page_key(cursor->key());

@@ -15,6 +15,8 @@
 #include "base/random.h"
 #include "collection/table.h"
 #include "mvcc/programs/edit.h"
+#include "mvcc/programs/field_expiry.h"
+#include "mvcc/programs/field_timers.h"
 #include "mvcc/programs/pending_table.h"
 #include "mvcc/testing/shard_fixture.h"
 
@@ -76,8 +78,12 @@ protected:
 
     // Sets the fields `from` to `to` (exclusive), or deletes them if `text` is empty. A key of
     // another kind is replaced.
-    static void change_hash(
-        Workspace& workspace, ByteView key, std::uint64_t from, std::uint64_t to, ByteView text) {
+    static void change_hash(Workspace& workspace,
+                            ByteView key,
+                            std::uint64_t from,
+                            std::uint64_t to,
+                            ByteView text,
+                            std::uint64_t deadline_ms = 0) {
         using Header = Workspace::Header;
         constexpr auto kEvent = collection::Event::kHset;
         const std::optional<Record> old = workspace.find(key);
@@ -86,7 +92,8 @@ protected:
         WorkspacePages pages(workspace, key);
         collection::Table table(header, pages, kSizes);
         for (std::uint64_t i = from; i < to; ++i) {
-            text.empty() ? table.erase(std::to_string(i)) : table.put(std::to_string(i), text);
+            text.empty() ? table.erase(std::to_string(i))
+                         : table.put(std::to_string(i), text, deadline_ms);
         }
         const bool is_empty = table.size() == 0;
         const bool extends = is_hash && workspace.can_extend(key, kEvent);
@@ -160,7 +167,8 @@ protected:
             const std::uint64_t from = random_.below(20);
             const std::uint64_t to = from + random_.below(30);
             const Bytes text(random_.chance(1, 3) ? 0 : random_.between(1, 20), 'v');
-            change_hash(workspace, key, from, to, text);
+            // With deadlines, verify() also checks the timers after each kind of write.
+            change_hash(workspace, key, from, to, text, from % 2 == 0 ? 0 : now_ms() + to);
         }
     }
 
@@ -193,6 +201,97 @@ protected:
 private:
     Bytes text_;
 };
+
+// ---- field expiry ----
+
+class FieldExpiry : public ProgramShard {
+protected:
+    void store_fields(ByteView key,
+                      std::uint64_t from,
+                      std::uint64_t to,
+                      std::uint64_t deadline_ms) {
+        const auto workspace = begin();
+        change_hash(*workspace, key, from, to, "v", deadline_ms);
+        ASSERT_TRUE(commit(*workspace));
+    }
+    DueTimers due_at(std::uint64_t date_ms) {
+        return *read_due_timers(*shard().view(), {}, date_ms, 10);
+    }
+    // Returns: the fields that remain.
+    std::uint64_t remove_due(ByteView key) {
+        const auto workspace = begin();
+        remove_due_fields(*workspace, key);
+        EXPECT_TRUE(!workspace->has_writes() || commit(*workspace));
+        return collection::length_of(workspace->find(key).value_or(Record()).value);
+    }
+};
+
+TEST_F(FieldExpiry, ATimerHasTheEarliestDeadlineAndFollowsItsHash) {
+    store_fields("a", 0, 50, 300);
+    store_fields("a", 7, 8, 100);
+    store_fields("b", 0, 1, 200);
+    EXPECT_EQ(due_at(99).keys, std::vector<Bytes>());
+    EXPECT_EQ(due_at(200).keys, (std::vector<Bytes>{"a", "b"}));
+
+    const auto workspace = begin();
+    workspace->apply({.kind = OperationKind::kMove, .key = "a", .argument = "c"});
+    workspace->apply({.kind = OperationKind::kPut, .key = "b", .argument = "string"});
+    ASSERT_TRUE(commit(*workspace));
+    EXPECT_EQ(due_at(100).keys, std::vector<Bytes>{"c"});
+
+    store_fields("c", 0, 50, 0);
+    EXPECT_EQ(due_at(1000).floor, kTimersEnd);
+    EXPECT_EQ(damage(), "");
+}
+
+TEST_F(FieldExpiry, ANewTimerLowersTheFloor) {
+    shard().timer_floor() = kTimersEnd;
+
+    store_fields("a", 0, 1, 100);
+
+    EXPECT_FALSE(may_be_due(shard().timer_floor(), 99));
+    EXPECT_TRUE(may_be_due(shard().timer_floor(), 100));
+}
+
+TEST_F(FieldExpiry, TimersAreNotExpiringKeys) {
+    store_fields("a", 0, 1, 100);
+
+    EXPECT_TRUE(Shard::expired(shard().view().get(), now_ms(), 10)->empty());
+    EXPECT_TRUE(Shard::dated(shard().view().get(), {}, 10)->keys.empty());
+    EXPECT_EQ(shard().state().expiring_key_count, 0U);
+}
+
+TEST_F(FieldExpiry, RemovesDueFieldsInBoundedSteps) {
+    store_fields("a", 0, kRemovedFieldsMax + 10, 1);
+    store_fields("a", 1000, 1003, now_ms() + 1'000'000);
+
+    EXPECT_EQ(remove_due("a"), 13U);
+    EXPECT_EQ(remove_due("a"), 3U);
+
+    const Revision before = revision();
+    EXPECT_EQ(remove_due("a"), 3U);
+    EXPECT_EQ(revision(), before);
+    EXPECT_EQ(due_at(now_ms()).keys, std::vector<Bytes>());
+    EXPECT_EQ(damage(), "");
+}
+
+TEST_F(FieldExpiry, DeletesAHashAtOnceIfAllItsFieldsAreDue) {
+    store_fields("a", 0, 2 * kRemovedFieldsMax, 1);
+
+    EXPECT_EQ(remove_due("a"), 0U);
+    expire();
+
+    EXPECT_EQ(shard().state().record_count(), 0U);
+    EXPECT_EQ(damage(), "");
+}
+
+TEST_F(FieldExpiry, VerificationFindsAMissingTimer) {
+    store_fields("a", 0, 1, 100);
+
+    engine().rows(storage::Table::kExpiry).clear();
+
+    EXPECT_NE(damage().find("no timer"), std::string::npos);
+}
 
 // ---- plans and savepoints ----
 
@@ -230,7 +329,8 @@ TEST_F(ProgramWorkspace, ItsPlanLeavesTheShardAsTheProgramsSawIt) {
             compact(revision());
             sweep();
             expire();
-            ASSERT_EQ(state().hidden.expiring_count, 0U);
+            const auto timers = read_due_timers(*shard().view(), {}, INT64_MAX, kKeys.size());
+            ASSERT_EQ(state().hidden.expiring_count, timers->keys.size());
         }
     }
 }

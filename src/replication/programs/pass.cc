@@ -1,6 +1,7 @@
 #include "replication/programs/pass.h"
 
 #include "base/coding.h"
+#include "mvcc/programs/field_expiry.h"
 
 namespace kvstore::replication {
 namespace {
@@ -44,7 +45,11 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
         reply.clear();
         source.begin_program();
         workspace.begin_program();
-        runner.run(program, workspace, reply);
+        if (program.starts_with(mvcc::kFieldExpiryProgram)) {
+            mvcc::remove_due_fields(workspace, program.substr(1));
+        } else {
+            runner.run(program, workspace, reply);
+        }
         Obstacle obstacle = source.obstacle();
         KVSTORE_ASSERT(workspace.has_stopped() == (obstacle != Obstacle::kNone));
         if (obstacle == Obstacle::kNone && mode != PassMode::kFirstAlone &&

@@ -1,4 +1,4 @@
-// A proposal of which only matters whether it is done or has failed.
+// A proposal of which only matters whether it is done, and whether it has changed a record.
 #pragma once
 
 #include "async/sync.h"
@@ -14,13 +14,18 @@ public:
     virtual ~AwaitedProposal() = default;
 
     void on_operation(std::size_t /*at*/, const mvcc::OperationResult& /*result*/) override {}
-    void on_command(const mvcc::CommandResult& /*result*/) override { done_.set(Status()); }
+    void on_command(const mvcc::CommandResult& result) override {
+        has_changed_ = result.changed;
+        done_.set(Status());
+    }
     void on_failed(const Status& why) override { done_.set(why); }
 
     async::OneShot<Status>& done() { return done_; }
+    [[nodiscard]] bool has_changed() const { return has_changed_; }
 
 private:
     async::OneShot<Status> done_;
+    bool has_changed_ = false;
 };
 
 }  // namespace kvstore::replication

@@ -5,8 +5,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/coding.h"
 #include "base/log.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/field_expiry.h"
+#include "mvcc/programs/field_timers.h"
 #include "replication/read_view.h"
 #include "replication/replica/awaited_proposal.h"
 #include "replication/replica/expiry_times.h"
@@ -50,6 +53,7 @@ Maintenance::Maintenance(env::Env& env,
       cache_(
           env, group, group.lock_queue(), [&group] { return group.is_leader(); }, gate_),
       expiry_nap_(env),
+      fields_nap_(env),
       compaction_nap_(env),
       snapshot_nap_(env) {}
 
@@ -67,7 +71,7 @@ async::Task<void> Maintenance::stop() {
 void Maintenance::request_stop() {
     is_stopping_ = true;
     cache_.request_stop();
-    for (Nap* const nap : {&expiry_nap_, &compaction_nap_, &snapshot_nap_}) {
+    for (Nap* const nap : {&expiry_nap_, &fields_nap_, &compaction_nap_, &snapshot_nap_}) {
         nap->cut_short();
     }
 }
@@ -120,6 +124,10 @@ async::Task<void> Maintenance::expire_loop() {
         }
         if (group_.shard().cleared_below() != Revision()) {
             compaction_nap_.cut_short();
+        }
+        if (!is_expiring_fields_ && may_have_due_fields()) {
+            is_expiring_fields_ = true;
+            gate_.spawn(expire_fields());
         }
         bool more = group_.shard().state().has_expiring_records() && group_.is_leader();
         is_due = look_at_ledger() || more || cache.is_on();
@@ -202,6 +210,61 @@ async::Task<Status> Maintenance::propose_expiry(std::vector<mvcc::ExpiredKey> ex
         KVSTORE_CO_TRY_OK(co_await propose_and_wait(&command));
     }
     co_return Status();
+}
+
+// ---- the fields of hashes ----
+
+std::uint64_t Maintenance::date_ms() const {
+    return group_.now_ms() - static_cast<std::uint64_t>(group_.ahead_ms());
+}
+
+bool Maintenance::may_have_due_fields() {
+    return !is_stopping_ && group_.is_leader() && !group_.runs_slow_program() &&
+           group_.shard().state().hidden.expiring_count > 0 &&
+           mvcc::may_be_due(group_.shard().timer_floor(), date_ms());
+}
+
+// Beside the expiry loop, because a program may wait for locks and for the disk.
+async::Task<void> Maintenance::expire_fields() {
+    for (bool has_removed = true; has_removed && may_have_due_fields();) {
+        has_removed = co_await expire_some_fields();
+        co_await async::next_turn(env_.scheduler);
+    }
+    is_expiring_fields_ = false;
+}
+
+async::Task<bool> Maintenance::expire_some_fields() {
+    // Starting at the floor skips the timers that were erased. Writes during the scan lower it again.
+    const Bytes from = std::exchange(group_.shard().timer_floor(), Bytes(mvcc::kTimersEnd));
+    auto find = [&from, date = date_ms()](storage::View* view) {
+        return mvcc::read_due_timers(*view, from, date, kExpireBatch);
+    };
+    const auto due = co_await read_view<mvcc::DueTimers>(&env_, &group_, find);
+    if (is_stopping_) {
+        co_return false;
+    }
+    Bytes& floor = group_.shard().timer_floor();
+    floor = std::min(floor, due.ok() ? due->floor : from);
+    if (!due.ok()) {
+        log_warning("scanning for expired hash fields failed",
+                    {{"shard", group_.id().value()}, {"reason", due.status().to_string()}});
+        co_await pause(&fields_nap_, kAfterFailure);
+        co_return false;
+    }
+    Bytes programs;
+    for (const Bytes& key : due->keys) {
+        if (programs.size() < kExpireBytes && !group_.shard().ledger().parts.is_written(key)) {
+            put_length_prefixed(programs, mvcc::kFieldExpiryProgram + key);
+        }
+    }
+    mvcc::Command batch;
+    batch.operations.push_back({.kind = mvcc::OperationKind::kRun, .argument = programs});
+    AwaitedProposal awaited(env_.scheduler);
+    if (programs.empty() || !group_.propose(batch, &awaited).ok()) {
+        co_return false;
+    }
+    static_cast<void>(co_await awaited.done());  // after a failure, the timers are still there
+    co_return awaited.has_changed();
 }
 
 // ---- the wall clock ----

@@ -1,5 +1,5 @@
-// The leader of a shard, by itself, expires and evicts keys, compacts history, makes snapshots, and
-// notes how the shard's time stands to the wall clock.
+// The leader of a shard, by itself, expires keys and hash fields, evicts keys, compacts history, makes
+// snapshots, and notes how the shard's time stands to the wall clock.
 #pragma once
 
 #include <cstdint>
@@ -86,6 +86,11 @@ private:
     bool look_at_ledger();
     async::Task<bool> expire_some();
     async::Task<Status> propose_expiry(std::vector<mvcc::ExpiredKey> expired);
+    [[nodiscard]] std::uint64_t date_ms() const;
+    [[nodiscard]] bool may_have_due_fields();
+    async::Task<void> expire_fields();
+    // Returns: whether it has removed any.
+    async::Task<bool> expire_some_fields();
     async::Task<void> compact_history();
     async::Task<void> sweep();
     async::Task<Status> propose_and_wait(const mvcc::Command* command);
@@ -102,10 +107,12 @@ private:
     async::Gate gate_;
     CacheKeeper cache_;
     Nap expiry_nap_;
+    Nap fields_nap_;
     Nap compaction_nap_;
     Nap snapshot_nap_;
     // Since when the wall clock stands otherwise than was noted.
     std::optional<MonotonicTime> clock_moved_at_;
+    bool is_expiring_fields_ = false;
     bool snapshot_is_wanted_ = false;
     bool is_stopping_ = false;
 };

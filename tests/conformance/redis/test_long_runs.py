@@ -11,19 +11,24 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "perf"))
 
+import test_redis_suite as suite  # noqa: E402
+from peer_programs import install  # noqa: E402
 from program_support import TINY_BUDGET, ProgramTestCase  # noqa: E402
+from redis_field_sessions import FieldSessions  # noqa: E402
 from redis_list_sessions import ListSessions  # noqa: E402
 from redis_program_sessions import ProgramSessions  # noqa: E402
+from redis_search_sessions import SearchSessions  # noqa: E402
 from redis_sessions import SHARDS  # noqa: E402
 from redis_stream_sessions import StreamSessions  # noqa: E402
 from redis_string_sessions import StringSessions  # noqa: E402
 from test_redis_differential import DifferentialCase  # noqa: E402
-from test_redis_suite import FILES, LIST_FILES, PROGRAM_FILES, STREAM_FILES, TRACKING_FILES, SuiteCase  # noqa: E402
+from test_redis_suite import FILES, TRACKING_FILES, SuiteCase  # noqa: E402
 
 COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "50000"))
 FIELDS = int(os.environ.get("KVSTORE_FIELDS", "2000000"))
-ALL_FILES = FILES + PROGRAM_FILES + LIST_FILES + STREAM_FILES
+ALL_FILES = FILES + suite.PROGRAM_FILES + suite.LIST_FILES + suite.STREAM_FILES + suite.SEARCH_FILES
 
 
 class UpstreamSuite(SuiteCase):
@@ -70,8 +75,27 @@ class Differential(DifferentialCase):
     def test_streams_on_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, StreamSessions, variant=8)
 
+    def test_geo_sort_and_move_on_one_node(self):
+        self.compare([self.started(*TINY_BUDGET)], 1, COMMANDS, SearchSessions, variant=9)
+
+    def test_geo_sort_and_move_on_three_nodes_with_several_shards(self):
+        self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, SearchSessions, variant=10)
+
     def test_bitmaps_hyperloglogs_and_functions(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), 1, COMMANDS, StringSessions, variant=52)
+
+
+class NewerCommands(DifferentialCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.redis_program = install("redis-server", "8.8")
+
+    def test_field_deadlines_on_one_node(self):
+        self.compare([self.started(*TINY_BUDGET)], 1, COMMANDS, FieldSessions, variant=11)
+
+    def test_field_deadlines_on_three_nodes_with_several_shards(self):
+        self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, FieldSessions, variant=12)
 
 
 class LargeHash(ProgramTestCase):

@@ -216,7 +216,7 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
     const KeyPositions positions(*step.spec, arguments);
     const security::Verb verb =
         step.spec->has(kFlagWrite) ? security::Verb::kWrite : step.spec->read_verb();
-    for (std::size_t i = 0; !has_plan && i < positions.count(); ++i) {
+    for (std::size_t i = 0; command.operations.empty() && i < positions.count(); ++i) {
         lacked = keys.of(verb).contains(arguments[positions.at(i)]) ? lacked : verb;
     }
     const security::KeySet& listed = keys.of(security::Verb::kList);

@@ -111,9 +111,10 @@ void reply_key_specifications(ReplyWriter& reply, const CommandSpec& spec) {
     if (fixed.has_any()) {
         reply_key_specification(reply, fixed, writes);
     }
-    // Counted keys after a destination are its sources.
+    // Counted keys after a destination are its sources. A key that is searched for may be written.
     if (counted.has_any()) {
-        reply_key_specification(reply, counted, writes && !fixed.has_any());
+        reply_key_specification(
+            reply, counted, writes && (!fixed.has_any() || counted.find != nullptr));
     }
 }
 

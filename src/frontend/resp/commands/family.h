@@ -26,6 +26,7 @@ CommandRows lcs_commands();
 CommandRows bitmap_commands();
 CommandRows hyperloglog_commands();
 CommandRows hash_commands();
+CommandRows hash_deadline_commands();
 CommandRows set_commands();
 CommandRows list_commands();
 CommandRows blocking_list_commands();
@@ -37,6 +38,8 @@ CommandRows stream_commands();
 CommandRows stream_read_commands();
 CommandRows stream_group_commands();
 CommandRows stream_info_commands();
+CommandRows geo_commands();
+CommandRows sort_commands();
 CommandRows scripting_commands();
 CommandRows function_commands();
 CommandRows generic_commands();
@@ -67,6 +70,7 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {bitmap_commands, "bitmap", "@bitmap"},
     {hyperloglog_commands, "hyperloglog", "@hyperloglog"},
     {hash_commands, "hash", "@hash"},
+    {hash_deadline_commands, "hash", "@hash"},
     {set_commands, "set", "@set"},
     {list_commands, "list", "@list"},
     {blocking_list_commands, "list", "@list"},
@@ -78,7 +82,9 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {stream_read_commands, "stream", "@stream"},
     {stream_group_commands, "stream", "@stream"},
     {stream_info_commands, "stream", "@stream"},
+    {geo_commands, "geo", "@geo"},
     {generic_commands, "generic", "@keyspace"},
+    {sort_commands, "generic", "@list"},
     {expire_commands, "generic", "@keyspace"},
     {scan_commands, "generic", "@keyspace"},
     {wait_commands, "generic", "@keyspace"},

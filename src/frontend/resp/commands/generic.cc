@@ -94,12 +94,25 @@ async::Task<Status> delete_in_parts(AwaitedCall* call) {
     co_return Status();
 }
 
-// ---- COPY into another database ----
+// ---- COPY and MOVE into another database ----
 
 struct CopyOptions {
     bool replaces = false;
     unsigned database = 0;
 };
+
+// Returns: the error; empty when `database` is right.
+std::string_view take_database(ByteView text, unsigned databases, unsigned& database) {
+    const auto number = parse_int64(text);
+    if (!number) {
+        return kNotAnInteger;
+    }
+    if (*number < 0 || *number >= static_cast<std::int64_t>(databases)) {
+        return "ERR DB index is out of range";
+    }
+    database = static_cast<unsigned>(*number);
+    return {};
+}
 
 // Returns: the error; empty when `options` are right.
 std::string_view take_copy_options(Arguments arguments, unsigned databases, CopyOptions& options) {
@@ -107,14 +120,10 @@ std::string_view take_copy_options(Arguments arguments, unsigned databases, Copy
         if (equals_ignoring_case(arguments[at], "replace")) {
             options.replaces = true;
         } else if (equals_ignoring_case(arguments[at], "db") && at + 1 < arguments.size()) {
-            const auto database = parse_int64(arguments[++at]);
-            if (!database) {
-                return kNotAnInteger;
+            const auto error = take_database(arguments[++at], databases, options.database);
+            if (!error.empty()) {
+                return error;
             }
-            if (*database < 0 || *database >= static_cast<std::int64_t>(databases)) {
-                return "ERR DB index is out of range";
-            }
-            options.database = static_cast<unsigned>(*database);
         } else {
             return kSyntaxError;
         }
@@ -122,6 +131,32 @@ std::string_view take_copy_options(Arguments arguments, unsigned databases, Copy
     return {};
 }
 
+async::Task<Status> transfer_and_reply(AwaitedCall* call,
+                                       kv::KeyTransfer::Mode mode,
+                                       kv::KeyspaceHandle target) {
+    const kv::KeyTransfer transfer{
+        .mode = mode,
+        .source_keyspace = call->keyspace,
+        .source_key = Bytes(call->arguments()[1]),
+        .target_keyspace = std::move(target),
+        .target_key = Bytes(call->arguments()[mode == kv::KeyTransfer::Mode::kMove ? 1 : 2])};
+    KVSTORE_CO_TRY(const bool is_done,
+                   co_await call->hub.access().transfer_key(call->context, &transfer));
+    call->reply.integer(is_done ? 1 : 0);
+    co_return Status();
+}
+
+// Requires: the arguments were checked.
+async::Task<Status> move_to_database(AwaitedCall* call) {
+    unsigned database = 0;
+    take_database(call->arguments()[2], call->hub.options().databases, database);
+    KVSTORE_CO_TRY(
+        const auto target,
+        co_await call->hub.access().ensure_keyspace(call->context, database_name(database)));
+    co_return co_await transfer_and_reply(call, kv::KeyTransfer::Mode::kMove, target);
+}
+
+// A string is copied with plain operations, which quorum keyspaces and older clusters have too.
 // Requires: the arguments were checked.
 async::Task<Status> copy_to_database(AwaitedCall* call) {
     CopyOptions options;
@@ -140,9 +175,9 @@ async::Task<Status> copy_to_database(AwaitedCall* call) {
     }
     const kv::OwnedRecord& record = **found;
     if (mvcc::is_collection(record.record.kind)) {
-        co_return Status(Code::kUnimplemented,
-                         "COPY of a collection to another database is not supported; use `kvstore "
-                         "export` and `kvstore import`");
+        using Mode = kv::KeyTransfer::Mode;
+        const Mode mode = options.replaces ? Mode::kCopyAndReplace : Mode::kCopy;
+        co_return co_await transfer_and_reply(call, mode, target);
     }
     mvcc::Command command;
     command.operations.push_back(
@@ -295,6 +330,20 @@ Outcome copy_command(Call& call) {
     return write_two_keys(call, operation, kReplyDone);
 }
 
+Outcome move_command(Call& call) {
+    unsigned database = 0;
+    if (const auto error = take_database(call[2], call.hub().options().databases, database);
+        !error.empty()) {
+        return call.fail(error);
+    }
+    if (database == call.database()) {
+        return call.fail("ERR source and destination objects are the same");
+    }
+    return call.is_in_transaction()
+               ? call.fail("ERR MOVE is not supported inside MULTI or a script; send it on its own")
+               : call.await(move_to_database);
+}
+
 Outcome dump(Call& call, const mvcc::Record& record) {
     if (mvcc::is_collection(record.kind)) {
         return call.fail("ERR DUMP of a collection is not supported; use `kvstore export`");
@@ -406,6 +455,8 @@ CommandRows generic_commands() {
          "2.6.0", "Encodes a value in the format that RESTORE reads"},
         {"exists", -2, kRead, kInspects, kManyKeys, Permission::kKeyNames, exists_command,
          "1.0.0", "Counts how many of the named keys are present"},
+        {"move", 3, kWrite, kWritesFast | kFlagUnordered, kOneKey, Permission::kKeys, move_command,
+         "1.0.0", "Moves a key to another database unless it exists there"},
         {"object", -2, kRead, kFlagReadonly | kFlagNoTouch, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
          "2.2.3", "Subcommands that report a key's encoding and idle time", kObjectSubcommands},
         {"remove", -2, kWrite, kFlagWrite, kManyKeys, Permission::kKeys, del_command,

@@ -28,7 +28,7 @@ bool begins_with_rename(std::span<const kv::WatchEvent> events) {
 // Redis makes the target of RENAME and COPY anew, also where it existed.
 bool makes_key(const kv::WatchEvent& event) {
     return event.cause == Cause::kMovedTo || event.cause == Cause::kCopiedTo ||
-           event.record.version_count == 1;
+           event.cause == Cause::kMovedIn || event.record.version_count == 1;
 }
 
 char event_class_of(mvcc::ValueKind kind) {
@@ -196,6 +196,8 @@ Feed::Listener::Progress Notifications::on_events(unsigned database,
         announce_put(of, event);
     } else if (event.cause == Cause::kEvicted) {
         announce(of, EventClasses::kEvicted, "evicted", event.key);
+    } else if (event.cause == Cause::kMovedOut) {
+        announce(of, EventClasses::kGeneric, "move_from", event.key);
     } else if (event.kind == mvcc::Change::Kind::kDelete) {
         const bool is_moved = event.cause == Cause::kMovedFrom;
         announce(of, EventClasses::kGeneric, is_moved ? "rename_from" : "del", event.key);
@@ -220,7 +222,9 @@ void Notifications::announce_put(const Database& database, const kv::WatchEvent&
         case Cause::kSetExpiry: say(EventClasses::kGeneric, expires ? "expire" : "persist"); break;
         case Cause::kMovedTo: say(EventClasses::kGeneric, "rename_to"); break;
         case Cause::kCopiedTo: say(EventClasses::kGeneric, "copy_to"); break;
+        case Cause::kMovedIn: say(EventClasses::kGeneric, "move_to"); break;
         case Cause::kMovedFrom:
+        case Cause::kMovedOut:
         case Cause::kEvicted:
         case Cause::kNone:
             if (mvcc::is_collection(event.record.kind)) {

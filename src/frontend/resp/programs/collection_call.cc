@@ -30,6 +30,12 @@ OpenKey::OpenKey(Call& call, ByteView key, Use use, const mvcc::Record& record)
         collection_ =
             &make_structure(header_.assign(record.value), shard_pages_.emplace(call, key_));
     }
+    if (auto* const table = std::get_if<collection::Table>(&structure_);
+        table != nullptr && table->has_deadlines()) {
+        table->hide_due(call.program() != nullptr
+                            ? call.now_ms()
+                            : access::Access::date_ms(*call.keyspace(), key_));
+    }
 }
 
 collection::Collection& OpenKey::make_structure(ByteView header, collection::Pages& pages) {
@@ -118,6 +124,21 @@ void CollectionCall::close_keys() {
         first_.reset();
         others_.clear();
     }
+}
+
+std::optional<Bytes> CollectionCall::find_value(ByteView key, std::optional<ByteView> field) {
+    mvcc::Record record;
+    if (!is_ok() || !find_record(key, Use::kRead, record) ||
+        record.kind != (field ? mvcc::ValueKind::kHash : mvcc::ValueKind::kString)) {
+        return std::nullopt;
+    }
+    if (!field) {
+        return Bytes(record.value);
+    }
+    OpenKey hash(call_, key, Use::kRead, record);
+    const std::optional<ByteView> value = OpenTable(hash)->find(*field);
+    must_wait_ = hash->has_failed();
+    return value ? std::optional(Bytes(*value)) : std::nullopt;
 }
 
 void CollectionCall::require_read_and_write(ByteView key) {
@@ -216,10 +237,10 @@ bool CollectionCall::keep_running(std::size_t other_bytes) {
             fail(error_text(room));
         }
     }
-    if (program != nullptr) {
-        return program->workspace().keep_running(kElementSteps) && !program->is_over();
-    }
-    return error_.empty() && !must_wait_;
+    // After an error nothing is stored, so pages that a handler wrote would have no header.
+    return error_.empty() && !must_wait_ &&
+           (program == nullptr ||
+            (program->workspace().keep_running(kElementSteps) && !program->is_over()));
 }
 
 Outcome CollectionCall::end() {
@@ -250,7 +271,7 @@ Outcome run_on_collections(Call& call, CollectionHandler handler) {
         if (const Status supported = call.check_programs(); !supported.ok()) {
             return call.fail(error_text(supported));
         }
-        if (never_waits && call.must_load_together()) {
+        if (call.spec().has(kFlagOtherKeys) || (never_waits && call.must_load_together())) {
             return Outcome::kMustWait;
         }
     }

@@ -150,6 +150,9 @@ public:
     }
     // Ends the use of the open keys, so that a command can go through many in linear time.
     void close_keys();
+    // A string, or with `field` the value in a hash. A key of another kind counts as absent.
+    // Requires: the row has kFlagOtherKeys.
+    [[nodiscard]] std::optional<Bytes> find_value(ByteView key, std::optional<ByteView> field);
     // For a key that the command might not open. Without these permissions it is refused.
     void require_read_and_write(ByteView key);
 

@@ -103,6 +103,9 @@ std::string_view table_encoding_of(const mvcc::Record& record) {
     if (is_intset) {
         return "intset";
     }
+    if (is_listpack && table.has_deadlines()) {
+        return "listpackex";
+    }
     return is_listpack ? "listpack" : "hashtable";
 }
 

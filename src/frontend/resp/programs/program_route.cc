@@ -13,7 +13,7 @@ void ProgramRoute::add(ByteView key) {
 }
 
 void ProgramRoute::add(const CommandSpec& spec, Arguments arguments) {
-    is_open_ended = is_open_ended || spec.has(kFlagScript) || !spec.keys.has_any();
+    is_open_ended = is_open_ended || spec.has(kFlagScript | kFlagOtherKeys) || !spec.keys.has_any();
     if (keyspace.shards().size() > 1) {
         const KeyPositions positions(spec, arguments);
         for (std::size_t i = 0; i < positions.count(); ++i) {

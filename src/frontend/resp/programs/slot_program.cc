@@ -141,6 +141,11 @@ async::Task<void> SlotProgram::read() {
         submit(/*shard=*/nullptr);
         co_return;
     }
+    // A replica's view would not notice the keys of other shards, or their locks.
+    if (slot_.spec->has(kFlagOtherKeys)) {
+        submit(shard);
+        co_return;
+    }
     kv::CallContext context = slot_.session->reads();
     const std::shared_ptr<env::ClientAccount> account = slot_.session->account();
     env::ReadLoan loan(account.get());

@@ -112,12 +112,12 @@ void hmset(CollectionCall& call) {
     call.reply().ok();
 }
 
-// Returns: false if it is too large.
+// Keeps the field's deadline. Returns: false if it is too large.
 bool set_field(CollectionCall& call, OpenTable hash, ByteView value, Event event) {
     if (!call.check_size(call[2], value) || !call.keep_running()) {
         return false;
     }
-    hash->put(call[2], value);
+    hash->put(call[2], value, hash->deadline_of(call[2]));
     call.store(hash, event);
     return true;
 }

@@ -1,0 +1,38 @@
+#include "mvcc/programs/field_expiry.h"
+
+#include <optional>
+#include <utility>
+
+#include "collection/table.h"
+#include "mvcc/programs/field_timers.h"
+
+namespace kvstore::mvcc {
+
+void remove_due_fields(Workspace& workspace, ByteView key) {
+    const std::optional<Record> record = workspace.find(key);
+    const std::uint64_t deadline_ms = record ? timer_of(*record) : 0;
+    if (deadline_ms == 0 || deadline_ms > workspace.date_ms()) {
+        return;
+    }
+    WorkspacePages pages(workspace, key);
+    collection::Table hash(record->value, pages);
+    hash.hide_due(workspace.date_ms());
+    const bool is_emptied = hash.must_be_deleted();
+    if (is_emptied) {
+        hash.abandon_pages();
+    }
+    const bool has_changed = is_emptied || hash.erase_due(kRemovedFieldsMax) > 0;
+    Bytes header = hash.finish(collection::Event::kHexpired, /*keeps_events=*/false);
+    if (has_changed && !hash.has_failed()) {
+        // An emptied hash is stored first, so that subscribers get its event before `del`.
+        workspace.put_header(key, ValueKind::kHash, std::move(header), Workspace::Header::kUpdates);
+        if (is_emptied) {
+            workspace.apply({.kind = OperationKind::kDelete, .key = key});
+        }
+    }
+    if ((hash.has_failed() || workspace.is_too_large()) && !workspace.has_stopped()) {
+        workspace.roll_back();
+    }
+}
+
+}  // namespace kvstore::mvcc
