@@ -4,6 +4,7 @@ import os
 import sys
 
 import dev_counts
+import dev_redis
 from dev_build import RELEASE_SERVER, build, manifest, provide_optimized_server
 from dev_common import BIN, BUILD, ROOT, Failure, run
 from dev_grpc import build_cpp
@@ -27,6 +28,8 @@ def bench(name, arguments):
             build("release", ["kvstore"])
         return run([sys.executable, ROOT / "tests/perf/counts.py", *arguments], env=RELEASE_SERVER, check=False)
     if name == "redis":
+        setup(verbose=False, more=dev_redis.node_packages())
+        dev_redis.install_libraries()
         provide_optimized_server()
         return run([sys.executable, ROOT / "tests/perf/redis_programs.py", *arguments], check=False)
     if name == "peers":

@@ -62,7 +62,7 @@ OUTSIDE_SUITES = {
     ),
     "redis": OutsideSuite(
         ["src/collection", "src/script", "src/*/programs/*", "src/frontend/resp/commands", "tests/conformance/redis",
-         "src/rdb", "tests/compat/redis_t0.txt", "tools/dev_redis.py"],
+         "src/rdb", "tests/compat/redis_t0.txt", "tools/dev_redis.py", dev_redis.RECIPES_PAGE],
         dev_redis.packages,
     ),
     "packages": OutsideSuite(

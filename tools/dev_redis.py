@@ -1,32 +1,89 @@
-"""./dev ci redis: applications on unmodified Redis libraries, and the long tests of scripts, hashes and sets."""
+"""./dev ci redis: applications on unmodified Redis libraries, and the long tests of scripts and collections.
+
+With KVSTORE_LONG=1 it also runs the test suites of redis-py and RQ.
+"""
 
 import dataclasses
+import os
 import shutil
 
-from dev_common import ROOT, run
+from dev_common import BUILD, ROOT, run
+from dev_examples import BLOCK
 from dev_test import Run, script_jobs
 from dev_venv import python_packages
 from job_graph import Job
 
 SOURCES = ROOT / "tests/conformance/redis"
-WANTED = ("django==5.2.20", "django-redis==7.0.0", "redis==8.2.1")
+RECIPES_PAGE = "docs/develop/redis-frameworks.md"
+INSTALLED = BUILD / "redis-applications"
+WITH_SUITES = ("redis==8.2.1", "rq==3.1.0")
+WANTED = ("django==5.2.20", "django-redis==7.0.0", "celery==5.7.0", "kombu==5.7.0", *WITH_SUITES)
+SUITE_TOOLS = ("pytest==9.2.0", "pytest-asyncio==1.5.0", "pytest-timeout==2.4.0", "psutil==7.2.2")
+COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 
 
-def packages() -> list[str]:
+def node_packages() -> list[str]:
     return [] if shutil.which("npm") else ["nodejs", "npm"]
 
 
+def packages() -> list[str]:
+    java = [] if shutil.which("mvn") and shutil.which("javac") else ["maven", "default-jdk-headless"]
+    return [*node_packages(), *java, "ruby-sidekiq"]
+
+
 def graph() -> list[Job]:
-    installed = Job("install Redis libraries", "redis", install)
-    [applications] = script_jobs("redis", [SOURCES / "test_applications.py"], Run("release"))
-    return [
-        installed,
-        dataclasses.replace(applications, needs=[installed.name, *applications.needs]),
-        *script_jobs("redis", [SOURCES / "test_long_runs.py"], Run("release")),
+    libraries = Job("install Redis libraries", "redis", install_libraries)
+    java = Job("install Java libraries", "redis", install_java, [libraries.name])
+    jobs = [
+        libraries,
+        java,
+        *tests("test_applications", libraries),
+        *tests("test_frameworks", java),
+        *tests("test_busy_queue"),
+        *tests("test_long_runs"),
     ]
+    if os.environ.get("KVSTORE_LONG"):
+        suites = Job("install client suites", "redis", install_suites)
+        jobs += [suites, *tests("test_client_suites", suites)]
+    return jobs
 
 
-def install() -> None:
-    folder = python_packages("redis-applications", WANTED) / "js"
-    shutil.copytree(SOURCES / "js", folder, dirs_exist_ok=True)
-    run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=folder)
+def tests(script: str, *needs: Job) -> list[Job]:
+    jobs = script_jobs("redis", [SOURCES / f"{script}.py"], Run("release"))
+    return [dataclasses.replace(job, needs=[*(need.name for need in needs), *job.needs]) for job in jobs]
+
+
+def install_libraries() -> None:
+    """Those for Python and Node.js. The recipes come from the manual, so that it shows what is tested."""
+    python_packages(INSTALLED.name, WANTED)
+    shutil.copytree(SOURCES / "js", INSTALLED / "js", dirs_exist_ok=True)
+    run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=INSTALLED / "js")
+    write_recipes()
+
+
+def write_recipes() -> None:
+    folder = INSTALLED / "recipes"
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
+    (folder / "node_modules").symlink_to("../js/node_modules")
+    for name, _, _, code in BLOCK.findall((ROOT / RECIPES_PAGE).read_text()):
+        if name:
+            (folder / name).write_text(code)
+
+
+def install_java() -> None:
+    jars, recipes = INSTALLED / "jars", INSTALLED / "recipes"
+    shutil.rmtree(jars, ignore_errors=True)
+    shutil.copytree(SOURCES / "java", jars)
+    run(["mvn", "--batch-mode", "--quiet", COPY_JARS, f"-DoutputDirectory={jars}"], cwd=jars)
+    run(["javac", "-proc:none", "-cp", f"{jars}/*", "-d", recipes, *sorted(recipes.glob("*.java"))])
+
+
+def install_suites() -> None:
+    """The tests are only in the source packages."""
+    folder = python_packages("redis-client-suites", (*WITH_SUITES, *SUITE_TOOLS))
+    run([folder / "bin/pip", "download", "--quiet", "--no-deps", "--no-binary", "redis,rq", "-d", folder, *WITH_SUITES])
+    for wanted in WITH_SUITES:
+        name, version = wanted.split("==")
+        (folder / name).mkdir(exist_ok=True)
+        run(["tar", "-xf", folder / f"{name}-{version}.tar.gz", "--strip-components=1", "-C", folder / name])

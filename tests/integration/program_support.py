@@ -2,9 +2,8 @@
 
 # mypy: allow-untyped-calls
 import subprocess
-from typing import Any
 
-from cluster_support import ClusterNode, ClusterTestCase, leader_of, metric, shard_records, wait_settled
+from cluster_support import ClusterNode, ClusterTestCase, metric, shard_records, status, wait_settled
 from support import BINARY, Redis, RedisError, Server, clean_environment
 
 TINY_BUDGET = ("--lsm-memory-bytes", "1MiB", "--wal-segment-bytes", "1MiB")
@@ -22,16 +21,21 @@ class ProgramTestCase(ClusterTestCase):
         return redis
 
     def make_leader(self, nodes: list[ClusterNode], leader: ClusterNode) -> None:
-        """Of `default`. It becomes the preferred leader, so that balancing does not move it again."""
+        """Of `default`."""
         wait_settled(*nodes)
         shard = next(shard["id"] for shard in shard_records(leader) if shard["keyspace"] == "default")
+        self.move_leader(shard, leader)
+        wait_settled(*nodes)
 
-        def leads() -> Any:
+    def move_leader(self, shard: int, leader: ClusterNode) -> None:
+        """It becomes the preferred leader, so that balancing does not move it again."""
+
+        def leads() -> bool:
             leader.http("POST", f"/v1/cluster/shards/{shard}/leader", {"node": leader.name})
-            return leader_of(nodes) is leader
+            seen = status(leader)
+            return any(one["shard"] == shard and one["leader"] == seen["node_number"] for one in seen["shards"])
 
         self.reach(leads, f"{leader.name} to lead")
-        wait_settled(*nodes)
 
     def check_large_hash(self, node: Server, count: int, resident_bytes_max: int | None = None) -> None:
         """Builds a hash beyond the node's memory budget, reads it after a crash, and deletes it."""

@@ -21,6 +21,7 @@ from installed import running, settle, verdict
 from peer_programs import install
 from peers import PEERS, ROUND_MARGIN, cell, drive, in_turn, store_of
 from redis_cache import cache
+from redis_jobs import jobs
 from redis_tables import CLIENTS, KEYS
 from sections import REST_SECONDS
 from servers import Installed, Redis
@@ -53,6 +54,9 @@ WAKE_SAMPLES = 200
 BLOCK_SECONDS = 0.01
 # Together with the measuring connections, the default limit of a node.
 IDLE_WAITERS = 9990
+PAUSE_SECONDS_MAX = 0.020
+# A node that logs less than this in a second has finished deleting pages.
+IDLE_LOG_BYTES_MAX = 4096
 
 
 @dataclasses.dataclass(frozen=True)
@@ -158,8 +162,8 @@ def lists(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
     yield head("load", "pipeline", "kvstore", PEER, "throughput ratio", "target")
     with running(*both_servers(options, folder)) as servers:
         for server in servers:
-            jobs = [f"job:{number:012}" for number in range(8)]
-            send(server, (["RPUSH", f"list:{number:012}", *jobs] for number in range(options.keys)), pipeline=1000)
+            items = [f"job:{number:012}" for number in range(8)]
+            send(server, (["RPUSH", f"list:{number:012}", *items] for number in range(options.keys)), pipeline=1000)
         for name, key in ("LPUSH with RPOP", "list:__rand_int__"), ("LPUSH with RPOP, one key", "list:000000000000"):
             for pipeline in PIPELINES:
                 yield queue_row(options, servers, name, key, pipeline)
@@ -246,6 +250,50 @@ def large(kind: Large, options: argparse.Namespace, folder: pathlib.Path) -> Ite
             yield speed_row(options, servers, name, kind.load, kind.load_target, pipeline=16, keys=count)
 
 
+def slowest_reply(client: Client, seconds: float) -> float:
+    slowest, end = 0.0, time.monotonic() + seconds
+    while time.monotonic() < end:
+        for words in ("SET", "key", "value"), ("GET", "key"):
+            began = time.perf_counter()
+            client(*words)
+            slowest = max(slowest, time.perf_counter() - began)
+    return slowest
+
+
+def is_still_deleting(server: Installed) -> bool:
+    def log_bytes() -> float:
+        metrics = clusters.ask(f"http://127.0.0.1:{server.http_port}/metrics")
+        return float(metrics.partition(f"\n{clusters.COUNTERS['log bytes']} ")[2].split()[0])
+
+    before = log_bytes()
+    time.sleep(1)
+    return log_bytes() - before > IDLE_LOG_BYTES_MAX
+
+
+def delete_pause(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield caption(
+        f"DEL of {options.fields:,} elements",
+        f"One node. Another client sends SET and GET in turn. Cells are its slowest reply in {options.seconds:g} s, "
+        "in milliseconds.",
+    )
+    yield head("type", "before DEL", "from DEL on", "target")
+    for kind in LARGE_HASH, LARGE_SORTED_SET, LARGE_LIST:
+        with running(Installed(options.binary, folder)) as (server,):
+            send(server, fill_commands(kind, options.fields), pipeline=10)
+            with Client(server.port) as deleter, Client(server.port) as other:
+                before = slowest_reply(other, options.seconds)
+                deleter.send_raw(encode_command("DEL", "large"))
+                pause = slowest_reply(other, options.seconds)
+                if deleter.read() != 1:
+                    raise AssertionError("DEL has not deleted the key")
+            if is_still_deleting(server):
+                raise SystemExit(f"deleting the {kind.name} takes more than {options.seconds:g} s; raise --seconds")
+        yield (
+            f"| {kind.name} | {before * 1e3:.1f} | **{pause * 1e3:.1f}** "
+            f"| ≤ {PAUSE_SECONDS_MAX * 1e3:g}: {verdict(pause <= PAUSE_SECONDS_MAX)} |"
+        )
+
+
 SECTIONS = {
     "small": small,
     "lists": lists,
@@ -254,6 +302,8 @@ SECTIONS = {
     "large": functools.partial(large, LARGE_HASH),
     "large-sorted-set": functools.partial(large, LARGE_SORTED_SET),
     "large-list": functools.partial(large, LARGE_LIST),
+    "delete": delete_pause,
+    "jobs": jobs,
     "cache": cache,
 }
 

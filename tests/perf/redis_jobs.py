@@ -1,0 +1,60 @@
+"""Jobs per second of the manual's recipes, for `./dev bench redis jobs`."""
+
+# mypy: allow-untyped-calls
+import argparse
+import pathlib
+import statistics
+import sys
+import time
+from collections.abc import Iterator, Sequence
+
+import clusters
+from installed import running, verdict
+from peer_programs import install
+from peers import PEERS
+from servers import Redis
+from tables import caption, head
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "conformance/redis"))
+from frameworks import QUEUES, RunningQueue  # noqa: E402
+
+PEER = "Redis 8.8"
+TARGET = 0.7
+PRODUCERS = 6
+UNFINISHED_JOBS_MAX = 200
+WARM_UP_JOBS = 500
+
+
+def jobs_per_second(options: argparse.Namespace, name: str, ports: Sequence[int]) -> float:
+    """The worker uses the first port, and the producers all of them."""
+    urls = [f"redis://127.0.0.1:{ports[index % len(ports)]}/0" for index in range(PRODUCERS)]
+    rates = []
+    with RunningQueue(QUEUES[name], urls[0], urls) as queue:
+        queue.run(WARM_UP_JOBS, UNFINISHED_JOBS_MAX)
+        for _ in range(options.rounds):
+            before, began = queue.count, time.monotonic()
+            for _ in queue.submit(sys.maxsize, UNFINISHED_JOBS_MAX):
+                if time.monotonic() - began >= options.seconds:
+                    break
+            queue.run(0, UNFINISHED_JOBS_MAX)
+            rates.append((queue.count - before) / (time.monotonic() - began))
+    return statistics.median(rates)
+
+
+def jobs(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield caption(
+        "Jobs per second",
+        f"Three nodes with one core each, and one Redis. {PRODUCERS} producers use all nodes, and one worker uses a "
+        f"follower. They share the machine with the servers. Medians of {options.rounds} rounds of "
+        f"{options.seconds:g} s.",
+    )
+    yield head("framework", "kvstore", PEER, "ratio", "target")
+    for name in ("BullMQ", "Celery"):
+        with clusters.Ours(options.binary, folder / "kvstore", "lsm", history="10m") as cluster:
+            leader = cluster.leader()
+            followers = [node.port for node in cluster.nodes if node is not leader]
+            ours = jobs_per_second(options, name, [*followers, leader.port])
+        with running(Redis(folder / "redis", "always", install(*PEERS[PEER]))) as (redis,):
+            peer = jobs_per_second(options, name, [redis.port])
+        ratio = ours / peer
+        yield f"| {name} | {ours:,.0f} | {peer:,.0f} | **{ratio:.2f}** | ≥ {TARGET}: {verdict(ratio >= TARGET)} |"
