@@ -15,10 +15,15 @@
 namespace kvstore::rdb {
 namespace {
 
-constexpr std::size_t kShownKeyBytesMax = 200;
+bool has_key_attributes(const Record& record) {
+    return record.expires_at_ms || record.idle_seconds || record.frequency ||
+           record.has_module_metadata;
+}
 
-// In the notation of redis-cli.
+}  // namespace
+
 std::string quoted_key(ByteView key) {
+    constexpr std::size_t kShownKeyBytesMax = 200;
     constexpr std::string_view kDigits = "0123456789abcdef";
     std::string text = "\"";
     for (const char letter : key.substr(0, kShownKeyBytesMax)) {
@@ -34,13 +39,6 @@ std::string quoted_key(ByteView key) {
     return text + (key.size() > kShownKeyBytesMax ? "\"..." : "\"");
 }
 
-bool has_key_attributes(const Record& record) {
-    return record.expires_at_ms || record.idle_seconds || record.frequency ||
-           record.has_module_metadata;
-}
-
-}  // namespace
-
 class FileReader::State {
 public:
     State(File& file, const FileOptions& options)
@@ -49,7 +47,6 @@ public:
     Status start(Position position);
     Result<Record> next_record();
     Result<const Item*> next_item();
-    bool try_take_payload(std::size_t bytes_max, Bytes& payload);
 
 private:
     // The progress within the current key's value.
@@ -80,7 +77,6 @@ private:
     Bytes key_;
     std::optional<std::uint64_t> key_database_;  // nullopt before the first key
     Stage stage_ = Stage::kNoKey;
-    std::uint8_t code_ = 0;
     const Layout* layout_ = nullptr;
     std::uint64_t value_offset_ = 0;
     ValueReader value_;
@@ -189,7 +185,6 @@ void FileReader::State::read_key(std::uint8_t code, Record& record) {
         refuse(Code::kCorruption, "unknown encoding " + std::to_string(code));
         return;
     }
-    code_ = code;
     value_offset_ = input_.offset();
     record.kind = Record::Kind::kKey;
     record.name = key_;
@@ -262,23 +257,6 @@ Result<const Item*> FileReader::State::next_item() {
     return item;
 }
 
-bool FileReader::State::try_take_payload(std::size_t bytes_max, Bytes& payload) {
-    KVSTORE_ASSERT(stage_ == Stage::kUnread);
-    if (!input_.ok() || layout_->type == Type::kUnsupported) {
-        return false;
-    }
-    Input window(input_.peek(bytes_max), 0);
-    value_.skip(window, *layout_);
-    if (!window.ok()) {
-        return false;
-    }
-    payload.assign(1, static_cast<char>(code_));
-    payload.append(input_.bytes(window.offset()));
-    put_footer(payload, version_);
-    stage_ = Stage::kRead;
-    return true;
-}
-
 Status FileReader::State::error() const {
     std::string text = "offset " + std::to_string(input_.error_offset());
     if (key_database_) {
@@ -310,10 +288,6 @@ Result<Record> FileReader::next_record() {
 
 Result<const Item*> FileReader::next_item() {
     return state_->next_item();
-}
-
-bool FileReader::try_take_payload(std::size_t bytes_max, Bytes& payload) {
-    return state_->try_take_payload(bytes_max, payload);
 }
 
 }  // namespace kvstore::rdb

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "base/bytes.h"
 #include "base/status.h"
@@ -41,6 +42,9 @@ struct Record {
     std::optional<std::uint8_t> frequency{};      // as in RESTORE FREQ
     bool has_module_metadata = false;             // it was skipped
 };
+
+// The start of a key for a message, in the notation of redis-cli.
+[[nodiscard]] std::string quoted_key(ByteView key);
 
 struct FileOptions {
     // For a key, an element, or a block of small elements. Memory use is a few times the largest
@@ -82,14 +86,6 @@ public:
     // Errors:   kUnimplemented for Type::kUnsupported, and kTooLarge: next_record() can continue.
     //           kCorruption, or any error of the file: final.
     Result<const Item*> next_item();
-
-    // Copies the current key's value to `payload` in the format of DUMP, without decompressing it
-    // or checking its elements.
-    //
-    // Requires: the last record is a key, and nothing of its value was read.
-    // Returns:  false if the value has more than `bytes_max` bytes in the file, or cannot be read.
-    //           next_item() then returns its items or the error.
-    [[nodiscard]] bool try_take_payload(std::size_t bytes_max, Bytes& payload);
 
 private:
     class State;

@@ -14,6 +14,7 @@
 #include <gtest/gtest.h>
 
 #include "base/coding.h"
+#include "rdb/file_writer.h"
 #include "rdb/internal/checksum.h"
 #include "rdb/internal/format.h"
 #include "rdb/testing/items.h"
@@ -50,7 +51,7 @@ Bytes string_record(ByteView key, ByteView value) {
     return record;
 }
 
-enum class Way : std::uint8_t { kItems, kPayload, kFirstItem, kSkip };
+enum class Way : std::uint8_t { kItems, kFirstItem, kSkip };
 
 struct Contents {
     Status status;
@@ -61,9 +62,6 @@ struct Contents {
 };
 
 Result<Lines> read_value(FileReader& reader, Way way) {
-    if (Bytes payload; way == Way::kPayload && reader.try_take_payload(100'000, payload)) {
-        return testing::describe_payload(payload);
-    }
     if (way == Way::kFirstItem) {
         KVSTORE_TRY_OK(reader.next_item().status());
     }
@@ -242,30 +240,32 @@ TEST(FileReader, GivesTheSameResultsHoweverValuesAreReadOrSkipped) {
         const Bytes bytes = saved_by(server);
         const Contents whole = read_all(bytes);
         for (const std::size_t ahead : {0U, 7U, 100U, 100'000U}) {
-            for (const Way way : {Way::kItems, Way::kPayload, Way::kFirstItem, Way::kSkip}) {
+            for (const Way way : {Way::kItems, Way::kFirstItem, Way::kSkip}) {
                 const Contents file = read_all(bytes, {.read_ahead_bytes = ahead}, way);
 
                 EXPECT_TRUE(file.status.ok()) << file.status.to_string();
                 EXPECT_EQ(file.names, whole.names);
-                EXPECT_TRUE(way > Way::kPayload || file.values == whole.values);
+                EXPECT_TRUE(way != Way::kItems || file.values == whole.values);
             }
         }
     }
 }
 
-TEST(FileReader, LeavesAValueUnreadIfItsPayloadIsTooLarge) {
-    MemoryFile file(file_with(string_record("a", "12345") + string_record("b", "123456")));
-    Result<FileReader> reader = FileReader::open(file);
-    Bytes payload;
+TEST(FileWriter, JoinsPayloadsIntoAFile) {
+    const Bytes valkey_hash = "\x16\x01\x01g\x01v\x09\0\0\0\0\0\0\0"s;
+    FileWriter writer;
+    ASSERT_TRUE(writer.add_libraries(testing::with_footer("\xf5\x01z", 81)).ok());
+    ASSERT_TRUE(writer.add_key(3, "h", 7, testing::with_footer(valkey_hash, 81)).ok());
+    const Bytes start = writer.take_output();
+    EXPECT_EQ(writer.add_key(0, "bad", std::nullopt, "no checksum").code(), Code::kCorruption);
+    writer.finish();
 
-    ASSERT_TRUE(reader->next_record().ok());
-    EXPECT_TRUE(reader->try_take_payload(6, payload));
-    EXPECT_EQ(payload, testing::with_footer("\x00\x05"s + "12345"));
-    ASSERT_TRUE(reader->next_record().ok());
-    EXPECT_FALSE(reader->try_take_payload(6, payload));
-    EXPECT_THAT(*testing::describe_items(*reader), ElementsAre("=123456"));
-    EXPECT_EQ(reader->next_record()->kind, Record::Kind::kEnd);
-    EXPECT_EQ(reader->next_record()->kind, Record::Kind::kEnd);
+    Contents file = read_all(start + writer.take_output());
+
+    ASSERT_TRUE(file.status.ok()) << file.status.to_string();
+    EXPECT_THAT(file.values["h"], ElementsAre("g=v expires 9"));
+    EXPECT_EQ(file.records["h"].database, 3);
+    EXPECT_EQ(file.records["h"].expires_at_ms, 7);
 }
 
 TEST(FileReader, ResumesAtEachRecordAndStillVerifiesTheWholeFile) {
@@ -334,7 +334,7 @@ TEST(FileReader, NamesTheOffsetAndTheKeyOfDamage) {
 
 TEST(FileReader, ReturnsEachErrorOfTheFile) {
     const Bytes bytes = saved_by("redis-7.0");
-    for (const Way way : {Way::kItems, Way::kPayload, Way::kSkip}) {
+    for (const Way way : {Way::kItems, Way::kSkip}) {
         for (std::size_t reads = 0;; ++reads) {
             MemoryFile file(bytes);
             file.reads_until_failure = reads;

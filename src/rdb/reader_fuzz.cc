@@ -16,32 +16,26 @@ namespace {
 // Small, because a stream can repeat one long field name in every entry.
 constexpr std::size_t kFuzzedStringBytesMax = 2048;
 
-// One reader decodes each value. The other takes its payload, or skips it.
+// One reader decodes each value. The other skips it.
 void fuzz_file(ByteView input) {
     testing::MemoryFile file(input);
     FileOptions options{.string_bytes_max = kFuzzedStringBytesMax};
     Result<FileReader> decoder = FileReader::open(file, options);
     options.read_ahead_bytes = input.size() % 16;
-    Result<FileReader> copier = FileReader::open(file, options);
+    Result<FileReader> skipper = FileReader::open(file, options);
     while (decoder.ok()) {
         const Result<Record> record = decoder->next_record();
         if (!record.ok()) {
             return;
         }
-        const Result<Record> same = copier->next_record();
+        const Result<Record> same = skipper->next_record();
         KVSTORE_ASSERT(same.ok());
         KVSTORE_ASSERT(same->position.offset == record->position.offset);
         if (record->kind == Record::Kind::kEnd) {
             return;
         }
-        if (record->kind != Record::Kind::kKey) {
-            continue;
-        }
-        const Result<testing::Lines> lines = testing::describe_items(*decoder);
-        if (Bytes payload; copier->try_take_payload(256, payload)) {
-            const auto copied = testing::describe_payload(payload, kFuzzedStringBytesMax);
-            KVSTORE_ASSERT(copied.status().code() == lines.status().code());
-            KVSTORE_ASSERT(!copied.ok() || *copied == *lines);
+        if (record->kind == Record::Kind::kKey) {
+            static_cast<void>(testing::describe_items(*decoder));
         }
     }
 }

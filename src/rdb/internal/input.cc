@@ -100,9 +100,8 @@ void Input::skip(std::uint64_t size) {
 
 ByteView Input::peek(std::size_t size_max) {
     const std::size_t size = std::min(size_max, remaining());
-    // Loading twice as much keeps a series of large peeks from loading the same bytes each time.
     if (ok() && size > unread_.size()) {
-        load(size + std::min(size, remaining() - size));
+        load(size);
     }
     return unread_.substr(0, size);
 }

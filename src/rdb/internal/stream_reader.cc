@@ -117,7 +117,7 @@ bool StreamReader::step_in_entries(Item& item) {
                 input_->fail_as_corrupt("the entries of a stream are not in ascending order");
             }
             previous_id_ = entry->id;
-            ++entry_count_;
+            first_id_ = ++entry_count_ == 1 ? entry->id : first_id_;
         }
         return true;
     }
@@ -157,7 +157,16 @@ StreamInfo StreamReader::read_info() {
         (length != entry_count_ || info.entries_added < length || info.last_id < previous_id_)) {
         input_->fail_as_corrupt("the length or last id of a stream contradicts its entries");
     }
+    last_id_ = info.last_id;
     return info;
+}
+
+// The oldest format has no such counter. Like Redis, this derives it at both ends of the stream.
+std::optional<std::uint64_t> StreamReader::count_entries_up_to(StreamId id) const {
+    if (entry_count_ == 0 || id == last_id_) {
+        return entry_count_;
+    }
+    return id <= first_id_ ? std::optional<std::uint64_t>(id == first_id_ ? 1 : 0) : std::nullopt;
 }
 
 Group StreamReader::read_group() {
@@ -166,6 +175,8 @@ Group StreamReader::read_group() {
         if (const std::uint64_t read = input_->length(); read != kUnknownEntriesRead) {
             group.entries_read = read;
         }
+    } else {
+        group.entries_read = count_entries_up_to(group.last_delivered_id);
     }
     pending_.read(*input_);
     consumers_left_ = input_->length();

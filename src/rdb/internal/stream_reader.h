@@ -70,6 +70,7 @@ private:
     void open_node();
     StreamInfo read_info();
     Group read_group();
+    [[nodiscard]] std::optional<std::uint64_t> count_entries_up_to(StreamId id) const;
     PendingEntry read_pending();
 
     Input* input_ = nullptr;
@@ -80,7 +81,9 @@ private:
     Bytes listpack_;
     StreamNode node_;
     std::uint64_t entry_count_ = 0;
+    StreamId first_id_;
     StreamId previous_id_;
+    StreamId last_id_;
 
     std::uint64_t groups_left_ = 0;
     std::uint64_t consumers_left_ = 0;
