@@ -135,10 +135,6 @@ class ProgramSessions(Sessions):
             lambda: [b"SINTERCARD", b"%d" % self.chance.choice((len(keys), len(keys), 0, 9)), *keys, *limit],
         )  # fmt: skip
 
-    def reads(self) -> Words:
-        words = super().reads()
-        return self.reads() if words[0] == b"DUMP" else words
-
     def walks(self) -> Words:
         by_type = [b"SCAN", b"0", b"COUNT", b"1000", b"TYPE", self.chance.choice((b"hash", b"set"))]
         return self.pick(by_type, super().walks(), super().walks())

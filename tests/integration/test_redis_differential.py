@@ -184,6 +184,8 @@ def anything(_theirs, _ours):
     return True
 
 
+NORMALIZE_BY_TYPE = {b"hash": in_pairs, b"set": in_any_order, b"zset": with_numbers}
+
 # Commands (with a subcommand where that has a rule of its own) whose replies are not the same bytes.
 UNLIKE = {
     # Both are right, and cannot be the same.
@@ -247,7 +249,6 @@ NOT_ASKED = {
     **dict.fromkeys(("publish", "spublish", "ssubscribe", "sunsubscribe"), "test_redis_pubsub.py has it"),
     **dict.fromkeys(("delex", "delifeq"), "Redis 7.0 lacks it; test_redis_programs.py has it"),
     **dict.fromkeys(("msetex", "waitaof"), "Redis 7.0 lacks it; the unit tests of frontend.resp have it"),
-    "dump of a collection": "not supported yet",
 }
 
 
@@ -366,14 +367,14 @@ class DifferentialCase(ClusterTestCase):
     def exchange(self, pair):
         """Each restores what the other has dumped."""
         for _kind, key in pair[0].ask("KEYS", "*")[1]:
-            if pair[0].ask("TYPE", key)[1] != b"string":
-                continue
+            name = pair[0].ask("TYPE", key)[1]
+            command, *options = READ_BY_TYPE.get(name, ("GET",))
             dumped = [client.ask("DUMP", key) for client in pair]
             for client, other in zip(pair, reversed(dumped), strict=True):
                 restore = ("RESTORE", "moved", 0, other[1], "REPLACE")
-                restored = client.pipeline([restore, ("GET", "moved"), ("GET", key)])
+                restored = client.pipeline([restore, (command, "moved", *options), (command, key, *options)])
                 self.assertEqual(restored[0], ("+", b"OK"))
-                self.assertEqual(restored[1], restored[2])
+                self.assertEqual(*map(NORMALIZE_BY_TYPE.get(name, tuple), restored[1:]))
                 client.ask("DEL", "moved")
 
     def run_session(self, pairs, turns, where):
@@ -421,8 +422,7 @@ class DifferentialCase(ClusterTestCase):
             ends = client.pipeline([("PEXPIRETIME", key) for key in keys])
             for key, name, value, end in zip(keys, types, values, ends, strict=True):
                 if value != ("$", b"-1"):
-                    normalize = {b"hash": in_pairs, b"set": in_any_order, b"zset": with_numbers}.get(name, tuple)
-                    data[database, key] = (name, normalize(value)[1]), end[1]
+                    data[database, key] = (name, NORMALIZE_BY_TYPE.get(name, tuple)(value)[1]), end[1]
         client.ask("SELECT", 0)
         return data
 

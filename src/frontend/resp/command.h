@@ -65,7 +65,7 @@ inline constexpr CommandFlags kFlagTouches = 1U << 19U;
 inline constexpr CommandFlags kFlagMayWrite = 1U << 20U;
 // Runs other commands, on any keys.
 inline constexpr CommandFlags kFlagScript = 1U << 21U;
-// Moves or copies a value, so it runs as a program wherever a collection may exist.
+// Takes a value of any type, so it may run as a program, but also works where none can run.
 inline constexpr CommandFlags kFlagMovesPages = 1U << 22U;
 // Runs as a program (see ProgramRun). A read does so only if its pages are not at hand.
 inline constexpr CommandFlags kFlagProgram = 1U << 23U;

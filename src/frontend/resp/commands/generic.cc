@@ -3,8 +3,11 @@
 #include <array>
 #include <optional>
 #include <string>
+#include <utility>
+#include <variant>
 
 #include "base/parse.h"
+#include "frontend/resp/commands/collections/payloads.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
@@ -21,7 +24,6 @@ using mvcc::Operation;
 using mvcc::OperationKind;
 using mvcc::OperationResult;
 
-constexpr std::string_view kBusyKey = "BUSYKEY Target key name already exists.";
 constexpr std::string_view kNoSuchKey = "ERR no such key";
 constexpr std::size_t kEmbeddedBytesMax = 44;
 constexpr std::size_t kIntegerDigitsMax = 20;
@@ -344,25 +346,33 @@ Outcome move_command(Call& call) {
                : call.await(move_to_database);
 }
 
-Outcome dump(Call& call, const mvcc::Record& record) {
-    if (mvcc::is_collection(record.kind)) {
-        return call.fail("ERR DUMP of a collection is not supported; use `kvstore export`");
-    }
-    return call.bulk(rdb::dump_string(record.value));
+// A transaction with DUMP or RESTORE is a program wherever that is possible.
+Outcome refuse_in_plain_transaction(Call& call) {
+    return call.fail("ERR " + upper_case(call.name()) +
+                     " of a collection is not possible in this transaction; send it on its own");
 }
 
-Result<Bytes> restore_string(ByteView payload) {
-    auto reader = rdb::PayloadReader::open(payload);
-    if (!reader.ok() || reader->type() != rdb::Type::kString) {
-        return Status(Code::kUnimplemented, "only strings can be restored");
+Outcome dump(Call& call, const mvcc::Record& record) {
+    if (!mvcc::is_collection(record.kind)) {
+        return call.bulk(rdb::dump_string(record.value));
     }
-    if (const auto item = reader->next_item(); item.ok()) {
-        Bytes value(std::get<rdb::Element>(**item).value);
-        if (reader->next_item().ok()) {  // nothing follows the string
-            return value;
+    if (call.program() == nullptr) {
+        if (const Status supported = call.check_programs(); !supported.ok()) {
+            return call.fail(error_text(supported));
+        }
+        if (call.is_in_transaction()) {
+            return refuse_in_plain_transaction(call);
         }
     }
-    return Status(Code::kInvalidArgument, "Bad data format");
+    return dump_collection(call, record);
+}
+
+// The value of a module fails here too.
+Result<Bytes> read_string(rdb::PayloadReader& reader) {
+    KVSTORE_TRY(const rdb::Item* const item, reader.next_item());
+    Bytes value(std::get<rdb::Element>(*item).value);
+    KVSTORE_TRY_OK(reader.next_item().status());  // nothing may follow the string
+    return value;
 }
 
 Outcome restore_command(Call& call) {
@@ -377,19 +387,35 @@ Outcome restore_command(Call& call) {
                                              kReplyNotRestored,
                                              static_cast<std::int64_t>(*wrong));
     }
-    const auto value = restore_string(call[3]);
-    if (!value.ok()) {
-        return call.fail("ERR " + std::string(value.status().message()));
+    // Of one element or one block of them, after decompression.
+    constexpr std::size_t kUnpackedBytesMax = 64U << 20U;
+    Result<rdb::PayloadReader> reader = rdb::PayloadReader::open(call[3], kUnpackedBytesMax);
+    if (!reader.ok()) {
+        return call.fail(restore_error_text(reader.status()));
     }
-    Operation operation = operation_on(OperationKind::kPut, call[1], call.keep(*value));
+    Operation operation = operation_on(OperationKind::kSetExpiry, call[1]);
+    const auto form = options.is_absolute ? TimeForm::kAtMilliseconds : TimeForm::kMilliseconds;
+    if (*ttl > 0 && !set_end(operation, *ttl, form, call.now_ms())) {
+        return call.fail(invalid_expiry_text(call));
+    }
+    if (reader->type() != rdb::Type::kString && reader->type() != rdb::Type::kUnsupported) {
+        if (call.program() == nullptr) {
+            return call.is_in_transaction() ? refuse_in_plain_transaction(call)
+                                            : call.run_as_program();
+        }
+        return restore_collection(call,
+                                  *reader,
+                                  {.replaces = options.replaces,
+                                   .expiry = *ttl > 0 ? std::optional(operation) : std::nullopt});
+    }
+    Result<Bytes> value = read_string(*reader);
+    if (!value.ok()) {
+        return call.fail(restore_error_text(value.status()));
+    }
+    operation.kind = OperationKind::kPut;
+    operation.argument = call.keep(*std::move(value));
     if (!options.replaces) {
         operation.condition.kind = mvcc::ConditionKind::kAbsent;
-    }
-    if (*ttl > 0) {
-        const auto form = options.is_absolute ? TimeForm::kAtMilliseconds : TimeForm::kMilliseconds;
-        if (!set_end(operation, *ttl, form, call.now_ms())) {
-            return call.fail(invalid_expiry_text(call));
-        }
     }
     return call.write(operation, kReplyOkOr<kBusyKey>);
 }
@@ -451,7 +477,7 @@ CommandRows generic_commands() {
          "6.2.0", "Writes a key's value and TTL to another key"},
         {"del", -2, kWrite, kFlagWrite, kManyKeys, Permission::kKeys, del_command,
          "1.0.0", "Deletes keys and counts those that existed"},
-        {"dump", 2, kRead, kFlagReadonly, kOneKey, Permission::kKeys, with_record<dump>,
+        {"dump", 2, kRead, kFlagReadonly | kFlagProgram | kFlagMovesPages, kOneKey, Permission::kKeys, with_record<dump>,
          "2.6.0", "Encodes a value in the format that RESTORE reads"},
         {"exists", -2, kRead, kInspects, kManyKeys, Permission::kKeyNames, exists_command,
          "1.0.0", "Counts how many of the named keys are present"},
@@ -465,7 +491,7 @@ CommandRows generic_commands() {
          "1.0.0", "Moves a value to another key, replacing what is there"},
         {"renamenx", 3, kWrite, kWritesFast | kFlagMovesPages, kTwoKeys, Permission::kKeys, renamenx_command,
          "1.0.0", "Moves a value to another key unless that key exists"},
-        {"restore", -4, kWrite, kGrows, kOneKey, Permission::kKeys, restore_command,
+        {"restore", -4, kWrite, kGrows | kFlagMovesPages, kOneKey, Permission::kKeys, restore_command,
          "2.6.0", "Writes a key from the output of DUMP"},
         {"touch", -2, kRead, kReadsFast | kFlagTouches, kManyKeys, Permission::kKeyNames, exists_command,
          "3.2.1", "Counts the named keys that are present, and resets their idle time on this node"},

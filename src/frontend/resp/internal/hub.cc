@@ -299,8 +299,11 @@ void Hub::answer_read(Slot& slot, std::span<const LoadedRecord> records) {
     slot.session->pipeline().note_read_size(bytes);
     Call call(*this, *slot.session, *slot.spec, slot.arguments.views(), slot.answer.reply);
     call.use_loaded(records);
-    const Outcome outcome = slot.spec->handler(call);
-    KVSTORE_ASSERT(outcome == Outcome::kReplied);
+    if (slot.spec->handler(call) != Outcome::kReplied) {
+        // It needs the pages of a collection, and there could be none when it started.
+        KVSTORE_ASSERT(slot.spec->has(kFlagMovesPages));
+        call.reply().status({Code::kLocked, "the cluster was upgraded during the read; try again"});
+    }
 }
 
 async::Task<void> Hub::run_load(Slot* slot) {

@@ -282,7 +282,8 @@ void Pipeline::load(const CommandSpec& spec, Arguments arguments) {
 void Pipeline::load(Slot& slot) {
     slot.state = Slot::State::kRunning;
     hold_writes_behind(slot);
-    if (slot.spec->has(kFlagProgram)) {
+    if (slot.spec->has(kFlagProgram) && (!slot.spec->has(kFlagMovesPages) ||
+                                         hub_.access().check_programs(*slot.keyspace, {}).ok())) {
         async::spawn(slot.program().read());
     } else if (hub_.is_only() || !hub_.send_read(slot, replication::ReadOrder::kAtOnce)) {
         async::spawn(hub_.run_load(&slot));

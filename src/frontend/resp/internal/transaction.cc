@@ -17,7 +17,7 @@ void TransactionQueue::add(const CommandSpec& spec, Arguments arguments) {
     step.arguments.assign(arguments);
     has_keys_ = has_keys_ || spec.kind == CommandKind::kWrite ||
                 (spec.kind == CommandKind::kRead && spec.keys.has_any());
-    flags_ |= spec.flags;
+    flags_ |= spec.has(kFlagMovesPages) ? spec.flags & ~kFlagProgram : spec.flags;
     byte_count_ += step.arguments.byte_count() + sizeof(TransactionStep);
 }
 

@@ -148,6 +148,11 @@ public:
     OpenStream open_stream(ByteView key, Use use) {
         return OpenStream(open(key, use, {mvcc::ValueKind::kStream}));
     }
+    // For the only key of a read, whose record the handler has. Requires: it is a collection.
+    OpenKey& open_found(ByteView key, const mvcc::Record& record) {
+        ++open_count_;
+        return first_.emplace(call_, key, Use::kRead, record);
+    }
     // Ends the use of the open keys, so that a command can go through many in linear time.
     void close_keys();
     // A string, or with `field` the value in a hash. A key of another kind counts as absent.

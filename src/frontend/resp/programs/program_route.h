@@ -18,8 +18,8 @@ struct ProgramRoute {
     bool is_open_ended = false;  // it may use other keys too
 };
 
-// Whether RENAME and COPY of this connection run as programs, which can move the pages of a
-// collection. A program across shards takes no request id, and those commands always did.
+// Whether this connection's commands with kFlagMovesPages may run as programs, which reach the pages
+// of a collection. A program across shards takes no request id, and those commands always did.
 [[nodiscard]] bool moves_by_program(Session& session);
 
 }  // namespace kvstore::resp
