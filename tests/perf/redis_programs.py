@@ -10,6 +10,7 @@ import hashlib
 import pathlib
 import resource
 import statistics
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -47,6 +48,11 @@ SMALL_LOADS = {
     "lock by EVALSHA, one key": f"{LOCK} lock token",
 }
 ELEMENTS_PER_COMMAND = 100
+IMPORT_KEYS_PER_SECOND = 100_000
+IMPORTED_KEYS: dict[str, Callable[[int], list[str]]] = {
+    "strings": lambda number: ["SET", f"key:{number:012}", f"{number:032}"],
+    "hashes of two fields": lambda number: ["HSET", f"key:{number:012}", "name", "ada", "visits", str(number)],
+}
 # A blocked pop may take two durable SETs and this much more, from the start of the push.
 WAKE_MARGIN_SECONDS = 0.002
 WAKE_SAMPLES = 200
@@ -294,6 +300,28 @@ def delete_pause(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[
         )
 
 
+def import_rate(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
+    yield caption(
+        f"`kvstore import-redis` of a file with {options.imported:,} small keys",
+        "Thousands of keys per second. The import includes its first pass and its comparison.",
+    )
+    yield head("keys", "import", "`--verify` alone", "target")
+    for name, command in IMPORTED_KEYS.items():
+        with running(Installed(options.binary, folder / "kvstore"), Redis(folder / "redis", "memory")) as servers:
+            ours, source = servers
+            send(source, [*map(command, range(options.imported)), ["SAVE"]], pipeline=1000)
+            words = [options.binary, "import-redis", "dump.rdb", "--resp-addr", f"127.0.0.1:{ours.port}"]
+            rates = []
+            for flags in [], ["--verify"]:
+                began = time.monotonic()
+                subprocess.run([*words, *flags], cwd=source.folder, check=True, stderr=subprocess.DEVNULL)
+                rates.append(options.imported / (time.monotonic() - began))
+            yield (
+                f"| {name} | **{rates[0] / 1e3:,.0f}** | {rates[1] / 1e3:,.0f} "
+                f"| ≥ {IMPORT_KEYS_PER_SECOND // 1000}: {verdict(rates[0] >= IMPORT_KEYS_PER_SECOND)} |"
+            )
+
+
 SECTIONS = {
     "small": small,
     "lists": lists,
@@ -305,6 +333,7 @@ SECTIONS = {
     "delete": delete_pause,
     "jobs": jobs,
     "cache": cache,
+    "import": import_rate,
 }
 
 
@@ -315,6 +344,7 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--keys", type=int, default=KEYS, help="small collections and locks")
     parser.add_argument("--fields", type=int, default=1_000_000, help="elements of each large collection")
+    parser.add_argument("--imported", type=int, default=1_000_000, help="keys in the imported file")
     options = parser.parse_args()
     if unknown := set(options.only) - set(SECTIONS):
         parser.error(f"unknown table '{min(unknown)}'; available tables: {', '.join(SECTIONS)}")

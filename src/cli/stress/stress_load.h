@@ -50,8 +50,4 @@ async::Task<Status> drive_resp(env::Env* env,
                                const StressRun* run,
                                StressFeed* feed);
 
-// How many bytes the first RESP reply in `input` takes; 0: it is not complete yet, or is no
-// string, number or error.
-[[nodiscard]] std::size_t reply_size(ByteView input);
-
 }  // namespace kvstore::cli

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "async/sync.h"
-#include "base/parse.h"
+#include "cli/redis/protocol.h"
 #include "cli/stress/stress_load.h"
 #include "env/timer.h"
 #include "security/caller.h"
@@ -12,30 +12,17 @@
 namespace kvstore::cli {
 namespace {
 
-void append_bulk(Bytes& to, ByteView text) {
-    to += '$';
-    to += std::to_string(text.size());
-    to += "\r\n";
-    to += text;
-    to += "\r\n";
-}
+using redis::append_bulk;
 
-void append_auth(Bytes& to, const security::Credentials& login) {
-    to += login.user.empty() ? "*2\r\n$4\r\nAUTH\r\n" : "*3\r\n$4\r\nAUTH\r\n";
-    if (!login.user.empty()) {
-        append_bulk(to, login.user);
-    }
-    append_bulk(to, login.secret);
+// 0: the first reply is incomplete or malformed.
+std::size_t reply_size(ByteView input) {
+    const Result<std::size_t> size = redis::parse_reply(input, /*reply=*/nullptr);
+    return size.ok() ? *size : 0;
 }
 
 Status status_of_reply(ByteView reply) {
-    if (!reply.starts_with('-')) {
-        return {};
-    }
-    const bool is_stranger = reply.starts_with("-NOAUTH") || reply.starts_with("-WRONGPASS");
-    const Code other = reply.starts_with("-NOPERM") ? Code::kPermissionDenied : Code::kUnavailable;
-    return {is_stranger ? Code::kUnauthenticated : other,
-            std::string(reply.substr(1, reply.size() - 3))};
+    return reply.starts_with('-') ? redis::status_of_error(reply.substr(1, reply.size() - 3))
+                                  : Status();
 }
 
 // One client: keeps `pipeline` commands on their way until the feed ends, then closes.
@@ -65,7 +52,8 @@ public:
     void begin(env::Connection& connection, std::string_view authorization) {
         is_logging_in_ = !authorization.empty();
         if (is_logging_in_) {
-            append_auth(connection.output(), security::parse_authorization(authorization));
+            const security::Credentials login = security::parse_authorization(authorization);
+            redis::append_auth(connection.output(), login.user, login.secret);
             connection.flush_later();
         } else {
             send(connection);
@@ -190,25 +178,6 @@ async::Task<Status> drive_resp(env::Env* env,
     }
     co_await gate.close();
     co_return failure;
-}
-
-std::size_t reply_size(ByteView input) {
-    const std::size_t end = input.find("\r\n");
-    if (end == ByteView::npos) {
-        return 0;
-    }
-    if (input[0] != '$') {
-        return end + 2;
-    }
-    const auto length = parse_int64(input.substr(1, end - 1));
-    if (!length) {
-        return 0;
-    }
-    if (*length < 0) {
-        return end + 2;
-    }
-    const std::size_t size = end + 2 + static_cast<std::size_t>(*length) + 2;
-    return input.size() >= size ? size : 0;
 }
 
 }  // namespace kvstore::cli

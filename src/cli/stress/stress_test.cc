@@ -4,8 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include "cli/stress/stress_load.h"
-
 namespace kvstore::cli {
 namespace {
 
@@ -49,15 +47,6 @@ TEST(Stress, WritesSpansInTheUnitThatFits) {
     EXPECT_EQ(span_text(12'500), "12.5 us");
     EXPECT_EQ(span_text(3'200'000), "3.2 ms");
     EXPECT_EQ(span_text(1'400'000'000), "1.4 s");
-}
-
-TEST(RespReply, IsMeasuredWholeOrNotAtAll) {
-    EXPECT_EQ(reply_size("+OK\r\n+OK\r\n"), 5);
-    EXPECT_EQ(reply_size("-ERR no\r\n"), 9);
-    EXPECT_EQ(reply_size("$-1\r\n"), 5);
-    EXPECT_EQ(reply_size("$3\r\nabc\r\n"), 9);
-    EXPECT_EQ(reply_size("$3\r\nabc\r"), 0);
-    EXPECT_EQ(reply_size("$3"), 0);
 }
 
 }  // namespace
