@@ -106,6 +106,13 @@ class ClientMemory(ClusterTestCase):
             redis.send_raw(encode_command("SET", "a", "1") + b"GET large\r\n" * 1000)
             self.assertEqual([redis.read(), redis.read()], ["OK", VALUE])
 
+    def test_large_replies_of_pipelined_scripts_do_not_pile_up(self):
+        redis = self.redis(self.loaded(*SMALL_BUDGET))
+        script = encode_command("EVAL", "return redis.call('get', KEYS[1])", 1, "large")
+        redis.send_raw(script * 100 + (b"MULTI\r\n" + script + b"EXEC\r\n") * 100)
+        self.assertTrue(all(redis.read() == VALUE for _ in range(100)))
+        self.assertTrue(all([redis.read() for _ in range(3)] == ["OK", "QUEUED", [VALUE]] for _ in range(100)))
+
     def test_every_node_of_a_cluster_paces_reads_and_refuses_a_huge_reply(self):
         nodes = self.cluster(3, *SMALL_BUDGET)
         self.eventually(lambda: self.redis(nodes[0])("SET", "large", VALUE))

@@ -52,9 +52,8 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
         return Outcome::kNotNow;
     }
     Slot& slot = push_write(spec);
-    if (spec.kind == CommandKind::kRead) {
-        expect(slot, request_bytes_ + read_bytes_);
-    }
+    // The reply of a script, or of a write such as SPOP, can be as large as that of a read.
+    expect(slot, request_bytes_ + read_bytes_);
     slot.keyspace = keyspace;
     SlotProgram& program = slot.program();
     if (const Status begun = program.begin(); !begun.ok()) {
@@ -69,6 +68,7 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
 
 Outcome Pipeline::propose_program(Slot& slot) {
     Transaction& transaction = *slot.transaction;
+    expect(slot, slot.expected_bytes + read_bytes_);
     slot.keyspace = transaction.keyspace();
     SlotProgram& program = slot.program();
     Status begun = slot.keyspace->check_not_dropped();

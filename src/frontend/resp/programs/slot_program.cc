@@ -180,6 +180,9 @@ void SlotProgram::on_reply(ByteView reply) {
     while (const auto item = items.at_end() ? std::nullopt : take_item(items)) {
         is_answered = take(item->first, item->second) || is_answered;
     }
+    if (slot_.session != nullptr) {
+        slot_.session->pipeline().note_read_size(reply.size());
+    }
     end();
     if (slot_.transaction != nullptr && !is_answered) {
         slot_.shard = ShardId();
@@ -189,8 +192,6 @@ void SlotProgram::on_reply(ByteView reply) {
     if (slot_.reply.empty()) {
         slot_.answer.reply.status(
             {Code::kCorruption, Effect::kUnknown, "the leader's reply is unreadable"});
-    } else if (slot_.spec->kind == CommandKind::kRead && slot_.session != nullptr) {
-        slot_.session->pipeline().note_read_size(slot_.reply.size());
     }
     slot_.finish();
 }
