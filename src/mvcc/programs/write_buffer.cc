@@ -27,6 +27,7 @@ WriteBuffer::Entry& WriteBuffer::add(ByteView key, const Record* base, bool was_
     }
     const bool is_new = index_.emplace(entry.key, &entry).second;
     KVSTORE_ASSERT(is_new);
+    recent_ = &entry;
     read_bytes_ += sizeof(Entry) + key.size() + entry.base.value.size();
     return entry;
 }

@@ -10,6 +10,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "base/bytes.h"
+#include "base/coding.h"
 #include "base/hash.h"
 #include "mvcc/change.h"
 #include "mvcc/programs/workspace.h"
@@ -45,8 +46,12 @@ public:
 
     // Null: neither read nor written.
     [[nodiscard]] Entry* find(ByteView key) const {
+        // A command uses its key several times in a row.
+        if (recent_ != nullptr && are_equal(recent_->key, key)) {
+            return recent_;
+        }
         const auto found = index_.find(key);
-        return found != index_.end() ? found->second : nullptr;
+        return found != index_.end() ? recent_ = found->second : nullptr;
     }
     // Requires: the key has none. `base` is null for an absent or unread key.
     Entry& add(ByteView key, const Record* base, bool was_read);
@@ -79,6 +84,7 @@ private:
 
     std::deque<Entry> entries_;
     boost::unordered_flat_map<ByteView, Entry*, KeyHash> index_;
+    mutable Entry* recent_ = nullptr;
     std::deque<Write> writes_;
     std::size_t live_from_ = 0;  // the first write behind the last erase_all()
     std::size_t read_bytes_ = 0;

@@ -18,25 +18,24 @@ constexpr std::size_t kStageBytesMax = 1U << 20U;
 constexpr std::uint64_t kStageTimeoutMs = 600'000;
 
 constexpr std::size_t kWordBytes = sizeof(std::uint64_t);
+constexpr std::size_t kBlockBytes = 4 * kWordBytes;
 
-std::size_t common_front(ByteView one, ByteView other) {
+// Extends `count` equal bytes at the front or the back, `Step` bytes at a time.
+template <std::size_t Step>
+std::size_t count_equal(ByteView one, ByteView other, bool is_at_back, std::size_t count) {
+    const auto next = [&](ByteView bytes) {
+        return &bytes[is_at_back ? bytes.size() - count - Step : count];
+    };
     const std::size_t size = std::min(one.size(), other.size());
-    std::size_t count = 0;
-    while (count + kWordBytes <= size && std::memcmp(&one[count], &other[count], kWordBytes) == 0) {
-        count += kWordBytes;
+    while (count + Step <= size && std::memcmp(next(one), next(other), Step) == 0) {
+        count += Step;
     }
     return count;
 }
 
-std::size_t common_back(ByteView one, ByteView other) {
-    const std::size_t size = std::min(one.size(), other.size());
-    std::size_t count = 0;
-    while (count + kWordBytes <= size && std::memcmp(&one[one.size() - count - kWordBytes],
-                                                     &other[other.size() - count - kWordBytes],
-                                                     kWordBytes) == 0) {
-        count += kWordBytes;
-    }
-    return count;
+std::size_t common_bytes(ByteView one, ByteView other, bool is_at_back) {
+    const std::size_t blocks = count_equal<kBlockBytes>(one, other, is_at_back, 0);
+    return count_equal<kWordBytes>(one, other, is_at_back, blocks);
 }
 
 class Planner {
@@ -133,9 +132,9 @@ private:
         ByteView middle = state.value;
         if (before != nullptr && before->is_present) {
             const ByteView old = before->value;
-            edit.front = common_front(old, middle);
+            edit.front = common_bytes(old, middle, /*is_at_back=*/false);
             middle.remove_prefix(edit.front);
-            edit.back = common_back(old.substr(edit.front), middle);
+            edit.back = common_bytes(old.substr(edit.front), middle, /*is_at_back=*/true);
             middle.remove_suffix(edit.back);
         }
         operation.argument = middle;

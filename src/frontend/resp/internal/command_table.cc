@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <ranges>
 #include <vector>
 
 #include "base/assert.h"
@@ -16,6 +17,17 @@ namespace {
 constexpr std::size_t kNameBytesMax = 24;
 constexpr std::size_t kSlots = 512;
 
+// Of eight characters at once.
+constexpr std::uint64_t lower_case_of(std::uint64_t word) {
+    constexpr std::uint64_t kEach = 0x0101010101010101;
+    const std::uint64_t low_bits = word & (0x7f * kEach);
+    const std::uint64_t is_from_a = low_bits + ((0x80 - 'A') * kEach);
+    const std::uint64_t is_after_z = low_bits + ((0x7f - 'Z') * kEach);
+    return word | (is_from_a & ~is_after_z & ~word & (0x80 * kEach)) >> 2U;
+}
+// The bytes next to the letters stay, and so do those above ASCII.
+static_assert(lower_case_of(0x40415a5b617ac1da) == 0x40617a5b617ac1da);
+
 // The name in lower case, padded with zeros.
 struct FoldedName {
     std::array<std::uint64_t, kNameBytesMax / 8> words{};
@@ -23,10 +35,12 @@ struct FoldedName {
     FoldedName() = default;
     // Requires: at most kNameBytesMax bytes.
     explicit FoldedName(std::string_view name) {
-        for (std::size_t i = 0; i < name.size(); ++i) {
-            const auto byte = static_cast<unsigned char>(name[i]);
-            const bool is_upper = byte >= 'A' && byte <= 'Z';
-            words[i / 8] |= std::uint64_t{byte + (is_upper ? 0x20U : 0U)} << (i % 8 * 8);
+        for (std::size_t at = 0; at * 8 < name.size(); ++at) {
+            std::uint64_t word = 0;
+            for (const char byte : name.substr(at * 8, 8) | std::views::reverse) {
+                word = word << 8U | static_cast<unsigned char>(byte);
+            }
+            words[at] = lower_case_of(word);
         }
     }
 
