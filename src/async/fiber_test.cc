@@ -23,45 +23,46 @@ protected:
     }
     static Task<int> give_now(int number) { co_return number; }
 
-    void start(Callback<void(Fiber&)> work) { spawn(run_and_mark(std::move(work), &order)); }
+    void start(Callback<void(Fiber&)> work) { spawn(run_and_mark(std::move(work), &order_)); }
     void run() {
-        while (scheduler.run_turn()) {
+        while (scheduler_.run_turn()) {
         }
     }
 
-    Scheduler scheduler;
-    std::string order;
+    Scheduler scheduler_;
+    std::string order_;
 };
 
 TEST_F(Fibers, WorkThatAwaitsNothingEndsAtOnce) {
-    start([this](Fiber& /*fiber*/) { order += 'a'; });
+    start([this](Fiber& /*fiber*/) { order_ += 'a'; });
 
-    EXPECT_EQ(order, "a.");
+    EXPECT_EQ(order_, "a.");
 }
 
 TEST_F(Fibers, AwaitReturnsTheResultAndLetsTheCoreGoOn) {
-    start(
-        [this](Fiber& fiber) { order += std::to_string(*fiber.await(give_later(&scheduler, 7))); });
-    order += 'x';
+    start([this](Fiber& fiber) {
+        order_ += std::to_string(*fiber.await(give_later(&scheduler_, 7)));
+    });
+    order_ += 'x';
 
     run();
 
-    EXPECT_EQ(order, "x7.");
+    EXPECT_EQ(order_, "x7.");
 }
 
 TEST_F(Fibers, EachKeepsItsOwnStack) {
     for (const char first : {'a', 'A'}) {
         start([this, first](Fiber& fiber) {
             for (char mark = first; mark < first + 3; ++mark) {
-                fiber.await(wait_a_turn(&scheduler));
-                order += mark;
+                fiber.await(wait_a_turn(&scheduler_));
+                order_ += mark;
             }
         });
     }
 
     run();
 
-    EXPECT_EQ(order, "aAbBc.C.");
+    EXPECT_EQ(order_, "aAbBc.C.");
 }
 
 TEST_F(Fibers, ManyTasksThatNeverSuspendDoNotOverflowTheStack) {
@@ -79,15 +80,15 @@ TEST_F(Fibers, ManyTasksThatNeverSuspendDoNotOverflowTheStack) {
 TEST_F(Fibers, OneCanAwaitAnother) {
     start([this](Fiber& outer) {
         outer.await(Fiber::run([this](Fiber& inner) {
-            inner.await(wait_a_turn(&scheduler));
-            order += 'i';
+            inner.await(wait_a_turn(&scheduler_));
+            order_ += 'i';
         }));
-        order += 'o';
+        order_ += 'o';
     });
 
     run();
 
-    EXPECT_EQ(order, "io.");
+    EXPECT_EQ(order_, "io.");
 }
 
 }  // namespace

@@ -188,8 +188,9 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardReader* reade
         LocalProgram program(reader->core(), context, scan->key, [&](mvcc::Workspace& workspace) {
             found = scan_in(workspace, *scan);
         });
-        KVSTORE_CO_TRY(const Bytes no_reply,
-                       co_await run_across_shards(reader, writes, &program, keyspace, &program));
+        const Result<Bytes> ran =
+            co_await run_across_shards(reader, writes, &program, keyspace, &program);
+        KVSTORE_CO_TRY_OK(ran.status());
     }
     co_return found;
 }
@@ -213,8 +214,9 @@ async::Task<Result<bool>> write_elements(ShardReader* reader,
             workspace.roll_back();
         }
     });
-    KVSTORE_CO_TRY(const Bytes no_reply,
-                   co_await run_across_shards(reader, writes, &program, keyspace, &program));
+    const Result<Bytes> ran =
+        co_await run_across_shards(reader, writes, &program, keyspace, &program);
+    KVSTORE_CO_TRY_OK(ran.status());
     co_return is_done;
 }
 

@@ -121,7 +121,7 @@ Status KeyOperations::increment(const Operation& operation) {
         refuse(Code::kOutOfRange);
         return {};
     }
-    std::array<char, std::numeric_limits<std::int64_t>::digits10 + 3> text;
+    std::array<char, std::numeric_limits<std::int64_t>::digits10 + 3> text{};
     const char* end = std::to_chars(text.data(), text.data() + text.size(), number).ptr;
     write(operation, {text.data(), static_cast<std::size_t>(end - text.data())});
     result_.number = number;

@@ -52,12 +52,14 @@ public:
     // from `old` and the command.
     // Requires: `old` was looked up at `key` since its last change. `key` and the value are not
     //           bytes of the engine.
+    // NOLINTNEXTLINE(google-default-arguments): the base class has no other default
     void put(ByteView key, const Found& old, Record record, Change::Cause cause = {}) override;
     // Applies a whole command that is a plain put, and tells `sink`, which may be null.
     // Requires: no key is locked. Errors: as look_up().
     Status apply_put(Version stamp, ByteView key, ByteView value, ApplySink* sink);
     // Removes what was found at `key`.
     // Requires: as put(), and old.exists. `kind` is kDelete or kExpire.
+    // NOLINTNEXTLINE(google-default-arguments): as put()
     void erase(ByteView key,
                const Found& old,
                Change::Kind kind,

@@ -19,7 +19,7 @@ namespace kvstore::mvcc {
 
 struct KeyHash {
     using is_transparent = void;
-    using is_avalanching = void;
+    using is_avalanching = void;  // NOLINT(readability-identifier-naming): named by Boost
     std::size_t operator()(ByteView key) const { return hash64(key); }
 };
 

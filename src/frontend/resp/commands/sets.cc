@@ -39,7 +39,11 @@ void reply_members(TableCall& call, OpenTable& set) {
     call.reply().set(set->size());
     std::vector<Bytes> few;
     set->visit([&call, &few, is_large = set->has_pages()](Element member) {
-        is_large ? call.reply().bulk(member.name) : few.push_back(Bytes(member.name));
+        if (is_large) {
+            call.reply().bulk(member.name);
+        } else {
+            few.emplace_back(member.name);
+        }
         return call.keep_running();
     });
     sort_if_integers(few);

@@ -35,7 +35,8 @@ public:
     }
 
     bool call(Arguments arguments, int protocol, Bytes& to) override {
-        ReplyWriter reply(to, protocol == 3 ? Protocol::kResp3 : Protocol::kResp2, nullptr);
+        ReplyWriter reply(
+            to, protocol == 3 ? Protocol::kResp3 : Protocol::kResp2, /*errors=*/nullptr);
         const CommandSpec* const spec = CommandTable::find(arguments.front());
         if (const std::string_view error = find_error(spec, arguments); !error.empty()) {
             reply.error(error);

@@ -81,6 +81,7 @@ Bytes key_in(std::uint64_t shard, std::string_view family, std::uint64_t number)
 
 std::vector<Bytes> all_keys(std::uint64_t shards, std::string_view family) {
     std::vector<Bytes> keys;
+    keys.reserve(shards * kKeysInShard);
     for (std::uint64_t i = 0; i < shards * kKeysInShard; ++i) {
         keys.push_back(key_in(i / kKeysInShard, family, i % kKeysInShard));
     }
@@ -109,6 +110,7 @@ std::int64_t balance_in(const RespReply& reply) {
 
 bool has_elements_from_one(const RespReply& list) {
     std::vector<std::uint64_t> numbers;
+    numbers.reserve(list.items.size());
     for (const RespReply& item : list.items) {
         numbers.push_back(parse_uint64(item.text.substr(0, item.text.find('.'))).value_or(0));
     }
@@ -451,6 +453,7 @@ async::Task<bool> ProgramClients::read_collection(RedisClient* client, Bytes key
 async::Task<void> ProgramClients::read_final_state() {
     RedisClient client(caller_, fleet_, calls_);
     std::vector<Step> reads;
+    reads.reserve(counters_.size());
     for (const auto& [name, counter] : counters_) {
         reads.push_back(read_step(counter, /*uses_script=*/false));
     }

@@ -49,7 +49,7 @@ private:
 
     async::Task<void> act();
     async::Task<void> act_once(RedisClient* client);
-    async::Task<bool> run_steps(RedisClient* client, std::vector<Step> steps);
+    static async::Task<bool> run_steps(RedisClient* client, std::vector<Step> steps);
     async::Task<void> transfer(RedisClient* client);
     async::Task<void> transfer_watching(RedisClient* client);
     async::Task<bool> audit(RedisClient* client);
