@@ -171,6 +171,21 @@ TEST_F(RespStreams, EachGroupGivesAnEntryToItsFirstWaitingConsumer) {
     EXPECT_EQ(second->take(), "");
 }
 
+TEST_F(RespStreams, TheEntriesOfOneCommitReachAllConsumersThatStay) {
+    const auto leaving = blocked("XREADGROUP GROUP g ada COUNT 1 BLOCK 0 STREAMS s >");
+    const auto first = blocked("XREADGROUP GROUP g bob COUNT 1 BLOCK 0 STREAMS s >");
+    const auto second = blocked("XREADGROUP GROUP g eve COUNT 1 BLOCK 0 STREAMS s >");
+    settle();
+
+    // The pause keeps the woken consumer from its entry until it has left.
+    call("MULTI\r\nXADD s 1 f v\r\nXADD s 2 f v\r\nEXEC\r\nCLIENT PAUSE 1000 WRITE");
+    leaving->close();
+    settle();
+
+    EXPECT_EQ(first->take(), one_entry("1-0"));
+    EXPECT_EQ(second->take(), one_entry("2-0"));
+}
+
 TEST_F(RespStreams, AWokenConsumerThatFindsNothingWritesNothing) {
     const auto consumer = blocked("XREADGROUP GROUP g ada BLOCK 0 STREAMS s >");
     settle();
