@@ -100,6 +100,10 @@ Status RaftGroup::propose(const mvcc::Operation& operation, Proposal* proposal) 
         KVSTORE_TRY_OK(admit(0));
         const trace::Span span = meter_.span_of(proposal);
         apply_.apply_at_once(stamp, proposed, proposal);
+        // on_applied() follows only when the engine's batch is committed, which can take long.
+        if (waiters_.count() != 0) [[unlikely]] {
+            waiters_.on_applied(shard_->state().revision);
+        }
         return {};
     }
     if (uses_bundles(node_, *shard_) && mvcc::may_be_bundled(proposed) &&
