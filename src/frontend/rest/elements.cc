@@ -10,6 +10,7 @@
 #include "frontend/rest/internal/keys.h"
 #include "frontend/rest/internal/stream_items.h"
 #include "frontend/rest/service.h"
+#include "http/spelling.h"
 
 namespace kvstore::rest {
 namespace {
@@ -42,10 +43,41 @@ const ItemForm* find_item_form(std::string_view type) {
     return found != kItemForms.end() ? found : nullptr;
 }
 
+Status check_item_members(const json::object& item, const ItemForm& form) {
+    static constexpr auto kOfElements = std::to_array<std::string_view>(
+        {"name", "name_base64", "value", "value_base64", "score", "ttl_seconds"});
+    static constexpr auto kOfStreams = std::to_array<std::string_view>({"kind",
+                                                                        "id",
+                                                                        "fields",
+                                                                        "last_id",
+                                                                        "max_deleted_id",
+                                                                        "entries_added",
+                                                                        "group",
+                                                                        "group_base64",
+                                                                        "last_delivered_id",
+                                                                        "entries_read",
+                                                                        "consumer",
+                                                                        "consumer_base64",
+                                                                        "seen_at_ms",
+                                                                        "active_at_ms",
+                                                                        "delivered_at_ms",
+                                                                        "delivery_count"});
+    using http::Names;
+    const Names known =
+        form.kind == mvcc::ValueKind::kStream ? Names(kOfStreams) : Names(kOfElements);
+    for (const auto& member : item) {
+        if (const std::string_view name = member.key(); !http::is_among(name, known)) {
+            return http::refuse_name(name, "is not known; " + http::list_known(known));
+        }
+    }
+    return {};
+}
+
 Status add_item(const json::value& item, const ItemForm& form, kv::ElementWrite& write) {
     if (!item.is_object()) {
         return invalid("must be an object");
     }
+    KVSTORE_TRY_OK(check_item_members(item.as_object(), form));
     if (form.kind == mvcc::ValueKind::kStream) {
         KVSTORE_TRY(collection::StreamItem parsed, read_stream_item(item.as_object()));
         write.stream_items.push_back(std::move(parsed));

@@ -33,9 +33,9 @@ constexpr std::string_view kKeyInPath = "~key ~key_base64 ~?key";
 constexpr std::string_view kUnusedValue = "~value ~value_base64";
 constexpr std::string_view kLegacyWrite = "?key key key_base64 expected expected_base64";
 constexpr std::string_view kKeyList = "+ keys []key []key_base64";
+// The members of an item depend on the type, so the route checks them.
 constexpr std::string_view kElementWrite =
-    "+ Kvstore-Session: ?keyspace ?consistency ?max_staleness "
-    "type items []name []name_base64 []value []value_base64 []score";
+    "+ Kvstore-Session: ?keyspace ?consistency ?max_staleness type items";
 // Members of the conditions, operations, roles and grants, which their routes check.
 constexpr std::string_view kNestedMembers =
     "present mod_revision version_count op type previous role verbs";
