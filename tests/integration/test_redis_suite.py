@@ -57,9 +57,11 @@ EDITS = [
     ("unit/pubsubshard", '"pubsubshard external:skip"', '"pubsubshard"'),
 ]
 # These remove the stream without waiting until the client is blocked. Here the removal could come first.
+REMOVALS = ["DEL mystream", "SET mystream val1"]
 EDITS += [
-    ("unit/type/stream-cgroups", f'">"\n        r {words}\n', f'">"\nwait_for_blocked_client\nr {words}\n')
-    for words in ("DEL mystream", "SET mystream val1", "MULTI", "FLUSHALL")
+    ("unit/type/stream-cgroups", f'"{after}"\n        r {words}\n', f'"{after}"\nwait_for_blocked_client\nr {words}\n')
+    for after, removals in ((">", [*REMOVALS, "MULTI", "FLUSHALL"]), ("$", REMOVALS))
+    for words in removals
 ]
 SPLITS = "b,foo,key2,mykey1,mykey2,myset2,set2,set4,y,z"
 TAGS = (

@@ -196,7 +196,7 @@ TEST_F(RespStreams, AWokenConsumerThatFindsNothingWritesNothing) {
     EXPECT_EQ(call("XINFO CONSUMERS s g"), "*0\r\n");
 }
 
-TEST_F(RespStreams, DeletingTheStreamEndsTheWaitOfAConsumerButNotOfAReader) {
+TEST_F(RespStreams, ReplacingTheStreamEndsTheWaitOfAConsumerButNotOfAReader) {
     const auto consumer = blocked("XREADGROUP GROUP g ada BLOCK 0 STREAMS s >");
     const auto reader = blocked("XREAD BLOCK 0 STREAMS s $");
 
@@ -205,7 +205,7 @@ TEST_F(RespStreams, DeletingTheStreamEndsTheWaitOfAConsumerButNotOfAReader) {
     call("DEL s\r\nXADD s 1 f v");
     settle();
 
-    EXPECT_THAT(consumer->take(), StartsWith("-NOGROUP"));
+    EXPECT_THAT(consumer->take(), StartsWith("-WRONGTYPE"));
     EXPECT_EQ(reader->take(), one_entry("1-0"));
 }
 

@@ -101,10 +101,6 @@ bool declare_stream_wait(CollectionCall& call, const StreamRead& read) {
                                       .only_reads = !read.is_of_group});
 }
 
-OpenStream open_waited_stream(CollectionCall& call, ByteView key, Use use) {
-    return OpenStream(call.open_waited(key, use, mvcc::ValueKind::kStream));
-}
-
 // ---- the reply ----
 
 // Each stream that has a result, with its entries.
@@ -150,7 +146,7 @@ void xread(CollectionCall& call) {
     for (std::size_t i = 0; i < read.keys.count && call.keep_running() && call.is_ok(); ++i) {
         const ByteView key = call[read.keys.first + i];
         const ByteView text = call[read.keys.first + read.keys.count + i];
-        const OpenStream stream = open_waited_stream(call, key, Use::kRead);
+        const OpenStream stream(call.open_waited(key, Use::kRead, mvcc::ValueKind::kStream));
         if (text == ">") {
             call.fail(
                 "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
@@ -186,8 +182,7 @@ struct GroupSource {
 };
 
 GroupSource open_group_source(CollectionCall& call, const StreamRead& read, std::size_t number) {
-    GroupSource source{
-        .stream = open_waited_stream(call, call[read.keys.first + number], Use::kReadWrite)};
+    GroupSource source{.stream = call.open_stream(call[read.keys.first + number], Use::kReadWrite)};
     const bool is_gone = call.is_retry() && !source.stream->exists();
     source.group = require_group(call,
                                  source.stream,
