@@ -17,7 +17,8 @@ SOURCES = ROOT / "tests/conformance/redis"
 RECIPES_PAGE = "docs/develop/redis-frameworks.md"
 INSTALLED = BUILD / "redis-applications"
 WITH_SUITES = ("redis==8.2.1", "rq==3.1.0")
-WANTED = ("django==5.2.20", "django-redis==7.0.0", "celery==5.7.0", "kombu==5.7.0", *WITH_SUITES)
+WANTED: tuple[str, ...] = ("django==5.2.20", "django-redis==7.0.0", "celery==5.7.0", "kombu==5.7.0", *WITH_SUITES)
+WANTED += ("packaging==26.3",)  # kombu imports it without requiring it
 SUITE_TOOLS = ("pytest==9.2.0", "pytest-asyncio==1.5.0", "pytest-timeout==2.4.0", "psutil==7.2.2")
 COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 
