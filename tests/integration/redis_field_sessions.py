@@ -30,7 +30,7 @@ class FieldSessions(ListSessions):
             ((b"EX", False, 1000), (b"PX", False, 1), (b"EXAT", True, 1000), (b"PXAT", True, 1))
         )
         timed = [name, self.time(is_date, unit)]
-        return self.pick([], timed, timed, timed, *others) + self.pick(*[[]] * 20, timed, [name])
+        return self.pick([], timed, timed, timed, *others) + self.pick_rarely(timed, [name])
 
     def shuffled(self, *options: Words) -> Words:
         return list(itertools.chain(*self.chance.sample(options, len(options))))

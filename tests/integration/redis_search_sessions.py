@@ -42,7 +42,7 @@ class SearchSessions(ListSessions):
         details = self.chance.sample((b"WITHDIST", b"WITHCOORD", b"WITHHASH"), self.chance.randint(0, 3))
         count = self.pick([], [], [b"COUNT", self.rarely(b"3", b"0", b"x")], [b"COUNT", b"1000", b"ANY"])
         details = [] if stores and self.chance.random() < 0.95 else details
-        return [*details, *count, self.word(b"ASC", b"DESC"), *self.pick(*[[]] * 20, [b"ANY"], [b"STOREDIST"])]
+        return [*details, *count, self.word(b"ASC", b"DESC"), *self.pick_rarely([b"ANY"], [b"STOREDIST"])]
 
     def pattern(self) -> bytes:
         return self.key()[:1] + self.word(b"w*", b"w*", b"o*->f", b"o*->g", b"o*", b"w*->f")
@@ -68,7 +68,7 @@ class SearchSessions(ListSessions):
         area = [
             *self.pick([b"FROMLONLAT", *self.any_position()], [b"FROMMEMBER", self.place_name()]),
             *self.pick([b"BYRADIUS", *self.lengths(1)], [b"BYBOX", *self.lengths(2)]),
-            *self.pick(*[[]] * 20, [b"FROMMEMBER", self.place_name()], [b"BYBOX", *self.lengths(2)]),
+            *self.pick_rarely([b"FROMMEMBER", self.place_name()], [b"BYBOX", *self.lengths(2)]),
         ]
         stored = self.search_options(stores=True)
         return self.pick(

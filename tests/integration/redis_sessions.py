@@ -69,6 +69,11 @@ class Sessions:
     def pick(self, *options: Words) -> Words:
         return self.chance.choice(options)
 
+    def pick_rarely(self, *options: Words) -> Words:
+        """Usually no words."""
+        nothing: Words = []
+        return self.pick(*[nothing] * 20, *options)
+
     def one_of(self, *makers: Callable[[], Words]) -> Words:
         return self.chance.choice(makers)()
 

@@ -48,7 +48,8 @@ class BusyQueue(BackupTestCase):
 
         sizes, began = [], time.monotonic()
         for batch in range(SECONDS * BATCHES_PER_SECOND):
-            time.sleep(max(0, began + batch / BATCHES_PER_SECOND - time.monotonic()))
+            due = began + batch / BATCHES_PER_SECOND
+            time.sleep(max(0, due - time.monotonic()))  # duration: jobs arrive at a fixed rate
             self.run_jobs(redis, [chance.randbytes(JOB_BYTES) for _ in range(JOBS_PER_BATCH)])
             sizes.append(bytes_under(node.data_dir))
         self.wait_archived(node)
