@@ -417,11 +417,13 @@ TEST_F(KvPastHashes, AKeyThatIsWrittenDuringTheCopyKeepsItsValueAndNoPageStays) 
     put_hash("i", large_);
     const mvcc::ScanRow old = scan({})->rows.front();
     erase("i");
-    kv::PastCollection copy(
-        kv_->shard_reader(),
-        kv_->writes(),
-        {},
-        {.keyspace = keyspace_, .past = &old, .as_of = old.record.mod_revision, .replaced = {}});
+    kv::PastCollection copy(kv_->shard_reader(),
+                            kv_->writes(),
+                            {},
+                            {.keyspace = keyspace_,
+                             .past = &old,
+                             .as_of = old.record.mod_revision,
+                             .replaced = Revision()});
     ASSERT_EQ(*run(copy.step()), kv::PastCollection::Progress::kUnderWay);
 
     put("i", "new");
@@ -436,11 +438,13 @@ TEST_F(KvPastHashes, ACopyWhosePagesWereDeletedWritesNoHeader) {
     put_hash("i", large_);
     const mvcc::ScanRow old = scan({})->rows.front();
     erase("i");
-    kv::PastCollection copy(
-        kv_->shard_reader(),
-        kv_->writes(),
-        {},
-        {.keyspace = keyspace_, .past = &old, .as_of = old.record.mod_revision, .replaced = {}});
+    kv::PastCollection copy(kv_->shard_reader(),
+                            kv_->writes(),
+                            {},
+                            {.keyspace = keyspace_,
+                             .past = &old,
+                             .as_of = old.record.mod_revision,
+                             .replaced = Revision()});
     ASSERT_EQ(*run(copy.step()), kv::PastCollection::Progress::kUnderWay);
 
     delete_all();

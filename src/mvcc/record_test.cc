@@ -134,7 +134,7 @@ TEST(Record, IsRefusedWhereItIsCutShort) {
 
 TEST(Record, IsRefusedWithAKindOrFlagThatIsNotKnown) {
     Bytes bytes = stored(sample());
-    for (const int first : {0x03, 0x0e, 0x40, 0x80}) {
+    for (const int first : {0x06, 0x0e, 0x40, 0x80}) {
         bytes[0] = static_cast<char>(first);
         EXPECT_FALSE(decode_record(bytes)) << first;
     }

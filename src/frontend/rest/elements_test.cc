@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "frontend/rest/testing/rest_fixture.h"
+#include "http/json.h"
 
 namespace kvstore::rest {
 namespace {
