@@ -312,9 +312,9 @@ def import_rate(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[s
             send(source, [*map(command, range(options.imported)), ["SAVE"]], pipeline=1000)
             words = [options.binary, "import-redis", "dump.rdb", "--resp-addr", f"127.0.0.1:{ours.port}"]
             rates = []
-            for run in words, [*words, "--verify"]:
+            for arguments in words, [*words, "--verify"]:
                 began = time.monotonic()
-                subprocess.run(run, cwd=source.folder, check=True, stderr=subprocess.DEVNULL)
+                subprocess.run(arguments, cwd=source.folder, check=True, stderr=subprocess.DEVNULL)
                 rates.append(options.imported / (time.monotonic() - began))
             yield (
                 f"| {name} | **{rates[0] / 1e3:,.0f}** | {rates[1] / 1e3:,.0f} "
