@@ -310,6 +310,14 @@ class Collections(ProgramTestCase):
         replies = redis.pipeline([("HSET", "h", "a", 1), ("MGET", *["big"] * 60)])
         self.assertEqual([len(value) for value in replies[1]], [1 << 20] * 60)
 
+    def test_a_pipelined_sort_does_not_see_the_write_behind_it(self):
+        redis = self.client(self.started("--cores", "1"))
+        redis("RPUSH", "ids", 1)
+
+        replies = redis.pipeline([("SET", "a", 1), ("SORT_RO", "ids"), ("DEL", "ids")])
+
+        self.assertEqual(replies, ["OK", [b"1"], 1])
+
     def test_small_hashes_keep_the_order_of_their_fields(self):
         redis = self.client(self.started())
         redis.pipeline([("HSET", "h", "z", 1, "a", 2, "m", 3), ("HDEL", "h", "a"), ("HSET", "h", "a", 4, "z", 5)])

@@ -224,7 +224,8 @@ Slot& Pipeline::push_read(const CommandSpec& spec, Arguments arguments, Slot::St
 
 void Pipeline::defer(const CommandSpec& spec, Arguments arguments) {
     Slot& slot = push_read(spec, arguments, Slot::State::kDeferred);
-    bool is_in_order = reads_in_order(*session_.keyspace());
+    // A read of other keys always runs as a program, after the writes that were proposed meanwhile.
+    bool is_in_order = reads_in_order(*session_.keyspace()) && !spec.has(kFlagOtherKeys);
     if (is_in_order && session_.keyspace()->shards().front()->is_far() &&
         !planted_bug(PlantedBug::kCoreReadsTheNewest)) {
         // An uncertain read before it may be a transaction that is not proposed yet.
