@@ -50,6 +50,12 @@ SLOW_TESTS += [
     "Fuzzing dense/sparse encoding: Redis should always detect errors",
     "PFCOUNT multiple-keys merge returns cardinality of union #1",
     "PFCOUNT multiple-keys merge returns cardinality of union #2",
+    *(f"ZDIFF fuzzing - {encoding}" for encoding in ("listpack", "skiplist")),
+    "ZSET skiplist order consistency when elements are moved",
+    *(f"Stress tester for #3343-alike bugs comp: {depth}" for depth in range(3)),
+    "XDEL fuzz test",
+    "XRANGE fuzzing",
+    *(f"GEOSEARCH fuzzy test - {shape}" for shape in ("byradius", "bybox")),
 ]
 # (file, text, replacement), made in the copy that runs.
 EDITS = [
