@@ -66,6 +66,15 @@ class OnSeveralCores(WaitingCase):
         self.assertEqual(listener.read(), [b"message", INVALIDATIONS, [b"a"]])
         self.assertEqual(info_number(cache, "tracking_clients"), 1)
 
+    def test_with_noloop_a_key_that_is_read_after_its_write_stays_tracked(self):
+        node = self.started(*ON_EVERY_CORE)
+        cache, listener = self.tracking(node, "NOLOOP")
+        cache.pipeline([("SET", "a", 1), ("GET", "a"), ("GET", "b")])
+
+        self.client(node).pipeline([("SET", "a", 2), ("SET", "b", 2)])
+
+        self.assertEqual(listener.read()[2], [b"a"])
+
     def test_a_node_stops_in_order_with_blocked_and_tracking_clients(self):
         node = self.started(*ON_EVERY_CORE)
         self.tracking(node, "BCAST")

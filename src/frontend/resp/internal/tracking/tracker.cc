@@ -144,8 +144,8 @@ void Tracker::note_own_write(ShardId shard, Revision revision) {
     }
 }
 
-void Tracker::invalidate(const kv::WatchEvent& event) {
-    add_invalidation(event, std::nullopt);
+void Tracker::invalidate(const kv::WatchEvent& event, std::optional<unsigned> tracked_in) {
+    add_invalidation(event, /*prefix_size=*/std::nullopt, tracked_in);
 }
 
 void Tracker::invalidate_by_prefix(const kv::WatchEvent& event,
@@ -153,12 +153,13 @@ void Tracker::invalidate_by_prefix(const kv::WatchEvent& event,
                                    std::string_view keyspace) {
     access::Authorizer& authorizer = session_.hub().access().authorizer();
     if (authorizer.may(session_.reads(), security::Verb::kList, keyspace, event.key)) {
-        add_invalidation(event, prefix_size);
+        add_invalidation(event, prefix_size, /*tracked_in=*/std::nullopt);
     }
 }
 
 void Tracker::add_invalidation(const kv::WatchEvent& event,
-                               std::optional<std::size_t> prefix_size) {
+                               std::optional<std::size_t> prefix_size,
+                               std::optional<unsigned> tracked_in) {
     pending_bytes_ += event.key.size() + sizeof(Invalidation);
     if (is_all_invalid_ || pending_bytes_ > kPendingInvalidationBytesMax) {
         invalidate_all();
@@ -168,7 +169,24 @@ void Tracker::add_invalidation(const kv::WatchEvent& event,
     pending_.push_back(
         {.key = Bytes(event.key),
          .prefix_size = prefix_size,
-         .cause = is_expiry ? Write() : Write(event.shard, event.record.mod_revision)});
+         .cause = is_expiry ? Write() : Write(event.shard, event.record.mod_revision),
+         .tracked_in = tracked_in,
+         .change_count = table_.change_count()});
+}
+
+// The event of a write can come after the client has read the key again, and cached its value.
+bool Tracker::drop_if_own(const Invalidation& invalidation) {
+    if (std::ranges::find(own_writes_, invalidation.cause) == own_writes_.end()) {
+        return false;
+    }
+    if (const std::optional<unsigned> database = invalidation.tracked_in) {
+        if (!table_.is_following(*database) ||
+            table_.may_have_changed(*database, invalidation.key, invalidation.change_count)) {
+            return false;
+        }
+        table_.add_key(id_, *database, invalidation.key);
+    }
+    return true;
 }
 
 void Tracker::invalidate_all() {
@@ -195,9 +213,7 @@ void Tracker::send_if_due() {
     if (std::exchange(is_all_invalid_, false)) {
         send(std::nullopt);
     }
-    std::erase_if(due, [this](const Invalidation& one) {
-        return std::ranges::find(own_writes_, one.cause) != own_writes_.end();
-    });
+    std::erase_if(due, [this](const Invalidation& one) { return drop_if_own(one); });
     for (auto next = due.begin(); next != due.end();) {
         const std::optional<std::size_t> size = next->prefix_size;
         const Bytes prefix = next->key.substr(0, size.value_or(0));

@@ -83,7 +83,8 @@ public:
 
     // ---- for the table; these only queue ----
 
-    void invalidate(const kv::WatchEvent& event);
+    // `tracked_in` is the database, if the key leaves the table because of this event.
+    void invalidate(const kv::WatchEvent& event, std::optional<unsigned> tracked_in = {});
     // Does nothing if the client may not list the key.
     void invalidate_by_prefix(const kv::WatchEvent& event,
                               std::size_t prefix_size,
@@ -96,13 +97,19 @@ private:
         Bytes key;
         std::optional<std::size_t> prefix_size;  // neighbours with one prefix share a message
         Write cause;                             // zero: no client's write
+        std::optional<unsigned> tracked_in;
+        std::uint64_t change_count = 0;  // of the table, after this change
     };
     // Nullopt: all keys.
     using InvalidKeys = std::optional<std::vector<Bytes>>;
 
     void track_keys(const CommandSpec& spec, Arguments arguments);
     void track(ByteView key);
-    void add_invalidation(const kv::WatchEvent& event, std::optional<std::size_t> prefix_size);
+    void add_invalidation(const kv::WatchEvent& event,
+                          std::optional<std::size_t> prefix_size,
+                          std::optional<unsigned> tracked_in);
+    // Returns: whether NOLOOP drops it. Its key is then tracked again.
+    [[nodiscard]] bool drop_if_own(const Invalidation& invalidation);
     [[nodiscard]] bool has_pending() const { return is_all_invalid_ || !pending_.empty(); }
     [[nodiscard]] bool must_wait_for_replies() const;
     void send(InvalidKeys keys);

@@ -109,7 +109,8 @@ Feed::Listener::Progress TrackingTable::on_events(unsigned database,
             progress.work += of.trackers.size();
         } else {
             of.changed_at[hash64(event.key) % kChangeSlots] = ++change_count_;
-            progress.work += 1 + invalidate_readers(of, event) + invalidate_prefixes(of, event);
+            progress.work +=
+                1 + invalidate_readers(database, event) + invalidate_prefixes(of, event);
         }
     }
     send_invalidations();
@@ -131,13 +132,14 @@ void TrackingTable::on_following(unsigned database, bool is_following) {
     send_invalidations();
 }
 
-std::size_t TrackingTable::invalidate_readers(Database& database, const kv::WatchEvent& event) {
+std::size_t TrackingTable::invalidate_readers(unsigned number, const kv::WatchEvent& event) {
+    Database& database = databases_.at(number);
     std::size_t work = 0;
     for (auto key = database.keys.lower_bound(KeyView(event.key, 0));
          key != database.keys.end() && key->first == event.key;
          key = erase(database, key), ++work) {
         if (Tracker* const tracker = touch(key->second)) {
-            tracker->invalidate(event);
+            tracker->invalidate(event, number);
         }
     }
     return work;

@@ -85,7 +85,7 @@ private:
     Progress on_events(unsigned database, std::span<const kv::WatchEvent> events) override;
     void on_following(unsigned database, bool is_following) override;
     // Both return their work.
-    std::size_t invalidate_readers(Database& database, const kv::WatchEvent& event);
+    std::size_t invalidate_readers(unsigned number, const kv::WatchEvent& event);
     std::size_t invalidate_prefixes(Database& database, const kv::WatchEvent& event);
     void invalidate_all(Database& database);
     void send_invalidations();
