@@ -69,6 +69,12 @@ EDITS += [
     for after, removals in ((">", [*REMOVALS, "MULTI", "FLUSHALL"]), ("$", REMOVALS))
     for words in removals
 ]
+# These expect the invalidations of a write before the next command. Here they take a few turns of the event loop,
+# and each round trip of another client takes at least one.
+PING_FIRST = """set ::other [redis_client]
+trace add execution ::redis::__dispatch__ enter {apply {args {foreach _ {1 2 3 4} {$::other ping}}}}
+"""
+EDITS += [("unit/tracking", "proc clean_all", PING_FIRST + "proc clean_all")]
 SPLITS = "b,foo,key2,mykey1,mykey2,myset2,set2,set4,y,z"
 TAGS = (
     "-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory "
