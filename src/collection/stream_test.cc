@@ -201,7 +201,8 @@ private:
                                 [](StreamId, StreamFields) { return true; }),
                   count);
         // It may be unknown, but never wrong.
-        if ((model.position.entries_read = group.position().entries_read)) {
+        model.position.entries_read = group.position().entries_read;
+        if (model.position.entries_read) {
             ASSERT_EQ(
                 *model.position.entries_read,
                 std::uint64_t(std::ranges::upper_bound(added_, model.position.last_delivered_id) -

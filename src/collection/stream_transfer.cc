@@ -194,7 +194,7 @@ std::size_t size_of(const StreamItem& item) {
     std::size_t bytes = sizeof(item) + item.group.size();
     if (const auto* const entry = std::get_if<StreamEntry>(&item.part)) {
         for (const Bytes& text : entry->fields) {
-            bytes += sizeof(text) + text.size();
+            bytes += sizeof(Bytes) + text.size();
         }
     } else if (const auto* const consumer = std::get_if<Consumer>(&item.part)) {
         bytes += consumer->name.size();

@@ -75,7 +75,9 @@ TEST(RedisProtocol, ReadsAReplyWholeOrNotAtAll) {
 TEST(SyncReader, FindsTheEndOfASnapshotInPiecesOfAnySize) {
     const Bytes mark(40, 'm');
     const Bytes snapshot = "REDIS" + mark.substr(1) + "\r\n";
-    for (const Bytes& body : {"$46\r\n" + snapshot, "$EOF:" + mark + "\r\n" + snapshot + mark}) {
+    const std::vector<Bytes> bodies{"$46\r\n" + snapshot,
+                                    "$EOF:" + mark + "\r\n" + snapshot + mark};
+    for (const Bytes& body : bodies) {
         const Bytes input = "\n+FULLRESYNC id 77\r\n\n\n" + body + "*1";
         for (std::size_t piece = 1; piece <= input.size(); ++piece) {
             SyncReader reader;

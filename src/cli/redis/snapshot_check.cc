@@ -93,7 +93,7 @@ Status check_key(rdb::FileReader& reader,
             refusal = value.check(**item);
             continue;
         }
-        const Status why = item.status();
+        Status why = item.status();
         if (why.code() != Code::kUnimplemented && why.code() != Code::kTooLarge) {
             return why;
         }

@@ -1,5 +1,6 @@
 #include "kv/shard/read_server.h"
 
+#include "base/fields.h"
 #include "kv/shard/excerpt.h"
 #include "kv/shard/readable.h"
 #include "kv/types/keyspace_record.h"

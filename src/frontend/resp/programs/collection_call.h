@@ -95,9 +95,8 @@ public:
 
     Structure* operator->() const { return &key_->as<Structure>(); }
     Structure& operator*() const { return key_->as<Structure>(); }
-    operator OpenKey&() const {
-        return *key_;
-    }  // NOLINT(google-explicit-constructor): the same key
+    // NOLINTNEXTLINE(google-explicit-constructor): the same key
+    operator OpenKey&() const { return *key_; }
 
 private:
     OpenKey* key_;

@@ -131,7 +131,11 @@ std::string QueueClients::judge() const {
     std::map<Bytes, std::size_t> missing;
     for (const auto& [name, element] : elements_) {
         if (const std::string found = judge_element(name, moved, missing); !found.empty()) {
-            return "queues: '" + name + "' of '" + element.key + "' " + found;
+            return ("queues: '" + name)
+                .append("' of '")
+                .append(element.key)
+                .append("' ")
+                .append(found);
         }
     }
     return {};

@@ -170,8 +170,8 @@ struct FieldAccessOptions {
         const std::string timeless = sets ? "keepttl" : "persist";
         FieldAccessOptions options{.fields = {.step = sets ? 2U : 1U}};
         for (std::size_t at = 2; at < call.size() && call.is_ok(); ++at) {
-            const auto is = [word = call[at]](std::string_view name) {
-                return equals_ignoring_case(word, name);
+            const auto is = [argument = call[at]](std::string_view name) {
+                return equals_ignoring_case(argument, name);
             };
             const std::optional<TimeForm> form = form_of(call[at]);
             if (is("fields")) {

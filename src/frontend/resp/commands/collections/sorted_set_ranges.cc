@@ -116,8 +116,8 @@ struct RangeQuery {
 
 void take_range_options(CollectionCall& call, std::size_t at, RangeQuery& query) {
     for (; at < call.size() && call.is_ok(); ++at) {
-        const auto is = [word = call[at]](std::string_view name) {
-            return equals_ignoring_case(word, name);
+        const auto is = [argument = call[at]](std::string_view name) {
+            return equals_ignoring_case(argument, name);
         };
         if (!query.is_stored && is("withscores")) {
             query.with_scores = true;

@@ -90,8 +90,8 @@ struct ZaddOptions {
 
     // Returns: false if `word` is no option.
     bool take(ByteView word) {
-        const auto is = [word](std::string_view name, bool& option) {
-            const bool matches = equals_ignoring_case(word, name);
+        const auto is = [argument = word](std::string_view name, bool& option) {
+            const bool matches = equals_ignoring_case(argument, name);
             option = option || matches;
             return matches;
         };
