@@ -107,9 +107,13 @@ class ClientMemory(ClusterTestCase):
             self.assertEqual([redis.read(), redis.read()], ["OK", VALUE])
 
     def test_large_replies_of_pipelined_scripts_do_not_pile_up(self):
-        redis = self.redis(self.loaded(*SMALL_BUDGET))
+        server = self.loaded(*SMALL_BUDGET)
+        redis, other = self.redis(server), self.redis(server)
         script = encode_command("EVAL", "return redis.call('get', KEYS[1])", 1, "large")
         redis.send_raw(script * 100 + (b"MULTI\r\n" + script + b"EXEC\r\n") * 100)
+        # Batches take turns, so without pacing the first connection's scripts all run meanwhile.
+        for _ in range(200):
+            other("EVAL", "return 1", 0)
         self.assertTrue(all(redis.read() == VALUE for _ in range(100)))
         self.assertTrue(all([redis.read() for _ in range(3)] == ["OK", "QUEUED", [VALUE]] for _ in range(100)))
 
