@@ -96,6 +96,26 @@ TEST_F(RespOtherKeys, OfTwoMovesOfOneKeyOnlyOneSucceeds) {
     EXPECT_EQ(call("EXISTS k\r\nSELECT 2\r\nEXISTS k"), ":0\r\n+OK\r\n" + second);
 }
 
+TEST_F(RespOtherKeys, ACopyThatOverfillsACacheLeavesNoPagesThere) {
+    std::vector<std::string> words{"RPUSH", "large"};
+    words.resize(1002, std::string(4000, 'e'));
+    ASSERT_EQ(client_->call_words(words), ":1000\r\n");
+    ASSERT_EQ(other_->call_words(words), ":1000\r\n");
+    kv::KeyspaceChange change;
+    change.cache_bytes_max = 2U << 20U;
+    ASSERT_TRUE(world_.block_on(machine_, kv_->catalog().change({}, "redis/1", change)).ok());
+    world_.run_for(std::chrono::seconds(1));
+
+    for (const auto& [client, command] : {std::pair(client_.get(), "COPY large z DB 1\r\n"),
+                                          std::pair(other_.get(), "RENAME large z\r\n")}) {
+        client->send(command);
+        world_.run_for(std::chrono::seconds(3));
+
+        EXPECT_THAT(client->take(), testing::StartsWith("-OOM")) << command;
+        EXPECT_EQ(other_->call("SET z v\r\nDEL z"), "+OK\r\n:1\r\n") << command;
+    }
+}
+
 TEST_F(RespOtherKeys, MoveSendsItsEventInEachDatabase) {
     call("SELECT 2\r\nSELECT 0\r\nSET k v\r\nCONFIG SET notify-keyspace-events Kg");
     const std::unique_ptr<TestClient> subscriber = connect();

@@ -6,6 +6,7 @@
 
 #include "async/all_of.h"
 #include "async/fiber.h"
+#include "kv/programs/past_collection.h"
 #include "kv/shard/internal/hold.h"
 #include "kv/shard/internal/read_place.h"
 #include "mvcc/page_key.h"
@@ -214,6 +215,8 @@ public:
     }
 
 private:
+    using Markers = std::map<Bytes, Revision>;  // drop markers, with their mod_revision
+
     async::Task<Result<Bytes>> attempt() {
         if (call_.is_withdrawn) {
             co_return Bytes();
@@ -247,19 +250,38 @@ private:
 
         mvcc::CommitPlan plan = workspace.plan(mvcc::Workspace::Stages::kAllowed);
         source.add_conditions(plan.stages, plan.command);
-        for (const mvcc::Command& stage : plan.stages) {
-            // Nobody sees a stage, so its outcome does not matter to the client.
-            const auto staged = co_await writes_.execute_in_keyspace(&context_, keyspace_, &stage);
-            KVSTORE_CO_TRY_OK(staged.ok() ? Status() : as_harmless(staged.status()));
-        }
+        Markers markers;
+        const Status staged = co_await write_stages(&plan, &markers);
         CallContext committing = context_;
         committing.follows_hold = hold.has_value();
         hold.reset();
-        KVSTORE_CO_TRY(const bool is_done, co_await commit(std::move(committing), &plan.command));
-        if (!is_done) {
+        Result<bool> committed = false;
+        if (staged.ok()) {
+            committed = co_await commit(std::move(committing), &plan.command);
+        } else {
+            committed = staged;
+        }
+        // Deleting pages would make the next attempt of a program that lists keys conflict too.
+        if (!committed.ok() || (!*committed && !has_listed_)) {
+            for (const auto& [marker, revision] : markers) {
+                co_await delete_stages(&reader_, &writes_, keyspace_, marker, revision);
+            }
+        }
+        KVSTORE_CO_TRY_OK(committed.status());
+        if (!*committed) {
             co_return Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
         }
         co_return reply;
+    }
+
+    async::Task<Status> write_stages(const mvcc::CommitPlan* plan, Markers* markers) {
+        for (const mvcc::Command& stage : plan->stages) {
+            // Nobody sees a stage, so its outcome does not matter to the client.
+            const auto staged = co_await writes_.execute_in_keyspace(&context_, keyspace_, &stage);
+            KVSTORE_CO_TRY_OK(staged.ok() ? Status() : as_harmless(staged.status()));
+            (*markers)[Bytes(stage.operations.front().key)] = staged->revision;
+        }
+        co_return Status();
     }
 
     void ask_for_hold(Hold& hold) const {

@@ -1,6 +1,7 @@
 #include "kv/programs/past_collection.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "base/coding.h"
@@ -16,6 +17,8 @@ constexpr std::size_t kCopiedPagesMax = 2'000;
 constexpr std::size_t kCopiedPageBytes = 512U << 10U;
 // Each step renews the marker for so long.
 constexpr std::uint64_t kCopyTimeoutMs = 600'000;
+// Its own, because the write's deadline may have passed.
+constexpr Duration kDeleteStagesTimeout = std::chrono::seconds(1);
 
 mvcc::Operation page_edit(ByteView key, ByteView value) {
     return {.kind = mvcc::OperationKind::kEdit,
@@ -105,6 +108,14 @@ mvcc::Operation abandon_stages(ByteView marker, Revision mod_revision) {
     return expire;
 }
 
+async::Task<void> delete_stages(
+    ShardReader* reader, Writes* writes, KeyspaceHandle keyspace, Bytes marker, Revision revision) {
+    const CallContext context{.deadline = reader->core().deadline_after(kDeleteStagesTimeout)};
+    mvcc::Command command;
+    command.operations.push_back(abandon_stages(marker, revision));
+    static_cast<void>(co_await writes->execute_in_keyspace(&context, keyspace, &command));
+}
+
 PastCollection::PastCollection(ShardReader& reader, Writes& writes, CallContext context, Goal goal)
     : reader_(reader),
       writes_(writes),
@@ -180,18 +191,23 @@ async::Task<Status> PastCollection::check_source_is_current() {
     if (now && now->record.mod_revision == goal_.past->record.mod_revision) {
         co_return Status();
     }
-    if (marker_revision_ != Revision()) {
-        const Bytes marker = new_page_key(0);
-        mvcc::Command abandon;
-        abandon.operations.push_back(abandon_stages(marker, marker_revision_));
-        // If this fails, the marker expires later.
-        static_cast<void>(
-            co_await writes_.execute_in_keyspace(&context_, target_.keyspace, &abandon));
-    }
     co_return source_changed_status();
 }
 
 async::Task<Result<PastCollection::Progress>> PastCollection::step() {
+    Result<Progress> progress = co_await copy_some();
+    // An undo may be resumed, so its stages stay unless the keyspace is full.
+    const bool is_given_up =
+        !progress.ok() && (goal_.target || progress.status().code() == Code::kMemoryFull);
+    if (is_given_up && marker_revision_ != Revision()) {
+        Bytes marker = new_page_key(0);
+        co_await delete_stages(
+            &reader_, &writes_, target_.keyspace, std::move(marker), marker_revision_);
+    }
+    co_return progress;
+}
+
+async::Task<Result<PastCollection::Progress>> PastCollection::copy_some() {
     KVSTORE_CO_TRY_OK(goal_.keyspace->check_not_dropped());
     KVSTORE_CO_TRY_OK(reader_.proposer().admission().check_room(*target_.keyspace));
     KVSTORE_CO_TRY(mvcc::ScanPage old, co_await read_pages());

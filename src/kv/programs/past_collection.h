@@ -39,6 +39,9 @@ struct CopyTarget {
 
 // Makes the drop marker of a staged write expire now, if it still has `mod_revision`.
 [[nodiscard]] mvcc::Operation abandon_stages(ByteView marker, Revision mod_revision);
+// Writes that operation. If this fails, the marker expires later.
+async::Task<void> delete_stages(
+    ShardReader* reader, Writes* writes, KeyspaceHandle keyspace, Bytes marker, Revision revision);
 
 // Lifetime  Within its arguments, while the caller keeps the Kv from stopping.
 // Runs on   The core of `reader`.
@@ -76,6 +79,7 @@ private:
     [[nodiscard]] Bytes marker_value(std::uint64_t next_page) const;
     async::Task<Result<mvcc::ScanPage>> read_pages();
     async::Task<Status> check_source_is_current();
+    async::Task<Result<Progress>> copy_some();
     // `command` has the pages.
     async::Task<Result<Progress>> write(mvcc::Command command, bool is_last);
 

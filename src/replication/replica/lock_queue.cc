@@ -7,6 +7,7 @@
 #include "base/landmark.h"
 #include "base/planted_bug.h"
 #include "mvcc/claims.h"
+#include "mvcc/page_key.h"
 #include "mvcc/programs/edit.h"
 #include "replication/calls.h"
 
@@ -35,11 +36,13 @@ bool deletes_unclaimed_keys(const mvcc::Command& command) {
     return std::ranges::any_of(command.operations, mvcc::deletes_unclaimed);
 }
 
-// Edits come from programs across shards, and may or may not grow their records.
+// Edits come from programs across shards, and may or may not grow their records. An empty edit of a
+// page cannot, and is how a failed staged write frees its room.
 bool may_fill_cache(const mvcc::Command& command) {
     const auto stores = [](const mvcc::Operation& operation) {
         return operation.kind == mvcc::OperationKind::kEdit &&
-               !mvcc::Edit::unpack(operation.delta).is_erase;
+               !mvcc::Edit::unpack(operation.delta).is_erase &&
+               !(operation.argument.empty() && mvcc::is_page_key(operation.key));
     };
     return mvcc::adds_data(command) || std::ranges::any_of(command.operations, stores);
 }
