@@ -80,6 +80,28 @@ TEST_F(RespCollections, AStoreCommandHasItsTargetAndItsSourcesAsKeys) {
     EXPECT_EQ(call("COMMAND GETKEYS LMPOP 2 a b LEFT"), TestClient::encode({"a", "b"}));
 }
 
+TEST_F(RespCollections, TheMemoryForTheKeysOfACommandIsLimited) {
+    const auto answer = [this](const std::string& request) {
+        std::string got = client_->ask(request);
+        world_.run_for(std::chrono::seconds(1));
+        return got + client_->take();
+    };
+    const std::string script =
+        "local m = string.rep('x', 1e6) redis.call('zadd', 'root', 1, m) "
+        "return redis.call('zadd', 'paged', 1, m, 2, m .. 'y')";
+    ASSERT_EQ(answer(TestClient::encode({"EVAL", script, "0"})), ":2\r\n");
+    std::string read = "ZINTERCARD 300";
+    std::string store = "ZINTERSTORE target 300";
+    for (int i = 0; i < 300; ++i) {
+        read += " root";
+        store += " paged";
+    }
+
+    EXPECT_TRUE(answer(read + "\r\n").starts_with("-ERR the keys of the command need"));
+    EXPECT_TRUE(answer(store + "\r\n").starts_with("-ERR the keys of the command need"));
+    EXPECT_EQ(answer("EXISTS target\r\nZINTERCARD 2 paged paged\r\n"), ":0\r\n:2\r\n");
+}
+
 TEST_F(RespCollections, AMoveReportsThePushAndThenThePop) {
     call("RPUSH a x");
 

@@ -16,20 +16,29 @@ namespace {
 constexpr std::uint64_t kElementSteps = 20;
 // A reply asks for memory in such steps.
 constexpr std::size_t kReplyStepBytes = 256U << 10U;
+// Each open key has copies of its nodes, and a short request can name one key many times.
+constexpr std::size_t kOpenKeysBytesMax = 256U << 20U;
 
 }  // namespace
 
 // ---- one key ----
 
-OpenKey::OpenKey(Call& call, ByteView key, Use use, const mvcc::Record& record)
+OpenKey::OpenKey(
+    Call& call, ByteView key, Use use, const mvcc::Record& record, CollectionCall* holder)
     : key_(key), use_(use), kind_(record.kind) {
+    ByteView header = record.value;
+    collection::Pages* pages = nullptr;
     if (call.program() != nullptr) {
-        collection_ = &make_structure(record.value,
-                                      workspace_pages_.emplace(call.program()->workspace(), key_));
+        pages = &workspace_pages_.emplace(call.program()->workspace(), key_);
     } else {
-        collection_ =
-            &make_structure(header_.assign(record.value), shard_pages_.emplace(call, key_));
+        header = header_.assign(header);
+        pages = &shard_pages_.emplace(call, key_);
     }
+    if (holder != nullptr) {
+        holder->hold(sizeof(OpenKey) + header_.size());
+        pages = &counted_pages_.emplace(*pages, *holder);
+    }
+    collection_ = &make_structure(header, *pages);
     if (auto* const table = std::get_if<collection::Table>(&structure_);
         table != nullptr && table->has_deadlines()) {
         table->hide_due(call.program() != nullptr
@@ -51,6 +60,18 @@ collection::Collection& OpenKey::make_structure(ByteView header, collection::Pag
 std::optional<ByteView> OpenKey::ShardPages::read(collection::PageAddress page, unsigned slot) {
     const std::optional<ByteView> node = call_.access().find_page(*call_.keyspace(), owner_, page);
     return node ? std::optional(copies_.keep(slot, *node)) : std::nullopt;
+}
+
+std::optional<ByteView> OpenKey::CountedPages::read(collection::PageAddress page, unsigned slot) {
+    if (holder_.holds_too_much()) {
+        return std::nullopt;
+    }
+    const std::optional<ByteView> node = pages_.read(page, slot);
+    if (node && node->size() > largest_bytes_) {
+        holder_.hold(node->size() - largest_bytes_);
+        largest_bytes_ = node->size();
+    }
+    return node;
 }
 
 // ---- a command ----
@@ -115,7 +136,7 @@ OpenKey& CollectionCall::open(ByteView key,
         record.value = {};
     }
     return ++open_count_ == 1 ? first_.emplace(call_, key, use, record)
-                              : others_.emplace_front(call_, key, use, record);
+                              : others_.emplace_front(call_, key, use, record, this);
 }
 
 // After a failure they stay, since end() asks them.
@@ -123,6 +144,28 @@ void CollectionCall::close_keys() {
     if (is_ok()) {
         first_.reset();
         others_.clear();
+        held_bytes_ = 0;
+    }
+}
+
+bool CollectionCall::holds_too_much() const {
+    return held_bytes_ > kOpenKeysBytesMax;
+}
+
+void CollectionCall::hold(std::size_t bytes) {
+    const bool has_failed = holds_too_much();
+    held_bytes_ += bytes;
+    if (has_failed || !holds_too_much()) {
+        return;
+    }
+    const std::string error = "ERR the keys of the command need more than " +
+                              std::to_string(kOpenKeysBytesMax) +
+                              " bytes of memory; nothing was done, name fewer keys";
+    // The command may have written pages, which only the failure of its program discards.
+    if (ProgramRun* const program = call_.program()) {
+        program->fail(error);
+    } else {
+        fail(error);
     }
 }
 

@@ -24,6 +24,7 @@
 
 namespace kvstore::resp {
 
+class CollectionCall;
 class Configuration;
 
 // The permissions that a command needs on a key, and whether the old value counts.
@@ -34,7 +35,12 @@ enum class Use : std::uint8_t { kRead, kWrite, kReadWrite, kReplace };
 // Lifetime  Usable until its key is written, also through another OpenKey.
 class OpenKey {
 public:
-    OpenKey(Call& call, ByteView key, Use use, const mvcc::Record& record);
+    // The pages that it keeps count against the limit of `holder`, unless that is null.
+    OpenKey(Call& call,
+            ByteView key,
+            Use use,
+            const mvcc::Record& record,
+            CollectionCall* holder = nullptr);
     OpenKey(const OpenKey&) = delete;
     OpenKey& operator=(const OpenKey&) = delete;
     ~OpenKey() = default;
@@ -69,6 +75,27 @@ private:
         mvcc::PageCopies copies_;
     };
 
+    // Tells a command the size of the largest page that was read, since a copy of it is kept.
+    class CountedPages final : public collection::Pages {
+    public:
+        CountedPages(collection::Pages& pages, CollectionCall& holder)
+            : pages_(pages), holder_(holder) {}
+        virtual ~CountedPages() = default;
+
+        std::optional<ByteView> read(collection::PageAddress page, unsigned slot) override;
+        void write(collection::PageAddress page, ByteView node) override {
+            pages_.write(page, node);
+        }
+        void add(collection::PageAddress page, ByteView node) override { pages_.add(page, node); }
+        void erase(collection::PageAddress page) override { pages_.erase(page); }
+        std::uint64_t random() override { return pages_.random(); }
+
+    private:
+        collection::Pages& pages_;
+        CollectionCall& holder_;
+        std::size_t largest_bytes_ = 0;
+    };
+
     collection::Collection& make_structure(ByteView header, collection::Pages& pages);
 
     const ByteView key_;
@@ -78,6 +105,7 @@ private:
     Bytes header_;  // outside a program, where the next lookup ends the record's view
     std::optional<ShardPages> shard_pages_;
     std::optional<mvcc::WorkspacePages> workspace_pages_;
+    std::optional<CountedPages> counted_pages_;
     std::variant<std::monostate,
                  collection::Table,
                  collection::List,
@@ -154,6 +182,9 @@ public:
     }
     // Ends the use of the open keys, so that a command can go through many in linear time.
     void close_keys();
+    // Counts memory that an open key other than the first holds. Above a limit, the command fails.
+    void hold(std::size_t bytes);
+    [[nodiscard]] bool holds_too_much() const;
     // A string, or with `field` the value in a hash. A key of another kind counts as absent.
     // Requires: the row has kFlagOtherKeys.
     [[nodiscard]] std::optional<Bytes> find_value(ByteView key, std::optional<ByteView> field);
@@ -217,6 +248,7 @@ private:
     std::optional<OpenKey> first_;
     std::forward_list<OpenKey> others_;
     std::size_t open_count_ = 0;
+    std::size_t held_bytes_ = 0;  // by `others_`
     std::size_t allowed_bytes_ = 0;
     bool must_wait_ = false;
     std::string error_;

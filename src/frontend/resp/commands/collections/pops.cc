@@ -79,6 +79,7 @@ OpenKey* open_first_existing(CollectionCall& call, Range keys, mvcc::ValueKind k
         if (key->size() > 0) {
             return &key;
         }
+        call.close_keys();
     }
     return nullptr;
 }

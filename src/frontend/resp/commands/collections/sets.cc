@@ -151,7 +151,7 @@ enum class Combination : std::uint8_t { kIntersection, kUnion, kDifference };
 
 std::vector<OpenTable> open_sets(CollectionCall& call, std::size_t first, std::size_t end) {
     std::vector<OpenTable> sets;
-    for (std::size_t i = first; i < end; ++i) {
+    for (std::size_t i = first; i < end && (i == first || call.keep_running()); ++i) {
         sets.push_back(call.open_set(call[i], Use::kRead));
     }
     return sets;
