@@ -79,6 +79,16 @@ TEST_F(RespTracking, ABlockedClientGetsInvalidations) {
     EXPECT_EQ(after("SET a 1"), invalid({"a"}));
 }
 
+TEST_F(RespTracking, AReadThatHasWaitedIsTracked) {
+    track("OPTIN");
+    EXPECT_EQ(cache_->call("CLIENT CACHING YES\r\nXREAD BLOCK 0 STREAMS s 0"), "+OK\r\n");
+
+    const std::string got = after("XADD s 1-1 f v");
+
+    EXPECT_THAT(got, HasSubstr("1-1"));
+    EXPECT_THAT(got + after("XADD s 2-1 f v"), EndsWith(invalid({"s"})));
+}
+
 TEST_F(RespTracking, AScriptThatReadsTracksThoseKeysAndItsDeclaredOnes) {
     track();
     cache_->call_words({"EVAL", "return redis.call('set', 'w', 1)", "1", "unread"});

@@ -7,6 +7,7 @@
 #include "base/planted_bug.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/programs/slot_program.h"
 
 namespace kvstore::resp {
@@ -29,6 +30,7 @@ Waiter::Waiter(Slot& slot, const WaitRule& rule)
       timeout_(hub_.env().clock) {
     Session& client = session();
     client.use_waiter(this);
+    is_tracked_ = client.tracker() != nullptr && client.tracker()->tracks_reads();
     const Arguments keys = slot.arguments.views().subspan(rule.first_key, rule.key_count);
     // The keys are stored again in the queues.
     client.pipeline().hold(slot,
@@ -74,6 +76,14 @@ bool Waiter::is_paused() const {
            (hub_.pause() == Pause::kWrites && slot_.spec->has(kFlagWrite));
 }
 
+// The change that has woken it has also taken its key out of the tracking table.
+void Waiter::track_keys_again() {
+    if (Tracker* const tracker = session().tracker();
+        tracker != nullptr && is_tracked_ && is_retry_) {
+        tracker->track_keys(*slot_.spec, slot_.arguments.views());
+    }
+}
+
 async::Task<Status> Waiter::keep_trying() {
     while (!stop_) {
         if (is_retry_ && (!is_woken_ || is_paused())) {
@@ -82,6 +92,7 @@ async::Task<Status> Waiter::keep_trying() {
             continue;
         }
         const bool was_woken = std::exchange(is_woken_, false);
+        track_keys_again();
         is_trying_ = true;
         const Status tried = co_await slot_.program().attempt(
             is_retry_ ? SlotProgram::Attempt::kRetry : SlotProgram::Attempt::kFirst);

@@ -61,6 +61,7 @@ private:
     // Returns: the error of the last attempt. The slot's reply is empty if it has found nothing.
     async::Task<Status> keep_trying();
     [[nodiscard]] bool is_paused() const;
+    void track_keys_again();
     void block();
     void end(const Status& failure);
 
@@ -71,6 +72,7 @@ private:
     async::Event changed_;
     env::Timer timeout_;
     std::optional<Stop> stop_;
+    bool is_tracked_ = false;
     bool is_retry_ = false;
     bool is_trying_ = false;
     bool is_woken_ = false;  // since its last attempt began

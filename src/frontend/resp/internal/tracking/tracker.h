@@ -73,6 +73,8 @@ public:
     void join_selected_database();
     // Whether the reads of the command that starts now are tracked.
     [[nodiscard]] bool tracks_reads() const;
+    // To be called before the command reads them. Does nothing unless it is a plain read.
+    void track_keys(const CommandSpec& spec, Arguments arguments);
     // For a key that a script has read, after TrackingTable::change_count() was `count`.
     void track_after_read(ByteView key, std::uint64_t count);
     // The revision has no writes of other connections.
@@ -103,7 +105,6 @@ private:
     // Nullopt: all keys.
     using InvalidKeys = std::optional<std::vector<Bytes>>;
 
-    void track_keys(const CommandSpec& spec, Arguments arguments);
     void track(ByteView key);
     void add_invalidation(const kv::WatchEvent& event,
                           std::optional<std::size_t> prefix_size,
