@@ -16,6 +16,17 @@ namespace {
 
 // Also the most programs across shards that run on a core at once.
 constexpr std::size_t kTurnCount = 64;
+// A program that finds all lanes busy misses the next write to the log.
+constexpr std::size_t kLanesMax = 32;
+
+// An idle lane, else a new one, else the one that has been busy for the longest time.
+std::uint8_t choose_lane(const std::vector<std::unique_ptr<BatchSender>>& lanes) {
+    auto chosen = std::ranges::find_if(lanes, [](const auto& lane) { return !lane->busy_since(); });
+    if (chosen == lanes.end() && lanes.size() == kLanesMax) {
+        chosen = std::ranges::min_element(lanes, {}, &BatchSender::busy_since);
+    }
+    return static_cast<std::uint8_t>(chosen - lanes.begin());
+}
 
 // On the shard's core. `all` are the Programs of each core.
 async::Task<Result<std::optional<Bytes>>> read_on_replica(ShardReader* reader,
@@ -69,7 +80,7 @@ Status Programs::check_supported(const Keyspace& keyspace, std::string_view what
                 "; upgrade all nodes, then finalize the upgrade with `kvstore cluster upgrade`"};
 }
 
-Programs::Lanes& Programs::lanes_of(const KeyspaceHandle& keyspace, const ShardHandle& shard) {
+Programs::Lanes& Programs::lanes_of(const ShardHandle& shard) {
     for (auto [found, end] = senders_.equal_range(shard->id()); found != end; ++found) {
         if (found->second.front()->is_for(shard)) {
             return found->second;
@@ -78,11 +89,7 @@ Programs::Lanes& Programs::lanes_of(const KeyspaceHandle& keyspace, const ShardH
     std::erase_if(senders_, [](const auto& other) {
         return std::ranges::all_of(other.second, &BatchSender::is_obsolete);
     });
-    Lanes& lanes = senders_.emplace(shard->id(), Lanes())->second;
-    for (std::unique_ptr<BatchSender>& sender : lanes) {
-        sender = std::make_unique<BatchSender>(*this, keyspace, shard);
-    }
-    return lanes;
+    return senders_.emplace(shard->id(), Lanes())->second;
 }
 
 Status Programs::submit(const KeyspaceHandle& keyspace,
@@ -96,13 +103,12 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
     if (core_.is_refusing() || !core_.gate().try_enter()) {
         return core_.enter().status();
     }
-    Lanes& lanes = lanes_of(keyspace, shard);
+    Lanes& lanes = lanes_of(shard);
     if (!call->lane) {
-        const auto busy_since = [](const auto& sender) {
-            return sender->busy_since();
-        };
-        call->lane = static_cast<std::uint8_t>(std::ranges::min_element(lanes, {}, busy_since) -
-                                               lanes.begin());
+        call->lane = choose_lane(lanes);
+    }
+    while (lanes.size() <= *call->lane) {
+        lanes.push_back(std::make_unique<BatchSender>(*this, keyspace, shard));
     }
     lanes[*call->lane]->add(call);
     return {};

@@ -2,7 +2,6 @@
 // several shards or only read. docs/internals/programs.md has the protocol.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <deque>
 #include <map>
@@ -62,11 +61,9 @@ public:
 private:
     friend class BatchSender;
 
-    // While the batch of one lane is written to the log, the leader can run that of another.
-    static constexpr std::uint8_t kLaneCount = 4;
-    using Lanes = std::array<std::unique_ptr<BatchSender>, kLaneCount>;
+    using Lanes = std::vector<std::unique_ptr<BatchSender>>;
 
-    Lanes& lanes_of(const KeyspaceHandle& keyspace, const ShardHandle& shard);
+    Lanes& lanes_of(const ShardHandle& shard);
 
     ShardReader& reader_;
     CoreContext& core_;
