@@ -37,6 +37,9 @@ public:
     // yet be applied; on_operation() may then have been called for some operations.
     virtual void on_failed(const Status& why) = 0;
     void on_refused(const Status& why) override { on_failed(why); }
+    // Whether the proposer would now send another command. One that still waits for a leader then
+    // fails with kUnavailable.
+    [[nodiscard]] virtual bool is_outdated() const { return false; }
 
     // A command that waits for a lock holds up the later ones of its lane. A connection whose
     // commands must keep their order gives them one lane; connections may share it. 0: none.

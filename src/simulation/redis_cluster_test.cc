@@ -531,6 +531,41 @@ TEST_F(RedisPrograms, ABlockingPopWhoseLeaderIsLostBeforeItsReplyDeliversOneElem
     EXPECT_THAT(ask(*client, "LLEN jobs;", 3), ElementsAre("jobs", "one", ":1"));
 }
 
+TEST_F(RedisPrograms, LargeElementsReachTheirClientWhenTheLeaderIsLostBeforeItsReply) {
+    const std::string job(400'000, 'j');
+    Member& old_leader = leader();
+    Member& sender = follower();
+    const auto client = connect(sender);
+    const auto producer = connect(old_leader);
+    ask(*producer, "RPUSH jobs " + job + " " + job + ";", 1);
+    delay(old_leader, sender, seconds(60));
+
+    client->send(redis_arrays("LPOP jobs;LPOP jobs;"));
+    world().run_for(milliseconds(100));
+    EXPECT_THAT(ask(*producer, "LLEN jobs;", 1), Not(ElementsAre(":2")));
+    cut_off(old_leader);
+
+    EXPECT_TRUE(wait_for_replies(*client, 2) == RedisTexts(2, job));
+}
+
+TEST_F(RedisPrograms, APopThatWaitsForALeaderTakesNothingAfterItsClientHasLeft) {
+    Member& lonely = follower();
+    const auto producer = connect(leader());
+    ask(*producer, "RPUSH jobs one;", 1);
+    cut_off(lonely);
+    world().run_for(seconds(10));
+
+    const auto client = connect(lonely);
+    client->send(redis_arrays("BLPOP jobs 0;"));
+    world().run_for(milliseconds(100));
+    client->close();
+    world().run_for(milliseconds(100));
+    world().heal_all();
+    world().run_for(seconds(20));
+
+    EXPECT_THAT(ask(*connect(lonely), "LLEN jobs;", 1), ElementsAre(":1"));
+}
+
 TEST_F(RedisPrograms, AScriptThatOnlyReadsNeedsAMajority) {
     EXPECT_THAT(read_by_script_without_a_majority(), StartsWith("-"));
 }

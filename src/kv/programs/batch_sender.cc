@@ -1,5 +1,6 @@
 #include "kv/programs/batch_sender.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -109,6 +110,7 @@ void BatchSender::choose_control() {
 // If an earlier attempt was applied, a retry gets its replies whatever programs it has.
 void BatchSender::send() {
     batch_.clear();
+    empty_count_ = count_withdrawn();
     for (const Waiting& sent : sent_) {
         put_length_prefixed(batch_, sent.call->is_withdrawn ? ByteView() : sent.call->program);
     }
@@ -126,6 +128,16 @@ void BatchSender::send() {
     if (!taken.ok()) {
         on_failed(taken);
     }
+}
+
+std::size_t BatchSender::count_withdrawn() const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(sent_, [](const Waiting& sent) { return sent.call->is_withdrawn; }));
+}
+
+// A pop must not reach a new leader after its client has left.
+bool BatchSender::is_outdated() const {
+    return count_withdrawn() > empty_count_;
 }
 
 // The batch is slow. Only its own senders keep waiting for it.

@@ -50,6 +50,8 @@ private:
     void on_operation(std::size_t at, const mvcc::OperationResult& result) override;
     void on_command(const mvcc::CommandResult& result) override;
     void on_failed(const Status& why) override;
+    [[nodiscard]] bool is_outdated() const override;
+    [[nodiscard]] std::size_t count_withdrawn() const;
     [[nodiscard]] bool may_retry(const Status& why);
     void end_batch(std::size_t answered);
     async::Task<void> run_across(ProgramCall* call);
@@ -68,6 +70,7 @@ private:
     std::vector<Waiting> sent_;
     std::optional<MonotonicTime> sent_at_;
     Bytes batch_;
+    std::size_t empty_count_ = 0;  // of the programs in `batch_`
     Bytes replies_;
     std::optional<mvcc::Control> control_;
     std::optional<MonotonicTime> first_failure_;

@@ -8,16 +8,17 @@ namespace {
 
 // A batch ends with the program that passes one of these.
 constexpr std::size_t kBatchWrittenBytesMax = 1U << 20U;
-constexpr std::size_t kBatchReplyBytesMax = 2U << 20U;
+constexpr std::size_t kBatchReplyBytesMax = 256U << 10U;
 // A program that writes more needs stages, or an entry of its own.
 constexpr std::size_t kFastWrittenBytesMax = 2U << 20U;
 
 // Their keys are fetched into the CPU's cache meanwhile.
 constexpr std::size_t kProgramsHintedAhead = 8;
 
-constexpr std::size_t kKeptRepliesBytesMax = 256U << 10U;
-// The replies of most writes are this short, and are always kept.
-constexpr std::size_t kShortReplyBytesMax = 64;
+// Enough for a pop of the largest element.
+constexpr std::size_t kKeptRepliesBytesMax = 18U << 20U;
+// For a command's stamp and control.
+constexpr std::size_t kEntrySpareBytes = 1024;
 
 void add_reply(Bytes& replies, Ending ending, ByteView reply) {
     put_fixed(replies, ending);
@@ -81,16 +82,22 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
     return pass;
 }
 
-Bytes replies_to_keep(ByteView replies) {
-    if (replies.size() <= kKeptRepliesBytesMax) {
+Bytes replies_to_keep(ByteView replies, const mvcc::Command& command) {
+    if (replies.size() <= kBatchReplyBytesMax) {
         return Bytes(replies);
     }
+    Bytes encoded;
+    mvcc::encode_command(command, encoded);
+    if (replies.size() <= kKeptRepliesBytesMax &&
+        encoded.size() + replies.size() + kEntrySpareBytes <= mvcc::kShortCommandBytesMax) {
+        return Bytes(replies);
+    }
+    // A batch ends with its first large reply.
     Bytes kept;
     for (Decoder all(replies); all.ok() && !all.at_end();) {
         const auto ending = all.fixed<Ending>();
         const ByteView reply = all.length_prefixed();
-        const bool fits = reply.size() <= kShortReplyBytesMax ||
-                          kept.size() + reply.size() <= kKeptRepliesBytesMax;
+        const bool fits = reply.size() <= kBatchReplyBytesMax;
         add_reply(kept, fits ? ending : Ending::kReplyLost, fits ? reply : ByteView());
     }
     return kept;

@@ -32,7 +32,7 @@ enum class PassMode : std::uint8_t {
                             ByteView batch,
                             PassMode mode);
 
-// The replies as a retry of the request gets them: those that fit into its row.
-[[nodiscard]] Bytes replies_to_keep(ByteView replies);
+// The replies as a retry of the request gets them: those that fit into one entry with `command`.
+[[nodiscard]] Bytes replies_to_keep(ByteView replies, const mvcc::Command& command);
 
 }  // namespace kvstore::replication

@@ -484,7 +484,7 @@ Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) 
                     std::to_string(mvcc::kCommandOperationsMax) +
                     " are allowed; nothing was done, divide it into several"};
     }
-    const Bytes note = batch->control ? replies_to_keep(replies) : Bytes();
+    const Bytes note = batch->control ? replies_to_keep(replies, command) : Bytes();
     command.control = batch->control;
     if (command.control) {
         command.control->note = note;

@@ -335,6 +335,10 @@ bool RoutedGroup::may_go_to(const KnownLeader& leader) {
 // Returns: false when it has to wait.
 bool RoutedGroup::start_first(const KnownLeader& leader) {
     Forward& first = *waiting_.begin()->second;
+    if (first.proposal != nullptr && first.proposal->is_outdated()) {
+        take(waiting_, first.number)->fail({Code::kUnavailable, "the shard had no leader"});
+        return true;
+    }
     if (leader.node == shared_.self) {
         const std::unique_ptr<Forward> taken = take(waiting_, first.number);
         propose_here(*taken);
