@@ -189,6 +189,21 @@ TEST_F(RespBlocking, KeysMayBeOnSeveralShards) {
     EXPECT_EQ(pop->take(), popped("z", "v"));
 }
 
+TEST_F(RespBlocking, WaitingOnSeveralShardsLogsNothing) {
+    constexpr std::size_t kClients = 40;
+    make_database_1(seconds(60));
+    const mvcc::Shard& shard = kv_->keyspaces().find("redis/1")->shard_of("a")->group().shard();
+    const std::uint64_t before = shard.applied_index().value();
+
+    std::vector<std::unique_ptr<TestClient>> clients(kClients);
+    for (auto& client : clients) {
+        client = blocked("BLPOP a z 0", 1);
+    }
+
+    EXPECT_EQ(info("blocked_clients"), std::to_string(kClients));
+    EXPECT_LT(shard.applied_index().value() - before, kClients / 2);
+}
+
 TEST_F(RespBlocking, AKeyspaceWithoutHistoryIsPolled) {
     make_database_1(Duration::zero());
     const auto first = blocked("BLPOP a 0", 1);

@@ -95,7 +95,13 @@ void ProgramRun::run_commands(Bytes& reply) {
             return;
         }
         const std::size_t begin = begin_item(reply, ReplyItem::kReply);
+        const std::size_t text_begin = reply.size();
         run_handler(*spec, *arguments, {reply, head().protocol, /*errors=*/nullptr});
+        // Any change wakes the client, so no transaction must confirm that it has found nothing.
+        if (spec->has(kFlagBlocks) && !head().is_transaction && !workspace_.has_writes() &&
+            is_null_reply(ByteView(reply).substr(text_begin))) {
+            workspace_.cancel();
+        }
         end_item(reply, begin);
         // Clients cache the reply of a script under its declared keys.
         if (!tracked_.empty() && spec->has(kFlagScript)) {
