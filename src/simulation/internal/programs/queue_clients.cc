@@ -13,11 +13,29 @@ constexpr std::size_t kPushesOfGeneration = 12;
 // In seconds. The short ones end while a pop is under way.
 constexpr std::array kPopTimeouts{"0.001", "0.01", "0.05", "0.2"};
 constexpr Duration kPushDelayMax = std::chrono::milliseconds(50);
+constexpr std::array kBlockTimeoutsMs{"1", "10", "50", "200"};
+
+constexpr const char* kEntriesThatAreNotPending = R"(
+local names = {}
+for _, entry in ipairs(redis.call('XRANGE', KEYS[1], '-', '+')) do
+    local pending = redis.pcall('XPENDING', KEYS[1], 'workers', entry[1], entry[1], 1)
+    if #pending == 0 then names[#names + 1] = entry[2][2] end
+end
+return names)";
+
+// The value in a reply of XREADGROUP with one entry.
+const Bytes& last_text_of(const RespReply& reply) {
+    const RespReply* last = &reply;
+    while (!last->items.empty()) {
+        last = &last->items.back();
+    }
+    return last->text;
+}
 
 }  // namespace
 
 Bytes QueueClients::choose_queue(Kind kind) {
-    constexpr std::array kFamilies{"/list", "/sorted", "/source", "/target"};
+    constexpr std::array kFamilies{"/list", "/sorted", "/stream", "/source", "/target"};
     Bytes key = transactions::border_of(caller_.any_shard()) +
                 kFamilies[static_cast<std::size_t>(kind)] +
                 std::to_string(elements_.size() / kPushesOfGeneration);
@@ -26,8 +44,10 @@ Bytes QueueClients::choose_queue(Kind kind) {
 }
 
 async::Task<void> QueueClients::act_once(RedisClient* client) {
-    const auto kind = static_cast<Kind>(caller_.random().below(3));
-    async::Task<void> step = caller_.random().chance(1, 2) ? push(client, kind) : pop(client, kind);
+    const auto kind = static_cast<Kind>(caller_.random().below(4));
+    async::Task<void> step = caller_.random().chance(1, 2) ? push(client, kind)
+                             : kind == Kind::kStream       ? read_in_group(client)
+                                                           : pop(client, kind);
     co_await std::move(step);
 }
 
@@ -37,8 +57,11 @@ async::Task<void> QueueClients::push(RedisClient* client, Kind kind) {
     const Bytes name = "job" + std::to_string(elements_.size());
     elements_[name].key = key;
     std::vector<RespCommand> commands(1);
-    commands[0] = kind == Kind::kSortedSet ? RespCommand{"ZADD", key, "1", name}
-                                           : RespCommand{"LPUSH", key, name};
+    switch (kind) {
+        case Kind::kSortedSet: commands[0] = {"ZADD", key, "1", name}; break;
+        case Kind::kStream: commands[0] = {"XADD", key, "*", "name", name}; break;
+        default: commands[0] = {"LPUSH", key, name};
+    }
     const Exchange exchange = co_await client->send(std::move(commands));
     elements_[name].push = exchange.call_of(0).outcome;
 }
@@ -62,32 +85,55 @@ async::Task<void> QueueClients::pop(RedisClient* client, Kind kind) {
         co_return;
     }
     const RespReply& reply = exchange.replies[0];
-    const Bytes name = reply.items.size() > 1 ? reply.items[1].text : reply.text;
+    note_delivery(first, reply.items.size() > 1 ? reply.items[1].text : reply.text);
+}
+
+async::Task<void> QueueClients::read_in_group(RedisClient* client) {
+    const Bytes key = choose_queue(Kind::kStream);
+    const char* const timeout = kBlockTimeoutsMs[caller_.random().below(kBlockTimeoutsMs.size())];
+    std::vector<RespCommand> commands(2);
+    commands[0] = {"XGROUP", "CREATE", key, "workers", "0", "MKSTREAM"};
+    commands[1] = {"XREADGROUP", "GROUP", "workers", "one", "COUNT", "1", "BLOCK", timeout};
+    commands[1].insert(commands[1].end(), {"STREAMS", key, ">"});
+    const Exchange exchange = co_await client->send(std::move(commands));
+    const history::Outcome outcome = exchange.call_of(1).outcome;
+    if (outcome == history::Outcome::kUnknown) {
+        ++queues_[key].unknown_pops;
+    } else if (outcome == history::Outcome::kOk && !exchange.replies[1].items.empty()) {
+        note_delivery(key, last_text_of(exchange.replies[1]));
+    }
+}
+
+void QueueClients::note_delivery(const Bytes& key, const Bytes& name) {
     if (const auto element = elements_.find(name); element != elements_.end()) {
         ++element->second.deliveries;
     } else {
-        caller_.fail("queues: '" + name + "' was popped from '" + first + "', but never pushed");
+        caller_.fail("queues: '" + name + "' was popped from '" + key + "', but never pushed");
     }
 }
 
 // A late move may still take effect, so the targets are read last.
 async::Task<bool> QueueClients::read_final_state(RedisClient* client) {
-    std::vector<RespCommand> commands;
+    std::vector<Bytes> keys;
     for (const bool is_target : {false, true}) {
         for (const auto& [key, queue] : queues_) {
             if ((queue.kind == Kind::kMoveTarget) == is_target) {
-                commands.push_back(
-                    {queue.kind == Kind::kSortedSet ? "ZRANGE" : "LRANGE", key, "0", "-1"});
+                keys.push_back(key);
             }
         }
     }
-    for (const RespCommand& command : commands) {
-        std::vector<RespCommand> one(1, command);
+    for (const Bytes& key : keys) {
+        std::vector<RespCommand> one(1);
+        switch (queues_[key].kind) {
+            case Kind::kSortedSet: one[0] = {"ZRANGE", key, "0", "-1"}; break;
+            case Kind::kStream: one[0] = {"EVAL", kEntriesThatAreNotPending, "1", key}; break;
+            default: one[0] = {"LRANGE", key, "0", "-1"};
+        }
         const Exchange exchange = co_await client->send(std::move(one));
         if (!exchange.has_no_error()) {
             co_return false;
         }
-        std::multiset<Bytes>& at_end = queues_[command[1]].at_end;
+        std::multiset<Bytes>& at_end = queues_[key].at_end;
         at_end.clear();
         for (const RespReply& item : exchange.replies[0].items) {
             at_end.insert(item.text);

@@ -1,7 +1,8 @@
-// Producers and blocked consumers on lists and sorted sets, and the check of what they were told.
+// Producers and blocked consumers on lists, sorted sets and streams, and the check of their replies.
 //
 // No element is delivered twice, or after its push has failed. An acknowledged element is delivered or
 // still queued, unless a pop of its key has an unknown outcome. One that BLMOVE takes is never lost.
+// A stream has one consumer group, and an entry counts as queued until it is pending.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +27,7 @@ public:
     [[nodiscard]] std::string judge() const;
 
 private:
-    enum class Kind : std::uint8_t { kList, kSortedSet, kMoveSource, kMoveTarget };
+    enum class Kind : std::uint8_t { kList, kSortedSet, kStream, kMoveSource, kMoveTarget };
     struct Queue {
         Kind kind = Kind::kList;
         std::size_t unknown_pops = 0;
@@ -41,6 +42,8 @@ private:
     [[nodiscard]] Bytes choose_queue(Kind kind);
     async::Task<void> push(RedisClient* client, Kind kind);
     async::Task<void> pop(RedisClient* client, Kind kind);
+    async::Task<void> read_in_group(RedisClient* client);
+    void note_delivery(const Bytes& key, const Bytes& name);
     [[nodiscard]] std::string judge_element(const Bytes& name,
                                             const std::multiset<Bytes>& moved,
                                             std::map<Bytes, std::size_t>& missing) const;
