@@ -300,6 +300,18 @@ class RedisServer:
         with open(self.folder / "redis-log", "ab") as log:
             self.process = subprocess.Popen(words, cwd=self.folder, stdout=log, stderr=log)
 
+    def rewrite_log(self):
+        """The log alone lacks the delivery counts that XREADGROUP raises when it reads pending entries."""
+
+        def is_idle():
+            info = client.ask("INFO", "persistence")[1]
+            return b"aof_rewrite_in_progress:0" in info and b"aof_rewrite_scheduled:0" in info
+
+        with contextlib.closing(Client(self.port)) as client:
+            wait_until(is_idle, "an earlier rewrite")
+            client.ask("BGREWRITEAOF")
+            wait_until(is_idle, "the rewrite")
+
     def stop(self):
         if self.process and self.process.poll() is None:
             self.process.send_signal(signal.SIGTERM)
@@ -357,6 +369,7 @@ class DifferentialCase(ClusterTestCase):
 
     def restart(self, nodes, chance):
         """Ends redis-server and one of our nodes, and starts them again. Returns: ours."""
+        self.theirs.rewrite_log()
         self.theirs.stop()
         self.theirs.start()
         node = chance.choice(nodes)
