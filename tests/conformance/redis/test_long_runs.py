@@ -7,6 +7,7 @@
 
 import os
 import pathlib
+import shutil
 import sys
 import unittest
 
@@ -85,6 +86,7 @@ class Differential(DifferentialCase):
         self.compare(self.cluster(3, "--default-engine", "memory"), 1, COMMANDS, StringSessions, variant=52)
 
 
+@unittest.skipUnless(shutil.which("micromamba"), "Redis 8.8 comes from conda-forge, which needs micromamba")
 class NewerCommands(DifferentialCase):
     @classmethod
     def setUpClass(cls):
