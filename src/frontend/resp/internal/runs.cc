@@ -42,11 +42,11 @@ bool is_short_string(const LoadedRecord& record) {
            record->value.size() <= kShortValueBytesMax;
 }
 
-// Notes the reads that were answered without their handler, which notes the others.
+// Notes the reads that are answered without their handler, which notes the others.
 [[gnu::noinline]] void note_cache_reads(Session& session,
                                         Requests requests,
-                                        const LoadedRecord* records,
-                                        const CommandSpec* get) {
+                                        const LoadedRecord* records) {
+    const CommandSpec* const get = CommandTable::find("get");
     for (std::size_t i = 0; i < requests.size(); ++i) {
         if (requests[i].spec == get && is_short_string(records[i])) {
             session.hub().access().note_cache_read(*session.keyspace(), first_key(requests[i]));
@@ -89,9 +89,6 @@ std::size_t reply_to_reads(Session& session, Requests requests, const LoadedReco
     }
     flush(end);
     hub.statistics().hits += hits;
-    if (session.keyspace()->has_cache_policy()) [[unlikely]] {
-        note_cache_reads(session, requests.first(done), records, get);
-    }
     return done;
 }
 
@@ -153,6 +150,9 @@ std::size_t run_reads(Session& session, Requests requests) {
                                    .confirmations = session.barrier().confirmations()},
                                   spec->read_verb());
     session.client().last_used_ms = hub.turn_ms();
+    if (session.keyspace()->has_cache_policy()) [[unlikely]] {
+        note_cache_reads(session, requests.first(count), records.data());
+    }
     count = reply_to_reads(session, requests.first(count), records.data());
     count_calls(session, requests.first(count), are_alike);
     return count;

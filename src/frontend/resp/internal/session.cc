@@ -694,9 +694,10 @@ bool Session::dispatch_traced(const CommandSpec* spec, Arguments arguments) {
 // ---- memory ----
 
 std::size_t Session::command_bytes() const {
-    return reader_.parser().byte_count() + transaction_.byte_count() + subscriber_.byte_count() +
-           pipeline_.byte_count() + client_.name.capacity() + client_.library_name.capacity() +
-           client_.library_version.capacity() + (tracker_ != nullptr ? tracker_->byte_count() : 0);
+    const std::size_t tracked = tracker_ != nullptr ? tracker_->byte_count() : 0;
+    return tracked + reader_.parser().byte_count() + transaction_.byte_count() +
+           subscriber_.byte_count() + pipeline_.byte_count() + client_.name.capacity() +
+           client_.library_name.capacity() + client_.library_version.capacity();
 }
 
 env::Holding Session::measure() {

@@ -9,6 +9,7 @@
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
+#include "mvcc/page_key.h"
 
 namespace kvstore::resp {
 namespace {
@@ -31,7 +32,11 @@ OpenKey::OpenKey(
     if (call.program() != nullptr) {
         pages = &workspace_pages_.emplace(call.program()->workspace(), key_);
     } else {
-        header = header_.assign(header);
+        // Only a later lookup would end the view.
+        const CommandSpec& spec = call.spec();
+        if (!spec.has(kFlagFast) || spec.keys.last != 1 || mvcc::pages_id_of(record) != 0) {
+            header = header_.assign(header);
+        }
         pages = &shard_pages_.emplace(call, key_);
     }
     if (holder != nullptr) {
