@@ -1,8 +1,6 @@
 """How test_redis_differential.py compares the replies of XPENDING and XINFO with those of Redis 7.0."""
 
-from typing import Any
-
-Reply = tuple[str, Any]
+from redis_peer import Reply
 
 TIMES = {b"idle", b"inactive", b"seen-time", b"active-time"}
 # The storage differs, and the lag follows the corrected rules of Redis 8.

@@ -11,27 +11,23 @@ import contextlib
 import os
 import random
 import shutil
-import signal
-import socket
-import subprocess
 import time
 import unittest
 
-from cluster_support import ClusterTestCase, free_ports
+from cluster_support import ClusterTestCase
 from redis_field_sessions import FieldSessions
 from redis_list_sessions import ListSessions
+from redis_peer import PATIENCE_SECONDS, Client, RedisServer
 from redis_program_sessions import FORWARDERS, ProgramSessions
 from redis_search_sessions import SearchSessions
 from redis_sessions import DATABASES, SHARDS, Sessions
 from redis_stream_replies import same_pending_entries, same_stream_facts
 from redis_stream_sessions import StreamSessions
 from redis_string_sessions import LIBRARIES, StringSessions
-from support import encode_command
 from waiting import WaitTimeout, wait_until
 
 SEED = int(os.environ.get("KVSTORE_SEED", "1"))
 COMMANDS = int(os.environ.get("KVSTORE_COMMANDS", "1500"))
-PATIENCE_SECONDS = 60
 # By how much the end of a key may differ, since one server runs a command later than the other.
 SPAN_MS = 60_000
 SHOWN_CHARACTERS_MAX = 400
@@ -50,39 +46,6 @@ REPLIES_WITH_SCORES = (
 
 
 # ---- replies: (type, value), values of arrays are lists of replies ----
-
-
-class Client:
-    """A connection whose replies keep the types that they came with."""
-
-    def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_SECONDS)
-        self.reader = self.socket.makefile("rb")
-
-    def close(self):
-        self.reader.close()
-        self.socket.close()
-
-    def ask(self, *words):
-        return self.pipeline([words])[0]
-
-    def pipeline(self, commands):
-        self.socket.sendall(b"".join(encode_command(*words) for words in commands))
-        return [self.reply() for _ in commands]
-
-    def reply(self):
-        try:
-            line = self.reader.readline()
-        except TimeoutError:
-            raise AssertionError("a reply or message is missing") from None
-        if not line.endswith(b"\r\n"):
-            raise ConnectionError("the server closed the connection")
-        kind, rest = chr(line[0]), line[1:-2]
-        if kind in "$=" and rest != b"-1":
-            return kind, self.reader.read(int(rest) + 2)[:-2]
-        if kind in "*~>%" and rest != b"-1":
-            return kind, [self.reply() for _ in range(int(rest) * (2 if kind == "%" else 1))]
-        return kind, int(rest) if kind == ":" else rest
 
 
 def in_any_order(reply):
@@ -282,40 +245,6 @@ class Judge:
 
 
 # ---- servers ----
-
-
-class RedisServer:
-    """A redis-server that keeps its data when it starts again."""
-
-    def __init__(self, test, folder, program="redis-server"):
-        self.program = program
-        self.test = test
-        self.folder = folder
-        self.port = free_ports(1)[0]
-        self.process = None
-        test.addCleanup(self.stop)
-
-    def start(self):
-        words = [self.program, "--port", str(self.port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "yes"]
-        with open(self.folder / "redis-log", "ab") as log:
-            self.process = subprocess.Popen(words, cwd=self.folder, stdout=log, stderr=log)
-
-    def rewrite_log(self):
-        """The log alone lacks the delivery counts that XREADGROUP raises when it reads pending entries."""
-
-        def is_idle():
-            info = client.ask("INFO", "persistence")[1]
-            return b"aof_rewrite_in_progress:0" in info and b"aof_rewrite_scheduled:0" in info
-
-        with contextlib.closing(Client(self.port)) as client:
-            wait_until(is_idle, "an earlier rewrite")
-            client.ask("BGREWRITEAOF")
-            wait_until(is_idle, "the rewrite")
-
-    def stop(self):
-        if self.process and self.process.poll() is None:
-            self.process.send_signal(signal.SIGTERM)
-            self.process.wait(PATIENCE_SECONDS)
 
 
 class DifferentialCase(ClusterTestCase):

@@ -6,7 +6,7 @@ from typing import Any
 
 from cluster_support import ClusterTestCase, leader_of
 from support import CONFIG_INVALID, Redis, RedisError, Server, encode_command, key_path
-from test_redis_differential import Client, RedisServer
+from redis_peer import Client, RedisServer
 
 EVENTS = ("--resp-notify-keyspace-events", "KEA")
 

@@ -11,7 +11,7 @@ from typing import Any
 from cluster_support import ClusterTestCase, metric
 from security_support import PLAIN, SecurityTestCase, basic, grant
 from support import Redis, RedisError, Server
-from test_redis_differential import Client, RedisServer
+from redis_peer import Client, RedisServer
 
 TWO_CORES = ("--cores", "2", "--connection-placement", "spread")
 

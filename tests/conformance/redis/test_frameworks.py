@@ -20,7 +20,7 @@ from cluster_support import free_ports, shard_records, wait_settled  # noqa: E40
 from frameworks import PAGE, QUEUES, SPRING_SESSION, WAIT_SECONDS, Programs, RunningQueue  # noqa: E402
 from program_support import ProgramTestCase  # noqa: E402
 from support import Redis  # noqa: E402
-from test_redis_differential import RedisServer  # noqa: E402
+from redis_peer import RedisServer  # noqa: E402
 
 KILLS = int(os.environ.get("KVSTORE_KILLS", "2"))
 JOBS_PER_KILL = 60
