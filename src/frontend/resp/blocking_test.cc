@@ -192,8 +192,7 @@ TEST_F(RespBlocking, KeysMayBeOnSeveralShards) {
 TEST_F(RespBlocking, WaitingOnSeveralShardsLogsNothing) {
     constexpr std::size_t kClients = 40;
     make_database_1(seconds(60));
-    const mvcc::Shard& shard = kv_->keyspaces().find("redis/1")->shard_of("a")->group().shard();
-    const std::uint64_t before = shard.applied_index().value();
+    const std::uint64_t records = host_->wal_statistics().record_count;
 
     std::vector<std::unique_ptr<TestClient>> clients(kClients);
     for (auto& client : clients) {
@@ -201,7 +200,7 @@ TEST_F(RespBlocking, WaitingOnSeveralShardsLogsNothing) {
     }
 
     EXPECT_EQ(info("blocked_clients"), std::to_string(kClients));
-    EXPECT_LT(shard.applied_index().value() - before, kClients / 2);
+    EXPECT_LT(host_->wal_statistics().record_count - records, kClients / 2);
 }
 
 TEST_F(RespBlocking, AKeyspaceWithoutHistoryIsPolled) {

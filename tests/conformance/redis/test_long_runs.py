@@ -32,19 +32,26 @@ FIELDS = int(os.environ.get("KVSTORE_FIELDS", "2000000"))
 ALL_FILES = FILES + suite.PROGRAM_FILES + suite.LIST_FILES + suite.STREAM_FILES + suite.SEARCH_FILES
 
 
-class UpstreamSuite(SuiteCase):
+# Each class is a job of its own, so that none comes near the time limit of a script.
+class UpstreamOnOneNode(SuiteCase):
     def test_one_node(self):
         self.check("always", ALL_FILES)
 
     def test_client_tracking(self):
         self.check("memory", FILES + TRACKING_FILES, "--cores", "1")
 
+
+class UpstreamOnThreeNodes(SuiteCase):
     def test_three_nodes(self):
         self.check_on_cluster(lambda node, leader: node is not leader, ALL_FILES)
 
+
+class UpstreamWithShards(SuiteCase):
     def test_several_shards(self):
         self.check_with_shards(ALL_FILES)
 
+
+class UpstreamOnDisk(SuiteCase):
     def test_tiny_memory_budget(self):
         node = self.server_holder().started(*TINY_BUDGET)
         self.judge(self.run_suite(node.resp_port, ALL_FILES), ALL_FILES)
@@ -64,6 +71,8 @@ class Differential(DifferentialCase):
     def test_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3), len(SHARDS), COMMANDS, ProgramSessions, variant=4)
 
+
+class QueuesDifferential(DifferentialCase):
     def test_lists_and_sorted_sets_on_one_node(self):
         self.compare([self.started(*TINY_BUDGET)], 1, COMMANDS, ListSessions, variant=5)
 
@@ -76,6 +85,8 @@ class Differential(DifferentialCase):
     def test_streams_on_three_nodes_with_several_shards(self):
         self.compare(self.cluster(3, "--default-engine", "memory"), len(SHARDS), COMMANDS, StreamSessions, variant=8)
 
+
+class OtherDifferential(DifferentialCase):
     def test_geo_sort_and_move_on_one_node(self):
         self.compare([self.started(*TINY_BUDGET)], 1, COMMANDS, SearchSessions, variant=9)
 
