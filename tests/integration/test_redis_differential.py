@@ -120,12 +120,12 @@ def same_cursor_and_scores(theirs, ours):
     return same_cursor_and_pairs(*map(with_numbers, (theirs, ours)))
 
 
-def shape_of(reply):
-    """The reply without the contents of its strings."""
+def shape_of(reply, is_element=False):
+    """The reply without the contents of its strings. An element is never null, but its text may be -1."""
     kind, value = reply
     if isinstance(value, list):
-        return kind, [shape_of(element) for element in value]
-    return kind, None if type_of(reply) == "$" else value
+        return kind, [shape_of(element, is_element=True) for element in value]
+    return kind, None if (kind if is_element else type_of(reply)) == "$" else value
 
 
 def same_shape(theirs, ours):

@@ -69,6 +69,12 @@ EDITS += [
     for after, removals in ((">", [*REMOVALS, "MULTI", "FLUSHALL"]), ("$", REMOVALS))
     for words in removals
 ]
+# This test expects two clients to be blocked in order, but does not wait for either.
+EDITS += [
+    ("unit/type/list", f"target{count}{{t}} 0\n        {after}",
+     f"target{count}{{t}} 0\nwait_for_blocked_clients_count {count}\n{after}")
+    for count, after in ((1, "$rd2 brpoplpush blist{t} target2"), (2, "r lpush blist{t} foo"))
+]  # fmt: skip
 # These expect the invalidations of a write before the next command. Here they take a few turns of the event loop,
 # and each round trip of another client takes at least one.
 PING_FIRST = """set ::other [redis_client]

@@ -6,6 +6,7 @@ KVSTORE_ONLY=TEXT selects tests, as `pytest -k` does.
 The suites empty the server on port 6379 and try other addresses, so each run has a network namespace of its own.
 """
 
+import concurrent.futures
 import fnmatch
 import json
 import os
@@ -26,7 +27,7 @@ from support import BINARY, ROOT  # noqa: E402
 
 INSTALLED = ROOT / "build/redis-client-suites"
 ONLY = os.environ.get("KVSTORE_ONLY", "")
-RUN_SECONDS = 1000
+RUN_SECONDS = 2400
 # The other files test redis-py itself, or need modules, TLS, Sentinel or a cluster.
 REDIS_PY_FILES = [
     *(f"tests/test_{name}.py" for name in "cache function multiprocessing".split()),
@@ -75,10 +76,11 @@ def run_suite(package, arguments, redis_program=None):
 
 class SuiteCase(unittest.TestCase):
     def compare(self, package, *arguments):
-        passed_on_redis, errors_on_redis = run_suite(package, arguments, install("redis-server", "8.8"))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            on_redis = pool.submit(run_suite, package, arguments, install("redis-server", "8.8"))
+            passed, errors = run_suite(package, arguments)
+        passed_on_redis, errors_on_redis = on_redis.result()
         self.assertGreater(len(passed_on_redis), 10 * len(errors_on_redis), errors_on_redis)
-
-        passed, errors = run_suite(package, arguments)
 
         print(
             f"{package}: {len(passed)} pass and {len(errors)} fail; "
