@@ -77,7 +77,7 @@ bool Waiter::is_paused() const {
 }
 
 // The change that has woken it has also taken its key out of the tracking table.
-void Waiter::track_keys_again() {
+void Waiter::track_keys_again() const {
     if (Tracker* const tracker = session().tracker();
         tracker != nullptr && is_tracked_ && is_retry_) {
         tracker->track_keys(*slot_.spec, slot_.arguments.views());

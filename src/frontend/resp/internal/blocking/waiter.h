@@ -61,7 +61,7 @@ private:
     // Returns: the error of the last attempt. The slot's reply is empty if it has found nothing.
     async::Task<Status> keep_trying();
     [[nodiscard]] bool is_paused() const;
-    void track_keys_again();
+    void track_keys_again() const;
     void block();
     void end(const Status& failure);
 
