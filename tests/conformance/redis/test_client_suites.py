@@ -27,7 +27,7 @@ from support import BINARY, ROOT  # noqa: E402
 
 INSTALLED = ROOT / "build/redis-client-suites"
 ONLY = os.environ.get("KVSTORE_ONLY", "")
-RUN_SECONDS = 2400
+RUN_SECONDS = 1000
 # The other files test redis-py itself, or need modules, TLS, Sentinel or a cluster.
 REDIS_PY_FILES = [
     *(f"tests/test_{name}.py" for name in "cache function multiprocessing".split()),
@@ -51,6 +51,8 @@ def run_suite(package, arguments, redis_program=None):
         report = pathlib.Path(folder, "report.xml")
         pytest = ["pytest", "-q", "--tb=line", "--timeout=60", f"--junitxml={report}", "-k", ONLY, *arguments]
         script = f"cd {shlex.quote(str(INSTALLED / package))}; {shlex.join(pytest)} >&2; true"
+        if package == "rq":
+            script = f"export PYTHONPATH={shlex.quote(str(INSTALLED / 'rq-needs'))}; {script}"
         if redis_program:
             script = (
                 f"{shlex.quote(redis_program)} --daemonize yes --save ''; "
