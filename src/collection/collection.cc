@@ -5,40 +5,33 @@
 namespace kvstore::collection {
 
 Collection::Collection(Type type, ByteView header, Pages& pages, NodeSizes sizes)
-    : type_(type), space_{.pages = &pages, .paging = {}, .page_max = sizes.page_max} {
-    std::optional<Header> decoded = header.empty() ? Header{.type = type} : decode_header(header);
-    if (!decoded || decoded->type != type) {
-        decoded.emplace();
+    : space_{.pages = &pages, .paging = {}, .page_max = sizes.page_max} {
+    if (!header.empty() && (!decode_header(header, header_) || header_.type != type)) {
+        header_ = {};
         space_.has_failed = true;
     }
-    space_.paging = decoded->paging;
-    fields_ = decoded->fields;
-    events_ = decoded->events;
-    const Layout& layout = layout_of(type);
-    const std::size_t large = layout.has_large_root ? sizes.root_leaf_max : 0;
-    make_tree(0, decoded->roots[0], std::max(large, sizes.page_max));
-    for (std::size_t number = 1; has_more_flag(header) && number < layout.tree_count; ++number) {
-        if (decoded->roots[number].size > 0) {
-            make_tree(number, decoded->roots[number], sizes.page_max);
-        }
-    }
+    header_.type = type;
+    space_.paging = header_.paging;
+    const std::size_t large = layout_of(type).has_large_root ? sizes.root_leaf_max : 0;
+    make_tree(0, std::max(large, sizes.page_max));
 }
 
-Tree& Collection::make_tree(std::size_t number, Root root, std::size_t root_leaf_max) {
+Tree& Collection::make_tree(std::size_t number, std::size_t root_leaf_max) {
     made_end_ = std::max(made_end_, number + 1);
     return trees_[number].emplace(space_,
-                                  root,
+                                  header_.roots[number],
                                   Tree::Options{.number = static_cast<unsigned>(number),
-                                                .order = layout_of(type_).orders[number],
+                                                .order = layout_of(header_.type).orders[number],
                                                 .root_leaf_max = root_leaf_max});
 }
 
 bool Collection::must_be_deleted() const {
-    return size() == 0 && !layout_of(type_).may_be_empty;
+    return size() == 0 && !layout_of(header_.type).may_be_empty;
 }
 
 void Collection::abandon_pages() {
     space_.paging = {};
+    header_.roots = {};
     hidden_count_ = 0;
     for (std::size_t number = 0; number < made_end_; ++number) {
         trees_[number].emplace(space_, Root{}, Tree::Options{});
@@ -49,21 +42,20 @@ Bytes Collection::finish(Event event, bool keeps_events) {
     if (has_failed()) {
         return {};
     }
-    Header header{.type = type_, .paging = space_.paging, .fields = fields_};
+    header_.paging = space_.paging;
     for (std::size_t number = 0; number < made_end_; ++number) {
         if (std::optional<Tree>& one = trees_[number]) {
             one->flush();
-            header.roots[number] = {.node = one->root(), .size = one->size()};
+            header_.roots[number] = {.node = one->root(), .size = one->size()};
         }
     }
-    if (header.paging.id != 0) {
-        header.change_tag = space_.pages->random();
+    if (header_.paging.id != 0) {
+        header_.change_tag = space_.pages->random();
     }
-    if (keeps_events) {
-        header.events = events_;
+    if (!keeps_events) {
+        header_.events = {};
     }
-    header.events.add(event);
-    return encode_header(header);
+    return encode_header(header_, event);
 }
 
 std::optional<Bytes> copy_pages(ByteView header, Pages& from, Pages& to) {

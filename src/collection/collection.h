@@ -40,7 +40,7 @@ public:
         return std::max(trees_[0]->size(), hidden_count_) - hidden_count_;
     }
     // Whether its elements are in pages.
-    [[nodiscard]] bool has_pages() const { return trees_[0]->height() > 0; }
+    [[nodiscard]] bool has_pages() const { return trees_[0]->has_pages(); }
     // As the function of header.h.
     [[nodiscard]] bool must_be_deleted() const;
 
@@ -60,30 +60,32 @@ protected:
 
     // Requires: the type's Layout has that tree.
     [[nodiscard]] Tree& tree(std::size_t number) {
-        return trees_[number] ? *trees_[number] : make_tree(number, Root{}, space_.page_max);
+        return trees_[number] ? *trees_[number] : make_tree(number, space_.page_max);
+    }
+    // The same as tree(number).size() unless it has failed, but it makes no tree.
+    [[nodiscard]] std::uint64_t size_of_tree(std::size_t number) const {
+        return trees_[number] ? trees_[number]->size() : header_.roots[number].size;
     }
     // Returns: false, for the caller to return.
     bool fail() { return tree(0).fail(); }
 
     // Bytes that the header stores for the type. They are empty in a new collection.
-    [[nodiscard]] ByteView fields() const { return fields_; }
+    [[nodiscard]] ByteView fields() const { return header_.fields; }
     // `fields` lasts until finish().
-    void set_fields(ByteView fields) { fields_ = fields; }
+    void set_fields(ByteView fields) { header_.fields = fields; }
 
     // Elements of the first tree that are stored, but do not count.
     [[nodiscard]] std::uint64_t hidden_count() const { return hidden_count_; }
     void set_hidden_count(std::uint64_t count) { hidden_count_ = count; }
 
 private:
-    Tree& make_tree(std::size_t number, Root root, std::size_t root_leaf_max);
+    Tree& make_tree(std::size_t number, std::size_t root_leaf_max);
 
-    Type type_;
+    Header header_;  // its paging and roots are the old ones until finish()
     PageSpace space_;
-    ByteView fields_;
-    EventRuns events_;  // of the old header
     std::uint64_t hidden_count_ = 0;
     std::size_t made_end_ = 0;  // no tree from this number on was made
-    // An empty tree other than the first is made at its first use.
+    // A tree other than the first is made at its first use.
     std::array<std::optional<Tree>, kTreesMax> trees_;
 };
 

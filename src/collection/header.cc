@@ -62,11 +62,8 @@ std::string_view event_name(Event event) {
 }
 
 std::uint64_t id_of(ByteView header) noexcept {
-    if (header.empty() || (static_cast<std::uint8_t>(header.front()) & kHasIdFlag) == 0) {
-        return 0;
-    }
-    const std::optional<Header> decoded = decode_header(header);
-    return decoded ? decoded->paging.id : 0;
+    Decoder from(header);
+    return (from.fixed<std::uint8_t>() & kHasIdFlag) != 0 ? from.fixed<std::uint64_t>() : 0;
 }
 
 std::uint64_t length_of(ByteView header) noexcept {
@@ -89,11 +86,16 @@ bool must_be_deleted(ByteView header) noexcept {
 
 std::vector<EventRun> events_of(ByteView header) {
     const std::optional<Header> decoded = decode_header(header);
-    if (!decoded) {
+    if (!decoded || decoded->events.size == 0) {
         return {};
     }
-    const EventRun* const first = decoded->events.runs.data();
-    return {first, first + decoded->events.size};
+    std::vector<EventRun> runs;
+    for (Decoder from(decoded->events.earlier); !from.at_end();) {
+        const auto event = static_cast<Event>(from.fixed<std::uint8_t>());
+        runs.push_back({.event = event, .count = static_cast<std::uint32_t>(from.varint())});
+    }
+    runs.push_back(decoded->events.last);
+    return runs;
 }
 
 bool has_room_for_event(ByteView header) noexcept {
@@ -102,8 +104,8 @@ bool has_room_for_event(ByteView header) noexcept {
 }
 
 bool has_room_for_event(ByteView header, Event event) noexcept {
-    const std::optional<Header> decoded = decode_header(header);
-    return decoded ? decoded->events.has_room_for(event) : header.empty();
+    Header decoded;
+    return decode_header(header, decoded) ? decoded.events.has_room_for(event) : header.empty();
 }
 
 }  // namespace kvstore::collection

@@ -77,10 +77,11 @@ struct EventRun {
     std::uint32_t count = 0;
 };
 
+// The id of its pages; 0: it has none. It takes any bytes, and checks nothing after the id.
+[[nodiscard]] std::uint64_t id_of(ByteView header) noexcept;
+
 // These take any bytes. A malformed header gives 0, false or nothing.
 
-// The id of its pages; 0: it has none.
-[[nodiscard]] std::uint64_t id_of(ByteView header) noexcept;
 // The number of its elements.
 [[nodiscard]] std::uint64_t length_of(ByteView header) noexcept;
 // The earliest deadline of a table's elements; 0: none has one.

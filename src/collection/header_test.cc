@@ -120,8 +120,7 @@ TEST(CollectionHeader, HasRoomOnlyForItsLastEventAfterEightRuns) {
 TEST(CollectionHeader, EventCountDoesNotOverflow) {
     constexpr std::uint32_t kCountMax = std::numeric_limits<std::uint32_t>::max();
     Header header;
-    header.events.add(Event::kHset);
-    header.events.runs[0].count = kCountMax;
+    header.events = {.earlier = {}, .last = {.event = Event::kHset, .count = kCountMax}, .size = 1};
 
     EXPECT_EQ(events_of(with_event(encode_header(header), Event::kHset)).at(0).count, kCountMax);
 }
@@ -129,6 +128,15 @@ TEST(CollectionHeader, EventCountDoesNotOverflow) {
 TEST(CollectionHeader, UnknownEventHasNoName) {
     EXPECT_EQ(event_name(Event::kNone), "");
     EXPECT_EQ(event_name(static_cast<Event>(200)), "");
+}
+
+TEST(CollectionHeader, IdNeedsItsFlagAndEightBytes) {
+    const Bytes header = encode_header({.paging = {.id = 7, .seed = 0, .next_page = 1}});
+
+    EXPECT_EQ(id_of(header), 7U);
+    EXPECT_EQ(id_of(header.substr(0, 8)), 0U);
+    EXPECT_EQ(id_of("\x01" + header.substr(1)), 0U);
+    EXPECT_EQ(id_of({}), 0U);
 }
 
 TEST(CollectionHeader, MalformedHeaderGivesNothingAndFailsATable) {
@@ -139,7 +147,7 @@ TEST(CollectionHeader, MalformedHeaderGivesNothingAndFailsATable) {
     const auto encode = [](Paging with, std::uint64_t length, ByteView root) {
         return encode_header({.paging = with, .roots = {Root{.node = root, .size = length}}});
     };
-    ASSERT_EQ(id_of(encode(paging, 1, inner)), 7U);
+    ASSERT_EQ(length_of(encode(paging, 1, inner)), 1U);
 
     const std::array headers{
         Bytes("\x3f\x00\x00\x01", 4),                      // an unknown type
@@ -158,7 +166,6 @@ TEST(CollectionHeader, MalformedHeaderGivesNothingAndFailsATable) {
     for (const Bytes& header : headers) {
         SCOPED_TRACE(spaced_hex(header));
         testing::MemoryPages pages;
-        EXPECT_EQ(id_of(header), 0U);
         EXPECT_EQ(length_of(header), 0U);
         EXPECT_TRUE(events_of(header).empty());
         EXPECT_FALSE(has_room_for_event(header));

@@ -13,8 +13,7 @@ std::optional<Bytes> restored_header(ByteView header, std::uint64_t id) {
     }
     restored->paging.id = restored->paging.id != 0 ? id : 0;
     restored->events = {};
-    restored->events.add(Event::kRestore);
-    return encode_header(*restored);
+    return encode_header(*restored, Event::kRestore);
 }
 
 // Every write replaces the change tag, so equal tags mean equal pages.

@@ -53,8 +53,8 @@ void sort_by_score(std::span<Scored> members, Callback<bool()> keep_running) {
 }
 
 SortedSet::SortedSet(ByteView header, Pages& pages, NodeSizes sizes)
-    : Collection(Type::kSortedSet, header, pages, sizes), index_(tree(1)) {
-    if (tree(1).size() != (has_pages() ? size() : 0)) {
+    : Collection(Type::kSortedSet, header, pages, sizes) {
+    if (size_of_tree(1) != (has_pages() ? size() : 0)) {
         fail();
     }
 }
@@ -62,9 +62,10 @@ SortedSet::SortedSet(ByteView header, Pages& pages, NodeSizes sizes)
 // ---- keys ----
 
 ByteView SortedSet::score_key(Scored element) {
-    score_key_.clear();
-    put_big_endian64(score_key_, order_of_score(element.score));
-    return score_key_.append(element.member);
+    score_key_.resize(kScoreBytes + element.member.size());
+    store_fixed(score_key_.data(), __builtin_bswap64(order_of_score(element.score)));
+    store_bytes(score_key_.data() + kScoreBytes, element.member);
+    return score_key_;
 }
 
 ByteView SortedSet::index_key(ByteView member) {
@@ -98,26 +99,27 @@ std::optional<Scored> SortedSet::decode(const Entry& entry) {
 // ---- reading ----
 
 std::optional<double> SortedSet::find(ByteView member) {
-    std::optional<Scored> found;
-    if (has_pages()) {
-        const std::optional<ByteView> score = index_.find(index_key(member));
-        found = score ? decode(*score, member) : std::nullopt;
-        return found ? std::optional(found->score) : std::nullopt;
-    }
-    const ByteView leaf = by_score().root();
-    for (std::size_t offset = kFirstEntry; offset < leaf.size() && !found && !has_failed();) {
+    const std::optional<ByteView> score =
+        has_pages() ? index().find(index_key(member)) : find_in_root_leaf(member);
+    const std::optional<Scored> found = score ? decode(*score, member) : std::nullopt;
+    return found ? std::optional(found->score) : std::nullopt;
+}
+
+// Returns: the bytes of the member's score.
+std::optional<ByteView> SortedSet::find_in_root_leaf(ByteView member) {
+    const ByteView leaf = has_failed() ? kEmptyLeaf : by_score().root();
+    for (std::size_t offset = kFirstEntry; offset < leaf.size();) {
         const std::optional<Entry> entry = entry_at(leaf, offset);
         if (!entry) {
             fail();
             break;
         }
-        if (entry->key.size() == kScoreBytes + member.size() &&
-            are_equal(entry->key.substr(kScoreBytes), member)) {
-            found = decode(*entry);
+        if (entry->key.size() == kScoreBytes + member.size() && key_ends_with(entry->key, member)) {
+            return entry->key.substr(0, kScoreBytes);
         }
         offset = entry->end;
     }
-    return found ? std::optional(found->score) : std::nullopt;
+    return std::nullopt;
 }
 
 std::uint64_t SortedSet::rank_of(Scored element) {
@@ -183,7 +185,7 @@ std::uint64_t SortedSet::scan(std::uint64_t cursor,
         });
         return 0;
     }
-    return index_.scan(cursor, count, [this, &visitor](Element indexed) {
+    return index().scan(cursor, count, [this, &visitor](Element indexed) {
         std::optional<Scored> element = decode(indexed.value, indexed.name);
         if (element && indexed.name.size() > kIndexedBytesMax) {
             element = find_shortened(*element);
@@ -212,7 +214,7 @@ void SortedSet::put(Scored element, std::optional<double> old_score) {
         fail();
     }
     if (is_indexed() && has_pages()) {
-        index_.put(index_key(element.member), bytes_of_score(element.score));
+        index().put(index_key(element.member), bytes_of_score(element.score));
     }
     update_index();
 }
@@ -223,7 +225,7 @@ bool SortedSet::erase(ByteView member) {
         return false;
     }
     if (!OrderedTree(by_score()).erase(score_key({.member = member, .score = *score})) ||
-        (is_indexed() && !index_.erase(index_key(member)))) {
+        (is_indexed() && !index().erase(index_key(member)))) {
         return fail();
     }
     update_index();
@@ -233,22 +235,14 @@ bool SortedSet::erase(ByteView member) {
 void SortedSet::erase(Range range) {
     if (is_indexed()) {
         visit(range, Direction::kForward, [this](Scored element) {
-            return index_.erase(index_key(element.member)) || fail();
+            return index().erase(index_key(element.member)) || fail();
         });
     }
     by_score().erase(range);
     update_index();
 }
 
-// Builds the index when the set has got pages, and drops it when the set has lost them.
-void SortedSet::update_index() {
-    if (has_failed() || is_indexed() == has_pages()) {
-        return;
-    }
-    if (is_indexed()) {
-        index_.clear();
-        return;
-    }
+void SortedSet::build_index() {
     std::deque<Bytes> members;
     std::vector<Scored> elements;
     visit({.count = size()}, Direction::kForward, [&](Scored element) {
@@ -264,11 +258,11 @@ void SortedSet::update_index() {
 
 void SortedSet::fill_index(std::span<const Scored> elements, Callback<bool()>& keep_running) {
     Bytes score;
-    const auto element_at = [&](std::size_t index) {
-        score = bytes_of_score(elements[index].score);
-        return Element{.name = index_key(elements[index].member), .value = score};
+    const auto element_at = [&](std::size_t at) {
+        score = bytes_of_score(elements[at].score);
+        return Element{.name = index_key(elements[at].member), .value = score};
     };
-    index_.assign(elements.size(), element_at, keep_running);
+    index().assign(elements.size(), element_at, keep_running);
 }
 
 void SortedSet::assign(std::span<Scored> elements, Callback<bool()> keep_running) {
@@ -297,7 +291,7 @@ bool SortedSet::is_consistent() {
         difference += hash64(index_key(element.member), order_of_score(element.score));
         return true;
     });
-    index_.visit([&](Element indexed) {
+    index().visit([&](Element indexed) {
         const std::optional<Scored> element = decode(indexed.value, indexed.name);
         difference -= element ? hash64(element->member, order_of_score(element->score)) : 0;
         return element.has_value();

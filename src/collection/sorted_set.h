@@ -65,7 +65,8 @@ public:
 
 private:
     [[nodiscard]] Tree& by_score() { return tree(0); }
-    [[nodiscard]] bool is_indexed() { return tree(1).size() > 0; }
+    [[nodiscard]] HashedTree& index() { return index_ ? *index_ : index_.emplace(tree(1)); }
+    [[nodiscard]] bool is_indexed() const { return size_of_tree(1) > 0; }
 
     // The views of these two last until the next call of the same function.
     [[nodiscard]] ByteView score_key(Scored element);
@@ -73,11 +74,18 @@ private:
 
     [[nodiscard]] std::optional<Scored> decode(ByteView score, ByteView member);
     [[nodiscard]] std::optional<Scored> decode(const Entry& entry);
+    [[nodiscard]] std::optional<ByteView> find_in_root_leaf(ByteView member);
     [[nodiscard]] std::optional<Scored> find_shortened(Scored indexed);
-    void update_index();
+    // Builds the index when the set has got pages, and drops it when the set has lost them.
+    void update_index() {
+        if (is_indexed() != has_pages() && !has_failed()) {
+            is_indexed() ? index().clear() : build_index();
+        }
+    }
+    void build_index();
     void fill_index(std::span<const Scored> elements, Callback<bool()>& keep_running);
 
-    HashedTree index_;
+    std::optional<HashedTree> index_;  // made at its first use
     Bytes score_key_;
     Bytes index_key_;
 };

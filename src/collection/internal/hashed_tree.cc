@@ -16,24 +16,6 @@ namespace {
 
 constexpr std::uint64_t kHashMax = (std::uint64_t{1} << 63U) - 1;
 
-// Returns: the offset of the entry of `name`, or the size of `leaf`; nullopt: it is malformed.
-std::optional<std::size_t> search_leaf(ByteView leaf, ByteView name) {
-    std::size_t offset = kFirstEntry;
-    while (offset < leaf.size()) {
-        const std::optional<Entry> entry = entry_at(leaf, offset);
-        if (!entry) {
-            return std::nullopt;
-        }
-        // Names of one size often share their first bytes.
-        if (entry->key.size() == name.size() &&
-            (name.empty() || (entry->key.back() == name.back() && are_equal(entry->key, name)))) {
-            break;
-        }
-        offset = entry->end;
-    }
-    return offset;
-}
-
 // Returns: nullopt if `leaf` is malformed or has a name twice.
 std::optional<std::vector<std::pair<std::uint64_t, Entry>>> sort_by_hash(ByteView leaf,
                                                                          std::uint64_t seed) {
@@ -79,22 +61,37 @@ std::optional<Entry> HashedTree::locate(ByteView name) {
             return entry;
         }
     }
-    const std::uint64_t hash = has_pages() ? hash_of(name) : 0;
-    const Bytes sort_key = has_pages() ? sort_key_of_hash(hash) : Bytes();
-    if (has_pages() && !tree_->seek(sort_key)) {
+    return has_pages() ? locate_in_pages(name) : search_leaf(name);
+}
+
+std::optional<Entry> HashedTree::locate_in_pages(ByteView name) {
+    const std::uint64_t hash = hash_of(name);
+    const HashSortKey sort_key(hash);
+    if (!tree_->seek(sort_key.bytes())) {
         return std::nullopt;
     }
-    do {
-        const std::optional<std::size_t> offset = search_leaf(tree_->leaf(), name);
-        if (!offset) {
+    std::optional<Entry> entry = search_leaf(name);
+    while (!entry && !tree_->has_failed() && tree_->continues_in_next_leaf(sort_key.bytes()) &&
+           lower_bound(hash, name) == tree_->leaf().size() && tree_->next_leaf()) {
+        entry = search_leaf(name);
+    }
+    return entry;
+}
+
+// Returns: nullopt if the current leaf lacks `name`, or the tree fails.
+std::optional<Entry> HashedTree::search_leaf(ByteView name) {
+    const ByteView leaf = tree_->leaf();
+    for (std::size_t offset = kFirstEntry; offset < leaf.size();) {
+        const std::optional<Entry> entry = entry_at(leaf, offset);
+        if (!entry) {
             tree_->fail();
-            return std::nullopt;
+            break;
         }
-        if (*offset < tree_->leaf().size()) {
-            return entry_at(tree_->leaf(), *offset);
+        if (entry->key.size() == name.size() && key_ends_with(entry->key, name)) {
+            return entry_at(leaf, offset);
         }
-    } while (tree_->continues_in_next_leaf(sort_key) &&
-             lower_bound(hash, name) == tree_->leaf().size() && tree_->next_leaf());
+        offset = entry->end;
+    }
     return std::nullopt;
 }
 
@@ -198,7 +195,7 @@ std::uint64_t HashedTree::scan(std::uint64_t cursor,
         });
         return 0;
     }
-    if (tree_->has_failed() || cursor > kHashMax || !tree_->seek(sort_key_of_hash(cursor))) {
+    if (tree_->has_failed() || cursor > kHashMax || !tree_->seek(HashSortKey(cursor).bytes())) {
         return 0;
     }
     const std::optional<std::size_t> first = lower_bound(cursor, {});
@@ -227,7 +224,7 @@ std::uint64_t HashedTree::scan(std::uint64_t cursor,
 
 bool HashedTree::put(ByteView name, ByteView value) {
     const std::optional<Entry> old = locate(name);
-    if (tree_->has_failed() || (old && old->value == value)) {
+    if (tree_->has_failed() || (old && are_equal(old->value, value))) {
         return false;
     }
     if (old) {
@@ -255,7 +252,7 @@ void HashedTree::move_to_pages() {
     for (const auto& [hash, entry] : *entries) {
         sorted.append(tree_->root().substr(entry.begin, entry.end - entry.begin));
     }
-    tree_->split_root_leaf(std::move(sorted));
+    tree_->split_root_leaf(sorted);
 }
 
 bool HashedTree::erase(ByteView name) {

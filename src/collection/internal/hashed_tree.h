@@ -50,9 +50,11 @@ public:
                 Callback<bool()>& keep_running);
 
 private:
-    [[nodiscard]] bool has_pages() const { return tree_->height() > 0; }
+    [[nodiscard]] bool has_pages() const { return tree_->has_pages(); }
     [[nodiscard]] std::uint64_t hash_of(ByteView name) const;
     [[nodiscard]] std::optional<Entry> locate(ByteView name);
+    [[nodiscard]] std::optional<Entry> locate_in_pages(ByteView name);
+    [[nodiscard]] std::optional<Entry> search_leaf(ByteView name);
     [[nodiscard]] std::optional<std::size_t> lower_bound(std::uint64_t hash, ByteView name);
     template <typename Visitor>
     bool visit_from(std::size_t offset, Visitor visitor);

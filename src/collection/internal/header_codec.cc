@@ -2,6 +2,7 @@
 // to the first root then changes only the last bytes.
 #include "collection/internal/header_codec.h"
 
+#include <algorithm>
 #include <limits>
 
 #include "base/assert.h"
@@ -10,21 +11,24 @@
 namespace kvstore::collection {
 namespace {
 
-constexpr std::size_t kPrefixBytesMax = 1 + 8 + 8;
+constexpr std::size_t kPagedPrefixBytes = 1 + 8 + 8;
+constexpr std::size_t kEventRunBytesMax = 1 + kVarintBytesMax;
 constexpr std::size_t kTrailerBytesMax =
-    (((2 * kTreesMax) + 1) * kVarintBytesMax) + 8 + 1 + (kEventRunsMax * 6) + 1;
+    (((2 * kTreesMax) + 1) * kVarintBytesMax) + 8 + 1 + (kEventRunsMax * kEventRunBytesMax) + 1;
 static_assert(kTrailerBytesMax <= 256);
 constexpr std::uint32_t kEventCountMax = std::numeric_limits<std::uint32_t>::max();
 
 bool decode_events(Decoder& trailer, EventRuns& events) noexcept {
+    const ByteView all = trailer.rest();
     while (!trailer.at_end()) {
+        events.earlier = {all.begin(), trailer.rest().begin()};
         const auto event = static_cast<Event>(trailer.fixed<std::uint8_t>());
         const std::uint64_t count = trailer.varint();
         if (event == Event::kNone || count == 0 || count > kEventCountMax ||
-            events.size == kEventRunsMax) {
+            ++events.size > kEventRunsMax) {
             return false;
         }
-        events.runs[events.size++] = {.event = event, .count = static_cast<std::uint32_t>(count)};
+        events.last = {.event = event, .count = static_cast<std::uint32_t>(count)};
     }
     return true;
 }
@@ -65,50 +69,54 @@ bool decode_more(Decoder& trailer, ByteView& body, Header& header) noexcept {
     return true;
 }
 
-// Returns: the end of what it has stored.
-char* store_trailer(char* to, const Header& header, std::optional<std::size_t> last_tree) {
-    char* end = store_varint(to, header.roots[0].size);
+// These return the end of what they have stored.
+
+char* store_run(char* to, EventRun run) noexcept {
+    *to = static_cast<char>(run.event);
+    return store_varint(to + 1, run.count);
+}
+
+char* store_events(char* to, const EventRuns& events, Event added) noexcept {
+    KVSTORE_ASSERT(events.has_room_for(added));
+    EventRun next{.event = added, .count = 1};
+    if (events.size > 0) {
+        to = store_bytes(to, events.earlier);
+        if (events.last.event == added) {
+            next.count = std::min(events.last.count, kEventCountMax - 1) + 1;
+        } else {
+            to = store_run(to, events.last);
+        }
+    }
+    return added != Event::kNone ? store_run(to, next) : to;
+}
+
+// All fields of the trailer before the events.
+char* store_counts(char* to, const Header& header, std::optional<std::size_t> last_tree) noexcept {
+    to = store_varint(to, header.roots[0].size);
     if (header.paging.id != 0) {
-        end = store_varint(end, header.paging.next_page);
-        store_fixed(end, header.change_tag);
-        end += sizeof(header.change_tag);
+        to = store_varint(to, header.paging.next_page);
+        store_fixed(to, header.change_tag);
+        to += sizeof(header.change_tag);
     }
     if (last_tree) {
-        *end++ = static_cast<char>(*last_tree);
+        *to++ = static_cast<char>(*last_tree);
         for (std::size_t tree = *last_tree; tree > 0; --tree) {
-            end = store_varint(end, header.roots[tree].size);
-            end = store_varint(end, header.roots[tree].node.size());
+            to = store_varint(to, header.roots[tree].size);
+            to = store_varint(to, header.roots[tree].node.size());
         }
-        end = store_varint(end, header.fields.size());
+        to = store_varint(to, header.fields.size());
     }
-    for (std::size_t i = 0; i < header.events.size; ++i) {
-        *end++ = static_cast<char>(header.events.runs[i].event);
-        end = store_varint(end, header.events.runs[i].count);
-    }
-    *end = static_cast<char>(end - to);
-    return end + 1;
+    return to;
 }
 
 }  // namespace
 
-bool EventRuns::has_room_for(Event event) const noexcept {
-    return event == Event::kNone || size < kEventRunsMax || runs.back().event == event;
-}
-
-void EventRuns::add(Event event) noexcept {
-    KVSTORE_ASSERT(has_room_for(event));
-    if (event == Event::kNone) {
-        return;
-    }
-    if (size == 0 || runs[size - 1].event != event) {
-        runs[size++] = {.event = event, .count = 1};
-    } else if (runs[size - 1].count < kEventCountMax) {
-        ++runs[size - 1].count;
-    }
-}
-
 std::optional<Header> decode_header(ByteView bytes) noexcept {
     Header header;
+    return decode_header(bytes, header) ? std::optional(header) : std::nullopt;
+}
+
+bool decode_header(ByteView bytes, Header& header) noexcept {
     Decoder front(bytes);
     const auto format = front.fixed<std::uint8_t>();
     const std::size_t type = format & (kHasMoreFlag - 1U);
@@ -120,13 +128,13 @@ std::optional<Header> decode_header(ByteView bytes) noexcept {
     ByteView body = front.rest();
     if (!front.ok() || body.empty() || type == 0 || type > kLayouts.size() ||
         (has_id && header.paging.id == 0)) {
-        return std::nullopt;
+        return false;
     }
     header.type = static_cast<Type>(type);
     const std::size_t trailer_size = static_cast<unsigned char>(body.back());
     body.remove_suffix(1);
     if (trailer_size > body.size()) {
-        return std::nullopt;
+        return false;
     }
     Decoder trailer(body.substr(body.size() - trailer_size));
     body.remove_suffix(trailer_size);
@@ -136,45 +144,46 @@ std::optional<Header> decode_header(ByteView bytes) noexcept {
         header.paging.next_page = trailer.varint();
         header.change_tag = trailer.fixed<std::uint64_t>();
         if (header.paging.next_page == 0 || header.paging.next_page > kNumberMax) {
-            return std::nullopt;
+            return false;
         }
     }
     if ((format & kHasMoreFlag) != 0 && !decode_more(trailer, body, header)) {
-        return std::nullopt;
+        return false;
     }
     header.roots[0].node = body;
-    if (!decode_events(trailer, header.events) || !is_plausible(header.roots[0], header.paging)) {
-        return std::nullopt;
-    }
-    return header;
+    return decode_events(trailer, header.events) && is_plausible(header.roots[0], header.paging);
 }
 
-Bytes encode_header(const Header& header) {
-    std::size_t last_tree = 0;
-    std::size_t size = kPrefixBytesMax + header.fields.size();
-    for (std::size_t tree = 0; tree < kTreesMax; ++tree) {
-        last_tree = header.roots[tree].size != 0 ? tree : last_tree;
-        size += header.roots[tree].node.size();
+Bytes encode_header(const Header& header, Event event) {
+    std::size_t last_tree = kTreesMax - 1;
+    while (last_tree > 0 && header.roots[last_tree].size == 0) {
+        --last_tree;
     }
     const bool has_id = header.paging.id != 0;
     const bool has_more = last_tree != 0 || !header.fields.empty();
-    std::array<char, kTrailerBytesMax> room;  // NOLINT(*-member-init): written below
-    const ByteView trailer(
-        room.data(),
-        store_trailer(room.data(), header, has_more ? std::optional(last_tree) : std::nullopt));
+    std::array<char, kTrailerBytesMax> trailer;  // NOLINT(*-member-init): written below
+    char* end =
+        store_counts(trailer.data(), header, has_more ? std::optional(last_tree) : std::nullopt);
+    end = store_events(end, header.events, event);
+    const auto trailer_size = static_cast<std::size_t>(end - trailer.data());
 
-    Bytes bytes;
-    bytes.reserve(size + trailer.size());
-    bytes.push_back(static_cast<char>(static_cast<unsigned>(header.type) |
-                                      (has_id ? kHasIdFlag : 0U) | (has_more ? kHasMoreFlag : 0U)));
+    std::size_t size = (has_id ? kPagedPrefixBytes : 1) + header.fields.size() + trailer_size + 1;
+    for (std::size_t tree = 0; tree <= last_tree; ++tree) {
+        size += header.roots[tree].node.size();
+    }
+    Bytes bytes(size, '\0');
+    char* to = bytes.data();
+    *to++ = static_cast<char>(static_cast<unsigned>(header.type) | (has_id ? kHasIdFlag : 0U) |
+                              (has_more ? kHasMoreFlag : 0U));
     if (has_id) {
-        put_fixed(bytes, header.paging.id);
-        put_fixed(bytes, header.paging.seed);
+        store_fixed(to, std::array{header.paging.id, header.paging.seed});
+        to += kPagedPrefixBytes - 1;
     }
     for (std::size_t tree = last_tree + 1; tree-- > 0;) {
-        bytes.append(header.roots[tree].node);
+        to = store_bytes(to, header.roots[tree].node);
     }
-    bytes.append(header.fields).append(trailer);
+    to = store_bytes(to, header.fields);
+    *std::copy_n(trailer.data(), trailer_size, to) = static_cast<char>(trailer_size);
     return bytes;
 }
 

@@ -26,12 +26,14 @@ inline constexpr std::size_t kEventRunsMax = 8;
 // Of lengths and page numbers in a header. It is so far from overflow that adding needs no check.
 inline constexpr std::uint64_t kNumberMax = std::uint64_t{1} << 62U;
 
+// Only the last run can change, so the others stay encoded.
 struct EventRuns {
-    [[nodiscard]] bool has_room_for(Event event) const noexcept;
-    // Requires: has_room_for(event).
-    void add(Event event) noexcept;
+    [[nodiscard]] bool has_room_for(Event event) const noexcept {
+        return event == Event::kNone || size < kEventRunsMax || last.event == event;
+    }
 
-    std::array<EventRun, kEventRunsMax> runs;
+    ByteView earlier;
+    EventRun last;  // kNone: there are no runs
     std::size_t size = 0;
 };
 
@@ -46,6 +48,9 @@ struct Header {
 
 // Takes any bytes, in constant time. Of a root it checks only the height and the size.
 [[nodiscard]] std::optional<Header> decode_header(ByteView bytes) noexcept;
-[[nodiscard]] Bytes encode_header(const Header& header);
+// The same without a copy. Requires: `header` has its default value. After false, it is unspecified.
+[[nodiscard]] bool decode_header(ByteView bytes, Header& header) noexcept;
+// `event` follows the header's events, which must have room for it.
+[[nodiscard]] Bytes encode_header(const Header& header, Event event = Event::kNone);
 
 }  // namespace kvstore::collection

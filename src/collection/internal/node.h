@@ -2,6 +2,7 @@
 // the layout. Nodes are read in place, and every function that reads takes any bytes.
 #pragma once
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -29,6 +30,15 @@ struct Entry {
     std::size_t end = 0;
 };
 
+// The first two fields of an entry.
+struct EntrySizes {
+    std::size_t key_at = 0;  // 0: they are malformed
+    std::uint32_t key = 0;
+    std::uint32_t value = 0;
+};
+// The rare case of entry_at(), which is not inlined.
+[[nodiscard, gnu::pure]] EntrySizes long_sizes_at(ByteView node, std::size_t begin) noexcept;
+
 // Returns: nullopt at the end of the node, and for a malformed entry.
 [[nodiscard, gnu::always_inline]] inline std::optional<Entry> entry_at(ByteView node,
                                                                        std::size_t begin) noexcept {
@@ -37,16 +47,16 @@ struct Entry {
         return std::nullopt;
     }
     const char* const bytes = node.data();  // NOLINT(*-data-usage): offsets are checked
-    std::uint64_t key_size = static_cast<unsigned char>(bytes[begin]);
-    std::uint64_t value_size = static_cast<unsigned char>(bytes[begin + 1]);
+    std::size_t key_size = static_cast<unsigned char>(bytes[begin]);
+    std::size_t value_size = static_cast<unsigned char>(bytes[begin + 1]);
     if ((key_size | value_size) >= 0x80) [[unlikely]] {
-        Decoder decoder(node.substr(begin));
-        key_size = decoder.varint();
-        value_size = decoder.varint();
-        if (!decoder.ok() || key_size > node.size() || value_size > node.size()) {
+        const EntrySizes sizes = long_sizes_at(node, begin);
+        if (sizes.key_at == 0) {
             return std::nullopt;
         }
-        key_at = node.size() - decoder.rest().size();
+        key_at = sizes.key_at;
+        key_size = sizes.key;
+        value_size = sizes.value;
     }
     const std::size_t end = key_at + key_size + value_size;
     if (end > node.size()) {
@@ -58,19 +68,46 @@ struct Entry {
                  .end = end};
 }
 
+// These return nullopt if there is no such entry, or the node is malformed.
+[[nodiscard]] std::optional<Entry> entry_by_index(ByteView node, std::uint64_t index) noexcept;
+// The entry that ends at `end`.
+[[nodiscard]] std::optional<Entry> entry_before(ByteView node, std::size_t end) noexcept;
+
+// A place between the entries of a node.
+struct Gap {
+    std::size_t previous = kFirstEntry;  // the offset of the entry before it, or of the first
+    std::size_t offset = kFirstEntry;
+    std::uint64_t index = 0;  // the number of entries before it
+};
+enum class Side : std::uint8_t { kBeforeEqual, kAfterEqual };
+// Where `key` belongs in a node whose keys are in byte order. Nullopt: the node is malformed.
+[[nodiscard]] std::optional<Gap> find_gap(ByteView node, ByteView key, Side side) noexcept;
+
 // An entry of an inner node. Its key is the separator, which is empty in the first entry.
 struct Child {
     Entry entry;
     std::uint64_t page = 0;
-    std::uint64_t count = 0;  // of the elements below it; never 0
+    std::uint64_t count = 0;     // of the elements below it; never 0
+    std::size_t count_size = 0;  // its bytes, which are the last of the entry
 };
 
 // Returns: as entry_at().
 [[nodiscard]] std::optional<Child> child_at(ByteView node, std::size_t begin) noexcept;
 
+// As ends_with(). Keys often share their first bytes, so it compares the last one first.
+[[nodiscard, gnu::always_inline]] inline bool key_ends_with(ByteView key, ByteView end) noexcept {
+    return end.empty() || (key.size() >= end.size() && key.back() == end.back() &&
+                           are_equal({key.end() - end.size(), key.end()}, end));
+}
+
 [[nodiscard]] bool has_one_entry(ByteView node) noexcept;
 
-[[nodiscard]] std::size_t entry_size(ByteView key, ByteView value) noexcept;
+[[nodiscard]] inline std::size_t varint_size(std::uint64_t value) noexcept {
+    return value < 0x80 ? 1 : (static_cast<std::size_t>(std::bit_width(value)) + 6) / 7;
+}
+[[nodiscard]] inline std::size_t entry_size(ByteView key, ByteView value) noexcept {
+    return varint_size(key.size()) + varint_size(value.size()) + key.size() + value.size();
+}
 // Requires: `to` has room for entry_size() bytes.
 void store_entry(char* to, ByteView key, ByteView value) noexcept;
 void put_entry(Bytes& to, ByteView key, ByteView value);

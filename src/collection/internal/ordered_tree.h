@@ -33,16 +33,11 @@ public:
     bool erase(ByteView key);
 
 private:
-    // Where a key is or would be, in the current leaf.
-    struct Place {
-        std::size_t offset = kFirstEntry;
-        std::uint64_t index = 0;
-        std::optional<Entry> entry;  // nullopt: the key is absent
-    };
-
     [[nodiscard]] bool seek_leaf(ByteView key);
-    // Nullopt: the tree has failed.
-    [[nodiscard]] std::optional<Place> locate(ByteView key);
+    // Goes to the leaf, and returns where the key is or would be. Nullopt: the tree has failed.
+    [[nodiscard]] std::optional<Gap> locate(ByteView key);
+    // Nullopt: the entry at `gap` has another key, or there is none.
+    [[nodiscard]] std::optional<Entry> entry_of(ByteView key, Gap gap) const;
 
     Tree* tree_;
 };

@@ -2,6 +2,7 @@
 // keys, so inner nodes stay small however long the keys are. Different keys may have equal sort keys.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
@@ -20,14 +21,19 @@ inline constexpr std::size_t kSortKeyBytesMax = 48;
     return hash64(name, seed) >> 1U;
 }
 
-[[nodiscard]] inline Bytes sort_key_of_hash(std::uint64_t hash) {
-    Bytes key;
-    put_big_endian64(key, hash << 1U);
-    return key;
-}
+class HashSortKey {
+public:
+    explicit HashSortKey(std::uint64_t hash) {
+        store_fixed(bytes_.data(), __builtin_bswap64(hash << 1U));
+    }
+    [[nodiscard]] ByteView bytes() const { return {bytes_.data(), bytes_.size()}; }
+
+private:
+    std::array<char, sizeof(std::uint64_t)> bytes_{};
+};
 
 [[nodiscard]] inline Bytes sort_key_of(Order order, ByteView key, std::uint64_t seed) {
-    return order == Order::kHash ? sort_key_of_hash(hash_of_name(key, seed))
+    return order == Order::kHash ? Bytes(HashSortKey(hash_of_name(key, seed)).bytes())
                                  : Bytes(key.substr(0, kSortKeyBytesMax));
 }
 

@@ -9,20 +9,6 @@
 namespace kvstore::collection {
 namespace {
 
-// Room for a few more entries in a changed node, so that they need no second allocation.
-constexpr std::size_t kSpareBytes = 64;
-
-// As operator<. Separators have few bytes, for which a call of memcmp() is slower.
-bool is_before(ByteView one, ByteView other) noexcept {
-    const std::size_t shared = std::min(one.size(), other.size());
-    for (std::size_t i = 0; i < shared; ++i) {
-        if (one[i] != other[i]) {
-            return static_cast<unsigned char>(one[i]) < static_cast<unsigned char>(other[i]);
-        }
-    }
-    return one.size() < other.size();
-}
-
 // Heights fall by one with each step, so no path has a cycle.
 std::optional<ByteView> read_node(
     Pages& pages, const Paging& paging, std::uint64_t page, unsigned height, unsigned slot) {
@@ -34,6 +20,26 @@ std::optional<ByteView> read_node(
         return std::nullopt;
     }
     return node;
+}
+
+// Also makes `rank` relative to that child.
+std::optional<Child> child_by_rank(ByteView node, std::uint64_t& rank) {
+    for (std::size_t offset = kFirstEntry;;) {
+        const std::optional<Child> child = child_at(node, offset);
+        if (!child || rank < child->count) {
+            return child;
+        }
+        rank -= child->count;
+        offset = child->entry.end;
+    }
+}
+
+// The same for the last rank, which queues use. It decodes no other count.
+std::optional<Child> last_child(ByteView node, std::uint64_t& rank) {
+    const std::optional<Entry> entry = entry_before(node, node.size());
+    const std::optional<Child> child = entry ? child_at(node, entry->begin) : std::nullopt;
+    rank = child ? child->count - 1 : 0;
+    return child;
 }
 
 // The child at `offset` and the next one. For the last child, the one before and itself.
@@ -61,23 +67,6 @@ std::optional<Bytes> join_nodes(ByteView left, ByteView separator, ByteView righ
     return joined;
 }
 
-// The entry that ends at `end`. Nullopt: there is none, or the node is malformed.
-std::optional<Entry> entry_before(ByteView node, std::size_t end) {
-    std::optional<Entry> entry = entry_at(node, kFirstEntry);
-    while (entry && entry->end < end) {
-        entry = entry_at(node, entry->end);
-    }
-    return entry && entry->end == end ? entry : std::nullopt;
-}
-
-std::optional<Entry> entry_by_index(ByteView node, std::uint64_t index) {
-    std::optional<Entry> entry = entry_at(node, kFirstEntry);
-    for (; entry && index > 0; --index) {
-        entry = entry_at(node, entry->end);
-    }
-    return entry;
-}
-
 // The offset that separates the smallest possible node at the front or the back; 0: there is none.
 std::size_t offset_near_end(ByteView node, bool is_front) {
     const bool is_leaf = height_of(node) == 0;
@@ -95,32 +84,9 @@ std::uint64_t draw_id(Pages& pages) {
     return std::max<std::uint64_t>(pages.random(), 1);
 }
 
-char* Tree::Level::make_room(std::size_t begin, std::size_t end, std::size_t size) {
-    if (is_changed) {
-        changed.replace(begin, end - begin, size, '\0');
-    } else {
-        changed.clear();
-        changed.reserve(stored.size() - (end - begin) + size + kSpareBytes);
-        changed.append(stored.substr(0, begin)).append(size, '\0').append(stored.substr(end));
-        is_changed = true;
-    }
-    return changed.data() + begin;
-}
-
-void Tree::Level::replace(std::size_t begin, std::size_t end, ByteView entries) {
-    store_bytes(make_room(begin, end, entries.size()), entries);
-}
-
-void Tree::Level::clear() {
-    page = 0;
-    stored = {};
-    is_changed = false;
-}
-
-Tree::Tree(PageSpace& space, Root root, Options options)
-    : space_(&space), options_(options), size_(root.size), path_(height_of(root.node)) {
-    KVSTORE_ASSERT(height() <= kHeightMax);
-    root_.stored = root.node;
+void Tree::make_path() {
+    KVSTORE_ASSERT(height_of(root()) <= kHeightMax);
+    path_ = std::vector<Level>(height_of(root()));
 }
 
 // ---- moving ----
@@ -149,27 +115,15 @@ bool Tree::follow(unsigned height, std::size_t offset) {
         return fail();
     }
     level.page = child->page;
-    level.stored = *node;
+    level.reset(*node);
     return true;
 }
 
-bool Tree::seek(ByteView sort_key, Candidate candidate) {
-    passed_.clear();
+bool Tree::seek(ByteView sort_key, Side side) {
+    passed_.reset();
     for (unsigned height = this->height(); height > 0 && !has_failed(); --height) {
-        const ByteView node = level_at(height).node();
-        std::size_t chosen = kFirstEntry;
-        for (std::size_t offset = kFirstEntry; offset < node.size();) {
-            const std::optional<Entry> entry = entry_at(node, offset);
-            if (!entry) {
-                return fail();
-            }
-            if (candidate == Candidate::kFirst ? !is_before(entry->key, sort_key)
-                                               : is_before(sort_key, entry->key)) {
-                break;
-            }
-            chosen = std::exchange(offset, entry->end);
-        }
-        follow(height, chosen);
+        const std::optional<Gap> gap = find_gap(level_at(height).node(), sort_key, side);
+        gap ? follow(height, gap->previous) : fail();
     }
     return !has_failed();
 }
@@ -177,14 +131,12 @@ bool Tree::seek(ByteView sort_key, Candidate candidate) {
 // Goes to the parent of the leaf that has `rank`, and makes `rank` relative to that leaf.
 // Requires: height() > 0. Returns: the leaf's entry; nullopt if the tree fails.
 std::optional<Child> Tree::seek_parent(std::uint64_t& rank) {
-    passed_.clear();
+    passed_.reset();
+    const bool is_last = rank + 1 == size_;
     for (unsigned height = this->height();; --height) {
         const ByteView node = level_at(height).node();
-        std::optional<Child> child = child_at(node, kFirstEntry);
-        while (child && rank >= child->count) {
-            rank -= child->count;
-            child = child_at(node, child->entry.end);
-        }
+        const std::optional<Child> child =
+            is_last ? last_child(node, rank) : child_by_rank(node, rank);
         if (child && height == 1) {
             return child;
         }
@@ -199,13 +151,13 @@ std::optional<Entry> Tree::seek_rank(std::uint64_t rank) {
     if (has_failed()) {
         return std::nullopt;
     }
-    if (height() > 0) {
+    if (has_pages()) {
         const std::optional<Child> child = seek_parent(rank);
         if (!child || !follow(1, child->entry.begin)) {
             return std::nullopt;
         }
     }
-    const std::optional<Entry> entry = entry_by_index(leaf(), rank);
+    std::optional<Entry> entry = entry_by_index(leaf(), rank);
     if (!entry) {
         fail();
     }
@@ -239,7 +191,8 @@ bool Tree::next_leaf(Direction direction) {
         if (offset == (is_forward ? level.node().size() : kFirstEntry)) {
             continue;
         }
-        passed_.insert(path_.front().page);
+        std::set<std::uint64_t>& passed = passed_ ? *passed_ : passed_.emplace();
+        passed.insert(path_.front().page);
         for (unsigned below = height; below > 0; --below) {
             const ByteView node = level_at(below).node();
             const std::optional<Entry> entry =
@@ -249,7 +202,7 @@ bool Tree::next_leaf(Direction direction) {
             }
             offset = is_forward ? kFirstEntry : path_[below - 1].node().size();
         }
-        return !passed_.contains(path_.front().page) || fail();
+        return !passed.contains(path_.front().page) || fail();
     }
     return false;
 }
@@ -327,17 +280,10 @@ void Tree::visit_backward(std::size_t end, Callback<bool(const Entry& entry)>& v
 }
 
 void Tree::flush(Level& level) {
-    if (level.is_changed) {
-        space_->pages->write(address_of(level.page), level.changed);
+    if (level.is_changed()) {
+        space_->pages->write(address_of(level.page), level.node());
     }
     level.clear();
-}
-
-void Tree::flush() {
-    is_appending_ = false;
-    for (Level& level : path_) {
-        flush(level);
-    }
 }
 
 // ---- growing ----
@@ -346,7 +292,6 @@ void Tree::flush() {
 // since entries cannot hold 0; merge_if_small() removes it.
 bool Tree::count_along_path(std::int64_t change) {
     const auto addend = static_cast<std::uint64_t>(change);
-    size_ += addend;
     for (unsigned height = 1; height <= this->height(); ++height) {
         Level& level = level_at(height);
         const Child child = *child_at(level.node(), level.followed);
@@ -355,17 +300,24 @@ bool Tree::count_along_path(std::int64_t change) {
         if (count < 0 || (count == 0) != is_emptied) {
             return fail();
         }
-        if (!is_emptied) {
+        if (is_emptied) {
+            continue;
+        }
+        if (const std::size_t end = child.entry.end;
+            varint_size(child.count + addend) == child.count_size) {
+            store_varint(level.make_room(end - child.count_size, end, child.count_size),
+                         child.count + addend);
+        } else {
             Bytes entry;
             put_child(entry, child.entry.key, child.page, child.count + addend);
-            level.replace(child.entry.begin, child.entry.end, entry);
+            level.replace(child.entry.begin, end, entry);
         }
     }
     return true;
 }
 
 void Tree::append(ByteView key, ByteView value) {
-    if (!is_appending_ && height() > 0 && seek_rank(size_ - 1) && !is_leaf_at(End::kBack)) {
+    if (!is_appending_ && has_pages() && seek_rank(size_ - 1) && !is_leaf_at(End::kBack)) {
         fail();
     }
     if (has_failed()) {
@@ -384,17 +336,17 @@ void Tree::insert(std::size_t offset, ByteView key, ByteView value) {
 }
 
 void Tree::insert(std::size_t offset, ByteView key, ByteView value, End end) {
-    if (!count_along_path(+1)) {
+    if (!change_size(+1)) {
         return;
     }
     const std::size_t size = entry_size(key, value);
-    if (height() > 0 && leaf().size() + size > space_->page_max &&
+    if (has_pages() && leaf().size() + size > bytes_max(0) &&
         (end != End::kNone || has_one_entry(leaf()))) {
         insert_as_new_leaf(offset, key, value);
     } else {
         store_entry(level_at(0).make_room(offset, offset, size), key, value);
     }
-    split_large_nodes(end);
+    finish_growth(end);
 }
 
 // Does what a split at an end of the leaf would do, but does not copy or write the old entries.
@@ -426,28 +378,23 @@ void Tree::insert_as_new_leaf(std::size_t offset, ByteView key, ByteView value) 
 
 void Tree::replace(const Entry& old, ByteView key, ByteView value) {
     store_entry(level_at(0).make_room(old.begin, old.end, entry_size(key, value)), key, value);
-    split_large_nodes(End::kNone);
+    finish_growth(End::kNone);
 }
 
 void Tree::split_large_nodes(End end) {
-    is_appending_ = false;
     for (unsigned height = 0; height < this->height(); ++height) {
-        split(height, end);
+        split_if_large(height, end);
     }
     const bool is_sorted = options_.order != Order::kHash || end == End::kBack;
-    if (height() > 0 || (is_sorted && must_split_root_leaf())) {
+    if (has_pages() || is_sorted) {
         ensure_id();
         split_root(end);
     }
 }
 
-// Splits the path's page at `height` if it has changed and is too large.
 void Tree::split(unsigned height, End end) {
     Level& level = path_[height];
-    if (has_failed() || !level.is_changed || level.changed.size() <= space_->page_max) {
-        return;
-    }
-    const std::vector<Piece> pieces = plan_split(level.changed, end);
+    const std::vector<Piece> pieces = plan_split(level.node(), bytes_max(height), end);
     if (pieces.size() < 2) {
         return;
     }
@@ -457,12 +404,8 @@ void Tree::split(unsigned height, End end) {
         fail();
         return;
     }
-    parent.replace(old->entry.begin, old->entry.end, write_pieces(level.changed, pieces, *old));
+    parent.replace(old->entry.begin, old->entry.end, write_pieces(level.node(), pieces, *old));
     level.clear();
-}
-
-bool Tree::must_split_root_leaf() const {
-    return height() == 0 && size() > 1 && root().size() > options_.root_leaf_max;
 }
 
 void Tree::ensure_id() {
@@ -472,17 +415,16 @@ void Tree::ensure_id() {
     }
 }
 
-void Tree::split_root_leaf(Bytes sorted) {
+void Tree::split_root_leaf(ByteView sorted) {
     KVSTORE_ASSERT(height() == 0);
     KVSTORE_ASSERT(paging().id != 0);
-    root_.changed = std::move(sorted);
-    root_.is_changed = true;
+    root_.assign(sorted);
     split_root(End::kNone);
 }
 
 void Tree::split_root(End end) {
-    while (!has_failed() && root_.is_changed && root_.changed.size() > space_->page_max) {
-        const std::vector<Piece> pieces = plan_split(root_.changed, end);
+    while (!has_failed() && root_.is_changed() && root().size() > space_->page_max) {
+        const std::vector<Piece> pieces = plan_split(root(), space_->page_max, end);
         if (pieces.size() < 2) {
             return;
         }
@@ -490,18 +432,18 @@ void Tree::split_root(End end) {
             fail();
             return;
         }
-        const Bytes entries = write_pieces(root_.changed, pieces, Child{});
+        const Bytes entries = write_pieces(root(), pieces, Child{});
         path_.emplace_back();
-        root_.changed.assign(1, static_cast<char>(height())).append(entries);
+        root_.assign(static_cast<char>(height()) + entries);
     }
 }
 
 // Plans pages of about equal size, or full pages and a small one at `end`. An entry that is larger
 // than a page gets a leaf of its own.
 // Returns: nothing if the tree fails.
-std::vector<Tree::Piece> Tree::plan_split(ByteView node, End end) {
+std::vector<Tree::Piece> Tree::plan_split(ByteView node, std::size_t piece_max, End end) {
     const bool is_leaf = height_of(node) == 0;
-    const std::size_t target = node.size() / ((node.size() / (space_->page_max + 1)) + 1);
+    const std::size_t target = node.size() / ((node.size() / (piece_max + 1)) + 1);
     const std::size_t cut = end == End::kNone ? 0 : offset_near_end(node, end == End::kFront);
     std::vector<Piece> pieces(1);
     std::size_t entries = 0;  // of the last piece
@@ -513,8 +455,8 @@ std::vector<Tree::Piece> Tree::plan_split(ByteView node, End end) {
             return {};
         }
         const std::size_t size = kFirstEntry + offset - pieces.back().begin;
-        const bool is_full = (cut == 0 ? size >= target : offset == cut) ||
-                             size + (entry->end - offset) > space_->page_max;
+        const bool is_full =
+            (cut == 0 ? size >= target : offset == cut) || size + (entry->end - offset) > piece_max;
         if (is_full && (is_leaf ? entries >= 1 : entries >= 2 && entry->end < node.size())) {
             pieces.emplace_back().begin = offset;
             entries = 0;
@@ -569,8 +511,8 @@ Bytes Tree::separator_between(ByteView left_key, ByteView right_key) const {
 // ---- shrinking ----
 
 void Tree::erase(const Entry& old) {
-    level_at(0).replace(old.begin, old.end, {});
-    rebalance_after_erase(1, /*is_at_an_end=*/false);
+    level_at(0).make_room(old.begin, old.end, 0);
+    finish_erase(1, /*is_at_an_end=*/false);
 }
 
 void Tree::erase(Range range) {
@@ -578,7 +520,7 @@ void Tree::erase(Range range) {
     while (range.count > 0 && !has_failed()) {
         if (const std::uint64_t count = erase_in_one_leaf(range); count > 0) {
             range.count -= count;
-            rebalance_after_erase(count, is_at_an_end);
+            finish_erase(count, is_at_an_end);
         }
     }
 }
@@ -586,14 +528,14 @@ void Tree::erase(Range range) {
 // Erases the first elements of `range`, and changes no counts.
 // Returns: their number; 0 if the tree fails.
 std::uint64_t Tree::erase_in_one_leaf(Range range) {
-    if (height() > 0) {
+    if (has_pages()) {
         const std::optional<Child> child = seek_parent(range.first);
         if (child && range.first == 0 && child->count <= range.count &&
             child->page < paging().next_page) {
             Level& level = path_.front();
             level.page == child->page ? level.clear() : flush(level);
             level.page = child->page;
-            level.replace(0, 0, kEmptyLeaf);
+            level.assign(kEmptyLeaf);
             level_at(1).followed = child->entry.begin;
             return child->count;
         }
@@ -616,36 +558,40 @@ std::uint64_t Tree::erase_in_one_leaf(Range range) {
         }
         end = entry->end;
     }
-    level_at(0).replace(first->begin, end, {});
+    level_at(0).make_room(first->begin, end, 0);
     return count;
 }
 
-// A node at an end merges only if it must, which saves a pop from reading the full neighbour.
-void Tree::rebalance_after_erase(std::uint64_t count, bool is_at_an_end) {
+void Tree::finish_erase(std::uint64_t count, bool is_at_an_end) {
     is_appending_ = false;
-    if (count > size_ || !count_along_path(-static_cast<std::int64_t>(count))) {
+    if (count > size_ || !change_size(-static_cast<std::int64_t>(count))) {
         fail();
         return;
     }
-    for (unsigned height = 0; height < this->height() && !has_failed(); ++height) {
-        merge_if_small(height, is_at_an_end ? 0 : space_->page_max / 3);
-        split(height, End::kNone);
+    if (has_pages()) {
+        rebalance(is_at_an_end);
     }
-    if (height() > 0) {
-        split_root(End::kNone);
-    }
-    lower_root();
     if ((size_ == 0) != (root() == kEmptyLeaf)) {
         fail();
     }
+}
+
+// A node at an end merges only if it must, which saves a pop from reading the full neighbour.
+void Tree::rebalance(bool is_at_an_end) {
+    for (unsigned height = 0; height < this->height() && !has_failed(); ++height) {
+        merge_if_small(height, is_at_an_end ? 0 : space_->page_max / 3);
+        split_if_large(height, End::kNone);
+    }
+    split_root(End::kNone);
+    lower_root();
 }
 
 // Moves the entries of the path's page at `height` into a neighbour, if they are few and fit there.
 // An inner node with one child always moves it, and the caller splits the result if it must.
 void Tree::merge_if_small(unsigned height, std::size_t small_below) {
     Level& level = path_[height];
-    KVSTORE_ASSERT(level.is_changed);  // so reading the neighbour leaves it valid
-    const ByteView own = level.changed;
+    KVSTORE_ASSERT(level.is_changed());  // so reading the neighbour leaves it valid
+    const ByteView own = level.node();
     const bool is_empty = own == kEmptyLeaf;
     const bool must_merge = is_empty || (height > 0 && has_one_entry(own));
     if (!must_merge && own.size() >= small_below) {
@@ -664,7 +610,7 @@ void Tree::merge_if_small(unsigned height, std::size_t small_below) {
     std::optional<Bytes> joined;
     if (!is_empty) {
         const std::optional<ByteView> other = read(neighbour, height);
-        if (other && !must_merge && own.size() + other->size() > space_->page_max) {
+        if (other && !must_merge && own.size() + other->size() > bytes_max(height)) {
             return;
         }
         if (other) {
@@ -678,7 +624,7 @@ void Tree::merge_if_small(unsigned height, std::size_t small_below) {
     space_->pages->erase(address_of(level.page));
     if (joined) {
         level.page = neighbour;
-        level.changed = std::move(*joined);
+        level.assign(*joined);
     } else {
         level.clear();
     }
@@ -692,10 +638,9 @@ void Tree::merge_if_small(unsigned height, std::size_t small_below) {
 
 // Replaces a root that has one child by that child.
 void Tree::lower_root() {
-    while (!has_failed() && height() > 0 && has_one_entry(root()) &&
-           follow(height(), kFirstEntry)) {
+    while (!has_failed() && has_pages() && has_one_entry(root()) && follow(height(), kFirstEntry)) {
         const Level& child = path_.back();
-        root_.replace(0, root().size(), child.node());
+        root_.assign(child.node());
         space_->pages->erase(address_of(child.page));
         path_.pop_back();
     }

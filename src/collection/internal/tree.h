@@ -11,6 +11,7 @@
 #include "base/callback.h"
 #include "collection/internal/layout.h"
 #include "collection/internal/node.h"
+#include "collection/internal/node_buffer.h"
 #include "collection/pages.h"
 #include "collection/range.h"
 
@@ -47,7 +48,7 @@ struct PageSpace {
 //
 // Lifetime    `root` and `space` outlive it.
 // Invariants  A page that is a leaf has an entry, and an inner node has two.
-//             A leaf page of several entries has at most `page_max` bytes.
+//             A leaf page of several entries has at most bytes_max(0) bytes.
 //             The sort keys of a leaf lie between its separators, both included.
 class Tree {
 public:
@@ -58,7 +59,12 @@ public:
     };
 
     // Requires: `root` has a height of at most kHeightMax.
-    Tree(PageSpace& space, Root root, Options options);
+    Tree(PageSpace& space, Root root, Options options)
+        : space_(&space), options_(options), size_(root.size), root_(root.node) {
+        if (height_of(root.node) > 0) {
+            make_path();
+        }
+    }
 
     [[nodiscard]] bool has_failed() const { return space_->has_failed; }
     // Returns: false, for the caller to return.
@@ -69,6 +75,7 @@ public:
 
     [[nodiscard]] std::uint64_t size() const { return has_failed() ? 0 : size_; }
     [[nodiscard]] unsigned height() const { return static_cast<unsigned>(path_.size()); }
+    [[nodiscard]] bool has_pages() const { return !path_.empty(); }
     [[nodiscard]] const Paging& paging() const { return space_->paging; }
     [[nodiscard]] ByteView root() const { return root_.node(); }
 
@@ -92,9 +99,8 @@ public:
     // The rank of the current leaf's first element.
     [[nodiscard]] std::uint64_t rank_of_leaf();
 
-    enum class Candidate : std::uint8_t { kFirst, kLast };
-    // Goes to one of the leaves that may hold `sort_key`.
-    [[nodiscard]] bool seek(ByteView sort_key, Candidate candidate = Candidate::kFirst);
+    // Goes to the first or the last of the leaves that may hold `sort_key`.
+    [[nodiscard]] bool seek(ByteView sort_key, Side side = Side::kBeforeEqual);
     // Also returns false if there is no leaf in that direction.
     [[nodiscard]] bool next_leaf(Direction direction = Direction::kForward);
     // Whether the next leaf may hold `sort_key` too.
@@ -108,31 +114,34 @@ public:
     void erase(const Entry& old);
 
     // With Order::kHash, the root leaf is unsorted, so the caller must move it into pages.
-    [[nodiscard]] bool must_split_root_leaf() const;
+    [[nodiscard]] bool must_split_root_leaf() const {
+        return root().size() > options_.root_leaf_max && !has_pages() && size() > 1;
+    }
     // Gives the collection an id and a seed, unless it has them.
     void ensure_id();
     // `sorted` is the root leaf with its entries in order.
-    void split_root_leaf(Bytes sorted);
+    void split_root_leaf(ByteView sorted);
 
     // Writes the changed pages.
-    void flush();
+    void flush() {
+        is_appending_ = false;
+        for (Level& level : path_) {
+            flush(level);
+        }
+    }
 
 private:
     // An end of the whole tree. Queues change only there, so their pages need no room to spare.
     enum class End : std::uint8_t { kNone, kFront, kBack };
 
-    struct Level {
-        [[nodiscard]] ByteView node() const { return is_changed ? ByteView(changed) : stored; }
-        // Replaces the bytes from `begin` to `end` by `size` bytes, which the caller fills in.
-        char* make_room(std::size_t begin, std::size_t end, std::size_t size);
-        // Requires: `entries` is not a view of this node.
-        void replace(std::size_t begin, std::size_t end, ByteView entries);
-        void clear();
+    struct Level : NodeBuffer {
+        using NodeBuffer::NodeBuffer;
+        void clear() {
+            page = 0;
+            reset();
+        }
 
-        std::uint64_t page = 0;  // 0: the root, or no node
-        ByteView stored;
-        Bytes changed;
-        bool is_changed = false;
+        std::uint64_t page = 0;    // 0: the root, or no node
         std::size_t followed = 0;  // the offset of the entry that leads to the current leaf
     };
 
@@ -154,6 +163,10 @@ private:
         return {.id = paging().id, .number = page};
     }
 
+    // A larger page splits.
+    [[nodiscard]] std::size_t bytes_max(unsigned /*height*/) const { return space_->page_max; }
+
+    void make_path();
     [[nodiscard]] std::optional<ByteView> read(std::uint64_t page, unsigned height);
     bool follow(unsigned height, std::size_t offset);
     [[nodiscard]] std::optional<Child> seek_parent(std::uint64_t& rank);
@@ -162,18 +175,35 @@ private:
     void visit_backward(std::size_t end, Callback<bool(const Entry& entry)>& visitor);
     void flush(Level& level);
 
+    bool change_size(std::int64_t change) {
+        size_ += static_cast<std::uint64_t>(change);
+        return !has_pages() || count_along_path(change);
+    }
     bool count_along_path(std::int64_t change);
     void insert(std::size_t offset, ByteView key, ByteView value, End end);
     void insert_as_new_leaf(std::size_t offset, ByteView key, ByteView value);
+    void finish_growth(End end) {
+        is_appending_ = false;
+        if (has_pages() || must_split_root_leaf()) {
+            split_large_nodes(end);
+        }
+    }
     void split_large_nodes(End end);
+    void split_if_large(unsigned height, End end) {
+        const Level& level = path_[height];
+        if (level.node().size() > bytes_max(height) && level.is_changed() && !has_failed()) {
+            split(height, end);
+        }
+    }
     void split(unsigned height, End end);
     void split_root(End end);
-    [[nodiscard]] std::vector<Piece> plan_split(ByteView node, End end);
+    [[nodiscard]] std::vector<Piece> plan_split(ByteView node, std::size_t piece_max, End end);
     [[nodiscard]] Bytes write_pieces(ByteView node, const std::vector<Piece>& pieces, Child old);
     [[nodiscard]] Bytes separator_between(ByteView left_key, ByteView right_key) const;
 
     [[nodiscard]] std::uint64_t erase_in_one_leaf(Range range);
-    void rebalance_after_erase(std::uint64_t count, bool is_at_an_end);
+    void finish_erase(std::uint64_t count, bool is_at_an_end);
+    void rebalance(bool is_at_an_end);
     void merge_if_small(unsigned height, std::size_t small_below);
     void lower_root();
 
@@ -186,7 +216,7 @@ private:
     bool is_appending_ = false;
     // The leaves that next_leaf() has left since the last seek. Corrupt nodes that share children
     // could otherwise make a few pages look like exponentially many.
-    std::set<std::uint64_t> passed_;
+    std::optional<std::set<std::uint64_t>> passed_;
 };
 
 // Visits the pages of a collection's trees, parents first and from left to right. Decodes no leaf.
