@@ -17,7 +17,7 @@ namespace kvstore::collection {
 
 // In bytes. Tests use tiny ones; any sizes can read what others wrote.
 struct NodeSizes {
-    std::size_t page_max = 512;
+    std::size_t page_max = 512;        // a leaf page of a list may have twice as much
     std::size_t root_leaf_max = 2048;  // of a hash, set or sorted set
 };
 

@@ -86,7 +86,7 @@ TEST(List, PushesAtEitherEndLeaveFullPages) {
         }
 
         EXPECT_GE(height_of(stored.decoded().roots[0].node), 2U);
-        EXPECT_GE(stored.mean_fill(), 95U);
+        EXPECT_GE(stored.mean_fill(), 185U);  // a leaf has twice the page size
         EXPECT_TRUE(stored.is_valid());
     }
 }

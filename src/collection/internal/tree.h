@@ -163,8 +163,11 @@ private:
         return {.id = paging().id, .number = page};
     }
 
-    // A larger page splits.
-    [[nodiscard]] std::size_t bytes_max(unsigned /*height*/) const { return space_->page_max; }
+    // A larger page splits. The leaves of a list are rarely rewritten once they are full, so they are
+    // larger, which saves the memory of every second record.
+    [[nodiscard]] std::size_t bytes_max(unsigned height) const {
+        return space_->page_max * (height == 0 && options_.order == Order::kPosition ? 2 : 1);
+    }
 
     void make_path();
     [[nodiscard]] std::optional<ByteView> read(std::uint64_t page, unsigned height);
