@@ -35,8 +35,12 @@ Bytes bytes_of_order(std::uint64_t order) {
     return bytes;
 }
 
-Bytes bytes_of_score(double score) {
-    return bytes_of_order(order_of_score(score));
+// The index does not sort by score, so it leaves out the zeros at the end. Integers have many.
+Bytes indexed_score(double score) {
+    const std::uint64_t order = order_of_score(score);
+    Bytes bytes = bytes_of_order(order);
+    bytes.resize(kScoreBytes - (static_cast<std::size_t>(std::countr_zero(order)) / 8));
+    return bytes;
 }
 
 void sort_scored(std::span<Scored> members, Callback<bool()>& keep_running) {
@@ -77,10 +81,10 @@ ByteView SortedSet::index_key(ByteView member) {
     return index_key_;
 }
 
-// The set fails unless `score` is what order_of_score() can return.
+// The set fails unless `score`, padded with zeros, is what order_of_score() can return.
 std::optional<Scored> SortedSet::decode(ByteView score, ByteView member) {
-    if (score.size() == kScoreBytes) {
-        const std::uint64_t order = Decoder(score).big_endian64();
+    if (score.size() <= kScoreBytes) {
+        const std::uint64_t order = first_word_of(score);
         const std::uint64_t bits = (order & kSignBit) != 0 ? order ^ kSignBit : ~order;
         if (const auto number = std::bit_cast<double>(bits);
             !std::isnan(number) && bits != kSignBit) {
@@ -92,8 +96,11 @@ std::optional<Scored> SortedSet::decode(ByteView score, ByteView member) {
 }
 
 std::optional<Scored> SortedSet::decode(const Entry& entry) {
-    const ByteView score = entry.key.substr(0, kScoreBytes);
-    return decode(score, entry.key.substr(score.size()));
+    if (entry.key.size() < kScoreBytes) {
+        fail();
+        return std::nullopt;
+    }
+    return decode(entry.key.substr(0, kScoreBytes), entry.key.substr(kScoreBytes));
 }
 
 // ---- reading ----
@@ -214,7 +221,7 @@ void SortedSet::put(Scored element, std::optional<double> old_score) {
         fail();
     }
     if (is_indexed() && has_pages()) {
-        index().put(index_key(element.member), bytes_of_score(element.score));
+        index().put(index_key(element.member), indexed_score(element.score));
     }
     update_index();
 }
@@ -259,7 +266,7 @@ void SortedSet::build_index() {
 void SortedSet::fill_index(std::span<const Scored> elements, Callback<bool()>& keep_running) {
     Bytes score;
     const auto element_at = [&](std::size_t at) {
-        score = bytes_of_score(elements[at].score);
+        score = indexed_score(elements[at].score);
         return Element{.name = index_key(elements[at].member), .value = score};
     };
     index().assign(elements.size(), element_at, keep_running);

@@ -145,6 +145,25 @@ TEST(SortedSet, DropsItsIndexWithItsLastPage) {
     EXPECT_EQ(stored.open().find("m2"), 2);
 }
 
+TEST(SortedSet, TheIndexLeavesOutTheZerosAtTheEndOfAScore) {
+    const auto page_bytes = [](double score) {
+        StoredSet stored({.page_max = 1U << 16U, .root_leaf_max = 0});
+        stored.change([score](SortedSet& set) {
+            set.put({.member = Bytes(50'000, 'a'), .score = score});
+            set.put({.member = Bytes(50'000, 'b'), .score = score});
+        });
+        EXPECT_EQ(stored.open().find(Bytes(50'000, 'a')), score);
+        std::size_t bytes = 0;
+        for (const auto& [key, node] : stored.pages.nodes) {
+            bytes += node.size();
+        }
+        return bytes;
+    };
+
+    EXPECT_EQ(page_bytes(0.1) - page_bytes(999'999), 2U * 4);
+    EXPECT_EQ(page_bytes(0.1) - page_bytes(0), 2U * 7);
+}
+
 TEST(SortedSet, StoresMinusZeroAsZero) {
     StoredSet stored;
 

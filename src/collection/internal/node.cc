@@ -10,16 +10,6 @@ namespace {
 
 constexpr std::size_t kWordBytes = sizeof(std::uint64_t);
 
-// The first bytes of `key`, padded with zeros, as a number that sorts as they do.
-std::uint64_t first_word_of(ByteView key) noexcept {
-    if (key.size() >= kWordBytes) {
-        return load_big_endian64(key.begin());
-    }
-    std::array<char, kWordBytes> padded{};
-    std::ranges::copy(key, padded.begin());
-    return load_big_endian64(padded.data());
-}
-
 // Passes entries that are certainly smaller than a key whose first word is `wanted`. It compares
 // one word of each. After a short key, that word has other bytes, which can only make it larger.
 // The gap may be beyond the end of a malformed node.
@@ -40,6 +30,15 @@ Gap pass_smaller(ByteView node, std::uint64_t wanted) noexcept {
 }
 
 }  // namespace
+
+std::uint64_t first_word_of(ByteView key) noexcept {
+    if (key.size() >= kWordBytes) {
+        return load_big_endian64(key.begin());
+    }
+    std::array<char, kWordBytes> padded{};
+    std::ranges::copy(key, padded.begin());
+    return load_big_endian64(padded.data());
+}
 
 EntrySizes long_sizes_at(ByteView node, std::size_t begin) noexcept {
     Decoder decoder(node.substr(begin));

@@ -73,6 +73,9 @@ struct EntrySizes {
 // The entry that ends at `end`.
 [[nodiscard]] std::optional<Entry> entry_before(ByteView node, std::size_t end) noexcept;
 
+// The first 8 bytes of `key`, padded with zeros, as a number that sorts as they do.
+[[nodiscard]] std::uint64_t first_word_of(ByteView key) noexcept;
+
 // A place between the entries of a node.
 struct Gap {
     std::size_t previous = kFirstEntry;  // the offset of the entry before it, or of the first
