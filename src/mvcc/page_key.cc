@@ -1,5 +1,8 @@
 #include "mvcc/page_key.h"
 
+#include <algorithm>
+#include <array>
+
 #include "base/coding.h"
 #include "collection/header.h"
 #include "mvcc/internal/keys.h"
@@ -17,9 +20,17 @@ void make_owner_prefix(ByteView owner, Bytes& to) {
 }  // namespace
 
 void make_page_key(ByteView owner, collection::PageAddress page, Bytes& to) {
-    make_owner_prefix(owner, to);
-    put_big_endian64(to, page.id);
-    put_big_endian64(to, page.number);
+    const std::array address{__builtin_bswap64(page.id), __builtin_bswap64(page.number)};
+    if (owner.find('\0') != ByteView::npos) {
+        make_owner_prefix(owner, to);
+        put_fixed(to, address);
+        return;
+    }
+    // Each access to a page makes its key, so the usual one is written without appends.
+    to.resize(kPagePrefix.size() + owner.size() + internal::kIndexTerminator.size() +
+              sizeof(address));
+    char* const escaped_end = store_bytes(store_bytes(to.data(), kPagePrefix), owner);
+    store_fixed(store_bytes(escaped_end, internal::kIndexTerminator), address);
 }
 
 // Without its prefix and number, a page key has the form of an index key.
@@ -54,6 +65,20 @@ PageRange pages_of(ByteView from, ByteView to) {
         make_owner_prefix(to, range.to);
     }
     return range;
+}
+
+ByteView PageCopies::keep(unsigned slot, ByteView node) {
+    // Two trees of four heights, which is a sorted set of millions of members.
+    constexpr std::size_t kUsualSlotCount = 8;
+    auto copy = std::ranges::find(copies_, slot, &Copy::slot);
+    if (copy == copies_.end()) {
+        copies_.reserve(kUsualSlotCount);
+        copies_.push_back({.slot = slot, .node = {node.begin(), node.end()}});
+        copy = copies_.end() - 1;
+    } else {
+        copy->node.assign(node.begin(), node.end());
+    }
+    return {copy->node.data(), copy->node.size()};
 }
 
 std::uint64_t pages_id_of(const Record& record) noexcept {

@@ -7,11 +7,10 @@
 // has the rules.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/level.h"
@@ -59,16 +58,15 @@ struct PageRange {
 // Keeps the last page of each slot, as collection::Pages::read() promises.
 class PageCopies {
 public:
-    ByteView keep(unsigned slot, ByteView node) {
-        if (slot < low_.size()) {
-            return low_[slot].assign(node);
-        }
-        return high_[slot].assign(node);
-    }
+    ByteView keep(unsigned slot, ByteView node);
 
 private:
-    std::array<Bytes, 4> low_;
-    std::map<unsigned, Bytes> high_;
+    struct Copy {
+        unsigned slot = 0;
+        std::vector<char> node;  // unlike a short string, its bytes stay in place when it moves
+    };
+
+    std::vector<Copy> copies_;
 };
 
 // The id of a collection that has pages; 0 for any other record.

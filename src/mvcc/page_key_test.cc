@@ -73,6 +73,18 @@ TEST(PageKey, ARangeHasThePagesOfExactlyItsKeys) {
     }
 }
 
+TEST(PageCopies, AViewLastsWhileOtherSlotsAreUsed) {
+    PageCopies copies;
+    copies.keep(0, "replaced");
+    const ByteView first = copies.keep(0, "first");
+
+    for (unsigned slot = 1; slot < 100; ++slot) {
+        EXPECT_EQ(copies.keep(slot, "other"), "other");
+    }
+
+    EXPECT_EQ(first, "first");
+}
+
 TEST(PageKey, TheLongestOwnerFitsIntoAKey) {
     EXPECT_LE(key_of_page(Bytes(kCollectionKeyBytesMax, '\0'), 1, 1).size(), kKeyBytesMax);
 }

@@ -9,7 +9,6 @@ namespace {
 constexpr std::size_t kRevisionBytes = 8;
 constexpr std::size_t kLogKeyBytes = 12;
 constexpr ByteView kEscapedNul{"\x00\xff", 2};
-constexpr ByteView kTerminator{"\x00\x01", 2};
 constexpr ByteView kAfterTerminator{"\x00\x02", 2};
 
 void append_escaped(ByteView key, Bytes& to) {
@@ -58,7 +57,7 @@ std::optional<LogPosition> parse_log_key(ByteView log_key) noexcept {
 
 void append_index_prefix(ByteView key, Bytes& to) {
     append_escaped(key, to);
-    to.append(kTerminator);
+    to.append(kIndexTerminator);
 }
 
 void make_index_prefix(ByteView key, Bytes& to) {
@@ -88,15 +87,15 @@ Revision index_key_revision(ByteView index_key) noexcept {
 
 bool parse_index_key(ByteView index_key, Bytes& key, Revision& revision) {
     key.clear();
-    if (index_key.size() < kTerminator.size() + kRevisionBytes) {
+    if (index_key.size() < kIndexTerminator.size() + kRevisionBytes) {
         return false;
     }
     revision = index_key_revision(index_key);
     index_key.remove_suffix(kRevisionBytes);
-    if (!index_key.ends_with(kTerminator)) {
+    if (!index_key.ends_with(kIndexTerminator)) {
         return false;
     }
-    index_key.remove_suffix(kTerminator.size());
+    index_key.remove_suffix(kIndexTerminator.size());
     return append_unescaped(index_key, key);
 }
 

@@ -34,6 +34,9 @@ struct LogPosition {
 void make_log_key(LogPosition position, Bytes& to);
 [[nodiscard]] std::optional<LogPosition> parse_log_key(ByteView log_key) noexcept;
 
+// Follows the escaped key. A key without a zero byte is its own escaped form.
+inline constexpr ByteView kIndexTerminator{"\x00\x01", 2};
+
 // What all index keys of `key`, and only they, begin with.
 void make_index_prefix(ByteView key, Bytes& to);
 void append_index_prefix(ByteView key, Bytes& to);
