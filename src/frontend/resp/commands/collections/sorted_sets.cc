@@ -87,9 +87,13 @@ struct ZaddOptions {
     bool counts_changes = false;
     bool increments = false;
     std::size_t first_score = 2;
+    double last_score = 0;  // parsed already; most commands have no other
 
     // Returns: false if `word` is no option.
     bool take(ByteView word) {
+        if (word.empty() || word.front() <= '9') {
+            return false;
+        }
         const auto is = [argument = word](std::string_view name, bool& option) {
             const bool matches = equals_ignoring_case(argument, name);
             option = option || matches;
@@ -117,9 +121,11 @@ bool take_zadd_arguments(CollectionCall& call, ZaddOptions& options) {
         call.fail("ERR INCR option supports a single increment-element pair");
     }
     for (std::size_t at = options.first_score; at < call.size() && call.is_ok(); at += 2) {
-        if (call.check_size(call[at + 1]) && !mvcc::parse_double(call[at])) {
+        const std::optional<double> score = mvcc::parse_double(call[at]);
+        if (call.check_size(call[at + 1]) && !score) {
             call.fail("ERR value is not a valid float");
         }
+        options.last_score = score.value_or(0);
     }
     return call.is_ok();
 }
@@ -156,7 +162,9 @@ void zadd(CollectionCall& call) {
     std::optional<double> score;
     for (std::size_t at = options.first_score; at < call.size() && call.keep_running(); at += 2) {
         const std::optional<double> old = set->find(call[at + 1]);
-        score = next_score(call, options, old, mvcc::parse_double(call[at]).value_or(0));
+        const double given =
+            at + 2 == call.size() ? options.last_score : mvcc::parse_double(call[at]).value_or(0);
+        score = next_score(call, options, old, given);
         if (score && score != old) {
             set->put({.member = call[at + 1], .score = *score}, old);
             added += old ? 0U : 1U;
