@@ -85,12 +85,18 @@ void ChangeLog::add_piece(history::ChangeFile& file, const history::Span& piece)
     tail_bytes_ += piece.size;
 }
 
-void ChangeLog::store() {
-    seal_piece();
+bool ChangeLog::erase_settled_rows() {
+    const std::uint64_t first = stored_from_;
     for (; stored_from_ < std::min(first_piece_, stored_end_); ++stored_from_) {
         history::make_piece_key(stored_from_, row_key_);
         engine_.erase(Table::kMeta, row_key_);
     }
+    return stored_from_ != first;
+}
+
+void ChangeLog::store() {
+    seal_piece();
+    erase_settled_rows();
     stored_from_ = first_piece_;
     stored_end_ = std::max(stored_end_, first_piece_);
     for (; stored_end_ < first_piece_ + pieces_.size(); ++stored_end_) {

@@ -108,6 +108,9 @@ public:
     // Puts what the log needs after a crash into the engine's open batch.
     // Requires: the engine shows every change that was appended, and no more.
     void store();
+    // Erases, in the engine's open batch, the rows of pieces that are durable or given up by now.
+    // The catalogue matches the rows again after the next store(). Returns: whether there were any.
+    bool erase_settled_rows();
 
     // Reads of older revisions, and of its own changes, are not answered.
     [[nodiscard]] Revision floor() const { return floor_; }

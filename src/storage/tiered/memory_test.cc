@@ -294,6 +294,37 @@ TEST_F(EngineMemory, HistoryWaitsInMemoryInProportionToTheBudget) {
     EXPECT_LT(log.memory_bytes(), 5 * kMebibyte / 2);
 }
 
+TEST_F(EngineMemory, HistoryThatACutHasCopiedLeavesMemoryOnceItsFileHasIt) {
+    EngineOptions options = small_options();
+    options.history = HistoryOptions();
+    open(options);
+    ChangeLog& log = *engine().changes();
+    const Bytes value(3 * kMebibyte, 'v');
+    history::Entry entry;
+    entry.kind = 1;
+    entry.revision = Revision(1);
+    entry.key = "key";
+    entry.tail = value;
+    log.append(entry);
+    commit_next();
+    persist();
+    ASSERT_GT(engine().statistics().memory_bytes, 2 * value.size());
+
+    for (int i = 0; i < 1'000 && engine().statistics().memory_bytes >= kMebibyte; ++i) {
+        log.tend();
+        engine().tend();
+        pause();
+    }
+    EXPECT_LT(engine().statistics().memory_bytes, kMebibyte);
+
+    commit_next();
+    persist();
+    reopen(options);
+    ASSERT_TRUE(run(engine().changes()->recover()).ok());
+    const auto changes = run(engine().changes()->read_changes(Revision(1), kMebibyte));
+    EXPECT_TRUE(changes.value().at(0).record == value);
+}
+
 TEST_F(EngineMemory, AnIdleEngineYieldsToABusyOne) {
     const EngineOptions options = with_budget(8 * kMebibyte);
     open(options);

@@ -183,6 +183,11 @@ void TieredEngine::tend() {
     if (gate_.is_closing()) {
         return;
     }
+    // Otherwise up to 64 MiB of history would stay in memory until the next cut.
+    if (!tables_.batch_is_open() && history_.erase_settled_rows()) {
+        tables_.commit(tables_.applied());
+        tables_.collect();
+    }
     residence_.tend();
     if (cutter_ != nullptr) {
         cut_to_leave();
