@@ -1,6 +1,7 @@
 #include "posix/allocator.h"
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include <sys/types.h>
@@ -31,6 +32,29 @@ void set_free_memory_delay(std::chrono::milliseconds delay) {
     for (unsigned arena = 0; arena < arena_count; ++arena) {
         set("arena." + std::to_string(arena) + ".dirty_decay_ms");
     }
+}
+
+std::optional<env::AllocatorUsage> find_allocator_usage() {
+    // Writing the epoch refreshes the statistics.
+    std::uint64_t epoch = 1;
+    if (mallctl == nullptr ||
+        mallctl("epoch", /*old_value=*/nullptr, /*old_size=*/nullptr, &epoch, sizeof(epoch)) != 0) {
+        return std::nullopt;
+    }
+    bool has_failed = false;
+    const auto read = [&has_failed](const char* name) {
+        std::size_t bytes = 0;
+        std::size_t size = sizeof(bytes);
+        has_failed = mallctl(name, &bytes, &size, /*value=*/nullptr, 0) != 0 || has_failed;
+        return bytes;
+    };
+    const env::AllocatorUsage usage{.allocated_bytes = read("stats.allocated"),
+                                    .active_bytes = read("stats.active"),
+                                    .metadata_bytes = read("stats.metadata"),
+                                    .resident_bytes = read("stats.resident"),
+                                    .mapped_bytes = read("stats.mapped"),
+                                    .retained_bytes = read("stats.retained")};
+    return has_failed ? std::nullopt : std::optional(usage);
 }
 
 }  // namespace kvstore::posix

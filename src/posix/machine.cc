@@ -158,6 +158,7 @@ env::ProcessUsage process_usage() {
     if (::getrusage(RUSAGE_SELF, &usage) == 0) {
         used.user_time = duration_of(usage.ru_utime);
         used.system_time = duration_of(usage.ru_stime);
+        used.peak_resident_bytes = static_cast<std::uint64_t>(usage.ru_maxrss) << 10U;
     }
     // Pages: all of them, then those in memory.
     std::FILE* file = std::fopen("/proc/self/statm", "rb");

@@ -178,7 +178,7 @@ class Sessions:
             [b"FLUSHDB", self.chance.choice((b"ASYNC", b"SYNC", b"FOO"))], [b"FLUSHALL"], [b"BGREWRITEAOF"],
             [b"SHUTDOWN", b"FOO"], [b"RESTORE", b"a1", b"0", b"bad"], [b"COMPACTLOG"], [b"BGSAVE", b"FOO"],
             [b"SAVETOFILE"], [b"LOADFROMFILE"],
-            [b"REMOVE", b"none"],
+            [b"REMOVE", b"none"], [b"COMMAND", b"GETKEYSANDFLAGS", b"RENAME", b"a", b"b"],
         )  # fmt: skip
 
     # ---- sessions ----

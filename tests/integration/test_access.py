@@ -59,7 +59,8 @@ class Access(SecurityTestCase):
                    "SETRANGE K 1 v;EXPIRE K 99;PERSIST K;RENAME b1 K;COPY r2 K REPLACE",
             BOTH: "SET K v GET;GETSET K v;GETDEL K;GETEX K EX 99;INCR K;INCRBYFLOAT K 1;RENAME K b2;EXPIRE K 9 GT",
             "": "DBSIZE;FLUSHDB;FLUSHALL;SELECT 1;COPY K b2 DB 1;INFO;CLIENT LIST;CLIENT KILL ID 1;CONFIG GET *;"
-                "CONFIG SET timeout 1;SAVE;SHUTDOWN;SLOWLOG GET;PUBSUB CHANNELS;ACL LIST;ACL SETUSER ada +@all",
+                "CONFIG SET timeout 1;SAVE;SHUTDOWN;SLOWLOG GET;PUBSUB CHANNELS;ACL LIST;ACL SETUSER ada +@all;"
+                "MONITOR;ROLE;REPLICAOF NO ONE;MEMORY STATS;MEMORY MALLOC-STATS",
         }  # fmt: skip
         listed = [(allowed, line) for allowed, lines in rows.items() for line in lines.split(";")]
         self.check(listed, lambda line, key: client(*re.sub(r"\bK\b", key, line).split()))

@@ -89,6 +89,19 @@ class Order(ServerTestCase):
 
         side_by_side(server, write, read, read)
 
+    def test_monitor_and_slowlog_show_the_commands_of_all_cores_in_order(self):
+        server = self.started("--cores", "3", "--connection-placement", "spread", *IN_MEMORY)
+        with server.redis() as monitor, server.redis() as one, server.redis() as two, server.redis() as three:
+            self.assertEqual(one("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 20), OK)
+            self.assertEqual(monitor("MONITOR"), OK)
+
+            for number, redis in enumerate([one, two, three] * 30):
+                redis("ECHO", number)
+
+            lines = (line for line in iter(monitor.read, None) if '"ECHO"' in line)
+            self.assertEqual([int(line.split('"')[3]) for line in itertools.islice(lines, 90)], list(range(90)))
+            self.assertEqual([int(entry[3][1]) for entry in two("SLOWLOG", "GET", -1)], list(range(89, 69, -1)))
+
     def test_reads_go_on_while_their_database_is_dropped_again_and_again(self):
         server = self.started(*SHUFFLED, *IN_MEMORY)
 

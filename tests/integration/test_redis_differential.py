@@ -179,7 +179,7 @@ UNLIKE = {
     "xpending": (same_pending_entries, "the servers run a command at different moments"),
     "xinfo": (same_stream_facts, "it has times, and the fields of Redis 7.2"),
     "xgroup createconsumer": (same_type, "a read without entries creates the consumer, as in Redis 7.2"),
-    "slowlog len": (same_type, "how slow a command was is chance, and single commands are not timed here"),
+    "slowlog len": (same_type, "how slow a command was is chance"),
     "info": (same_type, "the servers have different things to say"),
     "command count": (same_type, "Redis has more commands"),
     "memory usage": (anything, "records have other sizes, and Redis shows keys that have expired and are not removed"),
@@ -201,6 +201,9 @@ UNLIKE = {
 NOT_ASKED = {
     "exec": "asked with MULTI",
     "acl": "test_security.py has it",
+    **dict.fromkeys(
+        ("monitor", "role", "replicaof", "slaveof", "module", "lolwut"), "the unit tests of frontend.resp have it"
+    ),
     "swapdb": "refused: databases are keyspaces with settings of their own",
     "quit": "test_redis_oracle.py has it, with other ends of connections",
     "msetnx between MULTI and EXEC": "refused: conditions are those of the whole transaction",

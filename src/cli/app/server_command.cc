@@ -309,6 +309,7 @@ Result<server::NodeOptions> read_server_config(const config::CommandLine& comman
     // The rest is left for the other parts of the server, and for the machine.
     config.kv.limits.memory_bytes_max = config.usable_memory_bytes / 4 * 3;
     config.process_usage = posix::process_usage;
+    config.find_allocator_usage = posix::find_allocator_usage;
     config.host_names = posix::own_host_names();
     config.own_hosts = posix::own_addresses();
     config.read_clock = posix::unix_nanoseconds;

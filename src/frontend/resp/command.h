@@ -57,6 +57,10 @@ inline constexpr CommandFlags kFlagNoMulti = 1U << 10U;
 inline constexpr CommandFlags kFlagAllowBusy = 1U << 11U;
 inline constexpr CommandFlags kFlagPubsub = 1U << 12U;
 // The flags below are internal, and COMMAND INFO does not show them.
+// A read whose subcommands with this flag run a coroutine. Those wait for all earlier commands.
+inline constexpr CommandFlags kFlagAwaits = 1U << 16U;
+// Its arguments may hold a password, so MONITOR and SLOWLOG hide them.
+inline constexpr CommandFlags kFlagSecret = 1U << 17U;
 // Reads keys that are not among its arguments, so it always runs as a program.
 inline constexpr CommandFlags kFlagOtherKeys = 1U << 18U;
 // Resets the idle time of its keys also after CLIENT NO-TOUCH.
@@ -136,7 +140,7 @@ struct Subcommand {
     Handler handler = nullptr;
     std::string_view summary;
     std::optional<Permission> permission{};  // nullopt: that of the command
-    CommandFlags flags = 0;                  // only kFlagNoMulti and kFlagDenyOom
+    CommandFlags flags = 0;  // only kFlagNoMulti, kFlagDenyOom, kFlagAwaits and kFlagSecret
 };
 
 // The row of one command.

@@ -1,5 +1,6 @@
 // What the server says of itself and of keys: INFO, OBJECT IDLETIME, HELP.
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include <gmock/gmock.h>
@@ -55,6 +56,70 @@ TEST_F(RespInformation, TellsWhatTheProcessUses) {
     EXPECT_THAT(
         call("INFO cpu"),
         AllOf(HasSubstr("used_cpu_sys:0.000034\r\n"), HasSubstr("used_cpu_user:1.002000\r\n")));
+}
+
+TEST_F(RespInformation, ReportsTheMemoryOfTheProcessAndOfItsAllocator) {
+    stop();
+    options_.process_usage = [] {
+        return env::ProcessUsage{.resident_bytes = 3'000, .peak_resident_bytes = 8'000};
+    };
+    options_.find_allocator_usage = [] {
+        return std::optional(env::AllocatorUsage{.allocated_bytes = 2'000, .mapped_bytes = 9'000});
+    };
+    start();
+    call("HELLO 3");
+
+    EXPECT_THAT(call("MEMORY STATS"),
+                AllOf(StartsWith("%7\r\n$14\r\npeak.allocated\r\n:8000\r\n"),
+                      HasSubstr("total.allocated\r\n:2000\r\n"),
+                      HasSubstr("peak.percentage\r\n,25\r\n"),
+                      HasSubstr("fragmentation\r\n,1.5\r\n")));
+    EXPECT_THAT(call("MEMORY MALLOC-STATS"), HasSubstr("\r\nmapped:9000\r\n"));
+}
+
+using RespMemoryStats = NewestRespFixture;
+
+TEST_F(RespMemoryStats, WorksAfterPendingWritesAndInMultiButNotInAScript) {
+    wait_for_shard_levels();
+
+    EXPECT_THAT(client_->ask("SET a 1\r\nMEMORY STATS\r\n"), StartsWith("+OK\r\n*14\r\n"));
+    EXPECT_THAT(client_->ask("HSET h f 1\r\nMEMORY STATS\r\n"), StartsWith(":1\r\n*14\r\n"));
+    EXPECT_THAT(client_->ask("MULTI\r\nSET a 2\r\nMEMORY STATS\r\nEXEC\r\n"),
+                HasSubstr("*2\r\n+OK\r\n*14\r\n"));
+    EXPECT_THAT(client_->call_words({"EVAL", "return redis.call('MEMORY', 'STATS')", "0"}),
+                StartsWith("-ERR memory statistics are not available"));
+}
+
+TEST_F(RespInformation, IsAMasterAndStaysOne) {
+    EXPECT_THAT(call("ROLE"),
+                testing::MatchesRegex("\\*3\r\n\\$6\r\nmaster\r\n:[0-9]+\r\n\\*0\r\n"));
+    EXPECT_EQ(call("REPLICAOF no one"), "+OK\r\n");
+    EXPECT_THAT(call("SLAVEOF n2 6379"), StartsWith("-ERR a node cannot replicate"));
+}
+
+TEST_F(RespInformation, HasAVersionAndNoModules) {
+    EXPECT_THAT(call("LOLWUT"), HasSubstr("Redis ver. 7.2.4\n"));
+    EXPECT_EQ(call("MODULE LIST"), "*0\r\n");
+}
+
+TEST_F(RespInformation, ListsSubcommands) {
+    EXPECT_EQ(call("COMMAND LIST FILTERBY PATTERN module*"),
+              TestClient::encode({"module", "module|list", "module|help"}));
+}
+
+TEST_F(RespInformation, ReportsHowACommandUsesEachKey) {
+    const auto flags = [this](const std::string& command) {
+        return call("COMMAND GETKEYSANDFLAGS " + command);
+    };
+
+    EXPECT_EQ(flags("LMOVE a b LEFT LEFT"),
+              "*2\r\n*2\r\n$1\r\na\r\n*3\r\n+RW\r\n+access\r\n+delete\r\n"
+              "*2\r\n$1\r\nb\r\n*2\r\n+RW\r\n+insert\r\n");
+    EXPECT_THAT(flags("SET a get"), HasSubstr("+OW\r\n+update\r\n"));
+    EXPECT_THAT(flags("SET a 1 GET"), HasSubstr("+RW\r\n+access\r\n+update\r\n"));
+    EXPECT_THAT(flags("BITFIELD a GET u8 0"), HasSubstr("+RO\r\n+access\r\n"));
+    EXPECT_THAT(flags("XGROUP DESTROY a g"), HasSubstr("+RW\r\n+delete\r\n"));
+    EXPECT_THAT(flags("XGROUP NOSUCH a"), StartsWith("-ERR Invalid arguments"));
 }
 
 TEST_F(RespInformation, KnowsWhenAKeyWasLastUsed) {

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,8 +33,9 @@ struct Options : Settings {
     // As shown by INFO: always, interval or memory.
     std::string durability = "always";
     std::uint16_t port = 0;  // as shown by INFO
-    // As shown by INFO; null: not known.
+    // As shown by INFO and MEMORY; null: not known.
     env::ProcessUsage (*process_usage)() = nullptr;
+    std::optional<env::AllocatorUsage> (*find_allocator_usage)() = nullptr;
     // SHUTDOWN asks for the end of the process. Without it, SHUTDOWN is refused.
     Callback<void()> on_shutdown;
     // For ACL, SAVETOFILE and LOADFROMFILE. Without it, they are refused.

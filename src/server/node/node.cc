@@ -390,6 +390,7 @@ resp::Options Node::resp_options(env::Env& env) {
     options.admin = admin_.get();
     options.all_nodes = all_nodes_.get();
     options.process_usage = config_.process_usage;
+    options.find_allocator_usage = config_.find_allocator_usage;
     return options;
 }
 

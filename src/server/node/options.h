@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -47,6 +48,7 @@ struct NodeOptions : config::Config {
     std::string kernel;
     std::uint64_t usable_memory_bytes = 0;  // of the process; 0: not known
     env::ProcessUsage (*process_usage)() = nullptr;
+    std::optional<env::AllocatorUsage> (*find_allocator_usage)() = nullptr;
     std::uint64_t (*read_clock)() = nullptr;  // as in trace::TracerOptions
     std::string (*recent_log)() = nullptr;
     // Reads a small file outside the data directory, and may block.

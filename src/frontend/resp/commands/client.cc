@@ -195,6 +195,7 @@ bool is_of_type(const Session& session, std::string_view type) {
 
 std::string flags_of(Session& session) {
     std::string flags;
+    flags += session.hub().monitors().contains(session) ? "O" : "";
     flags += session.is_subscribed() ? "P" : "";
     flags += session.transaction().is_open() ? "x" : "";
     flags += session.is_blocked() ? "b" : "";

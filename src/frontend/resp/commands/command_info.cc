@@ -1,12 +1,14 @@
 // COMMAND and the HELP subcommands, which show what the rows say; and the choice of a subcommand.
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "frontend/resp/commands/family.h"
+#include "frontend/resp/commands/key_flags.h"
 #include "frontend/resp/glob.h"
 #include "frontend/resp/internal/hub.h"
 
@@ -204,9 +206,13 @@ Outcome command_docs(Call& call) {
     return Outcome::kReplied;
 }
 
-bool is_listed(Call& call, const CommandSpec& spec, const std::string& by) {
+// `listed` is the name of the command, or of one of its subcommands.
+bool is_listed(Call& call,
+               const CommandSpec& spec,
+               std::string_view listed,
+               const std::string& by) {
     if (by == "pattern") {
-        return glob_matches(lower_case(call[4]), spec.name);
+        return glob_matches(lower_case(call[4]), listed);
     }
     if (by == "aclcat") {
         return std::ranges::any_of(categories(spec), [&call](std::string_view name) {
@@ -227,10 +233,16 @@ Outcome command_list(Call& call) {
             return call.syntax_error();
         }
     }
-    std::vector<std::string_view> names;
+    std::vector<std::string> names;
     for (const CommandSpec& spec : CommandTable::all()) {
-        if (is_listed(call, spec, by)) {
-            names.push_back(spec.name);
+        const auto add = [&](std::string name) {
+            if (is_listed(call, spec, name, by)) {
+                names.push_back(std::move(name));
+            }
+        };
+        add(std::string(spec.name));
+        for (const Subcommand& subcommand : spec.subcommands) {
+            add(std::string(spec.name) + "|" + std::string(subcommand.name));
         }
     }
     call.reply().set(names.size());
@@ -240,6 +252,16 @@ Outcome command_list(Call& call) {
     return Outcome::kReplied;
 }
 
+void reply_key_flags(ReplyWriter& reply, std::string_view flags) {
+    reply.set(static_cast<std::size_t>(std::ranges::count(flags, ' ')) + 1);
+    while (!flags.empty()) {
+        const std::string_view flag = flags.substr(0, flags.find(' '));
+        reply.simple(flag);
+        flags.remove_prefix(std::min(flag.size() + 1, flags.size()));
+    }
+}
+
+template <bool WithFlags>
 Outcome command_getkeys(Call& call) {
     const CommandSpec* const spec = CommandTable::find(call[2]);
     const std::size_t size = call.size() - 2;
@@ -252,10 +274,21 @@ Outcome command_getkeys(Call& call) {
     if (!arity_suits(spec->arity, size)) {
         return call.fail("ERR Invalid number of arguments specified for command");
     }
-    const KeyPositions positions(*spec, call.arguments().subspan(2));
+    const Arguments arguments = call.arguments().subspan(2);
+    const KeyPositions positions(*spec, arguments);
+    const std::optional<KeyFlags> flags = find_key_flags(*spec, arguments);
+    if (WithFlags && !flags) {
+        return call.fail("ERR Invalid arguments specified for command");
+    }
     call.reply().array(positions.count());
     for (std::size_t i = 0; i < positions.count(); ++i) {
-        call.reply().bulk(call[2 + positions.at(i)]);
+        if (WithFlags && flags) {
+            call.reply().array(2);
+            call.reply().bulk(arguments[positions.at(i)]);
+            reply_key_flags(call.reply(), i == 0 ? flags->first : flags->others);
+        } else {
+            call.reply().bulk(arguments[positions.at(i)]);
+        }
     }
     return Outcome::kReplied;
 }
@@ -264,10 +297,11 @@ Outcome command_getkeys(Call& call) {
 constexpr auto kCommandSubcommands = std::to_array<Subcommand>({
     {"count", 2, command_count, "Counts the commands"},
     {"docs", -2, command_docs, "Returns the summaries of the named commands, or of all"},
-    {"getkeys", -4, command_getkeys, "Returns the keys among a command's arguments"},
+    {"getkeys", -4, command_getkeys<false>, "Returns the keys among a command's arguments"},
+    {"getkeysandflags", -4, command_getkeys<true>, "Returns a command's keys, and how it uses each"},
     {"info", -2, command_info,
      "Returns arity, flags and key positions of the named commands, or of all"},
-    {"list", -2, command_list, "Lists the names of the commands, optionally filtered"},
+    {"list", -2, command_list, "Lists the names of the commands and subcommands, optionally filtered"},
     kHelp,
 });
 // clang-format on

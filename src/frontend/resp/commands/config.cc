@@ -249,7 +249,7 @@ constexpr auto kConfigSubcommands = std::to_array<Subcommand>({
      Permission::kObserve},
     {"resetstat", 2, config_resetstat, "Sets this node's INFO counters to zero"},
     {"rewrite", 2, config_rewrite, "Not supported: always returns an error"},
-    {"set", -4, config_set, "Changes parameters on this node, until it stops"},
+    {"set", -4, config_set, "Changes parameters on this node, until it stops", {}, kFlagSecret},
     {kHelp.name, kHelp.arity, kHelp.handler, kHelp.summary, Permission::kObserve},
 });
 // clang-format on

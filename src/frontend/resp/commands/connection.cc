@@ -257,11 +257,11 @@ CommandRows connection_commands() {
         kAnyState | kFlagNoscript | kFlagFast | kFlagNoAuth | kFlagAllowBusy;
     // clang-format off
     return {
-        {"auth", -2, kInstant, kBeforeLogin, kNoKeys, Permission::kNone, auth_command,
+        {"auth", -2, kInstant, kBeforeLogin | kFlagSecret, kNoKeys, Permission::kNone, auth_command,
          "1.0.0", "Logs in with a password, an API key or a token"},
         {"echo", 2, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kLogin, echo_command,
          "1.0.0", "Returns its argument", {}, echo_command},
-        {"hello", -1, kInstant, kBeforeLogin, kNoKeys, Permission::kNone, hello_command,
+        {"hello", -1, kInstant, kBeforeLogin | kFlagSecret, kNoKeys, Permission::kNone, hello_command,
          "6.0.0", "Chooses RESP2 or RESP3, optionally logs in, and describes the server"},
         {"ping", -1, kInstant, kFlagFast | kFlagWhileSubscribed, kNoKeys, Permission::kLogin, ping_command,
          "1.0.0", "Returns PONG, or its argument", {}, ping_command},

@@ -56,6 +56,7 @@ CommandRows acl_commands();
 CommandRows config_commands();
 CommandRows file_commands();
 CommandRows info_commands();
+CommandRows command_log_commands();
 CommandRows introspection_commands();
 
 struct CommandFamily {
@@ -100,6 +101,7 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {config_commands, "server", ""},
     {file_commands, "server", ""},
     {info_commands, "server", ""},
+    {command_log_commands, "server", ""},
     {introspection_commands, "server", ""},
 });
 

@@ -10,6 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "frontend/resp/commands/key_flags.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/testing/resp_fixture.h"
@@ -56,6 +57,24 @@ TEST(RespRows, AgreeWithThemselves) {
         EXPECT_EQ(spec.permission == Permission::kNone,
                   spec.has(kFlagNoAuth) || spec.name == "discard")
             << "only a command with kFlagNoAuth may run before a login";
+    }
+}
+
+TEST(RespRows, WithKeysHaveKeyFlags) {
+    for (const CommandSpec& spec : CommandTable::all()) {
+        std::vector<ByteView> seconds{"key"};
+        if (!spec.subcommands.empty()) {
+            seconds.clear();
+            for (const Subcommand& subcommand :
+                 spec.subcommands.first(spec.subcommands.size() - 1)) {
+                seconds.push_back(subcommand.name);
+            }
+        }
+        for (const ByteView second : seconds) {
+            const std::vector<ByteView> request{spec.name, second};
+            EXPECT_TRUE(!spec.keys.has_any() || find_key_flags(spec, request))
+                << spec.name << " " << second << ": add it to commands/key_flags.cc";
+        }
     }
 }
 

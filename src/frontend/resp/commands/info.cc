@@ -1,8 +1,9 @@
-// INFO: what the server says about itself.
+// INFO, ROLE and MEMORY: what the server reports about itself.
 #include <algorithm>
 #include <array>
 #include <chrono>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -12,6 +13,7 @@
 #include "base/build_info.h"
 #include "base/parse.h"
 #include "frontend/resp/commands/family.h"
+#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
@@ -79,7 +81,8 @@ env::ProcessUsage usage_of(Hub& hub) {
                                                   : env::ProcessUsage();
 }
 
-void add_memory(Hub& hub, const Totals& totals, Lines& lines) {
+// Runs on the home core.
+std::uint64_t dataset_bytes(Hub& hub) {
     std::uint64_t used = 0;
     for (const replication::ShardStatistics& shard : hub.access().shard_statistics()) {
         used += shard.engine.memory_bytes;
@@ -87,6 +90,11 @@ void add_memory(Hub& hub, const Totals& totals, Lines& lines) {
     for (const kv::KeyspaceInfo& info : hub.access().keyspaces()) {
         used += hub.access().ring_usage(info.shard).memory_bytes;
     }
+    return used;
+}
+
+void add_memory(Hub& hub, const Totals& totals, Lines& lines) {
+    const std::uint64_t used = dataset_bytes(hub);
     lines.add("used_memory", used);
     lines.add("used_memory_human", format_size(used));
     lines.add("used_memory_rss", usage_of(hub).resident_bytes);
@@ -154,20 +162,36 @@ void add_stats(Hub& hub, const Totals& totals, Lines& lines) {
     lines.add("total_error_replies", statistics.errors);
 }
 
-void add_replication(Hub& hub, const Totals& /*totals*/, Lines& lines) {
-    // Every node takes writes, and clients send none to one that says "slave". The others that have
-    // replicas of `default` are listed.
-    lines.add("role", "master");
+// Every node reports itself as a master, since clients send no writes to a "slave".
+struct Replication {
+    struct Replica {
+        std::string host;
+        std::string port;
+    };
+    std::uint64_t offset = 0;     // how much of the log of the first shard is applied here
+    std::vector<Replica> others;  // the other nodes that have replicas
+};
+
+// Of the keyspace `default`. Runs on the home core.
+Replication replication_of(Hub& hub) {
     const kv::KeyspaceHandle keyspace = hub.access().default_keyspace();
-    // How much of the log of its first shard is applied here.
-    const std::uint64_t offset = keyspace->shards().front()->group().facts().applied.value();
-    const std::vector<std::string> others = hub.access().other_replicas(keyspace->info().shard);
+    Replication state;
+    state.offset = keyspace->shards().front()->group().facts().applied.value();
+    for (const std::string& address : hub.access().other_replicas(keyspace->info().shard)) {
+        const std::size_t colon = std::min(address.rfind(':'), address.size());
+        state.others.push_back({.host = address.substr(0, colon),
+                                .port = address.substr(std::min(colon + 1, address.size()))});
+    }
+    return state;
+}
+
+void add_replication(Hub& hub, const Totals& /*totals*/, Lines& lines) {
+    const auto [offset, others] = replication_of(hub);
+    lines.add("role", "master");
     lines.add("connected_slaves", others.size());
     for (std::size_t i = 0; i < others.size(); ++i) {
-        const std::size_t colon = std::min(others[i].rfind(':'), others[i].size());
         lines.add("slave" + std::to_string(i),
-                  "ip=" + others[i].substr(0, colon) +
-                      ",port=" + others[i].substr(std::min(colon + 1, others[i].size())) +
+                  "ip=" + others[i].host + ",port=" + others[i].port +
                       ",state=online,offset=" + std::to_string(offset) + ",lag=0");
     }
     lines.add("master_failover_state", "no-failover");
@@ -359,6 +383,129 @@ Outcome info_in_program(Call& call) {
     return call.verbatim(text);
 }
 
+async::Task<Status> report_role(AwaitedCall* call) {
+    const auto read = [call] {
+        return replication_of(call->hub.home());
+    };
+    const Replication state = co_await call->hub.call_at_home(read);
+    call->reply.array(3);
+    call->reply.bulk("master");
+    call->reply.integer(static_cast<std::int64_t>(state.offset));
+    call->reply.array(state.others.size());
+    for (const Replication::Replica& other : state.others) {
+        call->reply.array(3);
+        call->reply.bulk(other.host);
+        call->reply.bulk(other.port);
+        call->reply.bulk(std::to_string(state.offset));
+    }
+    co_return Status();
+}
+
+// ---- MEMORY ----
+
+// About what a key costs beside its bytes: its record's head, its places in the tables.
+constexpr std::size_t kKeyOverheadBytes = 64;
+
+Outcome reply_size(Call& call, const mvcc::Record& record) {
+    // The pages of a large collection are not read.
+    constexpr std::size_t kPagedElementBytes = 32;
+    const std::size_t paged =
+        mvcc::pages_id_of(record) != 0 ? collection::length_of(record.value) : 0;
+    return call.integer(static_cast<std::int64_t>(
+        call[2].size() + record.value.size() + kKeyOverheadBytes + (paged * kPagedElementBytes)));
+}
+
+Outcome memory_usage(Call& call) {
+    for (std::size_t at = 3; at < call.size(); at += 2) {
+        if (!equals_ignoring_case(call[at], "samples") || at + 1 >= call.size()) {
+            return call.syntax_error();
+        }
+        if (!parse_int64(call[at + 1])) {
+            return call.fail(kNotAnInteger);
+        }
+    }
+    return with_record<reply_size>(call);
+}
+
+Outcome memory_doctor(Call& call) {
+    return call.verbatim("Memory is not sampled here; see INFO memory.\n");
+}
+
+double ratio_of(std::uint64_t part, std::uint64_t whole) {
+    return whole > 0 ? static_cast<double>(part) / static_cast<double>(whole) : 0;
+}
+
+std::optional<env::AllocatorUsage> find_allocator_usage(Hub& hub) {
+    const auto find = hub.options().find_allocator_usage;
+    return find != nullptr ? find() : std::nullopt;
+}
+
+async::Task<Status> report_memory(AwaitedCall* call) {
+    constexpr double kPercent = 100;
+    const auto measure = [call] {
+        return dataset_bytes(call->hub.home());
+    };
+    const std::uint64_t dataset = co_await call->hub.call_at_home(measure);
+    const env::ProcessUsage process = usage_of(call->hub);
+    const std::optional<env::AllocatorUsage> allocator = find_allocator_usage(call->hub);
+    const std::uint64_t total = allocator ? allocator->allocated_bytes : process.resident_bytes;
+    const std::uint64_t peak = std::max(process.peak_resident_bytes, total);
+    ReplyWriter& reply = call->reply;
+    reply.map(7);
+    reply.pair("peak.allocated", static_cast<std::int64_t>(peak));
+    reply.pair("total.allocated", static_cast<std::int64_t>(total));
+    reply.pair("overhead.total", static_cast<std::int64_t>(total - std::min(total, dataset)));
+    reply.pair("dataset.bytes", static_cast<std::int64_t>(dataset));
+    reply.bulk("dataset.percentage");
+    reply.real(kPercent * ratio_of(dataset, total));
+    reply.bulk("peak.percentage");
+    reply.real(kPercent * ratio_of(total, peak));
+    reply.bulk("fragmentation");
+    reply.real(ratio_of(process.resident_bytes, total));
+    co_return Status();
+}
+
+async::Task<Status> report_allocator(AwaitedCall* call) {
+    const std::optional<env::AllocatorUsage> allocator = find_allocator_usage(call->hub);
+    if (!allocator) {
+        call->reply.verbatim("This build does not use jemalloc, so it has no such statistics.\n");
+        co_return Status();
+    }
+    std::string text = "# jemalloc, in bytes\r\n";
+    Lines lines(text);
+    lines.add("allocated", allocator->allocated_bytes);
+    lines.add("active", allocator->active_bytes);
+    lines.add("metadata", allocator->metadata_bytes);
+    lines.add("resident", allocator->resident_bytes);
+    lines.add("mapped", allocator->mapped_bytes);
+    lines.add("retained", allocator->retained_bytes);
+    call->reply.verbatim(text);
+    co_return Status();
+}
+
+// A program may run on another node, which cannot check the permission `observe`.
+template <AwaitedHandler Report>
+Outcome outside_programs(Call& call) {
+    return call.program() == nullptr
+               ? call.await(Report)
+               : call.fail(
+                     "ERR memory statistics are not available in a script, or in a transaction "
+                     "with a script or a collection; send the command on its own");
+}
+
+// clang-format off
+constexpr auto kMemorySubcommands = std::to_array<Subcommand>({
+    {"doctor", 2, memory_doctor, "Compatibility only: refers to INFO memory", Permission::kLogin},
+    {"malloc-stats", 2, outside_programs<report_allocator>, "Returns the totals of this node's memory allocator",
+     Permission::kObserve, kFlagAwaits},
+    {"purge", 2, reply_ok, "Compatibility only: does nothing", Permission::kLogin},
+    {"stats", 2, outside_programs<report_memory>, "Returns this node's memory use, and the share of data in it",
+     Permission::kObserve, kFlagAwaits},
+    {"usage", -3, memory_usage, "Estimates the bytes that a key and its value take"},
+    kHelp,
+});
+// clang-format on
+
 }  // namespace
 
 CommandRows info_commands() {
@@ -366,6 +513,10 @@ CommandRows info_commands() {
     return {
         {"info", -1, kInstant, kAnyState, kNoKeys, Permission::kObserve, info_command,
          "1.0.0", "Reports this node's state and counters", {}, info_in_program},
+        {"memory", -2, kRead, kFlagReadonly | kFlagNoTouch | kFlagAwaits, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
+         "4.0.0", "Subcommands that report memory use", kMemorySubcommands},
+        {"role", 1, kInstant, kAnyState | kFlagNoscript | kFlagFast, kNoKeys, Permission::kObserve, awaited<report_role>,
+         "2.8.12", "Returns master, and the other nodes with replicas of the keyspace default"},
     };
     // clang-format on
 }

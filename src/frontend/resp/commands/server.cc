@@ -4,9 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "base/parse.h"
+#include "base/build_info.h"
 #include "frontend/resp/commands/family.h"
-#include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
@@ -144,49 +143,8 @@ constexpr auto kLatencySubcommands = std::to_array<Subcommand>({
     kHelp,
 });
 
-constexpr auto kSlowlogSubcommands = std::to_array<Subcommand>({
-    {"get", -2, reply_empty, "Returns an empty list"},
-    {"len", 2, reply_integer<0>, "Returns 0"},
-    {"reset", 2, reply_ok, "Does nothing"},
-    kHelp,
-});
-// clang-format on
-
-// ---- MEMORY ----
-
-// About what a key costs beside its bytes: its record's head, its places in the tables.
-constexpr std::size_t kKeyOverheadBytes = 64;
-
-Outcome reply_size(Call& call, const mvcc::Record& record) {
-    // The pages of a large collection are not read.
-    constexpr std::size_t kPagedElementBytes = 32;
-    const std::size_t paged =
-        mvcc::pages_id_of(record) != 0 ? collection::length_of(record.value) : 0;
-    return call.integer(static_cast<std::int64_t>(
-        call[2].size() + record.value.size() + kKeyOverheadBytes + (paged * kPagedElementBytes)));
-}
-
-Outcome memory_usage(Call& call) {
-    for (std::size_t at = 3; at < call.size(); at += 2) {
-        if (!equals_ignoring_case(call[at], "samples") || at + 1 >= call.size()) {
-            return call.syntax_error();
-        }
-        if (!parse_int64(call[at + 1])) {
-            return call.fail(kNotAnInteger);
-        }
-    }
-    return with_record<reply_size>(call);
-}
-
-Outcome memory_doctor(Call& call) {
-    return call.verbatim("Memory is not sampled here; see INFO memory.\n");
-}
-
-// clang-format off
-constexpr auto kMemorySubcommands = std::to_array<Subcommand>({
-    {"doctor", 2, memory_doctor, "Compatibility only: refers to INFO memory", Permission::kLogin},
-    {"purge", 2, reply_ok, "Compatibility only: does nothing", Permission::kLogin},
-    {"usage", -3, memory_usage, "Estimates the bytes that a key and its value take"},
+constexpr auto kModuleSubcommands = std::to_array<Subcommand>({
+    {"list", 2, reply_empty, "Returns an empty list, since modules cannot be loaded"},
     kHelp,
 });
 // clang-format on
@@ -294,6 +252,21 @@ Outcome shutdown_command(Call& call) {
     return Outcome::kReplied;
 }
 
+// Every node accepts writes already, which is all that NO ONE asks for.
+Outcome replicaof_command(Call& call) {
+    return equals_ignoring_case(call[1], "no") && equals_ignoring_case(call[2], "one")
+               ? call.ok()
+               : call.fail(
+                     "ERR a node cannot replicate another server; use `kvstore import-redis "
+                     "--follow` to copy one, or `kvstore server --join` to join a cluster");
+}
+
+// Redis 7.2 also draws nothing, whatever the arguments are.
+Outcome lolwut_command(Call& call) {
+    return call.verbatim("kvstore " + std::string(build_info().version) +
+                         ", compatible with Redis ver. " + std::string(kRedisVersion) + "\n");
+}
+
 // The row stays, because COMMAND LIST of released versions names it.
 Outcome swapdb_command(Call& call) {
     return call.fail("ERR SWAPDB is not supported: each database is a separate keyspace");
@@ -320,14 +293,18 @@ CommandRows server_commands() {
          "1.0.0", "Returns the Unix time of this node's last save"},
         {"latency", -2, kInstant, kAnyState | kAdministers, kNoKeys, Permission::kObserve, run_subcommand,
          "2.8.13", "Compatibility only: no latency events are recorded", kLatencySubcommands},
-        {"memory", -2, kRead, kFlagReadonly | kFlagNoTouch, kKeyAfterSubcommand, Permission::kKeys, run_subcommand,
-         "4.0.0", "Subcommands that report memory use", kMemorySubcommands},
+        {"lolwut", -1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kObserve, lolwut_command,
+         "5.0.0", "Returns the version as text, without a drawing"},
+        {"module", -2, kInstant, kAdministers, kNoKeys, Permission::kObserve, run_subcommand,
+         "4.0.0", "Compatibility only: there are no modules", kModuleSubcommands},
+        {"replicaof", 3, kInstant, kAdministers | kFlagStale, kNoKeys, Permission::kOperate, replicaof_command,
+         "5.0.0", "Accepts only NO ONE, since every node already accepts writes"},
         {"save", 1, kInstant, kAdministers | kFlagNoMulti, kNoKeys, Permission::kOperate, awaited<save>,
          "1.0.0", "Flushes this node's data to its storage files, so that the log can shrink"},
         {"shutdown", -1, kInstant, kAnyState | kAdministers | kFlagNoMulti | kFlagAllowBusy, kNoKeys, Permission::kOperate, shutdown_command,
          "1.0.0", "Stops this node gracefully; SAVE and NOSAVE make no difference"},
-        {"slowlog", -2, kInstant, kAnyState | kFlagAdmin, kNoKeys, Permission::kObserve, run_subcommand,
-         "2.2.12", "Compatibility only: the slow log is always empty", kSlowlogSubcommands},
+        {"slaveof", 3, kInstant, kAdministers | kFlagStale, kNoKeys, Permission::kOperate, replicaof_command,
+         "1.0.0", "Alias of REPLICAOF"},
         {"swapdb", 3, kInstant, kFlagWrite | kFlagFast, kNoKeys, Permission::kLogin, swapdb_command,
          "4.0.0", "Not supported: always returns an error"},
         {"time", 1, kInstant, kAnyState | kFlagFast, kNoKeys, Permission::kLogin, time_command,

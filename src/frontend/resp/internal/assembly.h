@@ -6,12 +6,14 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "async/sync.h"
 #include "env/connection_moves.h"
 #include "env/env.h"
 #include "frontend/resp/internal/access_times.h"
+#include "frontend/resp/internal/command_log/monitors.h"
 #include "frontend/resp/internal/cursors.h"
 
 namespace kvstore::resp {
@@ -23,6 +25,7 @@ struct Assembly {
     Assembly(env::Env& home, std::uint64_t turn_ms, std::uint64_t now_ms)
         : hubs(home.cores.count()),
           accesses(turn_ms, home.cores.count()),
+          monitors(std::make_shared<Monitors>(home.cores)),
           last_save_ms(now_ms),
           turn(home.scheduler, 1) {}
 
@@ -30,8 +33,10 @@ struct Assembly {
     // By core. Each core enters its own; the home core has posted that before it accepts a client.
     std::vector<Hub*> hubs;
     AccessTimes accesses;
+    const std::shared_ptr<Monitors> monitors;
     alignas(64) env::ConnectionCount connections;
     std::atomic<std::uint64_t> last_session_id = 0;
+    std::atomic<std::uint64_t> next_slow_command_id = 0;
     std::atomic<std::uint64_t> last_save_ms;  // by the date
 
     // ---- for the home core ----

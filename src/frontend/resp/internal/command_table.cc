@@ -125,6 +125,11 @@ const Subcommand* find_subcommand(const CommandSpec& spec, Arguments arguments) 
     return nullptr;
 }
 
+bool subcommand_has(const CommandSpec& spec, Arguments arguments, CommandFlags any) {
+    const Subcommand* const subcommand = find_subcommand(spec, arguments);
+    return subcommand != nullptr && (subcommand->flags & any) != 0;
+}
+
 std::string subcommand_error(const CommandSpec& spec, Arguments arguments) {
     constexpr std::size_t kQuotedBytesMax = 128;
     if (spec.subcommands.empty() || arguments.size() < 2) {
@@ -142,9 +147,7 @@ std::string subcommand_error(const CommandSpec& spec, Arguments arguments) {
 }
 
 bool may_add_data(const CommandSpec& spec, Arguments arguments) {
-    const Subcommand* const subcommand = find_subcommand(spec, arguments);
-    return spec.has(kFlagDenyOom) ||
-           (subcommand != nullptr && (subcommand->flags & kFlagDenyOom) != 0);
+    return spec.has(kFlagDenyOom) || subcommand_has(spec, arguments, kFlagDenyOom);
 }
 
 KeyPositions::KeyPositions(const CommandSpec& spec, Arguments arguments) {

@@ -27,6 +27,8 @@ public:
 
 // Null if the request names none of the command's subcommands.
 [[nodiscard]] const Subcommand* find_subcommand(const CommandSpec& spec, Arguments arguments);
+// Whether the request names a subcommand that has any of these flags.
+[[nodiscard]] bool subcommand_has(const CommandSpec& spec, Arguments arguments, CommandFlags any);
 // Returns: the error for an unknown subcommand or its wrong arity; otherwise an empty string.
 [[nodiscard]] std::string subcommand_error(const CommandSpec& spec, Arguments arguments);
 

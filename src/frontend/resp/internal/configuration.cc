@@ -34,7 +34,7 @@ constexpr std::string_view kFixedHere = "it cannot be changed here";
 constexpr std::string_view kValueLimit =
     "the limit is set at server startup, with --limits-value-bytes-max";
 constexpr std::string_view kLatencies =
-    "single commands are not timed here; see the latency metrics of the server";
+    "latency events are not recorded here; use SLOWLOG or the latency metrics of the server";
 constexpr std::string_view kEviction =
     "only a cache evicts keys; make this database one with `kvstore keyspace change KEYSPACE "
     "--max-memory SIZE --eviction POLICY`";
@@ -110,8 +110,8 @@ constexpr auto kParameters = std::to_array<Parameter>({
     {"set-max-listpack-value", "64", Kind::kMemory},
     {"slave-read-only", "yes", Kind::kFlag, kReplicas},
     {"slave-serve-stale-data", "yes", Kind::kFlag, kReplicas},
-    {"slowlog-log-slower-than", "-1", Kind::kNumber, kLatencies},
-    {"slowlog-max-len", "128", Kind::kNumber},
+    {kSlowLogThresholdParameter, "-1", Kind::kNumber},
+    {kSlowLogLengthParameter, "128", Kind::kNumber},
     {"stop-writes-on-bgsave-error", "yes", Kind::kFlag, kDiskErrors},
     {"stream-node-max-bytes", "4096", Kind::kMemory},
     {"stream-node-max-entries", "100", Kind::kNumber},
@@ -221,7 +221,7 @@ std::string out_of_range(std::string_view name, std::string_view value) {
     if (name == "timeout" && (number < 0 || number > INT32_MAX)) {
         return "argument must be between 0 and 2147483647 inclusive";
     }
-    if (name == kTrackingKeysParameter && number < 0) {
+    if ((name == kTrackingKeysParameter || name == kSlowLogLengthParameter) && number < 0) {
         return "argument must be between 0 and 9223372036854775807 inclusive";
     }
     if (name == "loglevel" &&

@@ -19,6 +19,8 @@ namespace kvstore::resp {
 
 inline constexpr std::string_view kKeyspaceEventsParameter = "notify-keyspace-events";
 inline constexpr std::string_view kTrackingKeysParameter = "tracking-table-max-keys";
+inline constexpr std::string_view kSlowLogThresholdParameter = "slowlog-log-slower-than";
+inline constexpr std::string_view kSlowLogLengthParameter = "slowlog-max-len";
 
 // "100mb": k, m, g are powers of 1000, kb, mb, gb of 1024.
 [[nodiscard]] std::optional<std::uint64_t> parse_memory(std::string_view text);

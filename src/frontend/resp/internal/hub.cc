@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/programs/program_run.h"
 
@@ -77,6 +78,7 @@ Hub::Hub(access::Access& access,
           registry.add_gauge("kvstore_resp_connections_open", "Open Redis client connections.")) {
     assembly_->hubs[env().cores.self().value()] = this;
     access_.set_program_runner(this);
+    slow_log_.limit_count(configuration_.number(kSlowLogLengthParameter));
     KVSTORE_ASSERT(options_.all_nodes != nullptr);
     if (home == nullptr) {
         serve_broadcasts(*this);
@@ -126,6 +128,7 @@ std::unique_ptr<Session> Hub::add_session(env::Connection& connection, std::uint
 }
 
 void Hub::remove(Session& session) {
+    monitors().remove(session);
     if (session.previous != nullptr) {
         session.previous->next = session.next;
     } else {
@@ -233,9 +236,8 @@ void Hub::release(Slot& slot) {
         meter_.record_since(*slot.began);
         slot.began.reset();
     }
-    if (slot.trace.is_set()) [[unlikely]] {
-        slot.trace = {};
-        slot.span.end();
+    if (slot.is_observed) [[unlikely]] {
+        end_observation(slot);
     }
     if (free_slot_count_ >= kFreeSlotsMax || slot.reply.capacity() > kKeptReplyBytesMax ||
         slot.arguments.byte_count() > kKeptReplyBytesMax) {
@@ -255,6 +257,18 @@ void Hub::release(Slot& slot) {
     }
     if (is_stopping_) {
         note_idle();
+    }
+}
+
+[[gnu::noinline]] void Hub::end_observation(Slot& slot) {
+    slot.is_observed = false;
+    if (slot.trace.is_set()) {
+        slot.trace = {};
+        slot.span.end();
+    }
+    if (slot.timed != nullptr) {
+        slow_log_.end(std::move(*slot.timed));
+        slot.timed.reset();
     }
 }
 
@@ -527,6 +541,13 @@ void Hub::note_http_request(const env::Address& peer) {
                 {{"peer", peer.to_string()}});
 }
 
+void Hub::note_observers() {
+    const bool is_observed = slow_log_.is_on() || monitors().has_any();
+    if (std::exchange(is_observed_, is_observed) != is_observed) {
+        for_each_session([](Session& session) { session.note_mode(); });
+    }
+}
+
 // ---- settings ----
 
 void Hub::configure(std::string_view name, std::string_view value) {
@@ -539,6 +560,11 @@ void Hub::configure(std::string_view name, std::string_view value) {
         notifications_.use_classes(EventClasses::parse(value).value_or(EventClasses()));
     } else if (name == kTrackingKeysParameter) {
         tracking_.limit_keys(configuration_.number(name));
+    } else if (name == kSlowLogThresholdParameter) {
+        slow_log_.use_threshold(parse_int64(value).value_or(-1));
+        note_observers();
+    } else if (name == kSlowLogLengthParameter) {
+        slow_log_.limit_count(configuration_.number(name));
     } else if (name == "timeout") {
         idle_timer_.cancel();
         end_idle_sessions();
@@ -554,7 +580,7 @@ void Hub::end_idle_sessions() {
     }
     for_each_session([&](Session& session) {
         const bool is_idle = !session.has_slots() && session.connection().input().empty() &&
-                             !session.is_subscribed();
+                             !session.is_subscribed() && !monitors().contains(session);
         if (is_idle && session.client().last_used_ms + timeout_ms < turn_ms()) {
             session.close_now();
         }

@@ -24,6 +24,7 @@
 #include "frontend/resp/command.h"
 #include "frontend/resp/internal/assembly.h"
 #include "frontend/resp/internal/blocking/wait_queues.h"
+#include "frontend/resp/internal/command_log/slow_log.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/configuration.h"
 #include "frontend/resp/internal/messages/broadcast.h"
@@ -234,6 +235,14 @@ public:
     // A browser was made to speak to this port: told in the log, now and then.
     void note_http_request(const env::Address& peer);
 
+    // ---- MONITOR and SLOWLOG (command_log/) ----
+
+    [[nodiscard]] Monitors& monitors() { return *assembly_->monitors; }
+    [[nodiscard]] SlowLog& slow_log() { return slow_log_; }
+    // Whether either needs to see this core's commands, as of the last note_observers().
+    [[nodiscard]] const bool& is_observed() const { return is_observed_; }
+    void note_observers();
+
     // ---- settings and statistics ----
 
     [[nodiscard]] AccessTimes& accesses() { return assembly_->accesses; }
@@ -274,6 +283,7 @@ private:
     void run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) override;
     [[nodiscard]] ByteView likely_key(ByteView program) const override;
     async::Gate& gate() override { return programs_; }
+    void end_observation(Slot& slot);
     void resume_sessions();
     void end_overdue_requests();
     void end_idle_sessions();
@@ -295,6 +305,8 @@ private:
     async::Gate programs_{access_.env().scheduler};
     Functions functions_{*this, programs_};
     const std::shared_ptr<Assembly> assembly_;
+    SlowLog slow_log_{env().clock, assembly_->next_slow_command_id};
+    bool is_observed_ = false;
     bool is_stopping_ = false;
     bool are_timers_over_ = false;  // another core may still ask for a pause or a timeout
     async::Event idle_;             // no session and no slot is left

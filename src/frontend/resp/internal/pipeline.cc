@@ -88,7 +88,8 @@ void Pipeline::push_reply(ByteView reply) {
 }
 
 bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
-    if (spec.has(kFlagBlocks) && !empty()) {
+    if (spec.has(kFlagBlocks | kFlagAwaits) && !empty() &&
+        (spec.has(kFlagBlocks) || subcommand_has(spec, arguments, kFlagAwaits))) {
         return false;
     }
     if (programs_ > 0 && spec.kind != CommandKind::kInstant && !spec.has(kFlagEndsMulti)) {
@@ -134,6 +135,7 @@ Slot& Pipeline::push_slot(const CommandSpec& spec, Slot::State state) {
     slot.answer.number = 0;
     if (session_.reads().trace.is_set()) [[unlikely]] {
         slot.trace = session_.reads().trace;
+        slot.is_observed = true;
     }
     if (last_ == nullptr) {
         first_ = &slot;

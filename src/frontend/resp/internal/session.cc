@@ -8,6 +8,7 @@
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/blocking/waiter.h"
+#include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/tracking/tracker.h"
@@ -78,7 +79,9 @@ Session::Session(Hub& hub, env::Connection& connection, std::uint64_t id)
       flow_(
           hub.env().clock, connection, hub.budget().bytes_max(), [this] { on_input(connection_); }),
       pause_(hub.pause()),
-      is_guarded_(hub.access().is_guarded()) {
+      is_guarded_(hub.access().is_guarded()),
+      is_observed_(hub.is_observed()) {
+    note_mode();
     reads_.session = std::make_shared<kv::SessionToken>();
     client_.connected_ms = hub.turn_ms();
     client_.last_used_ms = hub.turn_ms();
@@ -214,6 +217,7 @@ void Session::use_consistency(kv::Consistency level, Duration max_staleness) {
 void Session::reset() {
     transaction_.close();
     hub_.notifications().unsubscribe_all(*this);
+    hub_.monitors().remove(*this);
     client_.is_no_touch = false;
     stop_tracking();
     use_request({});
@@ -631,7 +635,7 @@ bool Session::dispatch_in_mode(const CommandSpec* spec, Arguments arguments) {
                arity_suits(spec->arity, arguments.size()) && !spec->has(kFlagWhileSubscribed)) {
         reject(spec, refusal_to_subscriber(*spec, arguments));
     } else if ((tracker_ != nullptr && !tracker_->before_command(spec, arguments)) ||
-               !dispatch(spec, arguments)) {
+               !(is_observed_ ? dispatch_observed(spec, arguments) : dispatch(spec, arguments))) {
         return false;
     }
     if (tracker_ != nullptr) {
@@ -641,6 +645,15 @@ bool Session::dispatch_in_mode(const CommandSpec* spec, Arguments arguments) {
         use_request({});
     }
     return true;
+}
+
+[[gnu::noinline]] bool Session::dispatch_observed(const CommandSpec* spec, Arguments arguments) {
+    Observation observation(*this, spec, arguments);
+    const bool has_started = dispatch(spec, arguments);
+    if (has_started) {
+        observation.on_started();
+    }
+    return has_started;
 }
 
 void Session::use_request(txn::RequestId request) {
@@ -686,6 +699,7 @@ bool Session::dispatch_traced(const CommandSpec* spec, Arguments arguments) {
     }
     if (Slot* const last = pipeline_.last(); last != nullptr && last != before) {
         last->trace = span.context();
+        last->is_observed = true;
         last->span = std::move(span);
     }
     return true;
@@ -737,8 +751,9 @@ void Session::close_as_too_large() {
 
 std::optional<MovingSession> Session::try_release() {
     const bool is_idle = !has_slots() && !is_processing_ && !is_closing_ && !has_input_ended_ &&
-                         !has_mode_ && !next_trace_ && !transaction_.is_open() &&
-                         transaction_.watched().empty() && redirect_target_ == nullptr;
+                         !has_own_mode() && !next_trace_ && !transaction_.is_open() &&
+                         !hub_.monitors().contains(*this) && transaction_.watched().empty() &&
+                         redirect_target_ == nullptr;
     std::unique_ptr<env::DetachedConnection> stream = is_idle ? connection_.detach() : nullptr;
     if (stream == nullptr) {
         return std::nullopt;

@@ -109,11 +109,8 @@ public:
     [[nodiscard]] bool takes_only_messages() const {
         return is_subscribed() && client_.protocol == Protocol::kResp2;
     }
-    // To be called when the subscriptions or `is_no_touch` have changed.
-    void note_mode() {
-        has_mode_ =
-            request_.is_set() || is_subscribed() || tracker_ != nullptr || client_.is_no_touch;
-    }
+    // To be called when the subscriptions, `is_no_touch` or Hub::is_observed() have changed.
+    void note_mode() { has_mode_ = has_own_mode() || is_observed_; }
     // Makes it like a new connection, except for its id.
     void reset();
 
@@ -175,6 +172,9 @@ public:
     bool is_resume_due = false;
 
 private:
+    [[nodiscard]] bool has_own_mode() const {
+        return request_.is_set() || is_subscribed() || tracker_ != nullptr || client_.is_no_touch;
+    }
     void process();
     std::size_t run_batch(Requests batch, std::size_t& taken);
     [[nodiscard]] bool may_use_runs() const;
@@ -194,6 +194,7 @@ private:
     // A request passes these in this order. A plain one starts at dispatch().
     bool dispatch_traced(const CommandSpec* spec, Arguments arguments);
     bool dispatch_in_mode(const CommandSpec* spec, Arguments arguments);
+    bool dispatch_observed(const CommandSpec* spec, Arguments arguments);
     bool dispatch(const CommandSpec* spec, Arguments arguments);
     bool run(const CommandSpec& spec, Arguments arguments);
     bool run_first(const CommandSpec& spec, Arguments arguments);
@@ -238,9 +239,10 @@ private:
     bool is_closing_ = false;  // nothing more is parsed
     bool has_input_ended_ = false;
     bool has_moved_ = false;
-    bool has_mode_ = false;   // see note_mode(): one test for plain commands
-    const Pause& pause_;      // of the core
-    const bool& is_guarded_;  // of the core
+    bool has_mode_ = false;    // see note_mode(): one test for plain commands
+    const Pause& pause_;       // of the core
+    const bool& is_guarded_;   // of the core
+    const bool& is_observed_;  // of the core
 };
 
 // A session on its way to another core. It holds nothing of the core that it has left.

@@ -20,6 +20,7 @@ class Hub;
 class Session;
 class SlotProgram;
 class Transaction;
+struct SlowCommand;
 
 // A command that was not answered yet, or was answered before its turn. One slot also stands for
 // a whole run of writes, whose outcomes arrive in order.
@@ -72,6 +73,7 @@ public:
     bool is_silent = false;          // CLIENT REPLY: the reply is dropped
     bool is_uncertain_read = false;  // counted by the pipeline
     bool is_read_in_turn = false;    // counted by the pipeline
+    bool is_observed = false;        // `trace` or `timed` is set
     // Both are counted by the pipeline.
     std::size_t held_bytes = 0;      // arguments, transaction and reply
     std::size_t expected_bytes = 0;  // a write's proposal, or the likely size of a read
@@ -85,6 +87,7 @@ public:
     std::unique_ptr<Transaction> transaction;
     std::optional<MonotonicTime> began;  // set in the last of the commands that came together
     trace::Span span;                    // open only while `trace` is set
+    std::unique_ptr<SlowCommand> timed;  // for the slow log
 
 private:
     void use_step(const RunStep& step);
