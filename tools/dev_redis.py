@@ -20,8 +20,6 @@ WITH_SUITES = ("redis==8.2.1", "rq==3.1.0")
 WANTED: tuple[str, ...] = ("django==5.2.20", "django-redis==7.0.0", "celery==5.7.0", "kombu==5.7.0", *WITH_SUITES)
 WANTED += ("packaging==26.3",)  # kombu imports it without requiring it
 SUITE_TOOLS = ("pytest==9.2.0", "pytest-asyncio==1.5.0", "pytest-timeout==2.4.0", "psutil==7.2.2")
-# With redis-py 8.2.1, RQ's workers often take 60 s to stop, also on Redis, and its tests then fail.
-REDIS_PY_FOR_RQ = "redis==6.4.0"
 COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 
 
@@ -86,7 +84,6 @@ def install_suites() -> None:
     """The tests are only in the source packages."""
     folder = python_packages("redis-client-suites", (*WITH_SUITES, *SUITE_TOOLS))
     run([folder / "bin/pip", "download", "--quiet", "--no-deps", "--no-binary", "redis,rq", "-d", folder, *WITH_SUITES])
-    run([folder / "bin/pip", "install", "--quiet", "--upgrade", "--target", folder / "rq-needs", REDIS_PY_FOR_RQ])
     for wanted in WITH_SUITES:
         name, version = wanted.split("==")
         (folder / name).mkdir(exist_ok=True)
