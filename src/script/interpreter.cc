@@ -178,6 +178,9 @@ Status load_error(const std::string& context, End end, std::string message, bool
                 context + (is_library ? "FUNCTION LOAD timeout"
                                       : "it takes too long; simplify the script")};
     }
+    if (end == End::kCollidingKeys) {
+        message = "too many of its constants or table keys have the same hash";
+    }
     std::ranges::replace_if(message, [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
     return {Code::kInvalidArgument,
             context + (end == End::kOutOfMemory ? "not enough memory" : message)};
@@ -308,7 +311,7 @@ private:
     };
     struct HashSha {
         using is_transparent = void;
-        std::size_t operator()(std::string_view sha) const { return hash64(sha); }
+        std::size_t operator()(std::string_view sha) const { return hash64(sha.substr(0, 16)); }
     };
     using Scripts = std::unordered_map<std::string, Script, HashSha, std::equal_to<>>;
 

@@ -98,6 +98,7 @@ enum class End : std::uint8_t {
     kStopped,  // by the host
     kOutOfMemory,
     kReplyTooLarge,
+    kCollidingKeys,  // one operation on a table would take seconds
 };
 
 // Runs on  One thread, one script at a time, with 1 MiB of free stack. While it loads or runs,

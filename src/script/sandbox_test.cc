@@ -1,6 +1,7 @@
 #include <array>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -13,6 +14,7 @@ namespace {
 
 using testing::Evaluator;
 using ::testing::HasSubstr;
+using testing::kCollidingText;
 using testing::kOutOfMemoryText;
 using testing::kStoppedText;
 
@@ -85,6 +87,7 @@ TEST(Stops, ReachEveryLibraryFunctionThatCanRunLong) {
              "for i = 1, 100 do ('a'):rep(60000) end",
              "for i = 1, 1000 do collectgarbage() end",
              "loadstring('local a return a' .. (' and a'):rep(50000))",
+             "local t = {('a'):rep(7000):byte(1, -1)} for i = 1, 100 do table.maxn(t) end",
              "struct.size((' '):rep(100000))",
              "cmsgpack.unpack('\\221\\0\\16\\0\\0' .. ('\\192'):rep(2^20))",
              "cjson.decode('[' .. ('{},'):rep(100000) .. '1]')",
@@ -102,6 +105,111 @@ TEST(Stops, AreAskedForMoreOftenWhenOneInstructionCanTakeLong) {
     Evaluator evaluator;
     evaluator.eval("local s = ('a'):rep(2^22) for i = 1, 10000 do end");
     EXPECT_GT(evaluator.host.reports, 100);
+}
+
+// Lua hashes a number by the sum of its two 32-bit halves, modulo the table's size minus one.
+// number(i, sum) has that sum.
+const std::string kNumberWithSum =
+    "local function number(i, sum) return (struct.unpack('<d', "
+    "struct.pack('<I4I4', (sum - 2^30 - i) % 2^32, 2^30 + i))) end ";
+
+// Strings whose hashes in Lua end in 14 zero bits. Lua hashes the first byte last.
+std::vector<std::string> colliding_strings(std::size_t count) {
+    std::vector<std::string> strings;
+    for (std::uint32_t seed = 0; strings.size() < count; ++seed) {
+        std::array<char, 7> text{};
+        std::uint32_t hash = text.size();
+        for (std::uint32_t i = text.size() - 1, rest = seed; i > 0; --i, rest /= 16) {
+            text[i] = static_cast<char>('a' + rest % 16);
+            hash ^= (hash << 5U) + (hash >> 2U) + static_cast<std::uint32_t>(text[i]);
+        }
+        if (const std::uint32_t first = (hash - (hash << 5U) - (hash >> 2U)) % (1U << 14U);
+            first > '\\' && first <= 0xff) {
+            text[0] = static_cast<char>(first);
+            strings.emplace_back(text.data(), text.size());
+        }
+    }
+    return strings;
+}
+
+TEST(CollidingKeys, StopAScriptBeforeARehashOfQuadraticTime) {
+    // They collide only after the table has grown.
+    const std::string fill =
+        kNumberWithSum + "local t = {} for i = 1, 16385 do t[number(i, i * 32767)] = 1 end ";
+    Evaluator evaluator;
+    EXPECT_EQ(evaluator.eval(fill), kCollidingText);
+    EXPECT_EQ(evaluator.eval("pcall(function() " + fill + " end) return 1"), kCollidingText);
+    EXPECT_EQ(evaluator.eval(kNumberWithSum + R"(
+        local constants = {}
+        for i = 1, 16400 do constants[i] = ('%.17g'):format(number(i, i * 32767)) end
+        loadstring('return {' .. table.concat(constants, ',') .. '}'))"),
+              kCollidingText);
+    EXPECT_EQ(evaluator.eval("return 1"), kTrueReply);
+}
+
+TEST(CollidingKeys, StopTheJsonDecoder) {
+    std::string json = "{";
+    for (const std::string& key : colliding_strings(8200)) {
+        json += '"' + key + "\":1,";
+    }
+    json.back() = '}';
+    Evaluator evaluator;
+    EXPECT_EQ(evaluator.eval("cjson.decode(ARGV[1])", {json}), kCollidingText);
+}
+
+TEST(CollidingKeys, MakeReportsMoreFrequent) {
+    const std::string script = kNumberWithSum +
+                               "local t = {} for i = 1, 2000 do t[number(i, i * ARGV[1])] = 1 end "
+                               "for i = 1, 1e6 do end";
+    Evaluator evaluator;
+    evaluator.eval(script, {"1"});
+    const std::uint64_t usual = evaluator.host.reports;
+
+    evaluator.eval(script, {"2047"});
+
+    EXPECT_GT(evaluator.host.reports, 5 * usual);
+}
+
+TEST(CollidingKeys, AreNotSuspectedInOrdinaryTables) {
+    Evaluator evaluator(64U << 20U);
+    for (const std::string key :
+         {"i", "-i", "i / 8", "1.7e12 + i * 6e4", "{}", "'job:' .. i", "('long:'):rep(40) .. i"}) {
+        EXPECT_EQ(
+            evaluator.eval("local t = {} for i = 33000, 1, -1 do t[" + key + "] = 1 end return 1"),
+            kTrueReply)
+            << key;
+    }
+}
+
+// The decoder finds these strings, and so allocates nothing.
+TEST(Stops, ReachSearchesAmongCollidingStrings) {
+    const std::vector<std::string> strings = colliding_strings(300);
+    std::vector<ByteView> arguments(strings.begin(), strings.end());
+    std::string json = "{";
+    for (int i = 0; i < 5000; ++i) {
+        json += '"' + strings[static_cast<std::size_t>(i) % strings.size()] + "\":1,";
+    }
+    json.back() = '}';
+    arguments.push_back(json);
+    Evaluator evaluator;
+    evaluator.host.steps_max = 200'000;
+
+    EXPECT_EQ(evaluator.eval("cjson.decode(ARGV[#ARGV])", arguments), kStoppedText);
+    EXPECT_LT(evaluator.host.steps, 202'000);
+}
+
+// The collector reads the mode of each weak table in one step, which cannot be interrupted.
+TEST(WeakTables, NeedAShortModeInASmallMetatable) {
+    const ByteView script = R"(
+        local metatable = {__mode = ('v'):rep(ARGV[1])}
+        for i = 1, ARGV[2] do metatable[-i] = 1 end
+        local t = setmetatable({{}}, metatable)
+        collectgarbage()
+        return #t)";
+    Evaluator evaluator;
+    EXPECT_EQ(evaluator.eval(script, {"32", "31"}), ":0\r\n");
+    EXPECT_EQ(evaluator.eval(script, {"33", "0"}), ":1\r\n");
+    EXPECT_EQ(evaluator.eval(script, {"1", "32"}), ":1\r\n");
 }
 
 // Uses every library, so that a stop or a refused allocation meets each of them.
@@ -157,7 +265,6 @@ TEST(Memory, CanRunOutWhileArgumentsMoveToACoroutine) {
 }
 
 TEST(Memory, IsBoundedInEveryLibrary) {
-    const std::string weak = "local t = setmetatable({[2^30] = 1, x = {}}, {__mode = 'v'}) ";
     const std::string repeated = "local s, t = ('a'):rep(1e5), {} for i = 1, 100 do t[i] = s end ";
     Evaluator evaluator(1U << 20U);
     for (const std::string& script : std::initializer_list<std::string>{
@@ -169,7 +276,6 @@ TEST(Memory, IsBoundedInEveryLibrary) {
              "cjson.encode(('\\0'):rep(2e5))",
              "cjson.encode_sparse_array(false, 0) cjson.encode({[2^30] = 1})",
              "cjson.encode_sparse_array(false, 2, 2^30) cjson.encode({[2^30] = 1})",
-             weak + "cjson.encode_sparse_array(false, 0) cjson.encode(t)",
              repeated + "table.concat(t)",
              repeated + "cjson.encode(t)",
              repeated + "cmsgpack.pack(t)",
@@ -354,13 +460,6 @@ TEST(KnownFlaws, DoNotReachTheLexerWithHugeDelimiters) {
     EXPECT_THAT(evaluator.eval("local s = ('='):rep(1e5) "
                                "return select(2, load(function() return s end))"),
                 HasSubstr("is longer than"));
-}
-
-// CVE-2022-24834: the sizes overflow whatever the memory limit is.
-TEST(KnownFlaws, DoNotOverflowTheSizesOfCjson) {
-    Evaluator evaluator(SIZE_MAX);
-    EXPECT_EQ(evaluator.eval("cjson.encode_sparse_array(false, 0) cjson.encode({[2^29] = 1})"),
-              kOutOfMemoryText);
 }
 
 // CVE-2024-31449.

@@ -84,6 +84,18 @@ class BadScripts(ScriptCase):
         script = "for i = 1, 5000 do redis.call('lcs', 'x', 'y', 'len') end"
         self.assertRaisesRegex(RedisError, "script_timeout", redis, "EVAL", script, 0)
 
+    def test_a_pipeline_of_scripts_with_few_costly_steps_lets_other_clients_run(self):
+        node = self.started("--cores", "1")
+        busy, other = self.client(node), self.client(node)
+        # About 30 ms in 500 steps, which are too few for a report. All of them together take a minute.
+        script = b"local s = '" + bytes(16_000) + b"' for i = 1, 200 do local _ = s < s end"
+        busy.send_raw(encode_command("EVALSHA", busy("SCRIPT", "LOAD", script), 0) * 2000)
+        self.eventually(lambda: b"cmdstat_evalsha" in other("INFO", "commandstats"))
+
+        self.assertEqual(other("PING"), "PONG")
+
+        self.assertLess(len(busy.socket.recv(1 << 20)), 400 * len(b"$-1\r\n"))
+
     def test_scripts_that_run_together_share_the_memory_limit(self):
         node = self.started("--cores", "1", "--resp-script-bytes-max", "16MiB", "--resp-script-timeout", "10m")
         self.cli(node, "keyspace", "create", "redis/1", "--split-at", "n")

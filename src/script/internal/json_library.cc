@@ -1,13 +1,13 @@
-// The library `cjson`, around Debian's.
+// The library `cjson`: our own encoder, which counts its steps, and Debian's decoder.
 //
-// That library counts no steps, takes its buffers from malloc(), sizes them with `int`
-// (CVE-2022-24834), and leaks one if an allocation of Lua fails. So each call is measured first,
-// and then runs with stops deferred.
+// That decoder takes its buffer from malloc(), sizes it with `int` (CVE-2022-24834), and leaks it
+// if an allocation of Lua fails. So its input is limited, and it runs with stops deferred.
 //
 // Scripts never reach the library's own tables. An interpreter has one instance of it, and the
 // settings of the script's table are applied to that before each call.
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <cstring>
@@ -24,7 +24,7 @@ namespace kvstore::script {
 namespace {
 
 constexpr std::size_t kJsonBytesMax = 512U << 20U;
-// Bounds the library's recursion, whatever depth a script allows.
+// Bounds the recursion, whatever depth a script allows.
 constexpr int kJsonNestingMax = 2000;
 
 // A switch is 0 (off) or 1 (on).
@@ -35,11 +35,9 @@ struct JsonSettings {
     int encode_depth = 1000;
     int decode_depth = 1000;
     int precision = 14;
-    int keep_buffer = 1;     // has no effect on results, and is never applied
+    int keep_buffer = 1;     // has no effect on results
     int encode_invalid = 0;  // 2: as null
     int decode_invalid = 1;
-
-    bool operator==(const JsonSettings&) const = default;
 };
 
 // The upvalues of each function that a script sees.
@@ -123,121 +121,171 @@ int json_switch_setting(lua_State* lua) {
     return 1;
 }
 
-void set_real_number(lua_State* lua, const char* function, int value) {
-    lua_getfield(lua, kRealLibrary, function);
-    lua_pushinteger(lua, value);
-    lua_call(lua, 1, 0);
-}
-
-void set_real_switch(lua_State* lua, const char* function, int value) {
-    lua_getfield(lua, kRealLibrary, function);
-    push_string(lua, switch_name(value));
-    lua_call(lua, 1, 0);
-}
-
-void apply_settings(lua_State* lua) {
+void apply_decoder_settings(lua_State* lua) {
     const JsonSettings& wanted = own_settings(lua);
     JsonSettings& applied =
         static_cast<SettingsOfRun*>(lua_touserdata(lua, kAppliedSettings))->settings;
-    if (applied == wanted) {
+    if (applied.decode_depth == wanted.decode_depth &&
+        applied.decode_invalid == wanted.decode_invalid) {
         return;
     }
     // No script can set this value, so a half-done change is repeated.
-    applied.precision = 0;
-    lua_getfield(lua, kRealLibrary, "encode_sparse_array");
-    lua_pushboolean(lua, wanted.sparse_convert);
-    lua_pushinteger(lua, wanted.sparse_ratio);
-    lua_pushinteger(lua, wanted.sparse_safe);
-    lua_call(lua, 3, 0);
-    set_real_number(lua, "encode_max_depth", std::min(wanted.encode_depth, kJsonNestingMax));
-    set_real_number(lua, "decode_max_depth", std::min(wanted.decode_depth, kJsonNestingMax));
-    set_real_number(lua, "encode_number_precision", wanted.precision);
-    set_real_switch(lua, "encode_invalid_numbers", wanted.encode_invalid);
-    set_real_switch(lua, "decode_invalid_numbers", wanted.decode_invalid);
+    applied.decode_depth = 0;
+    lua_getfield(lua, kRealLibrary, "decode_max_depth");
+    lua_pushinteger(lua, std::min(wanted.decode_depth, kJsonNestingMax));
+    lua_call(lua, 1, 0);
+    lua_getfield(lua, kRealLibrary, "decode_invalid_numbers");
+    lua_pushboolean(lua, wanted.decode_invalid);
+    lua_call(lua, 1, 0);
     applied = wanted;
 }
 
-// Finds an upper bound of the memory that encoding takes, and counts its steps.
-class JsonMeter {
+class JsonEncoder {
 public:
-    explicit JsonMeter(lua_State* lua)
-        : lua_(lua), sandbox_(Sandbox::of(lua)), settings_(own_settings(lua)) {}
+    explicit JsonEncoder(lua_State* lua)
+        : lua_(lua), sandbox_(Sandbox::of(lua)), settings_(own_settings(lua)), text_(lua) {}
 
-    // The library reserves six bytes for each byte of the string that it is about to write.
-    [[nodiscard]] std::size_t buffer_bytes() const { return text_bytes_ + 6 * string_bytes_max_; }
-    [[nodiscard]] std::size_t text_bytes() const { return text_bytes_; }
+    void push_result() { text_.push(); }
 
-    void measure(int index, int depth) {
-        switch (lua_type(lua_, index)) {
-            case LUA_TSTRING: measure_string(string_at(lua_, index)); break;
-            case LUA_TTABLE: measure_table(index, depth + 1); break;
-            case LUA_TNUMBER: add(kNumberBytes); break;
-            default: add(kWordBytes);
+    void encode(int index, int depth) {
+        const int type = lua_type(lua_, index);
+        if (type == LUA_TSTRING) {
+            encode_string(string_at(lua_, index));
+        } else if (type == LUA_TNUMBER) {
+            encode_number(index);
+        } else if (type == LUA_TBOOLEAN) {
+            text_.add(lua_toboolean(lua_, index) != 0 ? "true" : "false");
+        } else if (type == LUA_TTABLE) {
+            encode_table(index, depth + 1);
+        } else if (type == LUA_TNIL || type == LUA_TLIGHTUSERDATA) {  // cjson.null
+            text_.add("null");
+        } else {
+            refuse(index, "type not supported");
         }
     }
 
 private:
-    // Each includes a separator.
-    static constexpr std::size_t kNumberBytes = 24;
-    static constexpr std::size_t kWordBytes = 6;
+    static constexpr std::size_t kStepsPerNumber = 8;
 
-    void add(std::size_t bytes) {
-        text_bytes_ += bytes;
-        if (buffer_bytes() > std::min(sandbox_.memory_bytes_max(), kJsonBytesMax)) {
-            sandbox_.stop(lua_, End::kOutOfMemory);
-        }
-        sandbox_.spend(lua_, 1 + bytes / 4);
+    [[noreturn]] void refuse(int index, const char* reason) {
+        raise_error(lua_, "Cannot serialise %s: %s", luaL_typename(lua_, index), reason);
     }
 
-    void measure_string(ByteView text) {
-        std::size_t bytes = text.size() + 3;
-        for (const char byte : text) {
-            const bool is_control = static_cast<unsigned char>(byte) < ' ' || byte == '\x7f';
-            bytes += is_control ? 5U : 0U;
-            bytes += byte == '"' || byte == '\\' || byte == '/' ? 1U : 0U;
+    void encode_string(ByteView rest) {
+        const auto needs_escape = [](unsigned char byte) {
+            return byte < ' ' || byte == '"' || byte == '\\' || byte == '/' || byte == 0x7f;
+        };
+        text_.add('"');
+        for (;;) {
+            const ByteView plain(rest.begin(), std::ranges::find_if(rest, needs_escape));
+            text_.add(plain);
+            if (plain.size() == rest.size()) {
+                break;
+            }
+            add_escape(rest[plain.size()]);
+            rest.remove_prefix(plain.size() + 1);
         }
-        string_bytes_max_ = std::max(string_bytes_max_, text.size());
-        add(bytes);
+        text_.add('"');
     }
 
-    void measure_table(int table, int depth) {
+    void add_escape(char byte) {
+        constexpr ByteView kBytesWithLetter = "\"\\/\b\f\n\r\t";
+        constexpr ByteView kLetters = "\"\\/bfnrt";
+        constexpr ByteView kDigits = "0123456789abcdef";
+        text_.add('\\');
+        if (const std::size_t at = kBytesWithLetter.find(byte); at != ByteView::npos) {
+            text_.add(kLetters[at]);
+            return;
+        }
+        text_.add("u00");
+        text_.add(kDigits[static_cast<unsigned char>(byte) >> 4U]);
+        text_.add(kDigits[static_cast<unsigned char>(byte) & 15U]);
+    }
+
+    void encode_number(int index) {
+        const double number = lua_tonumber(lua_, index);
+        if (!std::isfinite(number) && settings_.encode_invalid == 0) {
+            refuse(index, "must not be NaN or Inf");
+        }
+        if (!std::isfinite(number) && settings_.encode_invalid == 2) {
+            text_.add("null");
+            return;
+        }
+        NumberText digits{};
+        const std::to_chars_result written = std::to_chars(
+            digits.begin(), digits.end(), number, std::chars_format::general, settings_.precision);
+        sandbox_.spend(lua_, kStepsPerNumber);
+        text_.add(std::isnan(number) ? "nan" : ByteView(digits.data(), written.ptr));
+    }
+
+    void encode_table(int table, int depth) {
         if (depth > std::min(settings_.encode_depth, kJsonNestingMax) ||
             lua_checkstack(lua_, 3) == 0) {
             raise_error(lua_, "Cannot serialise, excessive nesting (%d)", depth);
         }
-        add(3);
-        const int key = lua_gettop(lua_) + 1;
-        std::size_t indexes = 0;
-        std::size_t index_max = 0;
-        // A weak table can lose entries before it is encoded, and so become an array or an object.
-        // The bound covers both forms.
-        for (lua_pushnil(lua_); lua_next(lua_, table) != 0; lua_pop(lua_, 1)) {
-            const double index = lua_type(lua_, key) == LUA_TNUMBER ? lua_tonumber(lua_, key) : 0;
-            if (index >= 1 && std::trunc(index) == index) {
-                ++indexes;
-                index_max = std::max(index_max, static_cast<std::size_t>(std::min(index, 0x1p31)));
-            }
-            if (!lua_istable(lua_, key)) {
-                measure(key, depth);
-            }
-            measure(key + 1, depth);
+        sandbox_.spend(lua_, 2);
+        const std::int64_t length = array_length(table);
+        if (length == 0) {
+            encode_object(table, depth);
+            return;
         }
-        add((array_length_max(indexes, index_max) - indexes) * kWordBytes);
+        for (std::int64_t i = 1; i <= length; ++i, lua_pop(lua_, 1)) {
+            text_.add(i == 1 ? '[' : ',');
+            lua_rawgeti(lua_, table, static_cast<int>(i));
+            encode(lua_gettop(lua_), depth);
+        }
+        text_.add(']');
     }
 
-    // An array has a null for each missing index, unless it counts as too sparse.
-    [[nodiscard]] std::size_t array_length_max(std::size_t count, std::size_t index_max) const {
-        const std::size_t allowed =
-            std::max(count * static_cast<std::size_t>(settings_.sparse_ratio),
-                     static_cast<std::size_t>(settings_.sparse_safe));
-        return settings_.sparse_ratio == 0 ? index_max : std::min(index_max, allowed);
+    void encode_object(int table, int depth) {
+        const int key = lua_gettop(lua_) + 1;
+        text_.add('{');
+        const std::size_t start = text_.size();
+        for (lua_pushnil(lua_); lua_next(lua_, table) != 0; lua_pop(lua_, 1)) {
+            if (text_.size() > start) {
+                text_.add(',');
+            }
+            if (lua_type(lua_, key) == LUA_TSTRING) {
+                encode_string(string_at(lua_, key));
+            } else if (lua_type(lua_, key) == LUA_TNUMBER) {
+                text_.add('"');
+                encode_number(key);
+                text_.add('"');
+            } else {
+                refuse(key, "table key must be a number or string");
+            }
+            text_.add(':');
+            encode(key + 1, depth);
+        }
+        text_.add('}');
+    }
+
+    // Returns: its largest index, or 0 if it is written as an object.
+    std::int64_t array_length(int table) {
+        std::int64_t count = 0;
+        std::int64_t length = 0;
+        for (lua_pushnil(lua_); lua_next(lua_, table) != 0; lua_pop(lua_, 1)) {
+            sandbox_.spend(lua_, 1);
+            const double index = lua_type(lua_, -2) == LUA_TNUMBER ? lua_tonumber(lua_, -2) : 0;
+            if (index < 1 || index > INT32_MAX || std::trunc(index) != index) {
+                lua_pop(lua_, 2);
+                return 0;
+            }
+            length = std::max(length, to_int64(index));
+            ++count;
+        }
+        const bool is_sparse = settings_.sparse_ratio > 0 && length > settings_.sparse_safe &&
+                               length > count * settings_.sparse_ratio;
+        if (is_sparse && settings_.sparse_convert == 0) {
+            refuse(table, "excessively sparse array");
+        }
+        return is_sparse ? 0 : length;
     }
 
     lua_State* lua_;
     Sandbox& sandbox_;
     const JsonSettings& settings_;
-    std::size_t text_bytes_ = 0;
-    std::size_t string_bytes_max_ = 0;
+    StringBuilder text_;
 };
 
 // Ends a long decode: the parser finds its input filled with zeros, frees its buffer and fails.
@@ -274,56 +322,30 @@ int call_uninterrupted(lua_State* lua, ByteView erasable_input) {
     return status;
 }
 
-int finish_json_call(lua_State* lua, int status) {
-    Sandbox::of(lua).allow_stop(lua);
-    if (status != 0) {
-        raise_error(lua, "%s", lua_tostring(lua, -1));
-    }
-    return 1;
-}
-
-int free_encode_buffer(lua_State* lua) {
-    for (const int keep : {0, 1}) {
-        lua_pushvalue(lua, 1);
-        lua_pushboolean(lua, keep);
-        lua_call(lua, 1, 0);
-    }
-    return 0;
-}
-
 int json_encode(lua_State* lua) {
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-    apply_settings(lua);
-    JsonMeter meter(lua);
-    meter.measure(1, 0);
-    Sandbox::of(lua).require_room(lua, meter.buffer_bytes() + meter.text_bytes());
-    const bool is_large = meter.buffer_bytes() > kKeptBufferBytesMax;
-    if (is_large) {
-        lua_pushcfunction(lua, &free_encode_buffer);
-        lua_getfield(lua, kRealLibrary, "encode_keep_buffer");
-    }
-    lua_getfield(lua, kRealLibrary, "encode");
-    lua_pushvalue(lua, 1);
-    const int status = call_uninterrupted(lua, {});
-    if (is_large) {
-        lua_replace(lua, 1);
-        lua_pcall(lua, 1, 0, 0);
-        lua_settop(lua, 1);
-    }
-    return finish_json_call(lua, status);
+    JsonEncoder encoder(lua);
+    encoder.encode(1, 0);
+    encoder.push_result();
+    return 1;
 }
 
 int json_decode(lua_State* lua) {
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
     const ByteView text = check_string(lua, 1);
-    apply_settings(lua);
+    apply_decoder_settings(lua);
     Sandbox& sandbox = Sandbox::of(lua);
     // The library allocates a buffer of the input's size.
     sandbox.require_room(lua, text.size() > kJsonBytesMax ? SIZE_MAX : text.size());
     sandbox.spend(lua, text.size() / 4);
     lua_getfield(lua, kRealLibrary, "decode");
     lua_pushvalue(lua, 1);
-    return finish_json_call(lua, call_uninterrupted(lua, text));
+    const int status = call_uninterrupted(lua, text);
+    sandbox.allow_stop(lua);
+    if (status != 0) {
+        raise_error(lua, "%s", lua_tostring(lua, -1));
+    }
+    return 1;
 }
 
 int json_new(lua_State* lua);

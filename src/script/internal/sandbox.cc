@@ -9,18 +9,22 @@
 namespace kvstore::script {
 namespace {
 
-constexpr std::size_t kStepsPerReport = 1000;
-// One instruction can scan a whole string or table. With large ones, reports come more often, so
-// that no more than this is scanned between two.
-constexpr std::size_t kScannedBytesPerReport = 256U << 20U;
 constexpr std::size_t kStepsPerAllocation = 4;
 // The collector's work for this much allocation takes about kStepsPerReport.
 constexpr int kCollectorStepKibibytes = 8;
+// Such a block is no large table.
+constexpr std::size_t kSmallBlockBytesMax = 4096;
+// Through __index, one instruction can follow a chain 200 times.
+constexpr std::size_t kScannedBytesPerChainNode = 1000;
+// Only keys that were chosen to collide reach these limits. A rehash below them takes less than a
+// second.
+constexpr std::size_t kChainLengthMax = 16384;
+constexpr std::size_t kCollidingPairsMax = 1U << 24U;
 
 }  // namespace
 
 Sandbox::Sandbox(std::size_t memory_bytes_max)
-    : memory_bytes_max_(std::min(memory_bytes_max, SIZE_MAX / 4)), interval_(kStepsPerReport) {
+    : memory_bytes_max_(std::min(memory_bytes_max, SIZE_MAX / 4)) {
     // NOLINTNEXTLINE(cppcoreguidelines-prefer-member-initializer): it uses the other members
     main_ = lua_newstate(&allocate, this);
     KVSTORE_ASSERT(main_ != nullptr);
@@ -49,7 +53,7 @@ void Sandbox::begin(Watchdog* watchdog, std::size_t text_size) {
     bytes_at_begin_ = bytes_;
     bytes_max_ = bytes_ + memory_bytes_max_;
     plan_collection();
-    note_block(text_size);
+    note_string(text_size);
     lua_sethook(main_, &on_hook, LUA_MASKCOUNT, static_cast<int>(interval_));
 }
 
@@ -80,6 +84,7 @@ End Sandbox::finish() {
     watchdog_ = nullptr;
     end_ = End::kReplied;
     is_stop_deferred_ = false;
+    growing_table_ = nullptr;
     bytes_max_ = SIZE_MAX;
     collect_at_ = SIZE_MAX;
     return end;
@@ -149,6 +154,17 @@ void Sandbox::allow_stop(lua_State* lua) {
     check(lua);
 }
 
+// The usual case of admit(), in which it only counts.
+inline bool Sandbox::admit_small(std::size_t growth, std::size_t size) {
+    const std::size_t steps = steps_ + kStepsPerAllocation + growth / kBytesPerStep;
+    if (size > kSmallBlockBytesMax || end_ != End::kReplied || steps >= interval_ ||
+        bytes_ + growth > std::min(collect_at_, bytes_max_)) {
+        return false;
+    }
+    steps_ = steps;
+    return true;
+}
+
 // NOLINTBEGIN(cppcoreguidelines-no-malloc): Lua's allocator is realloc() and free()
 void* Sandbox::allocate(void* self, void* block, std::size_t old_size, std::size_t size) {
     Sandbox& sandbox = *static_cast<Sandbox*>(self);
@@ -158,7 +174,8 @@ void* Sandbox::allocate(void* self, void* block, std::size_t old_size, std::size
         return nullptr;
     }
     // Lua relies on shrinking to succeed.
-    if (size > old_size && !sandbox.admit(size - old_size, size)) {
+    if (size > old_size && !sandbox.admit_small(size - old_size, size) &&
+        !sandbox.admit(size - old_size, size)) {
         return nullptr;
     }
     void* const moved = block == nullptr ? std::malloc(size) : std::realloc(block, size);
@@ -171,31 +188,58 @@ void* Sandbox::allocate(void* self, void* block, std::size_t old_size, std::size
 }
 // NOLINTEND(cppcoreguidelines-no-malloc)
 
-bool Sandbox::admit(std::size_t growth, std::size_t size) {
+[[gnu::noinline]] bool Sandbox::admit(std::size_t growth, std::size_t size) {
     if (end_ == End::kReplied && growth > room()) {
         end_ = End::kOutOfMemory;
     }
+    if (growing_table_ != nullptr && (end_ == End::kReplied || is_stop_deferred_)) {
+        check_rehash(size);
+    }
     if (end_ == End::kReplied) {
-        note_block(size);
+        note_scan(size);
         if (bytes_ + growth > collect_at_) {
             // Collecting is not safe here, but it is in the hook.
             lua_sethook(running_, &on_hook, LUA_MASKCOUNT, 1);
         }
         steps_ += kStepsPerAllocation + growth / kBytesPerStep;
-        if (steps_ >= interval_) {
-            report_steps();
-        }
     }
-    if (end_ != End::kReplied && interruptible_ != nullptr) {
-        std::exchange(interruptible_, nullptr)->interrupt();
-    }
+    report_without_raising();
     return end_ == End::kReplied || is_stop_deferred_;
 }
 
-void Sandbox::note_block(std::size_t size) {
-    if (size > kScannedBytesPerReport / kStepsPerReport) {
-        interval_ = std::clamp<std::size_t>(kScannedBytesPerReport / size, 1, interval_);
-        arm_hook(running_);
+void Sandbox::check_rehash(std::size_t size) {
+    const Collisions collisions = predict_collisions(*growing_table_, size);
+    note_chain(collisions.chain_length_max);
+    // Random keys have fewer pairs than the block has steps.
+    if (collisions.pairs > kCollidingPairsMax + size / kBytesPerStep) {
+        end_ = end_ == End::kReplied ? End::kCollidingKeys : end_;
+        // The allocation succeeds if the stop is deferred.
+        clear_hash_part(*growing_table_);
+    }
+}
+
+void Sandbox::note_chain(std::size_t length) {
+    note_scan(length * kScannedBytesPerChainNode);
+    if (length > kChainLengthMax && end_ == End::kReplied) {
+        end_ = End::kCollidingKeys;
+        shorten_interval(1);
+    }
+}
+
+void Sandbox::shorten_interval(std::size_t steps) {
+    interval_ = std::clamp<std::size_t>(steps, 1, interval_);
+    arm_hook(running_);
+}
+
+void Sandbox::report_without_raising() {
+    if (end_ == End::kReplied && steps_ >= interval_) {
+        report_steps();
+    }
+    if (end_ != End::kReplied) {
+        shorten_interval(1);
+        if (interruptible_ != nullptr) {
+            std::exchange(interruptible_, nullptr)->interrupt();
+        }
     }
 }
 

@@ -13,7 +13,9 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "script/internal/lua_api.h"
+#include "script/internal/lua_core.h"
 #include "script/interpreter.h"
 
 namespace kvstore::script {
@@ -140,16 +142,47 @@ public:
     void defer_stop(Interruptible* work = nullptr);
     void allow_stop(lua_State* lua);
 
+    // These are called inside Lua's core, where they may not raise a stop. The next instruction,
+    // step or allocation does.
+    void count(std::size_t steps) {
+        steps_ += steps;
+        if (steps_ >= interval_) {
+            report_without_raising();
+        }
+    }
+    void note_string(std::size_t size) { note_scan(size * kScannedBytesPerStringByte); }
+    void note_chain(std::size_t length);
+    // The allocator checks a rehash of this table before it begins.
+    void set_growing_table(LuaTable* table) { growing_table_ = table; }
+    // A script cannot predict it. It affects only runs with colliding keys.
+    std::uint64_t next_probe() { return mix64(++probes_ + reinterpret_cast<std::uintptr_t>(this)); }
+
 private:
     friend class StringBuilder;
 
+    static constexpr std::size_t kStepsPerReport = 1000;
+    // One instruction can scan a whole string or table. With large ones, reports come more often,
+    // so that no more than this is scanned between two.
+    static constexpr std::size_t kScannedBytesPerReport = 256U << 20U;
+    // Comparing strings of zero bytes, or converting digits, is slower than a plain scan.
+    static constexpr std::size_t kScannedBytesPerStringByte = 4;
+
     static void* allocate(void* self, void* block, std::size_t old_size, std::size_t size);
     static void on_hook(lua_State* lua, lua_Debug* event);
+    [[nodiscard]] bool admit_small(std::size_t growth, std::size_t size);
     [[nodiscard]] bool admit(std::size_t growth, std::size_t size);
+    void check_rehash(std::size_t size);
     [[nodiscard]] std::size_t room() const { return bytes_max_ > bytes_ ? bytes_max_ - bytes_ : 0; }
-    void note_block(std::size_t size);
+    // From now on, one instruction can take as long as a scan of so many bytes.
+    void note_scan(std::size_t size) {
+        if (size > kScannedBytesPerReport / kStepsPerReport) {
+            shorten_interval(kScannedBytesPerReport / size);
+        }
+    }
+    void shorten_interval(std::size_t steps);
     void plan_collection();
     void report_steps();
+    void report_without_raising();
     void arm_hook(lua_State* thread) const;
     void grow_scratch(lua_State* lua, std::size_t more);
     void truncate_scratch(std::size_t size);
@@ -163,8 +196,10 @@ private:
     End end_ = End::kReplied;
     bool is_stop_deferred_ = false;
     Interruptible* interruptible_ = nullptr;
-    std::size_t steps_ = 0;  // not reported yet
-    std::size_t interval_;   // steps between reports
+    std::size_t steps_ = 0;                   // not reported yet
+    std::size_t interval_ = kStepsPerReport;  // steps between reports
+    LuaTable* growing_table_ = nullptr;
+    std::uint64_t probes_ = 0;
 
     std::size_t bytes_ = 0;
     std::size_t bytes_at_begin_ = 0;

@@ -1,5 +1,6 @@
 // Lua's table functions, with step counts. A table of 30 entries can have a length of 2^29, so no
 // loop here is bounded by the memory limit.
+#include <algorithm>
 #include <cstdint>
 
 #include "script/internal/libraries.h"
@@ -75,6 +76,19 @@ int table_concat(lua_State* lua) {
     return 1;
 }
 
+int table_maxn(lua_State* lua) {
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    lua_Number largest = 0;
+    for (lua_pushnil(lua); lua_next(lua, 1) != 0; lua_pop(lua, 1)) {
+        Sandbox::of(lua).spend(lua, 1);
+        if (lua_type(lua, -2) == LUA_TNUMBER) {
+            largest = std::max(largest, lua_tonumber(lua, -2));
+        }
+    }
+    lua_pushnumber(lua, largest);
+    return 1;
+}
+
 int call_counted(lua_State* lua) {
     Sandbox::of(lua).spend(lua, 4);
     lua_pushvalue(lua, lua_upvalueindex(1));
@@ -122,6 +136,7 @@ void open_table(lua_State* lua) {
     set_function(lua, "insert", &table_insert);
     set_function(lua, "remove", &table_remove);
     set_function(lua, "concat", &table_concat);
+    set_function(lua, "maxn", &table_maxn);
     guard_function(lua, "sort", &guard_sort);
     guard_function(lua, "foreach", &guard_foreach);
     guard_function(lua, "foreachi", &guard_foreach);

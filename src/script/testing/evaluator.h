@@ -82,11 +82,12 @@ struct FakeHost final : Host {
 inline constexpr ByteView kStoppedText = "stopped";
 inline constexpr ByteView kOutOfMemoryText = "out of memory";
 inline constexpr ByteView kTooLargeText = "reply too large";
+inline constexpr ByteView kCollidingText = "colliding keys";
 
 struct Evaluator {
     explicit Evaluator(std::size_t memory_bytes_max = 16U << 20U) : interpreter(memory_bytes_max) {}
 
-    // Returns: the reply that a client would get, or one of the three texts above.
+    // Returns: the reply that a client would get, or one of the texts above.
     Bytes eval(ByteView text, const std::vector<ByteView>& arguments = {}) {
         const std::string sha = sha1_hex(text);
         const Result<Flags> flags = interpreter.load(sha, text);
@@ -134,8 +135,8 @@ struct Evaluator {
         if (end == End::kReplied) {
             return reply.substr(kEarlierReply.size());
         }
-        if (end == End::kStopped) {
-            return Bytes(kStoppedText);
+        if (end == End::kStopped || end == End::kCollidingKeys) {
+            return Bytes(end == End::kStopped ? kStoppedText : kCollidingText);
         }
         return Bytes(end == End::kOutOfMemory ? kOutOfMemoryText : kTooLargeText);
     }
@@ -172,7 +173,7 @@ inline bool take_value(ByteView& rest) {
 // Whether Evaluator::eval() returned exactly one value, or none for a reason.
 inline bool is_well_formed(ByteView result) {
     return result == kStoppedText || result == kOutOfMemoryText || result == kTooLargeText ||
-           (take_value(result) && result.empty());
+           result == kCollidingText || (take_value(result) && result.empty());
 }
 
 inline ByteView fuzz_input(const std::uint8_t* data, std::size_t size) {

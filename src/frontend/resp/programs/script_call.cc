@@ -1,6 +1,7 @@
 #include "frontend/resp/programs/script_call.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -17,14 +18,15 @@ namespace kvstore::resp {
 namespace {
 
 constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
-constexpr Duration kScriptTurnMax = std::chrono::milliseconds(50);
-// More than any source allows without letting other work run.
-constexpr std::uint64_t kStepsOfALongTurn = 10'000'000;
+// A program is then slow after 50 ms, however few steps it reports.
+constexpr Duration kScriptTimePerStep = std::chrono::nanoseconds(25);
+// A whole batch of scripts that are this short cannot delay other work for long.
+constexpr Duration kUncountedScriptTimeMax = std::chrono::microseconds(100);
 
 class ScriptHost final : public script::Host {
 public:
     ScriptHost(ProgramRun& program, Scripts::Running& running)
-        : program_(program), running_(running) {}
+        : program_(program), running_(running), timed_from_(read_clock()) {}
     virtual ~ScriptHost() = default;
 
     [[nodiscard]] script::Interpreter& interpreter() { return running_.interpreter(); }
@@ -45,12 +47,17 @@ public:
         // As in Redis, a script that has begun to write may finish.
         ignores_memory_limit_ = ignores_memory_limit_ || spec->has(kFlagWrite);
         program_.run_for_script(*spec, arguments, reply);
-        return keep_running(0);
+        if (!spec->has(kFlagFast)) {
+            return keep_running(0);
+        }
+        // The interpreter reports its steps after a few such commands.
+        program_.workspace().keep_running(0);
+        return !program_.is_over();
     }
 
     bool keep_running(std::uint64_t steps) override {
         mvcc::Workspace& workspace = program_.workspace();
-        if (workspace.keep_running(steps + steps_for_time())) {
+        if (count_steps_and_time(steps)) {
             std::string why = running_.find_reason_to_stop(workspace.written_bytes());
             if (running_.is_killed()) {
                 workspace.cancel();
@@ -60,6 +67,13 @@ public:
             }
         }
         return !program_.is_over();
+    }
+
+    // Counts the time since the last report, which tells the batch when to let other work run.
+    void end_run() {
+        if (!program_.is_over() && read_clock() - timed_from_ > kUncountedScriptTimeMax) {
+            count_steps_and_time(0);
+        }
     }
 
     Result<bool> may_call(Arguments arguments) override {
@@ -87,15 +101,21 @@ public:
     void log(int level, ByteView text) override { log_script_line(level, text, log_lines_); }
 
 private:
-    // Some commands take far longer than their steps say, such as LCS.
-    [[nodiscard]] std::uint64_t steps_for_time() {
-        const MonotonicTime now = program_.hub().env().clock.read_boot_time();
-        timed_from_ = timed_from_.value_or(now);
-        if (now - *timed_from_ < kScriptTurnMax) {
-            return 0;
+    [[nodiscard]] MonotonicTime read_clock() const {
+        return program_.hub().env().clock.read_boot_time();
+    }
+
+    // Some steps take far longer than others, such as LCS or comparing long strings.
+    // Returns: as Workspace::keep_running().
+    bool count_steps_and_time(std::uint64_t steps) {
+        const Duration spent = read_clock() - timed_from_;
+        if (spent <= kUncountedScriptTimeMax) {
+            return program_.workspace().keep_running(steps);
         }
-        timed_from_.reset();
-        return kStepsOfALongTurn;
+        const bool goes_on = program_.workspace().keep_running(
+            steps + static_cast<std::uint64_t>(spent / kScriptTimePerStep));
+        timed_from_ = read_clock();  // other work may have run meanwhile
+        return goes_on;
     }
 
     [[nodiscard]] std::string_view find_error(const CommandSpec* spec, Arguments arguments) {
@@ -118,20 +138,20 @@ private:
 
     ProgramRun& program_;
     Scripts::Running& running_;
-    std::optional<MonotonicTime> timed_from_;
+    MonotonicTime timed_from_;
     bool is_read_only_ = false;
     bool ignores_memory_limit_ = false;
     std::size_t log_lines_ = 0;
 };
 
 // Null: no core knows it, or the program has stopped.
-ScriptCache::Text find_text(ProgramRun& program, const std::string& sha) {
+ScriptCache::Text find_text(ProgramRun& program, std::string_view sha) {
     Scripts& scripts = program.hub().scripts();
     ScriptCache::Text text = scripts.texts().find(sha);
     if (text != nullptr || scripts.is_missing(sha)) {
         return text;
     }
-    if (!program.workspace().source().wait_for(scripts.fetch(sha))) {
+    if (!program.workspace().source().wait_for(scripts.fetch(std::string(sha)))) {
         program.workspace().stop();
     }
     return scripts.texts().find(sha);
@@ -146,6 +166,10 @@ void note_end(ProgramRun& program, script::End end) {
         program.fail("ERR the script's reply has more than " +
                      std::to_string(mvcc::Workspace::kReplyBytesMax) +
                      " bytes; none of its writes was kept");
+    } else if (end == script::End::kCollidingKeys) {
+        program.fail(
+            "ERR the script was stopped, because too many keys of a table have the same hash; "
+            "none of its writes was kept");
     }
 }
 
@@ -193,7 +217,22 @@ Outcome invoke_script(Call& call, ScriptHost& host, const LoadedScript& script) 
                                         .random_seed = program.workspace().random(),
                                         .reply_bytes_max = mvcc::Workspace::kReplyBytesMax};
     note_end(program, host.interpreter().run(invocation, host, call.reply().bytes()));
+    host.end_run();
     return Outcome::kReplied;
+}
+
+// The name of the script in the first argument of EVAL or EVALSHA.
+std::array<char, kShaDigits> sha_of(ByteView argument, bool is_sha) {
+    std::array<char, kShaDigits> digits{};
+    if (!is_sha) {
+        script::sha1_hex(argument).copy(digits.data(), digits.size());
+        return digits;
+    }
+    argument.copy(digits.data(), digits.size());
+    for (char& digit : digits) {
+        digit = digit >= 'A' && digit <= 'Z' ? static_cast<char>(digit - 'A' + 'a') : digit;
+    }
+    return digits;
 }
 
 Outcome run_eval(Call& call, bool is_sha) {
@@ -206,10 +245,11 @@ Outcome run_eval(Call& call, bool is_sha) {
     }
     ProgramRun& program = *call.program();
     Scripts& scripts = call.hub().scripts();
-    const std::string sha = is_sha ? lower_case(call[1]) : script::sha1_hex(call[1]);
+    const std::array<char, kShaDigits> digits = sha_of(call[1], is_sha);
+    const std::string_view sha(digits.data(), digits.size());
     const ScriptCache::Text cached = is_sha ? find_text(program, sha) : nullptr;
     if (is_sha && (cached == nullptr || program.is_over())) {
-        program.note_missing_script(sha);
+        program.note_missing_script(std::string(sha));
         return call.fail(kNoScript);
     }
     Scripts::Running running(scripts);
