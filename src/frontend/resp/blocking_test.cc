@@ -84,6 +84,26 @@ TEST_F(RespBlocking, ManyClientsAreServedInOrderAndShareCommits) {
     EXPECT_LT(host_->wal_statistics().record_count - records, 10U);
 }
 
+TEST_F(RespBlocking, ManyClientsOfASortedSetShareCommitsAlsoWithoutHistory) {
+    make_database_1(/*history=*/Duration::zero());
+    std::vector<std::unique_ptr<TestClient>> waiters;
+    std::vector<std::string> add{"ZADD", "k"};
+    for (int i = 0; i < 100; ++i) {
+        waiters.push_back(blocked("BZPOPMIN k 0", 1));
+        add.insert(add.end(), 2, std::to_string(i));
+    }
+    const std::uint64_t records = host_->wal_statistics().record_count;
+
+    client_->call_words(add);
+    world_.run_for(seconds(1));
+
+    for (std::size_t i = 0; i < waiters.size(); ++i) {
+        const std::string number = std::to_string(i);
+        EXPECT_EQ(waiters[i]->take(), TestClient::encode({"k", number, number}));
+    }
+    EXPECT_LT(host_->wal_statistics().record_count - records, 10U);
+}
+
 TEST_F(RespBlocking, AClientThatTakesAnotherKeyOrFailsWakesTheNext) {
     call("SET text x");
     const auto both = blocked("BLPOP a b 0");

@@ -186,6 +186,28 @@ TEST_F(RespStreams, TheEntriesOfOneCommitReachAllConsumersThatStay) {
     EXPECT_EQ(second->take(), one_entry("2-0"));
 }
 
+TEST_F(RespStreams, ManyConsumersAreServedInOrderAndShareCommits) {
+    constexpr std::size_t kEntryCount = 150;
+    std::vector<std::unique_ptr<TestClient>> consumers(kEntryCount + 50);
+    for (auto& consumer : consumers) {
+        consumer = blocked("XREADGROUP GROUP g ada COUNT 1 BLOCK 0 STREAMS s >");
+    }
+    settle();
+    const std::uint64_t records = host_->wal_statistics().record_count;
+
+    call("EVAL \"for i = 1, ARGV[1] do redis.call('xadd', 's', i, 'f', 'v') end\" 0 " +
+         std::to_string(kEntryCount));
+    settle();
+
+    for (std::size_t i = 0; i < consumers.size(); ++i) {
+        const std::string reply = consumers[i]->take();
+        EXPECT_EQ(reply.empty(), i >= kEntryCount) << i;
+        EXPECT_TRUE(reply.empty() || reply.find('\n' + std::to_string(i + 1) + "-0") != Bytes::npos)
+            << i;
+    }
+    EXPECT_LT(host_->wal_statistics().record_count - records, 20U);
+}
+
 TEST_F(RespStreams, AWokenConsumerThatFindsNothingWritesNothing) {
     const auto consumer = blocked("XREADGROUP GROUP g ada BLOCK 0 STREAMS s >");
     settle();

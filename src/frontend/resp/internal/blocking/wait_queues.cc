@@ -20,8 +20,8 @@ constexpr std::size_t kPolledBytesMax = 16U << 20U;
 constexpr Duration kPollTimeout = std::chrono::seconds(1);
 // A worker blocks again soon, and opening a watch costs several round trips.
 constexpr Duration kIdleWatchMax = std::chrono::seconds(10);
-// By one event. The pops of these waiters cause the next event.
-constexpr std::uint64_t kWokenWaitersMax = 1024;
+// By one event, or by one waiter that leaves.
+constexpr std::size_t kWokenWaitersMax = 1024;
 
 }  // namespace
 
@@ -80,12 +80,20 @@ void WaitQueues::move_to_end(std::span<Place> places) {
     }
 }
 
-void WaitQueues::wake_first(std::span<const Place> places, const Waiter* leaving) {
+void WaitQueues::wake_first(std::span<const Place> places,
+                            const Waiter* leaving,
+                            std::size_t count) {
     for (const Place& place : places) {
-        const Queue& queue = place.queue->second;
-        const auto first = std::next(queue.begin(), queue.begin()->second == leaving ? 1 : 0);
-        if (first != queue.end()) {
-            first->second->wake();
+        std::size_t left = count;
+        for (const auto& [arrival, waiter] : place.queue->second) {
+            if (waiter == leaving) {
+                continue;
+            }
+            if (--left == 0) {
+                waiter->wake_as_last(std::min(2 * count, kWokenWaitersMax));
+                break;
+            }
+            waiter->wake();
         }
     }
 }
@@ -110,7 +118,7 @@ std::size_t WaitQueues::on_change(WaitedKey& key, const mvcc::Record* record) {
         if (name.kind == mvcc::ValueKind::kStream) {
             count = 1;
         } else if (record != nullptr && record->kind == name.kind) {
-            count = std::min(collection::length_of(record->value), kWokenWaitersMax);
+            count = std::min<std::uint64_t>(collection::length_of(record->value), kWokenWaitersMax);
         }
         for (auto waiter = queue.begin(); waiter != queue.end() && count > 0; ++waiter, --count) {
             waiter->second->wake();

@@ -61,8 +61,9 @@ public:
     [[nodiscard]] std::vector<Place> join(Waiter& waiter, const WaitRule& rule, Arguments keys);
     void leave(unsigned database, std::span<const Place> places);
     void move_to_end(std::span<Place> places);
-    // Wakes the first waiter other than `leaving` in each of these queues.
-    static void wake_first(std::span<const Place> places, const Waiter* leaving);
+    // Wakes the first `count` waiters other than `leaving` in each of these queues. If the last of
+    // them is served too, it wakes twice as many, so a long queue needs few commits.
+    static void wake_first(std::span<const Place> places, const Waiter* leaving, std::size_t count);
 
     // From now on, and for as long as it has waiters, the changes of this database are noticed.
     void watch(unsigned database);

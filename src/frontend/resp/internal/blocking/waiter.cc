@@ -62,6 +62,14 @@ void Waiter::wake() {
     changed_.set();
 }
 
+void Waiter::wake_as_last(std::size_t next_count) {
+    // Otherwise it belongs to an earlier round, which has its own last waiter.
+    if (!is_woken_ && !is_trying_) {
+        next_count_ = next_count;
+    }
+    wake();
+}
+
 void Waiter::stop(Stop why) {
     stop_ = std::max(stop_.value_or(why), why);
     // However short the timeout is, the command gets an element that is already there.
@@ -102,7 +110,7 @@ async::Task<Status> Waiter::keep_trying() {
             co_await hub_.env().clock.sleep(kFailedAttemptPause);
             // The next waiter may not need the shard that has failed.
             hub_.wait_queues().move_to_end(places_);
-            WaitQueues::wake_first(places_, /*leaving=*/nullptr);
+            WaitQueues::wake_first(places_, /*leaving=*/nullptr, /*count=*/1);
         } else if (tried.ok() && is_null_reply(slot_.reply)) {
             slot_.reply.clear();
             block();
@@ -118,6 +126,7 @@ async::Task<Status> Waiter::keep_trying() {
 }
 
 void Waiter::block() {
+    next_count_ = 1;
     if (!stop_) {
         is_retry_ = true;
         hub_.wait_queues().watch(database_);
@@ -127,7 +136,7 @@ void Waiter::block() {
 
 void Waiter::end(const Status& failure) {
     if (is_woken_) {
-        WaitQueues::wake_first(places_, this);
+        WaitQueues::wake_first(places_, this, next_count_);
     }
     if (!places_.empty()) {
         hub_.wait_queues().leave(database_, places_);

@@ -1,6 +1,7 @@
 // One blocking command, from its first attempt to its reply.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -50,9 +51,11 @@ public:
     [[nodiscard]] bool is_blocked() const { return is_retry_ && !stop_; }
     [[nodiscard]] bool is_trying() const { return is_trying_; }
 
-    // These three take effect from the run queue.
+    // These four take effect from the run queue.
     // Makes it try again, also if an attempt is under way.
     void wake();
+    // As wake(). If it was idle, and this attempt ends its wait, it wakes `next_count` waiters.
+    void wake_as_last(std::size_t next_count);
     // To be called when a CLIENT PAUSE has ended.
     void resume() { changed_.set(); }
     void stop(Stop why);
@@ -75,7 +78,8 @@ private:
     bool is_tracked_ = false;
     bool is_retry_ = false;
     bool is_trying_ = false;
-    bool is_woken_ = false;  // since its last attempt began
+    bool is_woken_ = false;       // since its last attempt began
+    std::size_t next_count_ = 1;  // it wakes so many if it leaves after a wake
 };
 
 }  // namespace kvstore::resp
