@@ -1,5 +1,6 @@
 """Functions on a cluster, in backups and under access rules; WAIT as Redisson uses it."""
 
+import pathlib
 import time
 import unittest
 
@@ -69,6 +70,20 @@ class InBackups(BackupTestCase, ProgramTestCase):
 
         self.assertIn("function libraries restored: 2", self.cli(new, *restore, "--replace"))
         self.assertEqual(self.client(new)("FCALL", "g", 0), b"saved")
+
+        # 0.2.0 refuses this format. Otherwise it would restore the keyspaces alone, without a note.
+        newest_index = max(pathlib.Path(self.place).glob("index/*"))
+        self.assertEqual(newest_index.read_bytes()[:8], b"kvsbak\n\x02")
+
+    def test_a_single_file_of_all_keyspaces_has_the_libraries(self):
+        node = self.node("one").start()
+        self.client(node)("FUNCTION", "LOAD", library("f", "return 'saved'"))
+        self.cli(node, "save-to-file", "all")
+        self.client(node)("FUNCTION", "FLUSH")
+
+        self.assertIn("function libraries restored: 1", self.cli(node, "load-from-file", "all"))
+
+        self.assertEqual(self.client(node)("FCALL", "f", 0), b"saved")
 
 
 class AccessRules(SecurityTestCase):

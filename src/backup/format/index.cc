@@ -250,8 +250,9 @@ Bytes ArchiveIndex::encode() const {
         }
     }
     Bytes content = encode_fields(*this);
-    if (!caches.empty()) {
+    if (!caches.empty() || has_functions) {
         put_field(content, caches);
+        put_field(content, has_functions);
     }
     return content;
 }
@@ -263,6 +264,7 @@ Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
     take_field(from, index);
     if (!from.at_end()) {
         take_field(from, caches);
+        take_field(from, index.has_functions);
     }
     if (!from.at_end()) {
         return Status(Code::kCorruption, "the index of the backup is unreadable");

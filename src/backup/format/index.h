@@ -268,6 +268,9 @@ struct ArchiveIndex {
     BaseId job_base{};            // `create` needs a base from this one on
     ChapterNumber job_chapter{};  // a rewrite has done those before it
 
+    // Whether it has ever held a library. 0.2.0 would restore without them, and not say so.
+    bool has_functions = false;
+
     // Null: there is none. Pointers last until the lists change.
     [[nodiscard]] const Trail* find(TrailId id) const;
     [[nodiscard]] Trail* find(TrailId id);
@@ -288,7 +291,8 @@ struct ArchiveIndex {
     bool expire(std::uint64_t now_ms);
     [[nodiscard]] BackupListing listing() const;
 
-    // Its fields. If any trail is of a cache, a list of their ids and CacheOptions follows.
+    // Its fields. With a cache or with functions, a list of the caches' trail ids and CacheOptions
+    // follows, and then `has_functions`.
     [[nodiscard]] Bytes encode() const;
     // Errors: kCorruption.
     static Result<ArchiveIndex> decode(ByteView content);

@@ -27,7 +27,7 @@ TEST(BackupObject, HasFormat2OnlyIfItHoldsACollectionOrAPage) {
     }
 }
 
-TEST(BackupObject, OfAnIndexHasFormat2OnlyIfItListsACache) {
+TEST(BackupObject, OfAnIndexHasFormat2IfItListsACache) {
     constexpr std::size_t kFormatOffset = 7;
     for (const std::uint64_t limit : {0U, 1000U}) {
         ArchiveIndex index;
@@ -40,6 +40,19 @@ TEST(BackupObject, OfAnIndexHasFormat2OnlyIfItListsACache) {
         EXPECT_EQ(sealed.stored[kFormatOffset], limit == 0 ? 1 : 2);
         EXPECT_EQ(ArchiveIndex::decode(index.encode())->trails[0].options.cache.bytes_max, limit);
     }
+}
+
+// 0.2.0 would restore the keyspaces, and leave the functions out without a note.
+TEST(BackupObject, OfAnIndexWithFunctionsHasFormat2) {
+    constexpr std::size_t kFormatOffset = 7;
+    ArchiveIndex index;
+    index.has_functions = true;
+
+    const SealedObject sealed =
+        seal_object(ObjectKind::kIndex, {}, index.encode(), {}, Bytes(kObjectSaltSize, 's'));
+
+    EXPECT_EQ(sealed.stored[kFormatOffset], 2);
+    EXPECT_TRUE(ArchiveIndex::decode(index.encode())->has_functions);
 }
 
 }  // namespace

@@ -36,16 +36,15 @@ bool are_alike(const Standing& one, const Standing& other) {
            one.leases_before == other.leases_before && one.leases_after == other.leases_after;
 }
 
-// The access rules without their secrets, and the libraries of functions, which 0.2.0 ignores.
-Result<security::Rows> archived_system_rows(const cluster::SystemRows& all) {
+Result<security::Rows> rules_without_secrets(const cluster::SystemRows& all) {
     KVSTORE_TRY(security::Policy rules, security::Policy::of_rows(all.rows));
     rules.keys.clear();
     std::ranges::fill(rules.secret, '\0');
-    security::Rows rows = rules.rows();
-    std::ranges::copy_if(all.rows, std::back_inserter(rows), [](const auto& row) {
-        return row.first.starts_with(kv::kFunctionVersionKey);
-    });
-    return rows;
+    return rules.rows();
+}
+
+bool is_library_row(const std::pair<Bytes, Bytes>& row) {
+    return row.first.starts_with(kv::kFunctionVersionKey) && row.first != kv::kFunctionVersionKey;
 }
 
 }  // namespace
@@ -264,13 +263,23 @@ async::Task<Status> Archiver::copy_leases(TrailId id) {
     co_return Status();
 }
 
+// A single file is not encrypted, so it has no access rules. One of a keyspace has no functions.
 async::Task<Status> Archiver::copy_rules() {
-    Bytes version = kv_.view()->rows.find(security::kVersionKey).value_or(Bytes());
+    const bool has_rules = plan_.file.empty();
+    Bytes version =
+        has_rules ? kv_.view()->rows.find(security::kVersionKey).value_or(Bytes()) : Bytes();
     if (const std::optional<Bytes> functions = kv_.view()->rows.find(kv::kFunctionVersionKey)) {
         version += Bytes(kv::kFunctionVersionKey) + *functions;
     }
-    if (plan_.file.empty() && version != rules_version_) {
-        KVSTORE_CO_TRY(const security::Rows rows, archived_system_rows(kv_.view()->rows));
+    if (plan_.keyspace.empty() && version != rules_version_) {
+        security::Rows rows;
+        if (has_rules) {
+            KVSTORE_CO_TRY(rows, rules_without_secrets(kv_.view()->rows));
+        }
+        std::ranges::copy_if(kv_.view()->rows.rows, std::back_inserter(rows), [](const auto& row) {
+            return row.first.starts_with(kv::kFunctionVersionKey);
+        });
+        index_.has_functions = index_.has_functions || std::ranges::any_of(rows, is_library_row);
         KVSTORE_CO_TRY(rules_, co_await put(ObjectKind::kList, encode_fields(rows)));
         rules_version_ = version;
     }
