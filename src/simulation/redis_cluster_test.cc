@@ -31,6 +31,7 @@ using internal::Fleet;
 using internal::Member;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
+using ::testing::Contains;
 using ::testing::Each;
 using ::testing::ElementsAre;
 using ::testing::Not;
@@ -501,6 +502,38 @@ protected:
 
 TEST_F(RedisPrograms, ABatchThatIsRetriedOnANewLeaderRunsOnce) {
     EXPECT_THAT(increment_with_a_lost_reply(), ElementsAre(":1", "1"));
+}
+
+// Each round cuts off the source's leader a little later in a MOVE, and then writes the source.
+TEST_F(RedisPrograms, MoveLosesNothingWhenALeaderIsLostAtAnyStep) {
+    ask(*connect(leader()), "SELECT 1;SET b 1;", 2);
+    for (int round = 0; round < 10; ++round) {
+        world().run_for(seconds(10));
+        const std::string key = "moved" + std::to_string(round);
+        const Member& old_leader = leader();
+        const Member& sender = follower();
+        const auto mover = connect(sender);
+        const auto writer = connect(sender);
+        ASSERT_THAT(ask(*writer, "SADD " + key + " first;", 1), ElementsAre(":1"));
+        delay(old_leader, sender, milliseconds(20));
+
+        mover->send(redis_arrays("MOVE " + key + " 1;"));
+        world().run_for(milliseconds(10 * round));
+        cut_off(old_leader);
+        const RedisTexts late = ask(*writer, "SADD " + key + " late;", 1);
+        wait_for_replies(*mover, 1);
+        world().heal_all();
+        world().run_for(seconds(10));
+
+        const auto find = [&](const std::string& member) {
+            const std::string test = "SISMEMBER " + key + " " + member + ";";
+            return ask(*connect(sender), test + "SELECT 1;" + test, 3);
+        };
+        EXPECT_THAT(find("first"), Contains(":1")) << round;
+        if (late == RedisTexts{":1"}) {
+            EXPECT_THAT(find("late"), Contains(":1")) << round;
+        }
+    }
 }
 
 TEST_F(RedisPrograms, ABlockedClientOutlivesItsLeader) {
