@@ -89,6 +89,46 @@ TEST_F(RespCache, KeepsTheKeysThatAreReadUnderLruAndLfu) {
     }
 }
 
+TEST_F(RespCache, DoesNotNoteAReadThatWaitsBehindABackedUpReply) {
+    constexpr std::size_t kLargeBytes = 4U << 20U;
+    make_cache(CachePolicy::kAllKeysLru, 2 * kLargeBytes);
+    fill("unread", 10);
+    world_.run_for(std::chrono::seconds(5));
+    fill("newer", 200);
+    client_->call_words({"SET", "large", std::string(kLargeBytes, 'v')});
+    world_.run_for(std::chrono::seconds(5));
+    const std::unique_ptr<TestClient> stalled = connect();
+    stalled->stop_reading();
+    std::string reads = TestClient::encode({"GET", "large"});
+    for (int i = 0; i < 10; ++i) {
+        reads += TestClient::encode({"GET", "unread" + std::to_string(i)});
+    }
+
+    stalled->ask(reads);
+    world_.run_for(std::chrono::seconds(1));
+    make_cache(CachePolicy::kAllKeysLru, kLargeBytes + kCacheLimit);
+
+    EXPECT_EQ(count_present("unread", 10), 0);
+    EXPECT_EQ(call("EXISTS large"), ":1\r\n");
+}
+
+TEST_F(RespCache, CountsWritesThatReturnTheValueAsHitsAndMisses) {
+    // Three misses and four hits.
+    const std::string commands =
+        "GETSET k 1\r\nSET k 2 GET\r\nGETEX k\r\nGETEX k EX 100\r\nSET k 3\r\nGETDEL k\r\n"
+        "GETDEL k\r\nGETEX k\r\n";
+    const std::string in_transaction = "MULTI\r\n" + commands + "EXEC\r\n";
+    const std::string in_program = "MULTI\r\n" + commands + "HSET h f v\r\nEXEC\r\n";
+    for (const std::string& each : {commands, in_transaction, in_program}) {
+        call("CONFIG RESETSTAT");
+
+        client_->ask(each);
+
+        EXPECT_EQ(info("keyspace_hits"), 4U) << each;
+        EXPECT_EQ(info("keyspace_misses"), 3U) << each;
+    }
+}
+
 TEST_F(RespCache, ShrinksExistingDataToANewLimitAndReportsIt) {
     // More keys than one slice of the scan has, and pages behind them.
     fill("k", 5000);

@@ -227,6 +227,9 @@ Outcome Call::write(const mvcc::Operation& operation,
         return Outcome::kSubmitted;
     }
     if (program_ != nullptr) {
+        if (mvcc::Record unused; finisher.is_lookup) {
+            find(0, operation.key, &unused);  // counts the hit or miss
+        }
         program_->write(operation, finisher, {.reply = reply_, .number = number});
         return Outcome::kReplied;
     }

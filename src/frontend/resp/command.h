@@ -202,6 +202,8 @@ struct Finisher {
     void (*on_operation)(Answer& answer, std::size_t at, const mvcc::OperationResult& result);
     // Called after the last operation; may be null.
     void (*on_end)(Answer& answer, bool conditions_held) = nullptr;
+    // The command returns the value of its one key, so it counts as a keyspace hit or miss.
+    bool is_lookup = false;
 
     // Only commands of one operation can meet the wrong type.
     void finish(Answer& answer, std::size_t at, const mvcc::OperationResult& result) const {

@@ -30,13 +30,15 @@ bool is_string(const mvcc::Record& record) {
 // ---- outcomes ----
 
 constexpr Finisher kReplyPrevious = {
-    [](Answer& answer, std::size_t, const OperationResult& result) {
-        if (result.previous) {
-            answer.reply.bulk(result.previous->value);
-        } else {
-            answer.reply.null();
-        }
-    }};
+    .on_operation =
+        [](Answer& answer, std::size_t, const OperationResult& result) {
+            if (result.previous) {
+                answer.reply.bulk(result.previous->value);
+            } else {
+                answer.reply.null();
+            }
+        },
+    .is_lookup = true};
 
 constexpr Finisher kReplyLength = {[](Answer& answer, std::size_t, const OperationResult& result) {
     if (result.code == Code::kOk) {
@@ -156,15 +158,17 @@ std::string wrong_time(Call& call, ByteView text, TimeForm form, Operation& oper
 
 // Of GETEX, which looks at the time only where there is a key.
 constexpr Finisher kReplyWrongTime = {
-    [](Answer& answer, std::size_t, const OperationResult& result) {
-        if (!result.had_previous) {
-            answer.reply.null();
-        } else if (answer.number == 0) {
-            answer.reply.error(kNotAnInteger);
-        } else {
-            answer.reply.error("ERR invalid expire time in 'getex' command");
-        }
-    }};
+    .on_operation =
+        [](Answer& answer, std::size_t, const OperationResult& result) {
+            if (!result.had_previous) {
+                answer.reply.null();
+            } else if (answer.number == 0) {
+                answer.reply.error(kNotAnInteger);
+            } else {
+                answer.reply.error("ERR invalid expire time in 'getex' command");
+            }
+        },
+    .is_lookup = true};
 
 // `put` is the model for the write of each key and value in `pairs`.
 Outcome set_many(Call& call,

@@ -266,6 +266,11 @@ public:
         rate_.count(now_ms, count);
         commands_total_.add(count);
     }
+    void count_lookup(const Finisher& finisher, const mvcc::OperationResult& result) {
+        if (finisher.is_lookup) [[unlikely]] {
+            ++(result.had_previous ? statistics_.hits : statistics_.misses);
+        }
+    }
     void count_write(std::size_t count = 1) { writes_total_.add(count); }
     void reset_statistics();
     // By turn_ms().

@@ -42,19 +42,9 @@ bool is_short_string(const LoadedRecord& record) {
            record->value.size() <= kShortValueBytesMax;
 }
 
-// Notes the reads that are answered without their handler, which notes the others.
-[[gnu::noinline]] void note_cache_reads(Session& session,
-                                        Requests requests,
-                                        const LoadedRecord* records) {
-    const CommandSpec* const get = CommandTable::find("get");
-    for (std::size_t i = 0; i < requests.size(); ++i) {
-        if (requests[i].spec == get && is_short_string(records[i])) {
-            session.hub().access().note_cache_read(*session.keyspace(), first_key(requests[i]));
-        }
-    }
-}
-
 // Returns: how many were answered before the output was backed up.
+// `IsCache` is no argument, so that other keyspaces do not test it for each key.
+template <bool IsCache>
 std::size_t reply_to_reads(Session& session, Requests requests, const LoadedRecord* records) {
     static const CommandSpec* const kGet = CommandTable::find("get");
     Hub& hub = session.hub();
@@ -76,6 +66,9 @@ std::size_t reply_to_reads(Session& session, Requests requests, const LoadedReco
         if (request.spec == get && is_short_string(record)) {
             end = store_bulk(end, record->value);
             accesses.note(first_key(request));
+            if constexpr (IsCache) {
+                hub.access().note_cache_read(*session.keyspace(), first_key(request));
+            }
             ++hits;
             continue;
         }
@@ -151,9 +144,10 @@ std::size_t run_reads(Session& session, Requests requests) {
                                   spec->read_verb());
     session.client().last_used_ms = hub.turn_ms();
     if (session.keyspace()->has_cache_policy()) [[unlikely]] {
-        note_cache_reads(session, requests.first(count), records.data());
+        count = reply_to_reads<true>(session, requests.first(count), records.data());
+    } else {
+        count = reply_to_reads<false>(session, requests.first(count), records.data());
     }
-    count = reply_to_reads(session, requests.first(count), records.data());
     count_calls(session, requests.first(count), are_alike);
     return count;
 }

@@ -45,6 +45,7 @@ void Slot::on_operation(std::size_t at, const mvcc::OperationResult& result) {
     if (transaction != nullptr) {
         transaction->on_operation(listener(), at, result);
     } else if (listener() != nullptr) {
+        hub_.count_lookup(*finisher, result);
         finisher->finish(answer, at, result);
     }
 }

@@ -252,6 +252,7 @@ void Transaction::on_operation(Session* session,
     const bool is_last = at + 1 == step.first_operation + step.operation_count;
     if (step.finisher != nullptr) {
         Answer answer{.reply = ReplyWriter(step.reply, protocol_, &hub_), .number = step.number};
+        hub_.count_lookup(*step.finisher, result);
         step.finisher->finish(answer, at - step.first_operation, result);
         if (is_last && step.finisher->on_end != nullptr) {
             step.finisher->on_end(answer, true);
