@@ -2,7 +2,7 @@
 
     KVSTORE_COMMANDS=N    commands of each differential test (50,000 by default)
     KVSTORE_LONG=1        also the slowest tests of the upstream suite
-    KVSTORE_FIELDS=N      fields of the large hash (two million by default; ten million take a quarter of an hour)
+    KVSTORE_FIELDS=N      fields of the large hash (two million by default; ten million take about 25 minutes)
 """
 
 import os
@@ -113,8 +113,8 @@ class NewerCommands(DifferentialCase):
 
 class LargeHash(ProgramTestCase):
     def test_millions_of_fields_fit_a_small_memory_budget(self):
-        # A million fields and values alone have 48 MB.
-        node = self.started("--lsm-memory-bytes", "64MiB", "--default-history", "0")
+        # A million fields and values alone have 48 MB. The test waits for a read from disk, so the hash must not fit.
+        node = self.started("--lsm-memory-bytes", f"{min(64, FIELDS // 30_000)}MiB", "--default-history", "0")
         self.check_large_hash(node, FIELDS, resident_bytes_max=400 << 20)
 
 
