@@ -68,12 +68,6 @@ kvstore_external(protobuf PACKAGE libprotobuf-dev HEADER google/protobuf/message
 kvstore_external(csv PACKAGE libcsv-dev HEADER csv.h LIBRARY csv)
 kvstore_external(lz4 PACKAGE liblz4-dev HEADER lz4.h LIBRARY lz4)
 kvstore_external(lua PACKAGE liblua5.1-0-dev HEADER lua5.1/lua.hpp LIBRARY liblua5.1.a)
-if(TARGET kvstore_external_lua)
-  # src/script/internal/lua_core.cc bounds the time of these.
-  foreach(symbol luaS_newlstr luaH_set luaH_setnum luaH_setstr luaH_resizearray luaT_gettm)
-    target_link_options(kvstore_external_lua INTERFACE LINKER:--wrap=${symbol})
-  endforeach()
-endif()
 kvstore_external(lua_bitop PACKAGE lua-bitop-dev HEADER lua5.1/lua-bitop.h LIBRARY liblua5.1-bitop.a)
 kvstore_external(lua_cjson PACKAGE lua-cjson-dev HEADER lua5.1/lua-cjson.h LIBRARY liblua5.1-cjson.a)
 kvstore_external(uring PACKAGE liburing-dev HEADER liburing.h LIBRARY uring)

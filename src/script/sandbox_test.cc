@@ -1,3 +1,5 @@
+#include "script/internal/sandbox.h"
+
 #include <array>
 #include <cstdint>
 #include <string>
@@ -105,6 +107,40 @@ TEST(Stops, AreAskedForMoreOftenWhenOneInstructionCanTakeLong) {
     Evaluator evaluator;
     evaluator.eval("local s = ('a'):rep(2^22) for i = 1, 10000 do end");
     EXPECT_GT(evaluator.host.reports, 100);
+}
+
+// Each call of next() could scan a large table.
+TEST(Stops, ReachEachMetamethodOfOneConcatenation) {
+    std::string script =
+        "local t = setmetatable({}, {__concat = next}) for i = 1, 1000 do local x = ";
+    for (int i = 0; i < 150; ++i) {
+        script += "t .. ";
+    }
+    Evaluator evaluator;
+    evaluator.host.steps_max = 200'000;  // more than the instructions take
+
+    EXPECT_EQ(evaluator.eval(script + "nil end"), kStoppedText);
+}
+
+// With error() as the handler of xpcall(), Lua builds the same message 200 times, and runs no
+// instruction in between.
+TEST(Stops, AreRaisedByALongStringThatExistsAlready) {
+    const lua_CFunction push_often = [](lua_State* lua) {
+        for (int i = 0; i < 1000; ++i) {
+            push_string(lua, *static_cast<const Bytes*>(lua_touserdata(lua, 1)));
+            lua_settop(lua, 2);
+        }
+        return 0;
+    };
+    Bytes text(100'000, 'a');
+    testing::FakeHost host;
+    host.steps_max = 100'000;
+    Sandbox sandbox(1U << 20U);
+    sandbox.begin(&host, 0);
+
+    EXPECT_EQ(lua_cpcall(sandbox.main_thread(), push_often, &text), LUA_ERRMEM);
+
+    EXPECT_EQ(sandbox.finish(), End::kStopped);
 }
 
 // Lua hashes a number by the sum of its two 32-bit halves, modulo the table's size minus one.

@@ -83,6 +83,7 @@ struct LuaThread {
 // The collector alternates between two colours for unmarked objects.
 constexpr std::uint8_t kUnmarkedColours = 3;
 constexpr int kModeMetamethod = 3;
+constexpr int kConcatMetamethod = 15;
 // A smaller hash part has no chain that is long enough to matter.
 constexpr std::size_t kLargeNodeCount = 1024;
 constexpr std::uint64_t kWritesPerProbe = 8;
@@ -190,6 +191,7 @@ LuaValue* __real_luaH_setnum(lua_State* lua, LuaTable* table, int key);
 LuaValue* __real_luaH_setstr(lua_State* lua, LuaTable* table, LuaString* key);
 void __real_luaH_resizearray(lua_State* lua, LuaTable* table, int size);
 const LuaValue* __real_luaT_gettm(LuaTable* metatable, int metamethod, LuaString* name);
+const LuaValue* __real_luaT_gettmbyobj(lua_State* lua, const LuaValue* value, int metamethod);
 
 // Returns the one string with these bytes. It counts the steps of the search, since a script can
 // fill one bucket.
@@ -204,7 +206,9 @@ LuaString* __wrap_luaS_newlstr(lua_State* lua, const char* data, std::size_t siz
         globals.buckets[hash & static_cast<std::uint32_t>(globals.bucket_count - 1)];
     const auto colour = static_cast<std::uint8_t>(globals.colour & kUnmarkedColours);
     std::size_t visited = 1;
-    LuaString* string = bucket;
+    // After a stop, a long string is not found, so that its allocation raises the stop. Lua must
+    // still find its short error messages.
+    LuaString* string = size > kComparedBytesPerStep && sandbox.refuses_memory() ? nullptr : bucket;
     while (string != nullptr &&
            (string->hash != hash || ByteView(string->data(), string->size) != text)) {
         string = string->next;
@@ -273,6 +277,15 @@ const LuaValue* __wrap_luaT_gettm(LuaTable* metatable, int metamethod, LuaString
     const bool is_long =
         mode != nullptr && mode->type == LUA_TSTRING && mode->string().size > kWeakModeSizeMax;
     return is_long ? nullptr : mode;
+}
+
+// One instruction calls __concat for each of up to 200 operands, and no hook runs if that is a C
+// function. Lua calls the result or raises an error, so a stop may be raised here.
+const LuaValue* __wrap_luaT_gettmbyobj(lua_State* lua, const LuaValue* value, int metamethod) {
+    if (metamethod == kConcatMetamethod) {
+        globals_of(lua).sandbox->spend(lua, 1);
+    }
+    return __real_luaT_gettmbyobj(lua, value, metamethod);
 }
 
 }  // extern "C"

@@ -1,6 +1,6 @@
 // Bounds the work that Lua's core does without a hook or an allocation.
 //
-// The linker routes the core's calls of six internal functions through lua_core.cc, which is the
+// The linker routes the core's calls of some internal functions through lua_core.cc, which is the
 // only file that knows the layout of Lua's objects. cmake/KvstoreExternals.cmake lists them.
 #pragma once
 

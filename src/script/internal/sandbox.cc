@@ -16,8 +16,7 @@ constexpr int kCollectorStepKibibytes = 8;
 constexpr std::size_t kSmallBlockBytesMax = 4096;
 // Through __index, one instruction can follow a chain 200 times.
 constexpr std::size_t kScannedBytesPerChainNode = 1000;
-// Only keys that were chosen to collide reach these limits. A rehash below them takes less than a
-// second.
+// A rehash below these limits takes less than a second.
 constexpr std::size_t kChainLengthMax = 16384;
 constexpr std::size_t kCollidingPairsMax = 1U << 24U;
 
@@ -192,7 +191,7 @@ void* Sandbox::allocate(void* self, void* block, std::size_t old_size, std::size
     if (end_ == End::kReplied && growth > room()) {
         end_ = End::kOutOfMemory;
     }
-    if (growing_table_ != nullptr && (end_ == End::kReplied || is_stop_deferred_)) {
+    if (growing_table_ != nullptr && !refuses_memory()) {
         check_rehash(size);
     }
     if (end_ == End::kReplied) {
@@ -204,7 +203,7 @@ void* Sandbox::allocate(void* self, void* block, std::size_t old_size, std::size
         steps_ += kStepsPerAllocation + growth / kBytesPerStep;
     }
     report_without_raising();
-    return end_ == End::kReplied || is_stop_deferred_;
+    return !refuses_memory();
 }
 
 void Sandbox::check_rehash(std::size_t size) {

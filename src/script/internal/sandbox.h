@@ -150,6 +150,9 @@ public:
             report_without_raising();
         }
     }
+    [[nodiscard]] bool refuses_memory() const {
+        return end_ != End::kReplied && !is_stop_deferred_;
+    }
     void note_string(std::size_t size) { note_scan(size * kScannedBytesPerStringByte); }
     void note_chain(std::size_t length);
     // The allocator checks a rehash of this table before it begins.

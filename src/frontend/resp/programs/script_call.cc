@@ -169,7 +169,7 @@ void note_end(ProgramRun& program, script::End end) {
     } else if (end == script::End::kCollidingKeys) {
         program.fail(
             "ERR the script was stopped, because too many keys of a table have the same hash; "
-            "none of its writes was kept");
+            "none of its writes was kept. If the keys are numbers, convert them to strings");
     }
 }
 
