@@ -90,6 +90,10 @@ inline char* store_varint(char* to, std::uint64_t value) noexcept {
 }
 
 inline void put_varint(Bytes& to, std::uint64_t value) {
+    if (value < 0x80) {
+        to.push_back(static_cast<char>(value));
+        return;
+    }
     std::array<char, kVarintBytesMax> raw;
     const char* end = store_varint(raw.data(), value);
     to.append(raw.data(), static_cast<std::size_t>(end - raw.data()));
@@ -152,6 +156,20 @@ public:
     }
 
     ByteView length_prefixed() noexcept {
+        // Most texts are short, and then one comparison checks the length and the text.
+        if (ok_ && !input_.empty()) [[likely]] {
+            const std::size_t size = static_cast<unsigned char>(input_.front());
+            if (size < 0x80 && size < input_.size()) [[likely]] {
+                const ByteView value(input_.data() + 1, size);
+                input_.remove_prefix(size + 1);
+                return value;
+            }
+        }
+        return long_length_prefixed();
+    }
+
+private:
+    [[gnu::noinline]] ByteView long_length_prefixed() noexcept {
         const std::uint64_t size = varint();
         if (size > input_.size()) {
             ok_ = false;
@@ -160,7 +178,6 @@ public:
         return bytes(static_cast<std::size_t>(size));
     }
 
-private:
     // Apart, so that the case of one byte is inlined.
     [[gnu::noinline]] std::uint64_t long_varint() noexcept {
         // Most numbers fit four bytes, which one load of checked size reads without a loop.

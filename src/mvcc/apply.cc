@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <span>
 
 #include "base/assert.h"
 #include "base/planted_bug.h"
@@ -8,6 +9,21 @@
 #include "mvcc/internal/condition.h"
 
 namespace kvstore::mvcc::internal {
+namespace {
+
+// To be called before each condition or operation, whose keys are then looked up in runs.
+template <typename Item>
+void hint_at_run(storage::Engine& engine, const std::vector<Item>& items, std::size_t at) {
+    if (at % storage::kRunKeysMax != 0 || at + 1 == items.size()) {
+        return;
+    }
+    std::array<ByteView, storage::kRunKeysMax> keys;
+    const auto run = std::span(items).subspan(at, std::min(keys.size(), items.size() - at));
+    std::ranges::transform(run, keys.begin(), &Item::key);
+    engine.hint_all(std::span(keys).first(run.size()));
+}
+
+}  // namespace
 
 Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
     : KeyOperations(writer_),
@@ -233,12 +249,9 @@ Result<bool> Applier::range_holds(const KeyCondition& range) {
 }
 
 Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
-    constexpr std::size_t kHintsAhead = 8;
-    std::size_t ahead = kHintsAhead;
+    std::size_t at = 0;
     for (const KeyCondition& condition : conditions) {
-        if (ahead < conditions.size()) {
-            engine_.hint(storage::Table::kCurrent, conditions[ahead++].key);
-        }
+        hint_at_run(engine_, conditions, at++);
         if (condition.condition.kind == ConditionKind::kRange) [[unlikely]] {
             KVSTORE_TRY(const bool is_unchanged, range_holds(condition));
             if (!is_unchanged) {
@@ -275,9 +288,7 @@ Status Applier::apply_operations(const std::vector<Operation>& operations, Apply
     }
     std::size_t at = 0;
     for (const Operation& operation : operations) {
-        if (constexpr std::size_t kHintsAhead = 8; at + kHintsAhead < operations.size()) {
-            engine_.hint(storage::Table::kCurrent, operations[at + kHintsAhead].key);
-        }
+        hint_at_run(engine_, operations, at);
         result_ = OperationResult();
         KVSTORE_TRY_OK(apply_operation(operation));
         if (stops_command()) [[unlikely]] {

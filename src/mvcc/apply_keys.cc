@@ -18,14 +18,16 @@ namespace {
 
 using storage::Table;
 
-bool is_valid(const Edit& edit, ByteView key, std::size_t old_size, std::size_t middle_size) {
+bool is_valid(const Operation& operation, const Edit& edit, std::size_t old_size) {
+    const std::size_t trailer = edit.has_trailer ? Edit::kTrailerBytes : 0;
+    const std::size_t new_size = operation.argument.size();
     const bool has_known_cause =
         edit.cause == Change::Cause::kNone ||
         (names_operation(edit.cause) && edit.is_erase == is_of_delete(edit.cause));
-    return is_known(edit.kind) && has_known_cause &&
-           (edit.is_erase || (edit.kind == ValueKind::kPage) == is_page_key(key)) &&
-           edit.front + edit.back <= old_size &&
-           edit.front + middle_size + edit.back <= kValueBytesMax;
+    return edit.pack() == operation.delta && is_known(edit.kind) && has_known_cause &&
+           (edit.is_erase || (edit.kind == ValueKind::kPage) == is_page_key(operation.key)) &&
+           edit.front + edit.back + trailer <= old_size && trailer <= new_size &&
+           edit.front + new_size + edit.back <= kValueBytesMax;
 }
 
 }  // namespace
@@ -55,7 +57,7 @@ Status Applier::put_if_leased(const Operation& operation) {
 Status Applier::edit(const Operation& operation) {
     const Edit edit = Edit::unpack(operation.delta);
     const ByteView old = found_.record.value;
-    if (!is_valid(edit, operation.key, old.size(), operation.argument.size())) {
+    if (!is_valid(operation, edit, old.size())) {
         refuse(Code::kInvalidArgument);
         return {};
     }
@@ -73,9 +75,14 @@ Status Applier::edit(const Operation& operation) {
     record.lease = keeps ? found_.record.lease : operation.lease;
     record.value = operation.argument;
     if (edit.front + edit.back > 0) {
-        record.value = value_.assign(old.substr(0, edit.front))
-                           .append(operation.argument)
-                           .append(old.substr(old.size() - edit.back));
+        const std::size_t trailer = edit.has_trailer ? Edit::kTrailerBytes : 0;
+        const std::size_t middle = operation.argument.size() - trailer;
+        value_.resize(edit.front + operation.argument.size() + edit.back);
+        char* end = store_bytes(value_.data(), old.substr(0, edit.front));
+        end = store_bytes(end, operation.argument.substr(0, middle));
+        end = store_bytes(end, old.substr(old.size() - trailer - edit.back, edit.back));
+        store_bytes(end, operation.argument.substr(middle));
+        record.value = value_;
     }
     writer_.put(operation.key, found_, record, edit.cause);
     return {};

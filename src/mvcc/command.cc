@@ -63,18 +63,52 @@ void put_header(Level level,
     put_varint(to, else_operations);
 }
 
-void put_condition(const KeyCondition& test, Bytes& to) {
-    const std::size_t begin = to.size();
-    to.resize(begin + 1 + (3 * kVarintBytesMax) + test.key.size() + test.condition.value.size());
-    char* const end = internal::store_length_prefixed(&to[begin], test.key);
-    to.resize(static_cast<std::size_t>(internal::store_test(end, test.condition) - to.data()));
-}
+// Appends items whose size is known only after they are written. Each resize of a string is a
+// call, so it makes room for many at once.
+class ItemWriter {
+public:
+    ItemWriter(Bytes& to, std::size_t item_count)
+        : to_(to), size_(to.size()), spare_(item_count > 1 ? kSpareBytes : 0) {}
+    ItemWriter(const ItemWriter&) = delete;
+    ItemWriter& operator=(const ItemWriter&) = delete;
+    ~ItemWriter() { to_.resize(size_); }
 
-void put_operation(const Operation& operation, Bytes& to) {
-    const std::size_t begin = to.size();
-    to.resize(begin + encoded_bytes_max(operation));
-    const char* const end = internal::store_operation(&to[begin], operation);
-    to.resize(static_cast<std::size_t>(end - to.data()));
+    void add(const KeyCondition& test) {
+        char* const at =
+            room(1 + (3 * kVarintBytesMax) + test.key.size() + test.condition.value.size());
+        end(internal::store_test(internal::store_length_prefixed(at, test.key), test.condition));
+    }
+    void add(const Operation& operation) {
+        end(internal::store_operation(room(encoded_bytes_max(operation)), operation));
+    }
+
+private:
+    static constexpr std::size_t kSpareBytes = 1024;
+
+    char* room(std::size_t bytes) {
+        if (to_.size() - size_ < bytes) {
+            to_.resize(size_ + bytes + spare_);
+        }
+        return &to_[size_];
+    }
+    void end(const char* at) { size_ = static_cast<std::size_t>(at - to_.data()); }
+
+    Bytes& to_;
+    std::size_t size_;
+    const std::size_t spare_;
+};
+
+void put_items(const Command& command, Bytes& to) {
+    ItemWriter writer(to, command.conditions.size() + command.operations.size());
+    for (const KeyCondition& condition : command.conditions) {
+        writer.add(condition);
+    }
+    for (const std::vector<Operation>* operations :
+         {&command.operations, &command.else_operations}) {
+        for (const Operation& operation : *operations) {
+            writer.add(operation);
+        }
+    }
 }
 
 // ---- decode ----
@@ -187,15 +221,7 @@ void encode_command(const Command& command, Bytes& to) {
                command.operations.size(),
                command.else_operations.size(),
                to);
-    for (const KeyCondition& condition : command.conditions) {
-        put_condition(condition, to);
-    }
-    for (const Operation& operation : command.operations) {
-        put_operation(operation, to);
-    }
-    for (const Operation& operation : command.else_operations) {
-        put_operation(operation, to);
-    }
+    put_items(command, to);
     if (command.control) {
         encode_control(*command.control, to);
     }
@@ -203,7 +229,7 @@ void encode_command(const Command& command, Bytes& to) {
 
 void encode_command(Version stamp, const Operation& operation, Bytes& to) {
     put_header(level_of(operation), stamp, 0, 1, 0, to);
-    put_operation(operation, to);
+    ItemWriter(to, /*item_count=*/1).add(operation);
 }
 
 Status decode_command(ByteView encoded, Command& command) {

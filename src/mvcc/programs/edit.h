@@ -12,27 +12,35 @@ namespace kvstore::mvcc {
 
 // The `delta` of a kEdit. The new value is the first `front` bytes of the old one, the operation's
 // argument, and the last `back` bytes of the old one.
+//
+// A header changes in one place and in its trailer. With `has_trailer`, the argument's last
+// kTrailerBytes therefore replace those of the old value, and the rule applies to the rest of both.
 struct Edit {
+    static constexpr std::size_t kTrailerBytes = 24;
+
     ValueKind kind = ValueKind::kString;
     Change::Cause cause = Change::Cause::kNone;
     bool is_erase = false;
+    bool has_trailer = false;
     std::size_t front = 0;
     std::size_t back = 0;
 
-    // Bits 0-3 kind, 4-7 cause, 8 erase, 9-33 front, 34-58 back, 59 the fifth bit of the cause.
+    // Bits 0-3 kind, 4-7 cause, 8 erase, 9-33 front, 34-58 back, 59 the fifth bit of the cause,
+    // 60 trailer.
     [[nodiscard]] constexpr std::int64_t pack() const {
         const auto cause_bits = static_cast<std::uint64_t>(cause);
-        return static_cast<std::int64_t>(static_cast<std::uint64_t>(kind) |
-                                         (cause_bits & 0xfU) << 4U |
-                                         static_cast<std::uint64_t>(is_erase) << 8U | front << 9U |
-                                         back << 34U | cause_bits >> 4U << 59U);
+        return static_cast<std::int64_t>(
+            static_cast<std::uint64_t>(kind) | (cause_bits & 0xfU) << 4U |
+            static_cast<std::uint64_t>(is_erase) << 8U | front << 9U | back << 34U |
+            cause_bits >> 4U << 59U | static_cast<std::uint64_t>(has_trailer) << 60U);
     }
     [[nodiscard]] static constexpr Edit unpack(std::int64_t delta) {
         constexpr std::uint64_t kSizeMask = (1U << 25U) - 1;
         const auto bits = static_cast<std::uint64_t>(delta);
         return {.kind = static_cast<ValueKind>(bits & 0xfU),
-                .cause = static_cast<Change::Cause>((bits >> 4U & 0xfU) | bits >> 59U << 4U),
+                .cause = static_cast<Change::Cause>((bits >> 4U & 0xfU) | (bits >> 59U & 1U) << 4U),
                 .is_erase = (bits >> 8U & 1U) != 0,
+                .has_trailer = (bits >> 60U & 1U) != 0,
                 .front = bits >> 9U & kSizeMask,
                 .back = bits >> 34U & kSizeMask};
     }

@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include "base/planted_bug.h"
 #include "mvcc/internal/key_operations.h"
-#include "mvcc/programs/write_buffer.h"
+#include "mvcc/programs/hashed_key.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -17,7 +20,9 @@ namespace {
 constexpr std::size_t kPurgeBytesMin = 1U << 20U;
 
 // Each costs every lookup a little.
-constexpr std::size_t kKeptWorkspacesMax = 8;
+constexpr std::size_t kKeptWorkspacesMax = 32;
+// A larger one is not kept, since it also holds all that it has read.
+constexpr std::size_t kKeptWorkspaceBytesMax = 4U << 20U;
 
 // Revisions are known only after apply.
 bool tests_revision(const Condition& condition) {
@@ -38,7 +43,16 @@ bool tests_revision(const Condition& condition) {
 class PendingTable::Rows final : public internal::RecordStore {
 public:
     struct Row {
-        OwnedState state;
+        [[nodiscard]] std::optional<Record> record() const {
+            std::optional<Record> whole = head;
+            if (whole) {
+                whole->value = value;
+            }
+            return whole;
+        }
+
+        std::optional<Record> head;  // its value is not valid; nullopt: the key is absent
+        Bytes value;
         bool is_known = false;
         std::uint64_t generation = 0;
     };
@@ -46,18 +60,20 @@ public:
     explicit Rows(Shard& shard) : shard_(shard) {}
     virtual ~Rows() = default;
 
+    [[nodiscard]] bool empty() const { return workspaces_.empty() && newest_row_ <= applied_; }
+
     // These are newer than all rows.
-    [[nodiscard]] const OwnedState* find_in_workspaces(ByteView key) const {
+    [[nodiscard]] const std::optional<Record>* find_in_workspaces(const HashedKey& key) const {
         for (std::size_t left = workspaces_.size(); left > 0; --left) {
-            if (const OwnedState* const state = workspaces_[left - 1].second->find_written(key)) {
+            if (const auto* const state = workspaces_[left - 1].second->find_written(key)) {
                 return state;
             }
         }
         return nullptr;
     }
 
-    Row* find(ByteView key) {
-        const auto found = rows_.empty() ? rows_.end() : rows_.find(key);
+    Row* find(const HashedKey& key) {
+        const auto found = newest_row_ > applied_ ? rows_.find(key) : rows_.end();
         return found != rows_.end() && found->second.generation > applied_ ? &found->second
                                                                            : nullptr;
     }
@@ -79,9 +95,9 @@ public:
             put(operation.key, {}, record, {});
         } else if (!is_certain || !internal::KeyOperations::can_evaluate(operation) ||
                    tests_revision(operation.condition) || !operations_.evaluate(operation).ok()) {
-            set(operation.key, {}, /*is_known=*/false, open_);
+            set(operation.key, std::nullopt, /*is_known=*/false, open_);
             if (has_two) {
-                set(operation.argument, {}, /*is_known=*/false, open_);
+                set(operation.argument, std::nullopt, /*is_known=*/false, open_);
             }
         }
         return true;
@@ -89,8 +105,9 @@ public:
 
     // Its writes are copied into rows only if another kind of command follows before it is applied.
     void keep(std::unique_ptr<Workspace> workspace) {
+        const bool is_large = workspace->byte_count() > kKeptWorkspaceBytesMax;
         workspaces_.emplace_back(open_, std::move(workspace));
-        if (workspaces_.size() > kKeptWorkspacesMax ||
+        if (is_large || workspaces_.size() > kKeptWorkspacesMax ||
             planted_bug(PlantedBug::kProgramMispredicts)) {
             fold();
         }
@@ -115,15 +132,14 @@ public:
     Status look_up(ByteView key, internal::Found& found) override {
         found.record = Record();
         storage::Lookup lookup = storage::Lookup::kMustWait;
-        if (Row* const row = find(key); row == nullptr) {
+        if (Row* const row = find(HashedKey(key)); row == nullptr) {
             lookup = shard_.find(key, now_ms_, &found.record);
         } else if (row->is_known) {
             // Whether this operation writes depends on the prediction, which may be wrong.
-            row->generation = open_;
-            found.record = row->state.record();
-            lookup = row->state.is_present && !found.record.has_expired(now_ms_)
-                         ? storage::Lookup::kFound
-                         : storage::Lookup::kAbsent;
+            row->generation = newest_row_ = open_;
+            found.record = row->record().value_or(Record());
+            lookup = row->head && !found.record.has_expired(now_ms_) ? storage::Lookup::kFound
+                                                                     : storage::Lookup::kAbsent;
         }
         found.stored = found.record.value;
         found.exists = found.present = lookup == storage::Lookup::kFound;
@@ -134,44 +150,53 @@ public:
              const internal::Found& /*old*/,
              Record record,
              Change::Cause /*cause*/) override {
-        OwnedState state;
-        state.assign(record);
-        set(key, std::move(state), /*is_known=*/true, open_);
+        set(key, record, /*is_known=*/true, open_);
     }
     void erase(ByteView key,
                const internal::Found& /*old*/,
                Change::Kind /*kind*/,
                Change::Cause /*cause*/) override {
-        set(key, {}, /*is_known=*/true, open_);
+        set(key, std::nullopt, /*is_known=*/true, open_);
     }
 
 private:
-    void set(ByteView key, OwnedState state, bool is_known, std::uint64_t generation) {
-        noted_bytes_ += sizeof(Row) + key.size() + state.value.size();
-        if (planted_bug(PlantedBug::kProgramMispredicts) && state.head.kind == ValueKind::kString &&
-            generation % 4 == 0) {
-            state.value += '7';
+    // `state` may view the value of any row.
+    void set(ByteView key,
+             const std::optional<Record>& state,
+             bool is_known,
+             std::uint64_t generation) {
+        Bytes value(state ? state->value : ByteView());
+        noted_bytes_ += sizeof(Row) + key.size() + value.size();
+        if (planted_bug(PlantedBug::kProgramMispredicts) && state &&
+            state->kind == ValueKind::kString && generation % 4 == 0) {
+            value += '7';
         }
-        const auto found = rows_.find(key);
+        const auto found = rows_.find(HashedKey(key));
         Row& row = found != rows_.end() ? found->second : rows_[Bytes(key)];
-        row = {.state = std::move(state), .is_known = is_known, .generation = generation};
+        row = {.head = state,
+               .value = std::move(value),
+               .is_known = is_known,
+               .generation = generation};
+        newest_row_ = std::max(newest_row_, generation);
     }
 
     void fold() {
         for (const auto& kept : workspaces_) {
-            kept.second->take_writes([this, &kept](ByteView key, OwnedState state) {
-                set(key, std::move(state), /*is_known=*/true, kept.first);
-            });
+            kept.second->visit_writes(
+                [this, &kept](ByteView key, const std::optional<Record>& state) {
+                    set(key, state, /*is_known=*/true, kept.first);
+                });
         }
         workspaces_.clear();
     }
 
     Shard& shard_;
     internal::KeyOperations operations_{*this};
-    boost::unordered_flat_map<Bytes, Row, KeyHash, std::equal_to<>> rows_;
+    boost::unordered_flat_map<Bytes, Row, HashedKey::Hash, std::equal_to<>> rows_;
     std::vector<std::pair<std::uint64_t, std::unique_ptr<Workspace>>> workspaces_;  // by generation
     std::uint64_t open_ = 1;
     std::uint64_t applied_ = 0;
+    std::uint64_t newest_row_ = 0;  // its generation
     std::deque<std::pair<std::uint64_t, Index>> placed_;
     std::uint64_t now_ms_ = 0;
     std::size_t noted_bytes_ = 0;
@@ -183,16 +208,20 @@ PendingTable::PendingTable(Shard& shard) : rows_(std::make_unique<Rows>(shard)) 
 PendingTable::~PendingTable() = default;
 
 PendingTable::Answer PendingTable::find(ByteView key, Record& record) {
-    const OwnedState* state = rows_->find_in_workspaces(key);
-    if (state == nullptr) {
-        const Rows::Row* const row = rows_->find(key);
-        if (row == nullptr || !row->is_known) {
-            return row == nullptr ? Answer::kUnchanged : Answer::kUnknown;
-        }
-        state = &row->state;
+    if (rows_->empty()) {
+        return Answer::kUnchanged;
     }
-    record = state->record();
-    return state->is_present ? Answer::kFound : Answer::kAbsent;
+    const HashedKey hashed(key);
+    std::optional<Record> state;
+    if (const std::optional<Record>* const written = rows_->find_in_workspaces(hashed)) {
+        state = *written;
+    } else if (const Rows::Row* const row = rows_->find(hashed); row != nullptr && row->is_known) {
+        state = row->record();
+    } else {
+        return row == nullptr ? Answer::kUnchanged : Answer::kUnknown;
+    }
+    record = state.value_or(Record());
+    return state ? Answer::kFound : Answer::kAbsent;
 }
 
 bool PendingTable::note(const Operation& operation, std::uint64_t now_ms) {

@@ -24,17 +24,19 @@ std::uint64_t steps_of(std::size_t bytes) {
     return kRecordSteps + (bytes / kBytesPerStep);
 }
 
-OwnedState page_state(ByteView node) {
-    OwnedState state{.head = {}, .value = Bytes(node), .is_present = true};
-    state.head.kind = ValueKind::kPage;
-    return state;
-}
+// Up to this size, a workspace keeps the pages that it reads. The programs of a batch then share
+// the upper levels of a tree, and a page that is written need not be read again.
+constexpr std::size_t kKeptPagesBytesMax = 2U << 20U;
 
-void keep_expiry(const OwnedState& old, OwnedState& state) {
-    if (old.is_present) {
-        state.head.expires_at_ms = old.head.expires_at_ms;
-        state.head.lease = old.head.lease;
+// All of a record but its value. It has the expiry and the lease of `old`, unless that is null.
+Record head_of(ValueKind kind, const Record* old) {
+    Record head;
+    head.kind = kind;
+    if (old != nullptr) {
+        head.expires_at_ms = old->expires_at_ms;
+        head.lease = old->lease;
     }
+    return head;
 }
 
 }  // namespace
@@ -52,20 +54,37 @@ Status RecordSource::make_room(std::size_t reply_bytes) {
 class Workspace::Buffer final : public WriteBuffer, public internal::RecordStore {
 public:
     Buffer(Workspace& workspace, RecordSource& its_source, Setting its_setting)
-        : source(its_source), setting(its_setting), workspace_(workspace) {}
+        : WriteBuffer(its_setting.expected_keys),
+          source(its_source),
+          setting(its_setting),
+          workspace_(workspace) {}
     virtual ~Buffer() = default;
+
+    // Null: neither read nor written. A command uses its key several times in a row.
+    Entry* find_entry(ByteView key) {
+        if (recent_ != nullptr && are_equal(recent_->key, key)) {
+            return recent_;
+        }
+        missing_ = HashedKey(key);
+        return recent_ = find(*missing_);
+    }
+    // Requires: find_entry() has just missed the key.
+    Entry& add_entry() { return *(recent_ = &add(*missing_)); }
 
     // Null: it has stopped.
     Entry* load(ByteView key) {
-        Entry* entry = is_stopped ? nullptr : find(key);
-        if (entry == nullptr && !is_stopped) {
-            entry = has_erased_all() ? &add(key, /*base=*/nullptr, /*was_read=*/false) : read(key);
-        } else if (entry != nullptr && !entry->was_read && !has_erased_all() &&
-                   entry->last == nullptr) {
-            // It was added behind a delete of all keys that was rolled back.
-            entry = read(key, entry);
+        if (is_stopped) {
+            return nullptr;
         }
-        return entry;
+        Entry* const entry = find_entry(key);
+        if (has_erased_all()) {
+            return entry != nullptr ? entry : &add_entry();
+        }
+        // It may have been added behind a delete of all keys that was rolled back.
+        return entry != nullptr && is_known(*entry) ? entry : read(key, entry);
+    }
+    [[nodiscard]] static bool is_known(const Entry& entry) {
+        return entry.was_read || entry.last != nullptr;
     }
 
     [[nodiscard]] std::uint64_t now_ms() const override { return setting.now_ms; }
@@ -74,25 +93,24 @@ public:
         if (entry == nullptr) {
             return {Code::kUnavailable, "stopped"};
         }
-        const OwnedState& state = state_of(*entry);
-        found.record = state.is_present ? state.record() : Record();
+        const Record* const record = record_of(*entry);
+        found.record = record != nullptr ? *record : Record();
         found.stored = found.record.value;
-        found.exists = found.present = state.is_present;
+        found.exists = found.present = record != nullptr;
         return {};
     }
     void put(ByteView key,
              const internal::Found& /*old*/,
              Record record,
              Change::Cause cause) override {
-        OwnedState state;
-        state.assign(record);
-        store(key, std::move(state), cause, /*wants_merge=*/false);
+        Bytes value(record.value);
+        store(load(key), &record, std::move(value), cause, /*wants_merge=*/false);
     }
     void erase(ByteView key,
                const internal::Found& /*old*/,
                Change::Kind /*kind*/,
                Change::Cause cause) override {
-        store(key, {}, cause, /*wants_merge=*/false);
+        store(load(key), /*head=*/nullptr, {}, cause, /*wants_merge=*/false);
     }
     bool copy_pages(ByteView from, ByteView to, Record& copy) override {
         WorkspacePages old_pages(workspace_, from);
@@ -104,22 +122,31 @@ public:
         return !copied_header_.empty();
     }
 
-    Write* store(ByteView key, OwnedState state, Change::Cause cause, bool wants_merge) {
-        Entry* const entry = load(key);
-        if (entry == nullptr || !workspace_.keep_running(steps_of(state.value.size()))) {
+    // `entry` is null if it has stopped. Returns: null if it has stopped, or is too large.
+    Write* store(
+        Entry* entry, const Record* head, Bytes&& value, Change::Cause cause, bool wants_merge) {
+        if (entry == nullptr || !workspace_.keep_running(steps_of(value.size()))) {
             return nullptr;
         }
-        return &write(*entry, std::move(state), cause, wants_merge);
+        return &write(*entry, head, std::move(value), cause, wants_merge);
     }
-    // For a write that does not depend on what the page was.
-    void store_page(OwnedState state, bool is_new) {
-        if (workspace_.keep_running(steps_of(state.value.size()))) {
-            Entry* const entry = find(page_key);
-            write(entry != nullptr ? *entry : add(page_key, /*base=*/nullptr, /*was_read=*/is_new),
-                  std::move(state),
-                  Change::Cause::kNone,
-                  /*wants_merge=*/true);
+    // Nullopt: it is erased.
+    void store_page(Entry* entry, std::optional<ByteView> node) {
+        const Record head = head_of(ValueKind::kPage, /*old=*/nullptr);
+        store(entry,
+              node ? &head : nullptr,
+              Bytes(node.value_or(ByteView())),
+              Change::Cause::kNone,
+              /*wants_merge=*/true);
+    }
+    // For a write that does not depend on what the page was. Null: it has stopped.
+    Entry* find_or_add_page(bool is_new) {
+        Entry* entry = is_stopped ? nullptr : find_entry(page_key);
+        if (entry == nullptr && !is_stopped) {
+            entry = &add_entry();
+            entry->was_read = is_new;
         }
+        return entry;
     }
 
     RecordSource& source;
@@ -132,7 +159,8 @@ public:
     bool has_missing_page = false;
 
 private:
-    Entry* read(ByteView key, Entry* entry = nullptr) {
+    // `entry` is null if find_entry() has just missed the key.
+    Entry* read(ByteView key, Entry* entry) {
         Record record;
         const storage::Lookup found = source.find(key, record);
         if (found == storage::Lookup::kMustWait) {
@@ -141,16 +169,15 @@ private:
         }
         const bool is_present = found == storage::Lookup::kFound &&
                                 (setting.is_across_shards || !record.has_expired(setting.now_ms));
-        if (entry == nullptr) {
-            entry = &add(key, is_present ? &record : nullptr, /*was_read=*/true);
-        } else if (entry->was_read = true; is_present) {
-            entry->base.assign(record);
-        }
-        workspace_.keep_running(steps_of(entry->base.value.size()));
+        entry = entry != nullptr ? entry : &add_entry();
+        set_base(*entry, is_present ? &record : nullptr);
+        workspace_.keep_running(steps_of(is_present ? record.value.size() : 0));
         return is_stopped ? nullptr : entry;
     }
 
     Workspace& workspace_;
+    Entry* recent_ = nullptr;
+    std::optional<HashedKey> missing_;
     Bytes copied_header_;
 };
 
@@ -196,7 +223,7 @@ bool Workspace::is_cancelled() const {
 }
 
 bool Workspace::is_too_large() const {
-    return buffer_->read_bytes() + buffer_->written_bytes() > kBytesMax;
+    return byte_count() > kBytesMax;
 }
 
 bool Workspace::has_missing_page() const {
@@ -211,11 +238,12 @@ bool Workspace::keep_running(std::uint64_t steps) {
 // ---- reads ----
 
 std::optional<Record> Workspace::find(ByteView key) {
-    internal::Found found;
-    if (!buffer_->look_up(key, found).ok() || !found.present) {
+    const WriteBuffer::Entry* const entry = buffer_->load(key);
+    const Record* const found = entry != nullptr ? buffer_->record_of(*entry) : nullptr;
+    if (found == nullptr) {
         return std::nullopt;
     }
-    Record& record = found.record;
+    Record record = *found;
     if (const std::int64_t ahead_ms = buffer_->setting.ahead_ms;
         ahead_ms != 0 && record.expires_at_ms != 0) {
         const std::uint64_t named = wall_time_of(record.lease);
@@ -230,16 +258,16 @@ bool Workspace::is_unchanged(ByteView key, Revision mod_revision) {
     if (entry == nullptr || entry->last != nullptr || buffer_->has_erased_all()) {
         return false;
     }
-    if (!entry->base.is_present) {
+    if (!entry->base) {
         return mod_revision == Revision();
     }
-    if (entry->base.head.mod_revision == Revision()) {
+    if (entry->base->mod_revision == Revision()) {
         source().ask_for_applied_state();
         stop();
         return false;
     }
     entry->is_watched = true;
-    return entry->base.head.mod_revision == mod_revision;
+    return entry->base->mod_revision == mod_revision;
 }
 
 bool Workspace::holds(const KeyCondition& condition) {
@@ -258,14 +286,14 @@ std::vector<ListedKey> Workspace::list(ByteView from, ByteView to, std::size_t c
         keys = std::move(stored).value_or(std::vector<ListedKey>());
     }
     std::erase_if(keys, [this](const ListedKey& listed) {
-        const WriteBuffer::Entry* const entry = buffer_->find(listed.key);
+        const WriteBuffer::Entry* const entry = buffer_->find_entry(listed.key);
         return entry != nullptr && entry->last != nullptr;
     });
     for (const WriteBuffer::Entry& entry : buffer_->entries()) {
         const WriteBuffer::Write* const last = buffer_->last_write(entry);
-        if (last != nullptr && last->state.is_present && !is_page_key(entry.key) &&
-            entry.key >= from && (to.empty() || entry.key < to)) {
-            keys.push_back({.key = entry.key, .kind = last->state.head.kind});
+        if (last != nullptr && last->record && !is_page_key(entry.key) && entry.key >= from &&
+            (to.empty() || entry.key < to)) {
+            keys.push_back({.key = Bytes(entry.key), .kind = last->record->kind});
         }
     }
     std::ranges::sort(keys, {}, &ListedKey::key);
@@ -284,8 +312,8 @@ std::uint64_t Workspace::count_keys() {
     for (const WriteBuffer::Entry& entry : buffer_->entries()) {
         const WriteBuffer::Write* const last = buffer_->last_write(entry);
         if (last != nullptr && !is_page_key(entry.key)) {
-            keys += last->state.is_present ? 1U : 0U;
-            keys -= entry.base.is_present && !has_erased_all() ? 1U : 0U;
+            keys += last->record ? 1U : 0U;
+            keys -= entry.base && !has_erased_all() ? 1U : 0U;
         }
     }
     keep_running(buffer_->entries().size());
@@ -309,74 +337,82 @@ void Workspace::erase_all() {
 }
 
 void Workspace::update_string(ByteView key, Bytes value, Change::Cause cause) {
-    if (const WriteBuffer::Entry* const entry = buffer_->load(key)) {
-        OwnedState state{.head = {}, .value = std::move(value), .is_present = true};
-        keep_expiry(buffer_->state_of(*entry), state);
-        buffer_->store(key, std::move(state), cause, /*wants_merge=*/false);
+    if (WriteBuffer::Entry* const entry = buffer_->load(key)) {
+        const Record head = head_of(ValueKind::kString, buffer_->record_of(*entry));
+        buffer_->store(entry, &head, std::move(value), cause, /*wants_merge=*/false);
     }
 }
 
 bool Workspace::can_extend(ByteView key, collection::Event event) {
-    const WriteBuffer::Entry* const entry = buffer_->find(key);
+    const WriteBuffer::Entry* const entry = buffer_->find_entry(key);
     const WriteBuffer::Write* const last = entry != nullptr ? buffer_->last_write(*entry) : nullptr;
-    return last != nullptr && last->is_header &&
-           collection::has_room_for_event(last->state.value, event);
+    return last != nullptr && last->is_header && collection::has_room_for_event(last->value, event);
 }
 
 void Workspace::put_header(ByteView key, ValueKind kind, Bytes header, Header how) {
-    const WriteBuffer::Entry* const entry = buffer_->load(key);
+    WriteBuffer::Entry* const entry = buffer_->load(key);
     if (entry == nullptr) {
         return;
     }
-    OwnedState state{.head = {}, .value = std::move(header), .is_present = true};
-    state.head.kind = kind;
-    if (how != Header::kReplaces) {
-        keep_expiry(buffer_->state_of(*entry), state);
-    }
-    if (WriteBuffer::Write* const write =
-            buffer_->store(key, std::move(state), Change::Cause::kNone, how == Header::kExtends)) {
+    const Record head =
+        head_of(kind, how != Header::kReplaces ? buffer_->record_of(*entry) : nullptr);
+    if (WriteBuffer::Write* const write = buffer_->store(
+            entry, &head, std::move(header), Change::Cause::kNone, how == Header::kExtends)) {
         write->is_header = true;
     }
 }
 
 // ---- pages ----
 
-// Pages that are only read are not kept, since their header has the condition for all of them.
-std::optional<ByteView> Workspace::read_page(ByteView owner, collection::PageAddress page) {
+// Pages need no conditions, since their header has the one for all of them.
+std::optional<Workspace::Page> Workspace::read_page(ByteView owner, collection::PageAddress page) {
     if (!keep_running(steps_of(0))) {
         return std::nullopt;
     }
     make_page_key(owner, page, buffer_->page_key);
-    const WriteBuffer::Entry* const entry = buffer_->find(buffer_->page_key);
-    if (entry != nullptr && (entry->was_read || entry->last != nullptr)) {
-        const OwnedState& state = buffer_->state_of(*entry);
-        return state.is_present ? std::optional<ByteView>(state.value) : std::nullopt;
+    WriteBuffer::Entry* entry = buffer_->find_entry(buffer_->page_key);
+    if (entry == nullptr || !Buffer::is_known(*entry)) {
+        Record record;
+        const storage::Lookup found = source().find(buffer_->page_key, record);
+        buffer_->is_stopped = found == storage::Lookup::kMustWait;
+        if (found != storage::Lookup::kFound) {
+            return std::nullopt;
+        }
+        if (has_erased_all() || buffer_->read_bytes() + record.value.size() > kKeptPagesBytesMax) {
+            return Page{.node = record.value};
+        }
+        entry = entry != nullptr ? entry : &buffer_->add_entry();
+        buffer_->set_base(*entry, &record);
     }
-    Record record;
-    const storage::Lookup found = source().find(buffer_->page_key, record);
-    buffer_->is_stopped = found == storage::Lookup::kMustWait;
-    return found == storage::Lookup::kFound ? std::optional(record.value) : std::nullopt;
+    const Record* const record = buffer_->record_of(*entry);
+    if (record == nullptr) {
+        return std::nullopt;
+    }
+    return Page{.node = record->value, .is_kept = entry->last == nullptr};
 }
 
 void Workspace::write_page(ByteView owner, collection::PageAddress page, ByteView node) {
     make_page_key(owner, page, buffer_->page_key);
-    buffer_->store(buffer_->page_key, page_state(node), Change::Cause::kNone, /*wants_merge=*/true);
+    buffer_->store_page(buffer_->load(buffer_->page_key), node);
 }
 
 void Workspace::add_page(ByteView owner, collection::PageAddress page, ByteView node) {
     make_page_key(owner, page, buffer_->page_key);
-    buffer_->store_page(page_state(node), /*is_new=*/true);
+    buffer_->store_page(buffer_->find_or_add_page(/*is_new=*/true), node);
 }
 
 void Workspace::erase_page(ByteView owner, collection::PageAddress page) {
     make_page_key(owner, page, buffer_->page_key);
-    buffer_->store_page({}, /*is_new=*/false);
+    buffer_->store_page(buffer_->find_or_add_page(/*is_new=*/false), std::nullopt);
 }
 
 std::optional<ByteView> WorkspacePages::read(collection::PageAddress page, unsigned slot) {
     has_read_ = true;
-    const std::optional<ByteView> node = workspace_.read_page(owner_, page);
-    return node ? std::optional(copies_.keep(slot, *node)) : std::nullopt;
+    const std::optional<Workspace::Page> found = workspace_.read_page(owner_, page);
+    if (!found) {
+        return std::nullopt;
+    }
+    return found->is_kept ? found->node : copies_.keep(slot, found->node);
 }
 
 std::uint64_t WorkspacePages::random() {
@@ -409,25 +445,30 @@ std::size_t Workspace::written_bytes() const {
     return buffer_->written_bytes();
 }
 
+std::size_t Workspace::byte_count() const {
+    return buffer_->read_bytes() + buffer_->written_bytes();
+}
+
 std::vector<Bytes> Workspace::read_keys() const {
     std::vector<Bytes> keys;
-    for (const WriteBuffer::Entry& entry : std::as_const(*buffer_).entries()) {
+    for (const WriteBuffer::Entry& entry : buffer_->entries()) {
         if (entry.was_read && !is_page_key(entry.key)) {
-            keys.push_back(entry.key);
+            keys.emplace_back(entry.key);
         }
     }
     return keys;
 }
 
-const OwnedState* Workspace::find_written(ByteView key) const {
+const std::optional<Record>* Workspace::find_written(const HashedKey& key) const {
     const WriteBuffer::Entry* const entry = buffer_->find(key);
-    return entry != nullptr && entry->last != nullptr ? &entry->last->state : nullptr;
+    return entry != nullptr && entry->last != nullptr ? &entry->last->record : nullptr;
 }
 
-void Workspace::take_writes(Callback<void(ByteView key, OwnedState state)> take) {
-    for (WriteBuffer::Entry& entry : buffer_->entries()) {
+void Workspace::visit_writes(
+    Callback<void(ByteView key, const std::optional<Record>& state)> visit) const {
+    for (const WriteBuffer::Entry& entry : buffer_->entries()) {
         if (entry.last != nullptr) {
-            take(entry.key, std::move(entry.last->state));
+            visit(entry.key, entry.last->record);
         }
     }
 }

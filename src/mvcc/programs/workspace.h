@@ -18,29 +18,11 @@
 #include "mvcc/change.h"
 #include "mvcc/command.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/hashed_key.h"
 #include "mvcc/record.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc {
-
-// A record that owns its value, or an absent one.
-struct OwnedState {
-    Record head;  // its value view is empty
-    Bytes value;
-    bool is_present = false;
-
-    void assign(const Record& record) {
-        value.assign(record.value);
-        head = record;
-        head.value = {};
-        is_present = true;
-    }
-    [[nodiscard]] Record record() const {
-        Record whole = head;
-        whole.value = value;
-        return whole;
-    }
-};
 
 struct ListedKey {
     Bytes key;
@@ -86,7 +68,7 @@ struct CommitPlan {
     // To be applied first, in order. They hold the pages of new collections, under drop markers.
     std::vector<Command> stages;
     Command command;
-    std::deque<Bytes> keys;
+    std::deque<Bytes> texts;  // keys and arguments that the workspace does not have
 };
 
 // Runs on     Any thread, one at a time.
@@ -104,6 +86,7 @@ public:
         std::uint64_t seed = 0;
         // The records are of several shards, and their ends are dates.
         bool is_across_shards = false;
+        std::size_t expected_keys = 0;  // only for speed
     };
 
     Workspace(RecordSource& source, Setting setting);
@@ -158,8 +141,12 @@ public:
     };
     void put_header(ByteView key, ValueKind kind, Bytes header, Header how);
 
-    // The view lasts until the next call. Nullopt: it has stopped, or the page is missing.
-    [[nodiscard]] std::optional<ByteView> read_page(ByteView owner, collection::PageAddress page);
+    struct Page {
+        ByteView node;
+        bool is_kept = false;  // the view lasts as long as the workspace; else until the next call
+    };
+    // Nullopt: it has stopped, or the page is missing.
+    [[nodiscard]] std::optional<Page> read_page(ByteView owner, collection::PageAddress page);
     void write_page(ByteView owner, collection::PageAddress page, ByteView node);
     // For a page that has never existed.
     void add_page(ByteView owner, collection::PageAddress page, ByteView node);
@@ -174,11 +161,13 @@ public:
     [[nodiscard]] bool has_writes() const;
     [[nodiscard]] bool has_erased_all() const;
     [[nodiscard]] std::size_t written_bytes() const;
+    // Of all that it has read and written.
+    [[nodiscard]] std::size_t byte_count() const;
     [[nodiscard]] std::vector<Bytes> read_keys() const;
-    // Null: it was not written.
-    [[nodiscard]] const OwnedState* find_written(ByteView key) const;
-    // Moves out the last state of each written key.
-    void take_writes(Callback<void(ByteView key, OwnedState state)> take);
+    // Null: it was not written. Nullopt: it was deleted.
+    [[nodiscard]] const std::optional<Record>* find_written(const HashedKey& key) const;
+    // Shows the last state of each written key.
+    void visit_writes(Callback<void(ByteView key, const std::optional<Record>& state)> visit) const;
 
     enum class Stages : std::uint8_t { kNone, kAllowed };
     [[nodiscard]] CommitPlan plan(Stages stages) const;

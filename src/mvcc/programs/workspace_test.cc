@@ -31,6 +31,7 @@ public:
 
     storage::Lookup find(ByteView key, Record& record) override {
         using Answer = PendingTable::Answer;
+        ++lookup_count;
         switch (pending != nullptr ? pending->find(key, record) : Answer::kUnchanged) {
             case Answer::kFound: return storage::Lookup::kFound;
             case Answer::kAbsent: return storage::Lookup::kAbsent;
@@ -43,6 +44,7 @@ public:
     bool keep_running(std::uint64_t /*steps*/) override { return true; }
 
     std::unique_ptr<PendingTable> pending;
+    std::size_t lookup_count = 0;
 
 private:
     testing::ShardFixture& fixture_;
@@ -358,6 +360,42 @@ TEST_F(ProgramWorkspace, LogsOnlyTheBytesThatHaveChanged) {
     EXPECT_LE(plan.command.operations[0].argument.size(), 16U);
 }
 
+TEST_F(ProgramWorkspace, LogsAChangeAtTheFrontAndOneInTheTrailerWithoutWhatLiesBetween) {
+    Bytes body;
+    while (body.size() < 400) {
+        body += std::to_string(random_.next());
+    }
+    put("a", "head" + body + "trailer 1");
+    const Bytes changed = "head, longer" + body + "trailer 2";
+    const auto workspace = begin();
+    workspace->update_string("a", changed, Change::Cause::kNone);
+
+    const CommitPlan plan = workspace->plan(Workspace::Stages::kNone);
+
+    ASSERT_EQ(plan.command.operations.size(), 1U);
+    EXPECT_LE(plan.command.operations[0].argument.size(), 48U);
+    ASSERT_TRUE(commit(plan.command));
+    EXPECT_EQ(value("a"), changed);
+}
+
+TEST_F(ProgramWorkspace, ReadsEachPageOnceUpToALimit) {
+    store_hash("a", 50, "1111");
+    store_hash("b", 40, Bytes(100'000, 'v'));
+    const auto count_lookups = [this](Workspace& workspace, ByteView key) {
+        const std::size_t before = source_.lookup_count;
+        WorkspacePages pages(workspace, key);
+        collection::Table table(workspace.find(key).value().value, pages, kSizes);
+        table.visit([](collection::Element /*element*/) { return true; });
+        return source_.lookup_count - before;
+    };
+    const auto workspace = begin();
+
+    EXPECT_GT(count_lookups(*workspace, "a"), 5U);
+    EXPECT_EQ(count_lookups(*workspace, "a"), 0U);
+    EXPECT_GT(count_lookups(*workspace, "b"), 40U);
+    EXPECT_GT(count_lookups(*workspace, "b"), 15U) << "it would keep all of a large collection";
+}
+
 // ---- conditions ----
 
 class ProgramConditions : public ProgramShard {
@@ -444,6 +482,7 @@ TEST_F(ProgramConditions, AbsentOrValueNotRefusesACollection) {
 TEST_F(ProgramConditions, AnEditThatDoesNotFitItsRecordIsRefused) {
     put("a", "12345");
     for (const Edit edit : {Edit{.front = 3, .back = 3},
+                            Edit{.has_trailer = true, .front = 1},
                             Edit{.kind = ValueKind::kPage},
                             Edit{.kind = static_cast<ValueKind>(7)},
                             Edit{.cause = static_cast<Change::Cause>(15)},

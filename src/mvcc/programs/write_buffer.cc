@@ -1,5 +1,7 @@
 #include "mvcc/programs/write_buffer.h"
 
+#include <utility>
+
 #include "base/assert.h"
 #include "mvcc/page_key.h"
 
@@ -11,58 +13,66 @@ constexpr std::size_t kUnmergedWritesMax = 10'000;
 constexpr std::size_t kUnmergedBytesMax = 2U << 20U;
 
 // The shard must see each header that has pages, so that it writes their drop marker.
-bool can_replace(const OwnedState& earlier, const OwnedState& later) {
-    const std::uint64_t id = pages_id_of(earlier.record());
-    return id == 0 || id == pages_id_of(later.record());
+bool can_replace(const std::optional<Record>& earlier, const Record* head, ByteView value) {
+    const std::uint64_t id = earlier ? pages_id_of(*earlier) : 0;
+    if (id == 0 || head == nullptr) {
+        return id == 0;
+    }
+    Record later = *head;
+    later.value = value;
+    return id == pages_id_of(later);
+}
+
+// A short value lies inside its string, so it has moved with it.
+void view_own_value(WriteBuffer::Write& write) {
+    if (write.record) {
+        write.record->value = write.value;
+    }
 }
 
 }  // namespace
 
-WriteBuffer::Entry& WriteBuffer::add(ByteView key, const Record* base, bool was_read) {
+WriteBuffer::Entry& WriteBuffer::add(const HashedKey& key) {
+    HashedKey own = key;
+    own.bytes = memory_.copy(key.bytes);
     Entry& entry = entries_.emplace_back();
-    entry.key.assign(key);
-    entry.was_read = was_read;
-    if (base != nullptr) {
-        entry.base.assign(*base);
-    }
-    const bool is_new = index_.emplace(entry.key, &entry).second;
+    entry.key = own.bytes;
+    const bool is_new = index_.try_emplace(own, &entry).second;
     KVSTORE_ASSERT(is_new);
-    recent_ = &entry;
-    read_bytes_ += sizeof(Entry) + key.size() + entry.base.value.size();
+    read_bytes_ += sizeof(Entry) + own.bytes.size();
     return entry;
 }
 
-const OwnedState& WriteBuffer::state_of(const Entry& entry) const {
-    static const OwnedState kAbsent;
-    if (const Write* const last = last_write(entry)) {
-        return last->state;
+void WriteBuffer::set_base(Entry& entry, const Record* base) {
+    KVSTORE_ASSERT(!entry.was_read);
+    entry.was_read = true;
+    if (base != nullptr) {
+        entry.base.emplace(*base).value = memory_.copy(base->value);
+        read_bytes_ += base->value.size();
     }
-    return has_erased_all() ? kAbsent : entry.base;
 }
 
-WriteBuffer::Write& WriteBuffer::write(Entry& entry,
-                                       OwnedState state,
-                                       Change::Cause cause,
-                                       bool wants_merge) {
+WriteBuffer::Write& WriteBuffer::write(
+    Entry& entry, const Record* head, Bytes&& value, Change::Cause cause, bool wants_merge) {
     Write* last = last_write(entry);
-    const bool is_crowded =
-        writes_.size() > kUnmergedWritesMax || written_bytes_ > kUnmergedBytesMax;
-    if (last != nullptr && (wants_merge || is_crowded) && can_replace(last->state, state)) {
-        written_bytes_ -= last->state.value.size();
+    const bool is_crowded = write_count_ > kUnmergedWritesMax || written_bytes_ > kUnmergedBytesMax;
+    if (last != nullptr && (wants_merge || is_crowded) && can_replace(last->record, head, value)) {
+        written_bytes_ -= last->value.size();
         if (last->program != program_) {
-            Bytes value = std::move(last->state.value);
-            last->state.value.clear();
-            replaced_.emplace_back(*last).state.value = std::move(value);
+            Bytes earlier = std::exchange(last->value, {});
+            replaced_.emplace_back(*last).value = std::move(earlier);
         }
     } else {
         last = &writes_.emplace_back();
         last->entry = &entry;
         last->previous = std::exchange(entry.last, last);
-        last->number = writes_.size() - 1;
+        last->number = write_count_++;
         written_bytes_ += sizeof(Write) + entry.key.size();
     }
-    written_bytes_ += state.value.size();
-    last->state = std::move(state);
+    written_bytes_ += value.size();
+    last->record = head != nullptr ? std::optional(*head) : std::nullopt;
+    last->value = std::move(value);
+    view_own_value(*last);
     last->cause = cause;
     last->is_header = false;
     last->program = program_;
@@ -70,28 +80,28 @@ WriteBuffer::Write& WriteBuffer::write(Entry& entry,
 }
 
 void WriteBuffer::erase_all() {
-    const std::size_t number = writes_.size();
-    writes_.emplace_back().number = number;
-    live_from_ = writes_.size();
+    writes_.emplace_back().number = write_count_++;
+    live_from_ = write_count_;
     written_bytes_ += sizeof(Write);
 }
 
 void WriteBuffer::begin_program() {
     ++program_;
     savepoint_ = {
-        .write_count = writes_.size(), .written_bytes = written_bytes_, .live_from = live_from_};
+        .write_count = write_count_, .written_bytes = written_bytes_, .live_from = live_from_};
     replaced_.clear();
 }
 
 void WriteBuffer::roll_back() {
-    for (; writes_.size() > savepoint_.write_count; writes_.pop_back()) {
+    for (; write_count_ > savepoint_.write_count; --write_count_) {
         if (Entry* const entry = writes_.back().entry) {
             entry->last = writes_.back().previous;
         }
+        writes_.pop_back();
     }
     for (Write& earlier : replaced_) {
         const std::size_t number = earlier.number;
-        writes_[number] = std::move(earlier);
+        view_own_value(writes_[number] = std::move(earlier));
     }
     replaced_.clear();
     written_bytes_ = savepoint_.written_bytes;

@@ -4,74 +4,78 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <utility>
+#include <memory_resource>
+#include <optional>
 #include <vector>
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "base/bytes.h"
 #include "base/coding.h"
-#include "base/hash.h"
 #include "mvcc/change.h"
-#include "mvcc/programs/workspace.h"
+#include "mvcc/programs/block_memory.h"
+#include "mvcc/programs/hashed_key.h"
+#include "mvcc/record.h"
 
 namespace kvstore::mvcc {
 
-struct KeyHash {
-    using is_transparent = void;
-    using is_avalanching = void;  // NOLINT(readability-identifier-naming): named by Boost
-    std::size_t operator()(ByteView key) const { return hash64(key); }
-};
-
-// Entries and writes never move, so views of them last until their key is written again.
+// Entries and writes never move. A key and its base last as long as the buffer, and a written
+// value until its key is written again.
 class WriteBuffer {
 public:
     struct Entry;
     struct Write {
         Entry* entry = nullptr;  // null: deletes all keys
         Write* previous = nullptr;
-        OwnedState state;
+        std::optional<Record> record;  // views `value`; nullopt: the key is deleted
+        Bytes value;
         Change::Cause cause = Change::Cause::kNone;
         bool is_header = false;     // of a command on a collection
         std::size_t number = 0;     // among all writes
         std::uint64_t program = 0;  // that changed it last
     };
     struct Entry {
-        Bytes key;
-        OwnedState base;
+        ByteView key;
+        std::optional<Record> base;
         bool was_read = false;  // the base is known
         bool is_watched = false;
         Write* last = nullptr;
     };
 
+    explicit WriteBuffer(std::size_t expected_keys) { index_.reserve(expected_keys); }
+
     // Null: neither read nor written.
-    [[nodiscard]] Entry* find(ByteView key) const {
-        // A command uses its key several times in a row.
-        if (recent_ != nullptr && are_equal(recent_->key, key)) {
-            return recent_;
-        }
+    [[nodiscard]] Entry* find(const HashedKey& key) const {
         const auto found = index_.find(key);
-        return found != index_.end() ? recent_ = found->second : nullptr;
+        return found != index_.end() ? found->second : nullptr;
     }
-    // Requires: the key has none. `base` is null for an absent or unread key.
-    Entry& add(ByteView key, const Record* base, bool was_read);
+    // Requires: the key has none.
+    Entry& add(const HashedKey& key);
+    // `base` is null for an absent key. Requires: it was not read before.
+    void set_base(Entry& entry, const Record* base);
     // Null: it was not written, and the base counts.
     [[nodiscard]] Write* last_write(const Entry& entry) const {
         return entry.last != nullptr && entry.last->number >= live_from_ ? entry.last : nullptr;
     }
-    [[nodiscard]] const OwnedState& state_of(const Entry& entry) const;
+    // Null: the key is absent.
+    [[nodiscard]] const Record* record_of(const Entry& entry) const {
+        const Write* const last = last_write(entry);
+        const std::optional<Record>& record = last != nullptr ? last->record : entry.base;
+        return record && (last != nullptr || !has_erased_all()) ? &*record : nullptr;
+    }
 
+    // `head` gives all of the record but its value, and is null for a delete.
     // With `wants_merge`, it replaces the key's last write where that loses nothing but an event.
-    Write& write(Entry& entry, OwnedState state, Change::Cause cause, bool wants_merge);
+    Write& write(
+        Entry& entry, const Record* head, Bytes&& value, Change::Cause cause, bool wants_merge);
     void erase_all();
     [[nodiscard]] bool has_erased_all() const { return live_from_ > 0; }
 
     void begin_program();
     void roll_back();
 
-    [[nodiscard]] std::deque<Entry>& entries() { return entries_; }
-    [[nodiscard]] const std::deque<Entry>& entries() const { return entries_; }
-    [[nodiscard]] const std::deque<Write>& writes() const { return writes_; }
+    [[nodiscard]] const std::pmr::deque<Entry>& entries() const { return entries_; }
+    [[nodiscard]] const std::pmr::deque<Write>& writes() const { return writes_; }
     [[nodiscard]] std::size_t read_bytes() const { return read_bytes_; }
     [[nodiscard]] std::size_t written_bytes() const { return written_bytes_; }
 
@@ -82,11 +86,12 @@ private:
         std::size_t live_from = 0;
     };
 
-    std::deque<Entry> entries_;
-    boost::unordered_flat_map<ByteView, Entry*, KeyHash> index_;
-    mutable Entry* recent_ = nullptr;
-    std::deque<Write> writes_;
-    std::size_t live_from_ = 0;  // the first write behind the last erase_all()
+    BlockMemory memory_;
+    std::pmr::deque<Entry> entries_{&memory_};
+    std::pmr::deque<Write> writes_{&memory_};
+    boost::unordered_flat_map<HashedKey, Entry*, HashedKey::Hash> index_;
+    std::size_t write_count_ = 0;  // the size of writes_, which is slow to compute
+    std::size_t live_from_ = 0;    // the first write behind the last erase_all()
     std::size_t read_bytes_ = 0;
     std::size_t written_bytes_ = 0;
 

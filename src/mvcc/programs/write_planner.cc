@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <map>
+#include <optional>
 
 #include "base/coding.h"
 #include "base/planted_bug.h"
@@ -16,6 +17,12 @@ namespace {
 constexpr std::size_t kStageBytesMax = 1U << 20U;
 // Each stage renews its marker for so long.
 constexpr std::uint64_t kStageTimeoutMs = 600'000;
+
+// Of the conditions. Most entries of a large buffer are pages, which have none.
+constexpr std::size_t kReservedMax = 1024;
+
+// An edit with a trailer costs a copy, so it must save more than this.
+constexpr std::size_t kSavedBytesMin = 64;
 
 constexpr std::size_t kWordBytes = sizeof(std::uint64_t);
 constexpr std::size_t kBlockBytes = 4 * kWordBytes;
@@ -58,13 +65,14 @@ public:
                 live_from = write.number + 1;
                 continue;
             }
-            const OwnedState* const before = state_before(write, live_from);
-            if (!write.state.is_present && before != nullptr && !before->is_present) {
+            const std::optional<Record>* const before = state_before(write, live_from);
+            if (!write.record && before != nullptr && !*before) {
                 continue;
             }
-            const Operation edit = edit_of(write, before);
-            if (!stage(edit)) {
-                edits.push_back(edit);
+            fill_edit(
+                write, before != nullptr && *before ? &**before : nullptr, edits.emplace_back());
+            if (!staged_.empty() && stage(edits.back())) {
+                edits.pop_back();
             }
         }
         // The markers go first: an edit may delete a new collection, and so write its marker again.
@@ -82,17 +90,18 @@ private:
     };
 
     void add_conditions() {
+        plan_.command.conditions.reserve(std::min(buffer_.entries().size(), kReservedMax));
         for (const WriteBuffer::Entry& entry : buffer_.entries()) {
             if (!entry.was_read || is_page_key(entry.key) ||
                 (entry.last == nullptr && planted_bug(PlantedBug::kProgramSkipsReadConditions))) {
                 continue;
             }
-            const OwnedState& base = entry.base;
+            const std::optional<Record>& base = entry.base;
             Condition test{.kind = ConditionKind::kModRevision,
-                           .revision = base.is_present ? base.head.mod_revision : Revision()};
+                           .revision = base ? base->mod_revision : Revision()};
             if (!setting_.is_across_shards && !entry.is_watched) {
                 test = {.kind = ConditionKind::kFingerprint,
-                        .revision = Revision(base.is_present ? fingerprint_of(base.record()) : 0)};
+                        .revision = Revision(base ? fingerprint_of(*base) : 0)};
             }
             plan_.command.conditions.push_back({.key = entry.key, .condition = test});
         }
@@ -101,22 +110,23 @@ private:
     // Those with many pages that no stored header has.
     void find_staged_ids() {
         for (const WriteBuffer::Write& write : buffer_.writes()) {
-            if (write.state.head.kind == ValueKind::kPage) {
+            if (write.record && write.record->kind == ValueKind::kPage) {
                 staged_[address_of(write.entry->key).id].bytes +=
-                    write.entry->key.size() + write.state.value.size();
+                    write.entry->key.size() + write.value.size();
             }
         }
         for (const WriteBuffer::Entry& entry : buffer_.entries()) {
-            staged_.erase(pages_id_of(entry.base.record()));
+            staged_.erase(entry.base ? pages_id_of(*entry.base) : 0);
         }
         std::erase_if(staged_, [](const auto& id) { return id.second.bytes < kStageBytesMax / 4; });
     }
 
     // Null: not known.
-    static const OwnedState* state_before(const WriteBuffer::Write& write, std::size_t live_from) {
-        static const OwnedState kAbsent;
+    static const std::optional<Record>* state_before(const WriteBuffer::Write& write,
+                                                     std::size_t live_from) {
+        static constexpr std::optional<Record> kAbsent;
         if (write.previous != nullptr && write.previous->number >= live_from) {
-            return &write.previous->state;
+            return &write.previous->record;
         }
         if (live_from > 0) {
             return &kAbsent;
@@ -124,34 +134,52 @@ private:
         return write.entry->was_read ? &write.entry->base : nullptr;
     }
 
-    [[nodiscard]] Operation edit_of(const WriteBuffer::Write& write,
-                                    const OwnedState* before) const {
-        const OwnedState& state = write.state;
-        Edit edit{.kind = state.head.kind, .cause = write.cause, .is_erase = !state.is_present};
-        Operation operation{.kind = OperationKind::kEdit, .key = write.entry->key};
-        ByteView middle = state.value;
-        if (before != nullptr && before->is_present) {
-            const ByteView old = before->value;
-            edit.front = common_bytes(old, middle, /*is_at_back=*/false);
-            middle.remove_prefix(edit.front);
-            edit.back = common_bytes(old.substr(edit.front), middle, /*is_at_back=*/true);
-            middle.remove_suffix(edit.back);
+    // `before` is null if the key was absent, or is not known.
+    void fill_edit(const WriteBuffer::Write& write, const Record* before, Operation& operation) {
+        operation.kind = OperationKind::kEdit;
+        operation.key = write.entry->key;
+        Edit edit{.cause = write.cause, .is_erase = !write.record};
+        if (const std::optional<Record>& record = write.record) {
+            edit.kind = record->kind;
+            operation.argument =
+                before != nullptr ? difference(before->value, record->value, edit) : record->value;
+            operation.expires_at_ms = record->expires_at_ms;
+            operation.lease = record->lease;
         }
-        operation.argument = middle;
         operation.delta = edit.pack();
-        operation.expires_at_ms = state.head.expires_at_ms;
-        operation.lease = state.head.lease;
         if (setting_.is_across_shards && operation.expires_at_ms != 0) {
             name_end(operation, before);
         }
-        return operation;
+    }
+
+    // Returns: the argument of the edit, whose sizes it sets.
+    ByteView difference(ByteView old, ByteView value, Edit& edit) {
+        constexpr std::size_t kTrailer = Edit::kTrailerBytes;
+        edit.front = common_bytes(old, value, /*is_at_back=*/false);
+        old.remove_prefix(edit.front);
+        value.remove_prefix(edit.front);
+        edit.back = common_bytes(old, value, /*is_at_back=*/true);
+        if (edit.back < kTrailer &&
+            std::min(old.size(), value.size()) > kTrailer + kSavedBytesMin) {
+            const ByteView body = value.substr(0, value.size() - kTrailer);
+            const std::size_t back =
+                common_bytes(old.substr(0, old.size() - kTrailer), body, /*is_at_back=*/true);
+            if (back >= kSavedBytesMin) {
+                edit.has_trailer = true;
+                edit.back = back;
+                Bytes& argument = plan_.texts.emplace_back();
+                argument.reserve(value.size() - back);
+                return argument.append(body.substr(0, body.size() - back))
+                    .append(value.substr(body.size()));
+            }
+        }
+        return value.substr(0, value.size() - edit.back);
     }
 
     // Each shard counts its own time, so its leader gets the end as a client would name it.
-    void name_end(Operation& operation, const OwnedState* before) const {
-        if (before != nullptr && before->is_present &&
-            before->head.expires_at_ms == operation.expires_at_ms &&
-            before->head.lease == operation.lease) {
+    void name_end(Operation& operation, const Record* before) const {
+        if (before != nullptr && before->expires_at_ms == operation.expires_at_ms &&
+            before->lease == operation.lease) {
             operation.expiry_mode = ExpiryMode::kKeep;
             return;
         }
@@ -166,9 +194,8 @@ private:
 
     // Returns: whether the edit goes into a stage.
     bool stage(const Operation& edit) {
-        const auto found = is_page_key(edit.key) && !staged_.empty()
-                               ? staged_.find(address_of(edit.key).id)
-                               : staged_.end();
+        const auto found =
+            is_page_key(edit.key) ? staged_.find(address_of(edit.key).id) : staged_.end();
         if (found == staged_.end()) {
             return false;
         }
@@ -185,7 +212,7 @@ private:
         Command& stage = plan_.stages.emplace_back();
         const bool is_first = staged.marker.empty();
         if (is_first) {
-            Bytes& marker = plan_.keys.emplace_back();
+            Bytes& marker = plan_.texts.emplace_back();
             make_page_key(owner_of(page_key), {.id = address_of(page_key).id, .number = 0}, marker);
             staged.marker = marker;
         }

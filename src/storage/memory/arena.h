@@ -66,11 +66,11 @@ public:
         }
         return at;
     }
-    // Whether the slot of `ref` can hold `size` bytes, and would waste at most an eighth.
+    // Whether the slot of `ref` can hold `size` bytes, and would waste at most a quarter.
     [[nodiscard]] bool suits(Ref ref, std::size_t size) const noexcept {
         const PageAddress& page = directory()[ref >> kSlotBits];
         return !page.is_indirect && size <= page.slot_size &&
-               page.slot_size - size <= page.slot_size / 8;
+               page.slot_size - size <= page.slot_size / 4;
     }
     void prefetch(Ref ref) const noexcept {
         const PageAddress& page = directory_.load(std::memory_order_acquire)[ref >> kSlotBits];
@@ -78,6 +78,20 @@ public:
         __builtin_prefetch(at);
         __builtin_prefetch(at + 64);
         __builtin_prefetch(at + std::min(page.slot_size - 1, kPrefetchedMax));
+    }
+    // The same for a blob that will be read whole, such as the page of a collection.
+    void prefetch_whole(Ref ref) const noexcept {
+        const PageAddress& page = directory()[ref >> kSlotBits];
+        const char* at = page.base + static_cast<std::size_t>(ref & kSlotMask) * page.slot_size;
+        __builtin_prefetch(at);
+        __builtin_prefetch(at + 64);
+        __builtin_prefetch(at + page.slot_size - 1);
+        if (page.slot_size > kPrefetchedMax + 1) [[unlikely]] {
+            const char* const end = at + std::min(page.slot_size - 1, kWholePrefetchedMax);
+            for (const char* line = at + 128; line < end; line += 64) {
+                __builtin_prefetch(line);
+            }
+        }
     }
 
     // Closes pages to new blobs, as many as the others have room for. To be emptied by whoever
@@ -114,6 +128,7 @@ private:
     static constexpr unsigned kSlotBits = 12;
     // Of a blob; what is behind follows on its own while the first lines are read.
     static constexpr std::uint32_t kPrefetchedMax = 191;
+    static constexpr std::uint32_t kWholePrefetchedMax = 640;
     static constexpr Ref kSlotMask = (1U << kSlotBits) - 1;
     static constexpr std::uint32_t kPageCountMax = 1U << (32U - kSlotBits);
     static constexpr std::uint32_t kNone = UINT32_MAX;

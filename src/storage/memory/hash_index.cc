@@ -154,7 +154,7 @@ void HashIndex::guess_all(std::span<const ByteView> keys, Guess* guesses) const 
         MatchingSlots slots(home.tags_low, home.tags_high, tag_of(guesses[i].hash));
         guesses[i].ref = slots.empty() ? kNullRef : home.refs[slots.take_first()];
         if (guesses[i].ref != kNullRef) {
-            arena_->prefetch(guesses[i].ref);
+            arena_->prefetch_whole(guesses[i].ref);
         } else if (home.overflow != 0) {
             __builtin_prefetch(overflow_.at(home.overflow - 1));
         }
