@@ -526,8 +526,9 @@ TEST_F(RedisPrograms, MoveLosesNothingWhenALeaderIsLostAtAnyStep) {
         world().run_for(seconds(10));
 
         const auto find = [&](const std::string& member) {
-            const std::string test = "SISMEMBER " + key + " " + member + ";";
-            return ask(*connect(sender), test + "SELECT 1;" + test, 3);
+            std::string test = "SISMEMBER ";
+            test.append(key).append(" ").append(member).append(";");
+            return ask(*connect(sender), std::string(test).append("SELECT 1;").append(test), 3);
         };
         EXPECT_THAT(find("first"), Contains(":1")) << round;
         if (late == RedisTexts{":1"}) {
@@ -618,9 +619,9 @@ TEST_F(RedisPrograms, AWatchedKeyAboveTheLimitLeavesTheShardUsable) {
 
 TEST_F(RedisPrograms, AProgramThatIsTooLargeFailsAlone) {
     const std::string_view pipeline =
-        "EVAL for\ti=1,32\tdo\tredis.call('SETRANGE','k'..i,1000000,'x')end 0;HSET h f v;";
+        "RPUSH l e;EVAL for\ti=1,32\tdo\tredis.call('SETRANGE','k'..i,1000000,'x')end 0;RPUSH l e;";
 
-    EXPECT_THAT(ask(*connect(leader()), pipeline, 2), ElementsAre(StartsWith("-"), ":1"));
+    EXPECT_THAT(ask(*connect(leader()), pipeline, 3), ElementsAre(":1", StartsWith("-"), ":2"));
 }
 
 async::Task<Status> propose_batch(kv::Kv* kv, Bytes batch) {

@@ -212,7 +212,7 @@ class BucketRules(AwsCase):
 
         self.s3.old_versions = {}
 
-        self.assertRegex(erase(), "(?s)rewrite: done.* remains .*old versions")
+        self.assertRegex(erase(), "(?s)rewrite: done.* remains .*SLOWLOG RESET.*old versions")
         self.assertTrue(any(b"telltale" in content for content in self.s3.old_versions.values()))
 
     def test_uploads_carry_the_encryption_headers_that_a_policy_requires(self) -> None:

@@ -92,8 +92,8 @@ class Order(ServerTestCase):
     def test_monitor_and_slowlog_show_the_commands_of_all_cores_in_order(self):
         server = self.started("--cores", "3", "--connection-placement", "spread", *IN_MEMORY)
         with server.redis() as monitor, server.redis() as one, server.redis() as two, server.redis() as three:
-            self.assertEqual(one("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 20), OK)
-            self.assertEqual(monitor("MONITOR"), OK)
+            self.assertEqual(one("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 20), "OK")
+            self.assertEqual(monitor("MONITOR"), "OK")
 
             for number, redis in enumerate([one, two, three] * 30):
                 redis("ECHO", number)

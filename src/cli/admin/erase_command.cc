@@ -149,6 +149,7 @@ CommandTask run_erase(ClientSession* session) {
         "restarts\n"
         "            responses cached for request IDs in the last 5 minutes; erase again after "
         "that time\n"
+        "            keys and values in the Redis slow log, until SLOWLOG RESET on each node\n"
         "            exports, saved files, copies of data directories, and disks of removed "
         "nodes\n" +
             remains_in_backups(told));

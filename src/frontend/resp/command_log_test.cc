@@ -69,6 +69,28 @@ TEST_F(RespMonitor, ShowsEachCommandOfAPipelineOnceAndInOrder) {
                             R"("EXEC")"));
 }
 
+// The loop makes the first attempt stop as slow.
+TEST_F(RespMonitor, ShowsTheCallsOfAScriptOnceHoweverOftenItRuns) {
+    client_->call_words(
+        {"EVAL",
+         "redis.call('SET', 'a', 1) for i = 1, 3e6 do end return redis.call('GET', 'a')",
+         "0"});
+
+    EXPECT_THAT(monitor_->take(),
+                MatchesRegex("[^\n]*\"EVAL\"[^\n]*\n"
+                             "\\+[0-9.]+ \\[0 lua\\] \"SET\" \"a\" \"1\"\r\n"
+                             "\\+[0-9.]+ \\[0 lua\\] \"GET\" \"a\"\r\n"));
+}
+
+TEST_F(RespMonitor, ShowsOnlyTheFirstCallsOfALongScript) {
+    client_->call_words(
+        {"EVAL", "for i = 1, 100 do redis.call('SET', 'a', ('v'):rep(4000)) end", "0"});
+
+    const std::vector<std::string> commands = shown();
+    ASSERT_EQ(commands.size(), 18U);
+    EXPECT_EQ(commands.back(), R"x("... (more calls)")x");
+}
+
 TEST_F(RespMonitor, HidesPasswordsAlsoInMistypedCommands) {
     client_->ask(
         "AUTH secret\r\nHELLO 2 AUTH ada secret\r\nACL SETUSER ada >secret\r\n"
@@ -79,6 +101,13 @@ TEST_F(RespMonitor, HidesPasswordsAlsoInMistypedCommands) {
                             AllOf(StartsWith(R"("HELLO")"), Not(HasSubstr("secret"))),
                             R"x("ACL" "SETUSER" "(redacted)" "(redacted)")x",
                             R"x("CONFIG" "SET" "(redacted)" "(redacted)")x"));
+}
+
+TEST_F(RespMonitor, HidesTheCommandWhoseKeysAClientAsksFor) {
+    call("COMMAND GETKEYS MIGRATE host 6379 a 0 10 AUTH secret");
+    call("COMMAND GETKEYSANDFLAGS AUTH ada secret");
+
+    EXPECT_THAT(shown(), ElementsAre(Not(HasSubstr("secret")), Not(HasSubstr("secret"))));
 }
 
 TEST_F(RespMonitor, EndsWithResetAndThenLetsSessionsLeaveTheirMode) {

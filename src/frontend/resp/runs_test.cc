@@ -1,4 +1,5 @@
 // Consecutive commands that are served together: they must look as if each had run alone.
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -228,6 +229,129 @@ TEST_P(RespRunsOfAnEndedConnection, AreAppliedWholeAndLeaveNothingBehind) {
 
 INSTANTIATE_TEST_SUITE_P(Evicted, RespRunsOfAnEndedConnection, ::testing::Bool());
 
+// ---- programs ----
+
+class RespProgramRuns : public RespRuns {
+protected:
+    // A new connection starts few programs at once, until it knows the size of their replies.
+    RespProgramRuns() { EXPECT_EQ(ask_whole(repeated(20, "SREM s m;") + "PING").back(), 'G'); }
+
+    void lock(ByteView key) {
+        const mvcc::Command prepare{
+            .operations = {{.kind = mvcc::OperationKind::kPut, .key = key, .argument = "locked"}},
+            .control = mvcc::Control{.step = mvcc::Step::kPrepare,
+                                     .id = kLockId,
+                                     .deciding = ShardId(99),
+                                     .patience_ms = 60'000}};
+        ASSERT_TRUE(world_.block_on(machine_, propose(&default_group(), &prepare)).ok());
+        world_.run_for(milliseconds(10));
+    }
+    void unlock() {
+        const mvcc::Command abort{.control =
+                                      mvcc::Control{.step = mvcc::Step::kAbort, .id = kLockId}};
+        ASSERT_TRUE(world_.block_on(machine_, propose(&default_group(), &abort)).ok());
+    }
+    // Returns: the summary of what the client receives within `limit`, up to `last`.
+    std::string wait_for(TestClient& client, std::string_view last, Duration limit) {
+        std::string received;
+        const auto has_last = [&] {
+            received += client.take();
+            return summary_of(received).ends_with(last);
+        };
+        world_.run_until(has_last, limit);
+        return summary_of(received);
+    }
+
+private:
+    static constexpr txn::Id kLockId{.coordinator = 1, .number = 1};
+
+    static async::Task<Status> propose(replication::Group* group, const mvcc::Command* command) {
+        co_return group->propose(*command, /*proposal=*/nullptr);
+    }
+};
+
+TEST_F(RespProgramRuns, EachCountsAgainstTheCommandsThatMayWait) {
+    options_.commands_waiting_max = 5;
+    restart();
+
+    EXPECT_EQ(start_whole(repeated(12, "RPUSH l e;")), 5);
+
+    EXPECT_EQ(summary_of(client_->ask("")), ":1 :2 :3 :4 :5 :6 :7 :8 :9 :10 :11 :12");
+}
+
+TEST_F(RespProgramRuns, AllAreToldThatTheirKeyspaceWasDropped) {
+    ASSERT_EQ(call("SELECT 2"), "+OK\r\n");
+    wait_for_shard_levels();
+    replication::Group& group = kv_->keyspaces().find("redis/2")->group();
+    send_held(pipeline_of("RPUSH l e;HSET h f v;RPOP l;PING"));
+
+    ASSERT_TRUE(world_.block_on(machine_, propose_closing(&group)).ok());
+    served_->resume_input();
+
+    EXPECT_EQ(client_->ask(""),
+              repeated(3, "-ERR keyspace 'redis/2' was dropped\r\n") + "+PONG\r\n");
+}
+
+TEST_F(RespProgramRuns, LeaveASlotInWhichACommandCanFailBeforeItBegins) {
+    const auto other = std::exchange(client_, connect());
+    ASSERT_EQ(other->call("SELECT 1"), "+OK\r\n");
+    ASSERT_TRUE(world_.block_on(machine_, kv_->catalog().drop({}, "redis/1")).ok());
+    // The slot does not keep the memory of programs that are this long.
+    const std::string push = "RPUSH l " + std::string(3'000, 'e');
+    ASSERT_EQ(ask_whole(push + ";" + push), ":1 :2");
+
+    EXPECT_EQ(other->call("BLPOP l 0"), "-ERR keyspace 'redis/1' was dropped\r\n");
+}
+
+TEST_F(RespProgramRuns, AreAppliedWholeAfterTheirConnectionHasClosed) {
+    ASSERT_EQ(start_whole(repeated(20, "RPUSH l e;")), 20);
+
+    end_connection(/*evicts=*/false);
+
+    EXPECT_EQ(summary_of(connect()->ask("RPUSH l e\r\nRPUSH l e\r\n")), ":21 :22");
+}
+
+TEST_F(RespProgramRuns, ALockedKeyDelaysOnlyTheClientsThatUseIt) {
+    const auto other = connect();
+    std::vector<std::unique_ptr<TestClient>> waiting(50);
+    std::ranges::generate(waiting, [this] { return connect(); });
+    lock("a");
+
+    client_->send(pipeline_of("RPUSH b e;RPUSH a e;RPUSH b e;RPUSH a e"));
+    for (const auto& client : waiting) {
+        client->send(pipeline_of("LPOP a;LPUSHX c e"));
+    }
+    world_.run_for(milliseconds(10));
+    other->send(pipeline_of("HSET h f v;HSET h g v;PING"));
+
+    EXPECT_EQ(wait_for(*other, "+PONG", milliseconds(300)), ":1 :1 +PONG");
+    EXPECT_EQ(other->call("LLEN b"), ":1\r\n") << "a client's programs keep their order";
+    waiting.clear();
+    unlock();
+    EXPECT_THAT(wait_for(*client_, "never", seconds(1)), ::testing::MatchesRegex(":1 :1 :2 :[12]"));
+}
+
+TEST_F(RespProgramRuns, LargeRepliesLeaveBeforeTheLastProgramIsDone) {
+    const std::string element(20'000, 'e');
+    ASSERT_EQ(client_->call_words({"RPUSH", "l", element, "last"}), ":2\r\n");
+    lock("a");
+
+    send_whole(pipeline_of("LPOP l;RPUSH a e;LPOP l"));
+
+    world_.run_for(seconds(1));
+    EXPECT_TRUE(client_->take() == "$20000\r\n" + element + "\r\n");
+    EXPECT_EQ(wait_for(*client_, "last", seconds(5)), "-TRYAGAIN last");
+}
+
+TEST_F(RespProgramRuns, OneFailsAloneWhenItsKeyStaysLocked) {
+    lock("a");
+
+    client_->send(pipeline_of("RPUSH a e;RPUSH b e;RPUSH b e;PING"));
+
+    EXPECT_EQ(wait_for(*client_, "+PONG", seconds(4)), "");
+    EXPECT_EQ(wait_for(*client_, "+PONG", seconds(2)), "-TRYAGAIN :1 :2 +PONG");
+}
+
 // ---- permissions ----
 
 // The policy sync is not started. The tests install rules, and make `ada` the connection's caller.
@@ -244,8 +368,11 @@ protected:
     }
 
     void grant(security::Verbs verbs, Bytes prefix = "a") {
+        grant_all({{.verbs = verbs, .scope = {.prefix = std::move(prefix)}}});
+    }
+    void grant_all(std::vector<security::Grant> grants) {
         auto policy = std::make_shared<security::Policy>();
-        policy->roles["some"] = {{.verbs = verbs, .scope = {.prefix = std::move(prefix)}}};
+        policy->roles["some"] = std::move(grants);
         policy->users["ada"].roles = {{.role = "some"}};
         policy->audited = audited_;
         auto rules = std::make_shared<security::Rules>();
@@ -295,6 +422,33 @@ TEST_F(RespRunsOfAUser, ADeniedKeyAmongWritesIsRefusedAloneAndAudited) {
     EXPECT_THAT(audit_lines(), ::testing::ElementsAre("refusal b1", "refusal b1"));
     grant(security::kKeyVerbs, /*prefix=*/"");
     EXPECT_EQ(ask_whole("GET a1;GET a2;GET b1"), "4 x secret");
+}
+
+TEST_F(RespRunsOfAUser, ADeniedKeyAmongProgramsIsRefusedAloneAndAudited) {
+    grant(security::kKeyVerbs);
+
+    EXPECT_EQ(
+        ask_whole("RPUSH a3 e;RPUSH a3 e;RPUSH b3 e;RPUSH a3 e;LMOVE a3 b4 LEFT LEFT;RPOP a3"),
+        ":1 :2 -NOPERM :3 -NOPERM e");
+
+    EXPECT_THAT(audit_lines(), ::testing::ElementsAre("refusal b3", "refusal b4"));
+}
+
+TEST_F(RespRunsOfAUser, LongRightsDoNotMakeProgramsTooLarge) {
+    const auto prefix = [](std::size_t number) {
+        Bytes bytes = std::to_string(number);
+        bytes.resize(security::kPrefixBytesMax, 'p');
+        return bytes;
+    };
+    std::vector<security::Grant> grants;
+    grants.reserve(security::kGrantsMax);
+    for (std::size_t i = 0; i < security::kGrantsMax; ++i) {
+        grants.push_back({.verbs = security::kKeyVerbs, .scope = {.prefix = prefix(i)}});
+    }
+    grant_all(std::move(grants));
+
+    EXPECT_EQ(ask_whole(repeated(storage::kRunKeysMax, "LPOP " + prefix(0) + ";") + "PING"),
+              repeated(storage::kRunKeysMax, "nil ") + "+PONG");
 }
 
 TEST_F(RespRunsOfAUser, AWriteThatShowsAValueNeedsThePermissionToRead) {

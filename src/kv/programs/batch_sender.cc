@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "base/coding.h"
@@ -12,7 +13,8 @@
 namespace kvstore::kv {
 namespace {
 
-constexpr std::size_t kBatchProgramsMax = 2048;
+// A run counts as one call.
+constexpr std::size_t kBatchCallsMax = 2048;
 constexpr std::size_t kBatchBytesMax = 1U << 20U;
 // From the first failure of a batch. Longer than an election.
 constexpr Duration kBatchRetryTimeout = std::chrono::seconds(10);
@@ -46,16 +48,17 @@ void BatchSender::add(ProgramCall* call) {
     send_soon();
 }
 
+// A hook at the end of the turn would arm the group's too late for this turn's write to the log.
+// A waiting call keeps this object alive until then.
 void BatchSender::send_soon() {
-    if (sent_.empty() && !waiting_.empty()) {
-        core_.env().scheduler.at_turn_end(*this, Phase::kPropose);
+    if (sent_.empty() && !waiting_.empty() && !std::exchange(is_send_posted_, true)) {
+        core_.env().scheduler.post([this] { send_waiting(); });
     }
 }
 
-void BatchSender::run_at_turn_end() {
-    if (!sent_.empty()) {
-        return;
-    }
+void BatchSender::send_waiting() {
+    KVSTORE_ASSERT(sent_.empty() && call_count_ > 0);
+    is_send_posted_ = false;
     gather();
     if (!sent_.empty()) {
         sent_at_ = core_.env().clock.now();
@@ -68,9 +71,9 @@ void BatchSender::gather() {
     std::vector<Waiting> passed;
     std::size_t bytes = 0;
     trace = {};
-    while (!waiting_.empty() && sent_.size() < kBatchProgramsMax) {
+    while (!waiting_.empty() && sent_.size() < kBatchCallsMax) {
         const ProgramCall& call = *waiting_.front().call;
-        if (senders_across_.contains(call.sender)) {
+        if (paused_senders_.contains(call.sender)) {
             passed.push_back(waiting_.front());
         } else if (sent_.empty() ||
                    (bytes + call.program.size() <= kBatchBytesMax && !needs_own_batch(call) &&
@@ -112,7 +115,12 @@ void BatchSender::send() {
     batch_.clear();
     empty_count_ = count_withdrawn();
     for (const Waiting& sent : sent_) {
-        put_length_prefixed(batch_, sent.call->is_withdrawn ? ByteView() : sent.call->program);
+        const ProgramCall& call = *sent.call;
+        if (call.is_run) {
+            batch_.append(call.program, call.run_begin);
+        } else {
+            put_length_prefixed(batch_, call.is_withdrawn ? ByteView() : call.program);
+        }
     }
     const bool is_of_client = control_ && !control_->is_numbered;
     const mvcc::Command command{
@@ -144,7 +152,7 @@ bool BatchSender::is_outdated() const {
 void BatchSender::refuse_waiting() {
     const MonotonicTime now = core_.env().clock.now();
     retry_timer_.start(now + kBusyCheckInterval, [this] { refuse_waiting(); });
-    std::set<std::uint64_t> patient = senders_across_;
+    std::set<std::uint64_t> patient = paused_senders_;
     for (const Waiting& sent : sent_) {
         patient.insert(sent.call->sender);
     }
@@ -166,39 +174,44 @@ void BatchSender::on_operation(std::size_t /*at*/, const mvcc::OperationResult& 
 }
 
 void BatchSender::on_command(const mvcc::CommandResult& result) {
+    if (replies_.empty()) {
+        on_failed({Code::kCorruption, Effect::kUnknown, "the leader sent no reply"});
+        return;
+    }
     std::size_t answered = 0;
     Decoder replies(replies_);
     while (answered < sent_.size() && !replies.at_end()) {
         const auto ending = replies.fixed<replication::Ending>();
         const ByteView text = replies.length_prefixed();
-        ProgramCall* const call = sent_[answered++].call;
+        ProgramCall* const call = sent_[answered].call;
         if (call->session != nullptr) {
             call->session->note(shard_->id(), result.revision);
         }
         if (call->runs_alone && result.changed && !result.is_repeat) {
             call->on_written(shard_->id(), result.revision);
         }
+        bool is_answered = true;
         if (replies.ok() && ending == replication::Ending::kDone) {
-            reply(call, text);
-        } else if (replies.ok() && ending == replication::Ending::kNeedsOtherShards) {
-            senders_across_.insert(call->sender);
+            is_answered = reply(call, text);
+        } else if (replies.ok() && ending == replication::Ending::kNeedsOtherShards &&
+                   !call->is_run) {
+            paused_senders_.insert(call->sender);
             async::spawn(run_across(call));
         } else {
-            fail(call, mvcc::done_without_outcome_status());
+            is_answered = fail_one(call, mvcc::done_without_outcome_status());
         }
-    }
-    if (answered == 0) {
-        on_failed({Code::kCorruption, Effect::kUnknown, "the leader sent no reply"});
-        return;
+        answered += is_answered ? 1 : 0;
     }
     end_batch(answered);
+    send_soon();
 }
 
 bool BatchSender::may_retry(const Status& why) {
     const MonotonicTime now = core_.env().clock.now();
     first_failure_ = first_failure_.value_or(now);
-    const bool is_temporary = is_outage(why) || why.code() == Code::kNotLeader ||
-                              (why.code() == Code::kOverloaded && may_be_done_);
+    const bool is_busy = why.code() == Code::kOverloaded || why.code() == Code::kLocked;
+    const bool is_temporary =
+        is_outage(why) || why.code() == Code::kNotLeader || (is_busy && may_be_done_);
     return is_temporary && (control_ || !may_be_done_) && !core_.is_refusing() &&
            now - *first_failure_ < kBatchRetryTimeout;
 }
@@ -219,17 +232,33 @@ void BatchSender::on_failed(const Status& why) {
         retry_timer_.start(core_.env().clock.now() + kBatchRetryPause, [this] { send(); });
         return;
     }
+    // Only the first program has met the lock, so other clients go on meanwhile.
+    if (const Waiting first = sent_.front(); why.code() == Code::kLocked && !may_be_done_ &&
+                                             core_.env().clock.now() - first.since < kBusyAfter &&
+                                             !core_.is_refusing()) {
+        paused_senders_.insert(first.call->sender);
+        async::spawn(retry_later(first));
+        end_batch(1);
+    } else {
+        give_up(why);
+    }
+    send_soon();
+}
+
+void BatchSender::give_up(const Status& why) {
     const Code code = why.code() == Code::kNotLeader ? Code::kUnavailable : why.code();
     const Status undone(code, Effect::kNone, std::string(why.message()));
     // A dropped keyspace has no records left that the batch could have changed.
     const bool is_unknown = may_be_done_ && code != Code::kNotFound;
-    // A refusal may be due to the first program alone, so the others get their own attempt.
-    const std::size_t failed =
-        may_be_done_ || is_outage(undone) || code == Code::kOverloaded ? sent_.size() : 1;
-    for (std::size_t i = 0; i < failed; ++i) {
-        fail(sent_[i].call, is_unknown ? undone.with_unknown_effect() : undone);
+    if (may_be_done_ || is_outage(undone) || code == Code::kOverloaded || code == Code::kNotFound) {
+        for (const Waiting& sent : sent_) {
+            fail(sent.call, is_unknown ? undone.with_unknown_effect() : undone);
+        }
+        end_batch(sent_.size());
+    } else {
+        // The refusal may be due to the first program alone, so the others get their own attempt.
+        end_batch(fail_one(sent_.front().call, undone) ? 1 : 0);
     }
-    end_batch(failed);
     // Those that have waited through the whole outage do not wait through another.
     const MonotonicTime old = core_.env().clock.now() - kBatchRetryTimeout;
     const bool is_slow_to_fail = is_outage(undone) || code == Code::kLocked;
@@ -254,27 +283,56 @@ void BatchSender::end_batch(std::size_t answered) {
         }
         buffer->clear();
     }
-    send_soon();
 }
 
 async::Task<void> BatchSender::run_across(ProgramCall* call) {
     co_await async::yield(core_.env().scheduler);  // out of the shard's outcome
     const Result<Bytes> ran = co_await programs_.run_across(keyspace_, call);
-    senders_across_.erase(call->sender);
+    paused_senders_.erase(call->sender);
     send_soon();
-    ran.ok() ? reply(call, *ran) : fail(call, ran.status());
+    ran.ok() ? reply(call, *ran) : fail_one(call, ran.status());
 }
 
-void BatchSender::reply(ProgramCall* call, ByteView reply) {
-    call->on_reply(reply);
+// Its sender's programs go to the back, so that many waiting clients cannot keep others from a turn.
+async::Task<void> BatchSender::retry_later(Waiting locked) {
+    co_await core_.env().clock.sleep(kBatchRetryPause);
+    const auto is_own = [&locked](const Waiting& other) {
+        return other.call->sender == locked.call->sender;
+    };
+    std::vector<Waiting> own{locked};
+    std::ranges::copy_if(waiting_, std::back_inserter(own), is_own);
+    std::erase_if(waiting_, is_own);
+    waiting_.insert(waiting_.end(), own.begin(), own.end());
+    paused_senders_.erase(locked.call->sender);
+    send_soon();
+}
+
+// The call may be gone after its last outcome.
+template <typename Tell>
+bool BatchSender::end_program(ProgramCall* call, Tell tell) {
+    const ByteView programs = call->program;
+    const auto end = static_cast<std::size_t>(call->next_program().end() - programs.begin());
+    tell();
+    if (end < programs.size()) {
+        call->run_begin = end;
+        return false;
+    }
     --call_count_;
     core_.gate().leave();
+    return true;
+}
+
+bool BatchSender::reply(ProgramCall* call, ByteView reply) {
+    return end_program(call, [call, reply] { call->on_reply(reply); });
+}
+
+bool BatchSender::fail_one(ProgramCall* call, const Status& why) {
+    return end_program(call, [call, &why] { call->on_program_failed(why); });
 }
 
 void BatchSender::fail(ProgramCall* call, const Status& why) {
-    call->on_program_failed(why);
-    --call_count_;
-    core_.gate().leave();
+    while (!fail_one(call, why)) {
+    }
 }
 
 }  // namespace kvstore::kv

@@ -19,12 +19,12 @@ namespace kvstore::kv {
 
 // Lifetime  Owned by Programs. Each of its programs is inside the core's gate.
 // Runs on   One core.
-class BatchSender final : private replication::Proposal, private async::TurnEndHook {
+class BatchSender final : private replication::Proposal {
 public:
     BatchSender(Programs& programs, KeyspaceHandle keyspace, ShardHandle shard);
     BatchSender(const BatchSender&) = delete;
     BatchSender& operator=(const BatchSender&) = delete;
-    ~BatchSender() override;
+    virtual ~BatchSender();
 
     // Requires: the caller has entered the gate for it.
     void add(ProgramCall* call);
@@ -42,7 +42,7 @@ private:
     };
 
     void send_soon();
-    void run_at_turn_end() override;
+    void send_waiting();
     void gather();
     void choose_control();
     void send();
@@ -53,10 +53,16 @@ private:
     [[nodiscard]] bool is_outdated() const override;
     [[nodiscard]] std::size_t count_withdrawn() const;
     [[nodiscard]] bool may_retry(const Status& why);
+    void give_up(const Status& why);
     void end_batch(std::size_t answered);
     async::Task<void> run_across(ProgramCall* call);
-    void reply(ProgramCall* call, ByteView reply);
+    async::Task<void> retry_later(Waiting locked);
+    // These two end the call's next program. Returns: whether that was its last.
+    bool reply(ProgramCall* call, ByteView reply);
+    bool fail_one(ProgramCall* call, const Status& why);
     void fail(ProgramCall* call, const Status& why);
+    template <typename Tell>
+    bool end_program(ProgramCall* call, Tell tell);
 
     Programs& programs_;
     CoreContext& core_;
@@ -64,7 +70,9 @@ private:
     const ShardHandle shard_;
     std::size_t call_count_ = 0;
     std::deque<Waiting> waiting_;
-    std::set<std::uint64_t> senders_across_;  // their later programs wait
+    bool is_send_posted_ = false;
+    // A program of each runs across shards, or waits for a lock. Their later programs wait.
+    std::set<std::uint64_t> paused_senders_;
 
     // ---- the batch under way ----
     std::vector<Waiting> sent_;

@@ -1,12 +1,14 @@
-// One program on its way to the leader of a shard (replication/program_runner.h).
+// One program, or a run of them, on its way to the leader of a shard (replication/program_runner.h).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/coding.h"
 #include "base/id.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -17,7 +19,7 @@
 
 namespace kvstore::kv {
 
-// Lifetime  Owned by the caller, and must live until exactly one of its functions has been called.
+// Lifetime  Owned by the caller, and must live until each program has its reply or its failure.
 // Runs on   The core that submits it.
 class ProgramCall {
 public:
@@ -30,7 +32,20 @@ public:
     // The keys that it names. It may use others.
     [[nodiscard]] virtual std::vector<Bytes> named_keys() const = 0;
 
+    // The one whose outcome comes next.
+    [[nodiscard]] ByteView next_program() const {
+        return is_run ? Decoder(ByteView(program).substr(run_begin)).length_prefixed()
+                      : ByteView(program);
+    }
+    [[nodiscard]] bool is_at_last_program() const {
+        return !is_run || next_program().end() == ByteView(program).end();
+    }
+
     Bytes program;
+    // A run has several programs in `program`, each behind its length, and gets their outcomes in
+    // order. They use no other shard. It has no request id, shares its batch, and is not withdrawn.
+    bool is_run = false;
+    std::size_t run_begin = 0;  // of the programs without an outcome; the sender moves it
     // Programs of one sender and lane run in the order in which they were submitted to a shard.
     std::uint64_t sender = 0;  // not 0
     // Without one, Programs::submit() sets one that is free.

@@ -87,6 +87,9 @@ Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
             case Answer::kUnchanged: break;
         }
     }
+    if (mvcc::is_page_key(key)) {
+        hint_all({&key, 1});  // fetches all of the page at once, and not its key first
+    }
     const Lookup found = shard.find(key, /*now_ms=*/0, &record);
     if (found != Lookup::kMustWait) {
         return found;

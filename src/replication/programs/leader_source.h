@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "async/fiber.h"
@@ -47,7 +48,8 @@ public:
     // Requires: nothing is pending, and no other command with keys is proposed meanwhile.
     void wait_on(async::Fiber& fiber, Callback<Status()> check);
     void begin_program();
-    void hint(ByteView key) { group_.hint(key); }
+    // As Engine::hint_all().
+    void hint_all(std::span<const ByteView> keys) { group_.shard().engine().hint_all(keys); }
 
     [[nodiscard]] mvcc::Workspace::Setting setting() const { return setting_; }
     [[nodiscard]] Obstacle obstacle() const { return obstacle_; }

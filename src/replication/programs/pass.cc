@@ -1,5 +1,8 @@
 #include "replication/programs/pass.h"
 
+#include <algorithm>
+#include <array>
+
 #include "base/coding.h"
 #include "mvcc/programs/field_expiry.h"
 
@@ -12,8 +15,9 @@ constexpr std::size_t kBatchReplyBytesMax = 256U << 10U;
 // A program that writes more needs stages, or an entry of its own.
 constexpr std::size_t kFastWrittenBytesMax = 2U << 20U;
 
-// Their keys are fetched into the CPU's cache meanwhile.
-constexpr std::size_t kProgramsHintedAhead = 8;
+// For a guess at the number of keys of a batch.
+constexpr std::size_t kShortProgramBytes = 32;
+constexpr std::size_t kExpectedKeysMax = 1024;
 
 // Enough for a pop of the largest element.
 constexpr std::size_t kKeptRepliesBytesMax = 18U << 20U;
@@ -25,19 +29,40 @@ void add_reply(Bytes& replies, Ending ending, ByteView reply) {
     put_length_prefixed(replies, reply);
 }
 
+// Fetches the keys of the next programs into the CPU's cache. Returns: how many programs.
+std::size_t hint_at_programs(const ProgramRunner& runner, LeaderSource& source, Decoder programs) {
+    std::array<ByteView, storage::kRunKeysMax> keys;
+    std::size_t count = 0;
+    while (count < keys.size() && programs.ok() && !programs.at_end()) {
+        keys[count++] = runner.likely_key(programs.length_prefixed());
+    }
+    source.hint_all(std::span(keys).first(count));
+    return count;
+}
+
+// The most that a command takes in its entry, without its control.
+std::size_t entry_bytes_max(const mvcc::Command& command) {
+    std::size_t bytes = 0;
+    for (const mvcc::KeyCondition& test : command.conditions) {
+        bytes += mvcc::encoded_bytes_max({.key = test.key, .condition = test.condition});
+    }
+    for (const mvcc::Operation& operation : command.operations) {
+        bytes += mvcc::encoded_bytes_max(operation);
+    }
+    return bytes;
+}
+
 }  // namespace
 
 Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassMode mode) {
-    Pass pass{.workspace = std::make_unique<mvcc::Workspace>(source, source.setting()),
-              .replies = {}};
+    mvcc::Workspace::Setting setting = source.setting();
+    setting.expected_keys = std::min(batch.size() / kShortProgramBytes, kExpectedKeysMax);
+    Pass pass{.workspace = std::make_unique<mvcc::Workspace>(source, setting), .replies = {}};
     mvcc::Workspace& workspace = *pass.workspace;
     Bytes reply;
-    Decoder ahead(batch);
-    std::size_t hints_due = kProgramsHintedAhead;
-    for (Decoder programs(batch); !programs.at_end(); hints_due = 1) {
-        for (; hints_due > 0 && ahead.ok() && !ahead.at_end(); --hints_due) {
-            source.hint(runner.likely_key(ahead.length_prefixed()));
-        }
+    std::size_t hinted = 0;
+    for (Decoder programs(batch); !programs.at_end(); --hinted) {
+        hinted = hinted > 0 ? hinted : hint_at_programs(runner, source, programs);
         const ByteView program = programs.length_prefixed();
         if (!programs.ok()) {
             break;
@@ -69,7 +94,7 @@ Pass run_pass(ProgramRunner& runner, LeaderSource& source, ByteView batch, PassM
             }
         }
         const bool looks_ahead = mode == PassMode::kLookAhead && pass.obstacle == Obstacle::kOnDisk;
-        if (mode == PassMode::kFirstAlone || (pass.obstacle != Obstacle::kNone && !looks_ahead) ||
+        if (mode >= PassMode::kFirst || (pass.obstacle != Obstacle::kNone && !looks_ahead) ||
             source.steps() >= LeaderSource::kStepsMax ||
             workspace.written_bytes() >= kBatchWrittenBytesMax ||
             pass.replies.size() >= kBatchReplyBytesMax) {
@@ -86,10 +111,9 @@ Bytes replies_to_keep(ByteView replies, const mvcc::Command& command) {
     if (replies.size() <= kBatchReplyBytesMax) {
         return Bytes(replies);
     }
-    Bytes encoded;
-    mvcc::encode_command(command, encoded);
     if (replies.size() <= kKeptRepliesBytesMax &&
-        encoded.size() + replies.size() + kEntrySpareBytes <= mvcc::kShortCommandBytesMax) {
+        entry_bytes_max(command) + replies.size() + kEntrySpareBytes <=
+            mvcc::kShortCommandBytesMax) {
         return Bytes(replies);
     }
     // A batch ends with its first large reply.

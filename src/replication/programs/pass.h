@@ -23,6 +23,8 @@ enum class PassMode : std::uint8_t {
     // If a record is on the disk, nothing counts, and later programs run only to name theirs.
     kLookAhead,
     kUntilObstacle,
+    // These two run only the first program.
+    kFirst,
     kFirstAlone,  // on a fiber
 };
 

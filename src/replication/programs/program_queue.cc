@@ -21,10 +21,14 @@ namespace {
 
 // Without programs for so long, writes no longer pay for the pending table.
 constexpr Duration kPendingTableIdleMax = std::chrono::seconds(1);
-// For earlier entries and for locks.
+// For earlier entries, and for the locks that a slow program meets.
 constexpr Duration kProgramWaitMax = std::chrono::seconds(5);
 // A batch that meets locks for longer keeps new ones away.
 constexpr Duration kSharedLockWaitMax = std::chrono::milliseconds(50);
+// After that, its sender retries the program, and the other batches go on.
+constexpr Duration kLockWaitMax = std::chrono::milliseconds(100);
+// For so long afterwards no batch waits for a lock, since that one is probably still there.
+constexpr Duration kLockWaitPause = std::chrono::seconds(1);
 constexpr Duration kProgramPollInterval = std::chrono::milliseconds(2);
 // Enough for a header and each level of a large tree.
 constexpr unsigned kFetchesMax = 8;
@@ -355,14 +359,16 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
     const Batch* const waiting = batch->get();
     const MonotonicTime began = env.clock.now();
     std::vector<Bytes> fetched;
+    bool has_met_lock = false;
     for (unsigned fetches = 0; !*is_slow;) {
         KVSTORE_CO_TRY_OK(check(*waiting));
         if (pending_ == nullptr) {
             KVSTORE_CO_TRY_OK(co_await drain(waiting));
         }
         LeaderSource source(env, group_, clock_, *site, pending_.get());
-        const PassMode mode =
-            fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;
+        PassMode mode = fetches < kFetchesMax ? PassMode::kLookAhead : PassMode::kUntilObstacle;
+        // The lock may be in the way of a later program only.
+        mode = has_met_lock ? PassMode::kFirst : mode;
         Pass pass = run_pass(*site->runner, source, waiting->programs, mode);
         Obstacle obstacle = pass.obstacle;
         if (!pass.replies.empty()) {
@@ -386,18 +392,32 @@ async::Task<Status> ProgramQueue::run_fast(BatchPtr* batch,
             async::Task<void> task = *std::move(source.task());
             co_await std::move(task);
         } else if (obstacle == Obstacle::kLocked) {
-            const Duration waited = env.clock.now() - began;
-            KVSTORE_CO_TRY_OK(waited < kProgramWaitMax ? Status() : mvcc::locked_status());
-            if (waited > kSharedLockWaitMax) {
-                locks_.hold();
+            if (std::exchange(has_met_lock, true)) {
+                KVSTORE_CO_TRY_OK(co_await wait_for_lock(began));
             }
-            co_await env.clock.sleep(kProgramPollInterval);
         } else if (obstacle == Obstacle::kNone) {
             co_return Status(Code::kInvalidArgument, "malformed batch of programs");
         } else {
             *is_slow = true;
         }
     }
+    co_return Status();
+}
+
+// Waits once, for a batch that has tried since `began`. Errors: kLocked: it must give up.
+async::Task<Status> ProgramQueue::wait_for_lock(MonotonicTime began) {
+    env::Clock& clock = shared_.env.clock;
+    const MonotonicTime now = clock.now();
+    if (now >= lock_waits_resume_ && now - began >= kLockWaitMax) {
+        lock_waits_resume_ = now + kLockWaitPause;
+    }
+    if (now < lock_waits_resume_) {
+        co_return mvcc::locked_status();
+    }
+    if (now - began > kSharedLockWaitMax) {
+        locks_.hold();
+    }
+    co_await clock.sleep(kProgramPollInterval);
     co_return Status();
 }
 

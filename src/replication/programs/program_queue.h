@@ -101,6 +101,7 @@ private:
     [[nodiscard]] bool is_repeat(const Batch& batch) const;
     async::Task<Status> wait_until(const Batch* batch, Callback<bool()> holds);
     async::Task<Status> drain(const Batch* batch);
+    async::Task<Status> wait_for_lock(MonotonicTime began);
 
     GroupShared& shared_;
     const ShardId shard_;
@@ -114,6 +115,7 @@ private:
     std::unique_ptr<mvcc::PendingTable> pending_;  // null: proposals are not followed
     Index last_placed_;
     MonotonicTime last_used_;
+    MonotonicTime lock_waits_resume_;
     std::uint64_t epoch_ = 0;  // rises with refuse_all()
     Status refusal_;           // of the batches of earlier epochs
     bool is_serving_ = false;

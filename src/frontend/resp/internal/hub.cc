@@ -193,11 +193,7 @@ void Hub::run(ByteView program, mvcc::Workspace& workspace, Bytes& reply) {
 }
 
 ByteView Hub::likely_key(ByteView program) const {
-    ProgramReader reader(program);
-    const Arguments arguments = reader.next().value_or(Arguments());
-    // EVAL, FCALL and their relatives have the script and the number of keys first.
-    const std::size_t at = arguments.size() > 3 && arguments[0].find_first_of("EeFf") == 0 ? 3 : 1;
-    return at < arguments.size() ? arguments[at] : ByteView();
+    return ProgramReader(program).likely_key();
 }
 
 void Hub::note_idle() {

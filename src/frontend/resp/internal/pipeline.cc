@@ -180,6 +180,18 @@ void Pipeline::on_slot_done(Slot& slot) {
     session_.on_command_done();
 }
 
+void Pipeline::on_steps_done(Slot& slot) {
+    KVSTORE_ASSERT(!slot.is_silent);
+    hold(slot, slot.reply.size());
+    if (&slot == first_ && !session_.is_evicted()) {
+        move_reply(slot.reply, session_.connection().output());
+        slot.forget_sent_replies();
+        hold(slot, 0);
+        session_.connection().flush_later();
+        session_.on_command_done();
+    }
+}
+
 // Sends what is complete from the front on, and runs the reads that no write is before any more.
 void Pipeline::drain() {
     if (is_draining_) {

@@ -16,6 +16,7 @@
 #include <memory>
 
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/internal/slot.h"
 #include "frontend/resp/internal/transaction.h"
 #include "frontend/resp/server.h"
@@ -95,6 +96,9 @@ public:
     [[nodiscard]] bool may_start(const ProgramRoute& route) const;
     // Call::run_as_program(). Requires: the database can run programs.
     Outcome run_program(const CommandSpec& spec, Arguments arguments);
+    // Starts the first requests as a run. `begin` is where they start in the input.
+    // Returns: how many; 0 if fewer than two suit. Requires: as run_program().
+    std::size_t run_programs(Requests requests, std::size_t begin);
     // Call::run_as_waiter(). No command starts until it is answered. Requires: empty().
     void run_waiter(const CommandSpec& spec, Arguments arguments, const WaitRule& rule);
     // To be called right before the slot of a program is finished.
@@ -107,6 +111,8 @@ public:
     // The transaction was applied, but commands in it have to wait.
     void finish_transaction(Slot& slot);
     void on_slot_done(Slot& slot);
+    // A run has the whole replies of its first commands. They are sent if it is their turn.
+    void on_steps_done(Slot& slot);
     // The connection has closed. Slots whose work is under way release themselves later.
     void abandon();
 

@@ -2,12 +2,16 @@
 //
 // Programs keep their order within a shard, and follow the plain writes before them. Nothing else
 // follows a program in order, so later commands on keys become programs too, or wait.
+#include <algorithm>
+#include <array>
+#include <span>
 #include <utility>
 
 #include "base/assert.h"
 #include "frontend/resp/internal/blocking/waiter.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/pipeline.h"
+#include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/programs/program_run.h"
 #include "frontend/resp/programs/slot_program.h"
@@ -17,6 +21,10 @@ namespace {
 
 // A larger plain command waits, since programs have lower limits.
 constexpr std::size_t kConvertedRequestBytesMax = 256U << 10U;
+// Of the requests of a run. Far below the limit of a program, so that none is refused for its size.
+constexpr std::size_t kRunRequestBytesMax = 64U << 10U;
+// The same for the heads of its programs, each of which has the caller's rights.
+constexpr std::size_t kRunHeadBytesMax = 1U << 20U;
 
 }  // namespace
 
@@ -65,6 +73,52 @@ Outcome Pipeline::run_program(const CommandSpec& spec, Arguments arguments) {
     submit_program(
         slot, route, spec.kind == CommandKind::kWrite ? session_.request() : txn::RequestId());
     return Outcome::kSubmitted;
+}
+
+std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
+    const Options& options = hub_.options();
+    const std::size_t count_max = std::min(requests.size(), options.commands_waiting_max - size_);
+    const std::size_t room = options.waiting_bytes_max - held_bytes_ - expected_bytes_;
+    const kv::KeyspaceHandle& keyspace = session_.keyspace();
+    const bool has_one_shard = keyspace->shards().size() == 1;
+    std::array<RunStep, storage::kRunKeysMax> steps;
+    ProgramRoute route{.keyspace = *keyspace};
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+    // As one by one, a command starts while those before it leave any room.
+    for (; count < count_max && bytes < room; ++count) {
+        const Request& request = requests[count];
+        if (!is_plain_program(request) || request.end - begin > kRunRequestBytesMax) {
+            break;
+        }
+        if (!has_one_shard) {
+            ProgramRoute longer = route;
+            longer.add(*request.spec, request.arguments());
+            if (longer.is_spread || longer.is_open_ended) {
+                break;
+            }
+            route.first = longer.first;
+        }
+        steps[count].spec = request.spec;
+        bytes = request.end - begin + ((count + 1) * read_bytes_);
+    }
+    if (count < 2 || !may_start(route)) {
+        return 0;
+    }
+    Slot& slot = push_write(*requests.front().spec);
+    slot.keyspace = keyspace;
+    SlotProgram& program = slot.program();
+    const Status begun = program.begin();
+    if (const std::size_t head_bytes = program.program.size();
+        count * head_bytes > kRunHeadBytesMax) {
+        count = std::max<std::size_t>(kRunHeadBytesMax / head_bytes, 1);
+    }
+    slot.use_steps(std::span(steps).first(count));
+    size_ += count - 1;
+    expect(slot, bytes);
+    program.add_run(requests.first(count));
+    begun.ok() ? submit_program(slot, route, txn::RequestId()) : program.refuse(begun);
+    return count;
 }
 
 void Pipeline::run_waiter(const CommandSpec& spec, Arguments arguments, const WaitRule& rule) {

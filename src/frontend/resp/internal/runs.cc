@@ -187,6 +187,17 @@ std::size_t run_writes(Session& session, Requests requests, std::size_t begin) {
     return count;
 }
 
+std::size_t run_programs(Session& session, Requests requests, std::size_t begin) {
+    Hub& hub = session.hub();
+    if (!hub.access().check_programs(*session.keyspace(), {}).ok()) {
+        return 0;
+    }
+    session.client().last_used_ms = hub.turn_ms();
+    const std::size_t count = session.pipeline().run_programs(requests, begin);
+    count_calls(session, requests.first(count), /*are_alike=*/false);
+    return count;
+}
+
 void hint_at_keys(Session& session, Requests requests) {
     const kv::Keyspace& keyspace = *session.keyspace();
     if (requests.size() < 2 || keyspace.is_dropped()) {

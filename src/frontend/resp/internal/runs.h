@@ -1,8 +1,8 @@
 // Serves consecutive commands on single keys together (docs/adr/0048-bundles-and-runs.md).
 //
 // A run checks the connection's mode, the caller and the shard once. Its reads look their keys up
-// together, and its writes share one slot and one log entry. The commands' own handlers still plan
-// and reply. A request that a run leaves goes through Session::dispatch(), which reports all errors.
+// together, and its writes or programs share one slot. The commands' own handlers still plan and
+// reply. A request that a run leaves goes through Session::dispatch(), which reports all errors.
 #pragma once
 
 #include <array>
@@ -32,6 +32,15 @@ namespace kvstore::resp {
     return is_on_keys(request) && request.spec->kind == CommandKind::kRead && has_one_key(request);
 }
 
+// Whether its handler would do nothing but start a program that writes and never waits.
+[[nodiscard]] inline bool is_plain_program(const Request& request) {
+    constexpr CommandFlags kKind = kFlagProgram | kFlagBlocks | kFlagMovesPages | kFlagUnordered;
+    const CommandSpec* const spec = request.spec;
+    return spec != nullptr && (spec->flags & kKind) == kFlagProgram &&
+           spec->kind == CommandKind::kWrite && spec->permission == Permission::kKeys &&
+           spec->subcommands.empty() && arity_suits(spec->arity, request.count);
+}
+
 // The operations that the handlers of a run have planned, one for each command.
 struct WritePlan {
     std::array<mvcc::Operation, storage::kRunKeysMax> operations;
@@ -39,13 +48,14 @@ struct WritePlan {
     std::size_t size = 0;
 };
 
-// Both require a plain connection (Session::may_use_runs()), and return how many of the first
+// These require a plain connection (Session::may_use_runs()), and return how many of the first
 // requests they have started.
 
 // Requires: the pipeline is empty, and the connection's reads are linearizable.
 std::size_t run_reads(Session& session, Requests requests);
 // `begin` is where the first request starts in the input.
 std::size_t run_writes(Session& session, Requests requests, std::size_t begin);
+std::size_t run_programs(Session& session, Requests requests, std::size_t begin);
 
 // Announces the keys of requests that will run one by one, so that memory fetches them meanwhile.
 void hint_at_keys(Session& session, Requests requests);

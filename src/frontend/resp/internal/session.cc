@@ -358,17 +358,20 @@ bool Session::may_use_runs() const {
 // Returns: how many requests have started together; nullopt: the first waits for a read barrier.
 std::optional<std::size_t> Session::try_run(Requests requests, std::size_t begin) {
     const Request& first = requests.front();
-    if (!is_on_keys(first)) {
-        return 0;
-    }
-    if (first.spec->kind == CommandKind::kWrite) {
+    if (first.spec != nullptr && first.spec->kind == CommandKind::kWrite) {
         const bool has_company = requests.size() > 1 && requests[1].spec != nullptr &&
                                  requests[1].spec->kind == CommandKind::kWrite;
-        return has_company && !hub_.applies_at_once() && may_use_runs()
-                   ? run_writes(*this, requests, begin)
-                   : 0;
+        if (!has_company || !may_use_runs()) {
+            return 0;
+        }
+        if (is_plain_program(first)) {
+            return run_programs(*this, requests, begin);
+        }
+        return is_on_keys(first) && !hub_.applies_at_once() ? run_writes(*this, requests, begin)
+                                                            : 0;
     }
-    if (first.spec->kind != CommandKind::kRead || !may_use_read_runs() || !may_use_runs()) {
+    if (!is_on_keys(first) || first.spec->kind != CommandKind::kRead || !may_use_read_runs() ||
+        !may_use_runs()) {
         return 0;
     }
     if (barrier_.start_if_needed(*this, requests)) {

@@ -53,6 +53,11 @@ public:
     [[nodiscard]] std::size_t command_count() const { return steps_.empty() ? 1 : steps_.size(); }
     // The reply of one write is complete. Returns: false, with nothing done, if it was the last.
     bool next_step();
+    // Requires: no reply was begun since next_step().
+    void forget_sent_replies() {
+        reply.clear();
+        step_begin_ = 0;
+    }
     // Makes the slot ready for another command.
     void clear_reply() {
         reply.clear();

@@ -33,8 +33,9 @@ OpenKey::OpenKey(
         pages = &workspace_pages_.emplace(call.program()->workspace(), key_);
     } else {
         // Only a later lookup would end the view.
-        const CommandSpec& spec = call.spec();
-        if (!spec.has(kFlagFast) || spec.keys.last != 1 || mvcc::pages_id_of(record) != 0) {
+        const bool opens_one_key = call.spec().has(kFlagFast) && call.spec().keys.last == 1;
+        KVSTORE_ASSERT(!opens_one_key || holder == nullptr);
+        if (!opens_one_key || mvcc::pages_id_of(record) != 0) {
             header = header_.assign(header);
         }
         pages = &shard_pages_.emplace(call, key_);
@@ -197,6 +198,9 @@ void CollectionCall::require_read_and_write(ByteView key) {
 
 bool CollectionCall::declare_wait(const std::optional<WaitRule>& rule) {
     const bool goes_on = is_ok();
+    if (rule && call_.program() != nullptr) {
+        call_.program()->note_wait();
+    }
     if (!goes_on || call_.program() != nullptr) {
         return goes_on;
     }

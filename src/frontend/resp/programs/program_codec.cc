@@ -1,5 +1,7 @@
 #include "frontend/resp/programs/program_codec.h"
 
+#include <bit>
+
 namespace kvstore::resp {
 namespace {
 
@@ -9,6 +11,31 @@ constexpr unsigned kProgramIsInMemory = 4;
 constexpr unsigned kProgramHasRights = 8;
 constexpr unsigned kProgramIsRetry = 16;
 constexpr unsigned kProgramIsTracked = 32;
+constexpr unsigned kProgramIsMonitored = 64;
+
+std::size_t varint_size(std::uint64_t value) {
+    return value < 0x80 ? 1 : (static_cast<std::size_t>(std::bit_width(value)) + 6) / 7;
+}
+
+std::size_t command_size(Arguments arguments) {
+    std::size_t size = varint_size(arguments.size());
+    for (const ByteView argument : arguments) {
+        size += varint_size(argument.size()) + argument.size();
+    }
+    return size;
+}
+
+void store_command(char* to, Arguments arguments) {
+    to = store_varint(to, arguments.size());
+    for (const ByteView argument : arguments) {
+        to = store_bytes(store_varint(to, argument.size()), argument);
+    }
+}
+
+char* grow(Bytes& to, std::size_t bytes) {
+    const std::size_t begin = to.size();
+    return &to.append(bytes, '\0')[begin];
+}
 
 }  // namespace
 
@@ -18,7 +45,8 @@ void put_program_head(Bytes& to, const ProgramHead& head) {
         (head.protocol == Protocol::kResp3 ? kProgramIsResp3 : 0) |
         (head.is_transaction ? kProgramIsTransaction : 0) |
         (head.is_in_memory ? kProgramIsInMemory : 0) | (head.is_retry ? kProgramIsRetry : 0) |
-        (head.is_tracked ? kProgramIsTracked : 0) | (has_rights ? kProgramHasRights : 0)));
+        (head.is_tracked ? kProgramIsTracked : 0) | (head.is_monitored ? kProgramIsMonitored : 0) |
+        (has_rights ? kProgramHasRights : 0)));
     put_varint(to, head.database);
     if (has_rights) {
         put_length_prefixed(to, head.key_rights);
@@ -34,17 +62,13 @@ void put_program_head(Bytes& to, const ProgramHead& head) {
 }
 
 void put_program_command(Bytes& to, Arguments arguments) {
-    std::size_t size = kVarintBytesMax;
-    for (const ByteView argument : arguments) {
-        size += kVarintBytesMax + argument.size();
-    }
-    const std::size_t begin = to.size();
-    to.resize(begin + size);
-    char* end = store_varint(&to[begin], arguments.size());
-    for (const ByteView argument : arguments) {
-        end = store_bytes(store_varint(end, argument.size()), argument);
-    }
-    to.resize(static_cast<std::size_t>(end - to.data()));
+    store_command(grow(to, command_size(arguments)), arguments);
+}
+
+void put_run_program(Bytes& to, ByteView head, Arguments arguments) {
+    const std::size_t size = head.size() + command_size(arguments);
+    store_command(store_bytes(store_varint(grow(to, varint_size(size) + size), size), head),
+                  arguments);
 }
 
 std::optional<std::vector<ByteView>> decode_program_command(ByteView bytes) {
@@ -63,6 +87,7 @@ ProgramReader::ProgramReader(ByteView program) : from_(program) {
     head_.is_in_memory = (flags & kProgramIsInMemory) != 0;
     head_.is_retry = (flags & kProgramIsRetry) != 0;
     head_.is_tracked = (flags & kProgramIsTracked) != 0;
+    head_.is_monitored = (flags & kProgramIsMonitored) != 0;
     head_.database = static_cast<unsigned>(from_.varint());
     if ((flags & kProgramHasRights) != 0) {
         head_.key_rights = from_.length_prefixed();
@@ -75,6 +100,18 @@ ProgramReader::ProgramReader(ByteView program) : from_(program) {
     }
 }
 
+ByteView ProgramReader::likely_key() const {
+    Decoder from = from_;
+    from.varint();
+    // EVAL, FCALL and their relatives have the script and the number of keys first.
+    const ByteView name = from.length_prefixed();
+    if (name.size() >= 4 && ((name[0] | 0x20) == 'e' || (name[0] | 0x20) == 'f')) {
+        from.length_prefixed();
+        from.length_prefixed();
+    }
+    return from.length_prefixed();
+}
+
 std::optional<Arguments> ProgramReader::next() {
     if (!from_.ok() || from_.at_end()) {
         return std::nullopt;
@@ -85,9 +122,12 @@ std::optional<Arguments> ProgramReader::next() {
         has_empty_command_ = true;
         return std::nullopt;
     }
-    many_.resize(count > few_.size() ? count : 0);
-    const std::span<ByteView> arguments =
-        many_.empty() ? std::span<ByteView>(few_).first(count) : std::span(many_);
+    std::span<ByteView> arguments = few_;
+    if (count > few_.size()) {
+        many_.resize(count);
+        arguments = many_;
+    }
+    arguments = arguments.first(count);
     for (ByteView& argument : arguments) {
         argument = from_.length_prefixed();
     }

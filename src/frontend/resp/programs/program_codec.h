@@ -1,7 +1,7 @@
 // A Redis program and its reply as bytes. Numbers are varints, and texts stand behind their length.
 //
 //     program  flags (1 byte: 1 RESP3, 2 transaction, 4 memory engine, 8 rights follow,
-//                     16 retry of a blocked command, 32 tracked), database
+//                     16 retry of a blocked command, 32 tracked, 64 monitored), database
 //              with rights:       those on keys, those on channels
 //              in a transaction:  the number of watched keys, and each with its mod_revision
 //              then each command: the number of its arguments, and each
@@ -30,6 +30,7 @@ struct ProgramHead {
     bool is_in_memory = false;  // so the memory limit applies
     bool is_retry = false;      // of a blocked command
     bool is_tracked = false;    // the reply names the keys that scripts have read
+    bool is_monitored = false;  // the reply lists the calls of scripts
     unsigned database = 0;
     // Both are empty if the caller may do everything.
     ByteView key_rights{};      // access/portable_rights.h
@@ -39,6 +40,8 @@ struct ProgramHead {
 
 void put_program_head(Bytes& to, const ProgramHead& head);
 void put_program_command(Bytes& to, Arguments arguments);
+// A program of one command, behind its length. `head` is what put_program_head() has written.
+void put_run_program(Bytes& to, ByteView head, Arguments arguments);
 
 // Nullopt: it is not what put_program_command() writes. The result views `bytes`.
 [[nodiscard]] std::optional<std::vector<ByteView>> decode_program_command(ByteView bytes);
@@ -51,6 +54,8 @@ public:
     [[nodiscard]] const ProgramHead& head() const { return head_; }
     // Nullopt: at the end, or it is malformed. The views last until the next call.
     [[nodiscard]] std::optional<Arguments> next();
+    // A guess at the first key of the next command.
+    [[nodiscard]] ByteView likely_key() const;
     // Whether all was read, and was well-formed.
     [[nodiscard]] bool is_done() const { return from_.at_end() && !has_empty_command_; }
 
@@ -78,6 +83,7 @@ enum class ReplyItem : std::uint8_t {
     kScript = 9,   // the SHA-1 of a script that compiles; its offset and length in the program
     kRetry = 10,   // the command for the next attempts of a waiter, as in a program
     kRead = 11,    // a key to track
+    kCall = 12,    // of a script, as describe_for_monitors() returns it
 };
 
 // Returns: what end_item() needs. The item's bytes are appended to `to` between the two calls.

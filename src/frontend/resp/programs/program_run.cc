@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 
@@ -13,6 +14,7 @@ using security::Verb;
 constexpr std::uint64_t kCommandSteps = 100;
 // Of one program. A script can ask for any number.
 constexpr std::size_t kAuditedDenialsMax = 16;
+constexpr std::size_t kMonitoredCallBytesMax = 64U << 10U;
 
 // No key is longer or has that prefix, and a condition could not name it.
 bool can_exist(ByteView key) {
@@ -98,8 +100,8 @@ void ProgramRun::run_commands(Bytes& reply) {
         const std::size_t text_begin = reply.size();
         run_handler(*spec, *arguments, {reply, head().protocol, /*errors=*/nullptr});
         // Any change wakes the client, so no transaction must confirm that it has found nothing.
-        if (spec->has(kFlagBlocks) && !head().is_transaction && !workspace_.has_writes() &&
-            is_null_reply(ByteView(reply).substr(text_begin))) {
+        if (is_waiting_ && spec->has(kFlagBlocks) && !head().is_transaction &&
+            !workspace_.has_writes() && is_null_reply(ByteView(reply).substr(text_begin))) {
             workspace_.cancel();
         }
         end_item(reply, begin);
@@ -134,6 +136,9 @@ void ProgramRun::run_for_script(const CommandSpec& spec, Arguments arguments, Re
     const std::size_t mark = reply.bytes().size();
     run_handler(spec, arguments, reply);
     if (!std::exchange(is_refused_, false)) {
+        if (head().is_monitored) [[unlikely]] {
+            note_call(spec, arguments);
+        }
         if (head().is_tracked && spec.has(kFlagReadonly)) {
             track_keys(spec, arguments);
         }
@@ -296,6 +301,18 @@ void ProgramRun::publish(bool is_sharded, ByteView channel, ByteView text) {
         fail("ERR the script publishes more than " +
              std::to_string(mvcc::Workspace::kReplyBytesMax) + " bytes; nothing was done");
     }
+}
+
+void ProgramRun::note_call(const CommandSpec& spec, Arguments arguments) {
+    if (call_bytes_ > kMonitoredCallBytesMax) {
+        return;
+    }
+    Bytes text = describe_for_monitors(head().database, "lua", spec, arguments);
+    call_bytes_ += text.size();
+    if (call_bytes_ > kMonitoredCallBytesMax) {
+        text = "[" + std::to_string(head().database) + R"x( lua] "... (more calls)")x";
+    }
+    put_item(notes_, ReplyItem::kCall, text);
 }
 
 void ProgramRun::track_keys(const CommandSpec& spec, Arguments arguments) {

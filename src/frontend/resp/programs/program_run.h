@@ -61,6 +61,8 @@ public:
     void publish(bool is_sharded, ByteView channel, ByteView text);
     // The client's node keeps it too. `text` is a part of the program.
     void note_script(std::string_view sha, ByteView text);
+    // The client waits if the command finds nothing.
+    void note_wait() { is_waiting_ = true; }
     // The waiter's later attempts use these arguments.
     void retry_with(Arguments arguments);
 
@@ -81,6 +83,7 @@ private:
                Answer& answer);
     void deny(security::Verb verb, ByteView key);
     void note_use(security::Verb verb, ByteView key);
+    void note_call(const CommandSpec& spec, Arguments arguments);
     void track_keys(const CommandSpec& spec, Arguments arguments);
 
     Hub& hub_;
@@ -92,6 +95,7 @@ private:
 
     // ---- of the command that runs ----
     bool is_refused_ = false;
+    bool is_waiting_ = false;
     Status refusal_;
     std::optional<std::pair<security::Verb, Bytes>> lack_;
 
@@ -102,6 +106,7 @@ private:
     std::set<Bytes, std::less<>> tracked_;
     std::vector<std::string> missing_scripts_;
     std::size_t denial_count_ = 0;
+    std::size_t call_bytes_ = 0;  // of the kCall items
     std::uint64_t hits_ = 0;
     std::uint64_t misses_ = 0;
 };

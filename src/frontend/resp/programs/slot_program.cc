@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "crypto/digest.h"
+#include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/session.h"
@@ -13,7 +14,9 @@
 namespace kvstore::resp {
 namespace {
 
-constexpr std::size_t kKeptProgramBytesMax = 1024;
+constexpr std::size_t kKeptProgramBytesMax = 4096;
+// Once the replies of a run have this size, they are sent or count against the budget for clients.
+constexpr std::size_t kUncountedRepliesBytesMax = 16U << 10U;
 
 // A repeat is given the first reply, so one user must not be able to match another's request.
 std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& context) {
@@ -40,6 +43,7 @@ void publish_item(Hub& hub, ByteView item) {
 Status SlotProgram::begin(Attempt which) {
     is_retry_ = which == Attempt::kRetry;
     is_withdrawn = false;
+    program.clear();
     Session& client = *slot_.session;
     const kv::Keyspace& keyspace = *slot_.keyspace;
     ProgramHead head{
@@ -47,6 +51,7 @@ Status SlotProgram::begin(Attempt which) {
         .is_transaction = slot_.transaction != nullptr,
         .is_in_memory = keyspace.info().options.engine == replication::EngineKind::kMemory,
         .is_retry = is_retry_,
+        .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
         .database = client.client().database};
     runs_alone = false;
     if (const Tracker* const tracking = client.tracker()) [[unlikely]] {
@@ -72,7 +77,6 @@ Status SlotProgram::begin(Attempt which) {
             }
         }
     }
-    program.clear();
     put_program_head(program, head);
     sender = client.id();
     session = client.reads().session;
@@ -83,8 +87,17 @@ Status SlotProgram::begin(Attempt which) {
     return {};
 }
 
+void SlotProgram::add_run(Requests requests) {
+    const Bytes head = program;
+    program.clear();
+    is_run = true;
+    for (const Request& one : requests) {
+        put_run_program(program, head, one.arguments());
+    }
+}
+
 std::vector<Bytes> SlotProgram::named_keys() const {
-    ProgramReader reader(program);
+    ProgramReader reader(next_program());
     std::vector<Bytes> keys;
     const auto add_key = [&keys](ByteView key) {
         if (key.size() <= mvcc::kKeyBytesMax && !mvcc::is_page_key(key)) {
@@ -113,9 +126,17 @@ std::uint8_t SlotProgram::submit(const kv::ShardHandle& shard) {
     if (shard == nullptr) {
         async::spawn(run_across());
     } else if (!taken.ok()) {
-        on_program_failed(taken);
+        refuse(taken);
     }
     return its_lane;
+}
+
+void SlotProgram::refuse(const Status& why) {
+    while (!is_at_last_program()) {
+        on_program_failed(why);
+        run_begin = static_cast<std::size_t>(next_program().end() - ByteView(program).begin());
+    }
+    on_program_failed(why);
 }
 
 async::Task<void> SlotProgram::run_across() {
@@ -183,6 +204,9 @@ void SlotProgram::end() {
     if (std::exchange(is_counted, false) && slot_.session != nullptr) {
         slot_.session->pipeline().on_program_done();
     }
+    // The slot's next command may fail before begin().
+    is_run = false;
+    run_begin = 0;
     if (program.capacity() > kKeptProgramBytesMax) {
         Bytes().swap(program);
     }
@@ -199,7 +223,9 @@ void SlotProgram::on_program_failed(const Status& why) {
                 caller_, *slot_.keyspace, security::Verb::kWrite, key);
         }
     }
-    end();
+    if (is_at_last_program()) {
+        end();
+    }
     attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(why) : slot_.on_failed(why);
 }
 
@@ -223,6 +249,7 @@ void SlotProgram::on_reply(ByteView reply) {
         first_publish_ =
             static_cast<std::size_t>(std::ranges::find_if(steps, publishes) - steps.begin());
     }
+    const std::size_t earlier_bytes = is_run ? slot_.reply.size() : 0;
     Decoder items(reply);
     while (const auto item = items.at_end() ? std::nullopt : take_item(items)) {
         is_answered = take(item->first, item->second) || is_answered;
@@ -230,17 +257,28 @@ void SlotProgram::on_reply(ByteView reply) {
     if (slot_.session != nullptr) {
         slot_.session->pipeline().note_read_size(reply.size());
     }
-    end();
     if (slot_.transaction != nullptr && !is_answered) {
+        end();
         slot_.shard = ShardId();
         slot_.on_command({});
         return;
     }
-    if (slot_.reply.empty() && !is_withdrawn) {
+    if (slot_.reply.size() == earlier_bytes && !is_withdrawn) {
         slot_.answer.reply.status(
             {Code::kCorruption, Effect::kUnknown, "the leader's reply is unreadable"});
     }
+    if (is_run && slot_.next_step()) {
+        report_replies();
+        return;
+    }
+    end();
     attempt_ != nullptr ? std::exchange(attempt_, nullptr)->set(Status()) : slot_.finish();
+}
+
+void SlotProgram::report_replies() {
+    if (slot_.reply.size() > kUncountedRepliesBytesMax && slot_.listener() != nullptr) {
+        slot_.session->pipeline().on_steps_done(slot_);
+    }
 }
 
 bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
@@ -260,6 +298,7 @@ bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
             return kind == ReplyItem::kRefused;
         case ReplyItem::kMessage: take_message(bytes); return false;
         case ReplyItem::kRetry: take_retry(bytes); return false;
+        case ReplyItem::kCall: show_to_monitors(hub_, bytes); return false;
         case ReplyItem::kRead:
             if (tracker() != nullptr) {
                 tracker()->track_after_read(bytes, change_count_);
@@ -271,8 +310,9 @@ bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
             return false;
         case ReplyItem::kScript: {
             const ByteView sha = from.length_prefixed();
-            const std::size_t offset = std::min<std::size_t>(from.varint(), program.size());
-            const ByteView text = ByteView(program).substr(offset, from.varint());
+            const ByteView own = next_program();
+            const std::size_t offset = std::min<std::size_t>(from.varint(), own.size());
+            const ByteView text = own.substr(offset, from.varint());
             // The first attempt of a request may have had another head.
             if (hub_.scripts().texts().find(sha) == nullptr && script::sha1_hex(text) == sha) {
                 hub_.scripts().texts().add(sha, text);
@@ -326,8 +366,12 @@ void SlotProgram::take_reply(ByteView reply) {
     }
     if (slot_.transaction != nullptr) {
         next_step_ = slot_.transaction->take_program_reply(next_step_, reply);
-    } else {
+    } else if (!is_run) {
         slot_.reply.assign(reply);
+    } else if (slot_.listener() != nullptr || reply.size() <= kUncountedRepliesBytesMax) {
+        slot_.reply.append(reply);
+    } else {
+        slot_.reply.push_back('+');  // no client reads it, so only its kind matters
     }
 }
 

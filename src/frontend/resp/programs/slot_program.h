@@ -8,6 +8,7 @@
 #include "async/sync.h"
 #include "async/task.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/internal/request_reader.h"
 #include "frontend/resp/programs/program_codec.h"
 #include "kv/programs/program_call.h"
 
@@ -28,11 +29,16 @@ public:
     // Errors: those of access::Authorizer.
     Status begin(Attempt which = Attempt::kFirst);
     void add(Arguments arguments) { put_program_command(program, arguments); }
+    // Instead of add(): makes it a run, with a program for each request.
+    void add_run(Requests requests);
     // Each of these three finishes the slot, perhaps within the call.
     // `shard` is null if the program needs several. Returns: the lane in which others can follow it.
     std::uint8_t submit(const kv::ShardHandle& shard);
     // For a read of collections. It goes to the leader only if this node has no replica.
     async::Task<void> read();
+    // Fails all its programs. Requires: `why` has no effect.
+    void refuse(const Status& why);
+
     void on_program_failed(const Status& why) override;
 
     // Runs the slot's blocking command once, and leaves its reply in the slot without finishing it.
@@ -56,6 +62,7 @@ private:
     void take_reply(ByteView reply);
     void take_retry(ByteView item);
     void end();
+    void report_replies();
 
     Hub& hub_;
     Slot& slot_;

@@ -36,6 +36,11 @@ public:
             if (random_.chance(2, 3)) {
                 add({"KEYS", "*"});  // it empties the pipeline, which a run of reads needs
             }
+            for (std::uint64_t i = random_.chance(1, 3) ? random_.between(2, kStretchMax) : 0;
+                 i > 0;
+                 --i) {
+                add_program();
+            }
             for (std::uint64_t i = random_.between(2, kStretchMax); i > 0; --i) {
                 if (random_.chance(1, 10)) {
                     add_other();
@@ -122,6 +127,19 @@ private:
                 add({"TTL", name});
                 break;
             default: add({"SET", name, value()});
+        }
+    }
+
+    // Most use one shard, as a run needs.
+    void add_program() {
+        const std::string name = random_.chance(1, 8) ? key() : one_of({"c", "d"});
+        switch (random_.below(8)) {
+            case 0: add({"RPOP", name}); break;
+            case 1: add({"LPOP", name, one_of({"3", "x"})}); break;
+            case 2: add({"HINCRBY", one_of({"c", "e"}), "f", "1"}); break;
+            case 3: add({"RPOPLPUSH", "c", "d"}); break;
+            case 4: add({"EVAL", "return redis.call('LLEN', KEYS[1])", "1", name}); break;
+            default: add({"LPUSH", name, value()});
         }
     }
 

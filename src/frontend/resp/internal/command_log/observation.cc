@@ -64,25 +64,31 @@ void append_monitor_argument(Bytes& line, ByteView argument) {
     line += '"';
 }
 
+}  // namespace
+
+Bytes describe_for_monitors(unsigned database,
+                            std::string_view client,
+                            const CommandSpec& spec,
+                            Arguments arguments) {
+    Bytes text = "[" + std::to_string(database) + " " + std::string(client) + "]";
+    for (const Bytes& argument : shown_arguments(spec, arguments, kMonitorLimits)) {
+        append_monitor_argument(text, argument);
+    }
+    return text;
+}
+
 // +1700000000.000123 [0 127.0.0.1:50000] "GET" "a"
-Bytes monitor_line(Session& session, const std::vector<Bytes>& arguments) {
+void show_to_monitors(Hub& hub, ByteView description) {
     constexpr std::size_t kMicrosecondDigits = 6;
-    const auto now = session.hub().env().clock.wall_now().time_since_epoch();
+    const auto now = hub.env().clock.wall_now().time_since_epoch();
     const auto seconds = std::chrono::floor<std::chrono::seconds>(now);
     std::string fraction =
         std::to_string(std::chrono::floor<std::chrono::microseconds>(now - seconds).count());
     fraction.insert(0, kMicrosecondDigits - fraction.size(), '0');
-    Bytes line = "+" + std::to_string(seconds.count()) + "." + fraction + " [" +
-                 std::to_string(session.client().database) + " " +
-                 session.connection().peer().to_string() + "]";
-    for (const Bytes& argument : arguments) {
-        append_monitor_argument(line, argument);
-    }
-    line += "\r\n";
-    return line;
+    Bytes line = "+" + std::to_string(seconds.count()) + "." + fraction + " ";
+    line.append(description).append("\r\n");
+    hub.monitors().show(hub.env().cores, std::move(line));
 }
-
-}  // namespace
 
 Observation::Observation(Session& session, const CommandSpec* spec, Arguments arguments)
     : session_(session), last_before_(session.pipeline().last()) {
@@ -92,7 +98,8 @@ Observation::Observation(Session& session, const CommandSpec* spec, Arguments ar
     }
     Hub& hub = session.hub();
     if (hub.monitors().has_any()) {
-        monitor_line_ = monitor_line(session, shown_arguments(*spec, arguments, kMonitorLimits));
+        description_ = describe_for_monitors(
+            session.client().database, session.connection().peer().to_string(), *spec, arguments);
     }
     const bool is_queued = session.transaction().is_open() && !spec->has(kFlagAtOnce);
     if (hub.slow_log().is_on() && !is_queued && !spec->has(kFlagBlocks)) {
@@ -108,8 +115,8 @@ void Observation::on_started() {
     Hub& hub = session_.hub();
     // No core is told when the last monitor leaves.
     hub.note_observers();
-    if (!monitor_line_.empty()) {
-        hub.monitors().show(hub.env().cores, std::move(monitor_line_));
+    if (!description_.empty()) {
+        show_to_monitors(hub, description_);
     }
     if (timed_ == nullptr) {
         return;

@@ -14,6 +14,13 @@ namespace kvstore::resp {
 
 inline constexpr std::string_view kRedacted = "(redacted)";
 
+// A line of MONITOR, without its time and its end.
+[[nodiscard]] Bytes describe_for_monitors(unsigned database,
+                                          std::string_view client,
+                                          const CommandSpec& spec,
+                                          Arguments arguments);
+void show_to_monitors(Hub& hub, ByteView description);
+
 // Lifetime  Made right before a request is dispatched. Dropped if the request has to wait.
 class Observation {
 public:
@@ -26,7 +33,7 @@ public:
 private:
     Session& session_;
     const Slot* const last_before_;
-    Bytes monitor_line_;
+    Bytes description_;  // empty: there is no monitor
     std::unique_ptr<SlowCommand> timed_;
 };
 
