@@ -55,6 +55,11 @@ PROGRAM_LOADS = (
     ("-P 16 ZADD scores __rand_int__ member:__rand_int__", 20_000),
     ("-P 16 ZRANGE scores 0 9 WITHSCORES", 10_000),
     ("-P 16 ZPOPMIN scores", 10_000),
+    ("-P 1 HSET hash:__rand_int__ field __rand_int__", 20_000),
+    ("-P 1 LPUSH list:__rand_int__ job:__rand_int__", 10_000),
+    ("-P 1 RPOP list:__rand_int__", 10_000),
+    ("-P 1 ZADD zset:__rand_int__ __rand_int__ member", 10_000),
+    ("-P 1 EVAL return(redis.call('get',KEYS[1])or(redis.call('set',KEYS[1],1,'px',50))) 1 lock:__rand_int__", 10_000),
     ("-P 16 EVAL return(redis.call('incr',KEYS[1])) 1 counter:__rand_int__", 30_000),
 )
 
@@ -169,6 +174,7 @@ def train(training: Training) -> None:
         for node in cluster:
             training.redis(node, PLAIN_LOADS, share=3)
             training.stress(node, share=15)
+        training.redis(cluster[0], PROGRAM_LOADS, share=20)
         training.redis(cluster[0], PLAIN_LOADS, SHARDED_DATABASE, share=4)
         training.redis(cluster[0], PLAIN_LOADS, QUORUM_DATABASE, share=8)
 

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "script/internal/lua_api.h"
 #include "script/internal/pattern.h"
+#include "script/internal/sandbox.h"
 #include "script/testing/evaluator.h"
 
 namespace kvstore::script {
@@ -31,7 +32,9 @@ constexpr ByteView kAllPatternFunctions = R"(
     return table.concat(results, ','))";
 
 Bytes run_on_stock_lua(const std::vector<ByteView>& arguments) {
-    lua_State* const lua = luaL_newstate();
+    // Lua's wrapped functions (lua_core.cc) need a sandbox. The libraries are the stock ones.
+    Sandbox sandbox(SIZE_MAX);
+    lua_State* const lua = sandbox.main_thread();
     for (const lua_CFunction open : {&luaopen_base, &luaopen_string, &luaopen_table}) {
         lua_cpcall(lua, open, nullptr);
     }
@@ -43,9 +46,7 @@ Bytes run_on_stock_lua(const std::vector<ByteView>& arguments) {
     lua_setglobal(lua, "ARGV");
     luaL_loadbuffer(lua, kAllPatternFunctions.data(), kAllPatternFunctions.size(), "@user_script");
     KVSTORE_ASSERT(lua_pcall(lua, 0, 1, 0) == 0);
-    Bytes reply = testing::FakeHost::bulk(string_at(lua, -1));
-    lua_close(lua);
-    return reply;
+    return testing::FakeHost::bulk(string_at(lua, -1));
 }
 
 void compare_with_stock_lua(ByteView input) {

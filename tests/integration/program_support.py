@@ -37,14 +37,23 @@ class ProgramTestCase(ClusterTestCase):
 
         self.reach(leads, f"{leader.name} to lead")
 
-    def check_large_hash(self, node: Server, count: int, resident_bytes_max: int | None = None) -> None:
-        """Builds a hash beyond the node's memory budget, reads it after a crash, and deletes it."""
+    def check_large_hash(
+        self, node: Server, count: int, resident_bytes_max: int | None = None, late_flags: tuple[str, ...] = ()
+    ) -> None:
+        """Builds a hash beyond the node's memory budget, reads it after a crash, and deletes it.
+
+        With `late_flags`, the node restarts with those before it gets the last hundredth of the fields.
+        """
 
         def pair(number: int) -> tuple[bytes, bytes]:
             return b"field:%010d" % number, b"%032d" % number
 
         redis = self.client(node)
         for begin in range(0, count, FIELDS_PER_COMMAND):
+            if late_flags and begin >= count - count // 100 and node.flags != list(late_flags):
+                self.assertEqual(node.terminate(), 0)
+                node.flags = list(late_flags)
+                redis = self.client(node.start())
             words = (word for number in range(begin, begin + FIELDS_PER_COMMAND) for word in pair(number))
             self.assertEqual(redis("HSET", "large", *words), FIELDS_PER_COMMAND)
         if resident_bytes_max:
@@ -68,7 +77,7 @@ class ProgramTestCase(ClusterTestCase):
             scanned += len(page) // 2
         self.assertEqual(scanned, count)
         if count > FIELDS_IN_A_REPLY_MAX:
-            self.assertRaisesRegex(RedisError, "HSCAN", redis, "HGETALL", "large")
+            self.assertRaisesRegex(RedisError, "HSCAN", redis, "EVAL", "return redis.call('hgetall', 'large')", 0)
 
         self.assertEqual(redis.pipeline([("DEL", "large"), ("HSET", "large", "a", 1), ("HLEN", "large")]), [1, 1, 1])
         self.assertEqual(node.terminate(), 0)

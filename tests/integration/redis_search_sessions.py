@@ -42,7 +42,9 @@ class SearchSessions(ListSessions):
         details = self.chance.sample((b"WITHDIST", b"WITHCOORD", b"WITHHASH"), self.chance.randint(0, 3))
         count = self.pick([], [], [b"COUNT", self.rarely(b"3", b"0", b"x")], [b"COUNT", b"1000", b"ANY"])
         details = [] if stores and self.chance.random() < 0.95 else details
-        return [*details, *count, self.word(b"ASC", b"DESC"), *self.pick_rarely([b"ANY"], [b"STOREDIST"])]
+        order, last = self.word(b"ASC", b"DESC"), self.pick_rarely([b"ANY"], [b"STOREDIST"])
+        # With a small count, ANY may return any of the matches.
+        return [*details, *count, order, *([] if count and last == [b"ANY"] else last)]
 
     def pattern(self) -> bytes:
         return self.key()[:1] + self.word(b"w*", b"w*", b"o*->f", b"o*->g", b"o*", b"w*->f")

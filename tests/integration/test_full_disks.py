@@ -59,16 +59,19 @@ class FullDisksCase(ClusterTestCase):
             for key in keys:
                 self.eventually(lambda key=key: client("GET", key) == VALUE)
 
+    def stop(self, node, *, may_have_waiting_record):
+        """A record of a peer or of the archiver may wait for room. A stop gives it up, and says so."""
+        code = node.terminate()
+        gave_up = may_have_waiting_record and "no space for the log's last record" in node.log()
+        self.assertEqual(code, DISK_FULL if gave_up else OK, node.log())
+
     def play(self, nodes):
         keys = self.fill(nodes[0])
         self.expect_refusals(nodes)
         self.expect_values(nodes[-1], keys)
 
         for node in nodes:
-            code = node.terminate()
-            # In a cluster a record may wait for room. A stop gives it up, and says so.
-            gave_up = len(nodes) > 1 and "no space for the log's last record" in node.log()
-            self.assertEqual(code, DISK_FULL if gave_up else OK, node.log())
+            self.stop(node, may_have_waiting_record=len(nodes) > 1)
         for disk in self.disks.values():
             disk.fill()
         for node in nodes:
@@ -197,7 +200,7 @@ class WithBackups(FullDisksCase):
 
         self.expect_refusals([node])
         self.eventually(lambda: "space" in self.backups(node)["trouble"])
-        self.assertEqual(node.terminate(), OK)
+        self.stop(node, may_have_waiting_record=True)
         self.expect_recovery(node.start(), keys, may_lose_history=True)
 
     def test_only_the_data_disk_fills(self):

@@ -2,7 +2,7 @@
 
     KVSTORE_COMMANDS=N    commands of each differential test (50,000 by default)
     KVSTORE_LONG=1        also the slowest tests of the upstream suite
-    KVSTORE_FIELDS=N      fields of the large hash (two million by default; ten million take about 25 minutes)
+    KVSTORE_FIELDS=N      fields of the large hash (two million by default; beyond that, most are written in memory)
 """
 
 import os
@@ -114,8 +114,13 @@ class NewerCommands(DifferentialCase):
 class LargeHash(ProgramTestCase):
     def test_millions_of_fields_fit_a_small_memory_budget(self):
         # A million fields and values alone have 48 MB. The test waits for a read from disk, so the hash must not fit.
-        node = self.started("--lsm-memory-bytes", f"{min(64, FIELDS // 30_000)}MiB", "--default-history", "0")
-        self.check_large_hash(node, FIELDS, resident_bytes_max=400 << 20)
+        small = ("--default-history", "0", "--lsm-memory-bytes", f"{min(64, FIELDS // 30_000)}MiB")
+        if FIELDS <= 2_000_000:
+            self.check_large_hash(self.started(*small), FIELDS, resident_bytes_max=400 << 20)
+        else:
+            # Each write would read a page from disk, which takes 25 minutes for ten million.
+            node = self.started(*small[:-1], "4GiB")
+            self.check_large_hash(node, FIELDS, resident_bytes_max=400 << 20, late_flags=small)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """Removes two hangs from RQ's suite, on Redis and on kvstore alike. Each Python process of the suite loads it."""
 
+# mypy: ignore-errors
 import atexit
 import multiprocessing.util
 
