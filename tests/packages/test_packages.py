@@ -122,14 +122,14 @@ class UnitAndManual(InRoot):
         def expand(names: list[str]) -> set[str]:
             return {each for name in names for each in (expand(groups[name]) if name in groups else [name])}
 
-        allowed, denied = (expand(line.lstrip("~").split()) for line in unit_values("SystemCallFilter"))
+        allowed, denied, excepted = (expand(line.lstrip("~").split()) for line in unit_values("SystemCallFilter"))
         trace = self.root.run(f"""
             {start_service("strace -D -f -o /tmp/trace")}
             (kvstore put k v; kvstore save; kvstore compact; kvstore security enable) >&2
             kill $MAINPID; wait $MAINPID; cat /tmp/trace""")
         made = set(re.findall(r"^\d+ +(\w+)\(", trace, re.MULTILINE))
         self.assertIn("listen", made)
-        self.assertEqual(made - (allowed - denied), set())
+        self.assertEqual(made - (allowed - denied) - excepted, set())
         families = set(unit_values("RestrictAddressFamilies")[0].split())
         self.assertLessEqual(set(re.findall(r"socket\((\w+)", trace)), families)
 

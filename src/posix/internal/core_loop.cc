@@ -25,10 +25,10 @@ CoreLoop::CoreLoop(const RuntimeOptions& options, SharedByCores& shared, env::Co
       io_pool_(scheduler_, shared.file_io),
       pool_io_(io_pool_),
       uring_io_(options.use_io_uring ? UringFileIo::try_open(scheduler_, reactor_) : nullptr),
+      durable_writer_(
+          scheduler_, clock_, uring_io_ != nullptr ? static_cast<FileIo&>(*uring_io_) : pool_io_),
       services_(scheduler_),
-      disk_(options.root_directory,
-            pool_,
-            uring_io_ != nullptr ? static_cast<FileIo&>(*uring_io_) : pool_io_),
+      disk_(options.root_directory, pool_, durable_writer_),
       network_(
           {.scheduler = scheduler_,
            .reactor = reactor_,

@@ -10,6 +10,7 @@
 #include "env/env.h"
 #include "posix/internal/asio_services.h"
 #include "posix/internal/blocking_pool.h"
+#include "posix/internal/durable_writer.h"
 #include "posix/internal/pool_file_io.h"
 #include "posix/internal/posix_clock.h"
 #include "posix/internal/posix_disk.h"
@@ -81,7 +82,8 @@ private:
     BlockingPool io_pool_;
     PoolFileIo pool_io_;
     std::unique_ptr<UringFileIo> uring_io_;  // null where the kernel has none
-    AsioServices services_;                  // its thread posts to the scheduler, so it ends first
+    DurableWriter durable_writer_;
+    AsioServices services_;  // its thread posts to the scheduler, so it ends first
     PosixEntropy entropy_;
     PosixDisk disk_;
     PosixNetwork network_;

@@ -1,0 +1,51 @@
+// Durable writes on a thread that runs on the core's CPU and preempts the core.
+//
+// The kernel finishes an asynchronous durable write in a worker thread on the CPU of the disk's
+// interrupts. If that CPU is busy, the worker waits longer than the disk takes. A blocking write
+// needs no such worker. docs/adr/0060 has the measurements.
+#pragma once
+
+#include <cstdint>
+
+#include "async/scheduler.h"
+#include "env/clock.h"
+#include "posix/internal/blocking_pool.h"
+#include "posix/internal/file_io.h"
+
+namespace kvstore::posix {
+
+// Asks that the calling thread preempt others when it wakes. Its share of the CPU stays the same.
+// Returns: false before Linux 6.12, and where a system call filter or the thread's policy forbids it.
+[[nodiscard]] bool request_short_time_slice();
+
+// Lifetime  Owned by the core. Destroying it waits for the write that is under way.
+// Runs on   One core.
+class DurableWriter final : public FileIo {
+public:
+    // `other` gets all other operations, and the durable writes that find the thread busy. Without
+    // a short time slice the thread would wait behind the core, so `other` then gets everything.
+    DurableWriter(async::Scheduler& scheduler, const env::Clock& clock, FileIo& other)
+        : clock_(clock), other_(other), pool_(scheduler, thread_) {}
+
+    async::Task<std::int64_t> run(FileRequest request) override;
+
+private:
+    enum class Slice : std::uint8_t { kNotRequested, kShort, kRefused };
+
+    async::Task<std::int64_t> write_durable(FileRequest request);
+    async::Task<std::int64_t> run_on_thread(FileRequest request);
+    // On the thread.
+    void follow_core(int cpu);
+
+    const env::Clock& clock_;
+    FileIo& other_;
+    MonotonicTime last_end_;
+    bool is_busy_ = false;
+    // The thread uses these two while `is_busy_`, and the core at other times.
+    Slice slice_ = Slice::kNotRequested;
+    int cpu_ = -1;
+    BlockingThreads thread_{1};
+    BlockingPool pool_;
+};
+
+}  // namespace kvstore::posix
