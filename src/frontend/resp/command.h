@@ -350,6 +350,7 @@ public:
 
 private:
     const LoadedRecord* find_ahead(std::size_t at, ByteView key);
+    void look_ahead(std::size_t at);
 
     Hub& hub_;
     Session* session_ = nullptr;

@@ -263,7 +263,7 @@ Status RoutedGroup::forward(Bytes command, Proposal* proposal) {
         added->span = trace::Span(proposal->trace, shared_.env, "route");
         added->span.note("kvstore.shard", shard_.value());
     }
-    waiting_.emplace(added->number, std::move(added));
+    waiting_.emplace_hint(waiting_.end(), added->number, std::move(added));
     push_soon();
     return {};
 }
@@ -361,7 +361,7 @@ bool RoutedGroup::start_first(const KnownLeader& leader) {
     if (started.ok()) {
         first.sent_to = leader;
         first.sent_at = shared_.env.clock.now();
-        under_way_.insert(waiting_.extract(waiting_.begin()));
+        under_way_.insert(under_way_.end(), waiting_.extract(waiting_.begin()));
         return true;
     }
     if (started.code() == Code::kTooLarge) {

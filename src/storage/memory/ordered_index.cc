@@ -30,6 +30,22 @@ unsigned place_of(const Leaf& leaf, Ref ref) {
     return at;
 }
 
+// As `one < other`, but without a call of memcmp() where the first sixteen bytes decide.
+[[gnu::always_inline]] inline bool is_before(ByteView one, ByteView other) {
+    const std::size_t size = std::min(one.size(), other.size());
+    for (const std::size_t at : {std::size_t{0}, std::size_t{8}}) {
+        if (size < at + 8) {
+            break;
+        }
+        const std::uint64_t first = load_big_endian64(one.data() + at);
+        const std::uint64_t second = load_big_endian64(other.data() + at);
+        if (first != second) {
+            return first < second;
+        }
+    }
+    return one < other;
+}
+
 // The search for a key in a leaf. Its place is at least `from` and at most `to`.
 struct Search {
     Leaf* leaf = nullptr;
@@ -134,7 +150,7 @@ unsigned OrderedIndex::lower_bound_in(const Leaf& leaf, ByteView key) const {
         unsigned high = 7;
         while (low < high) {
             const unsigned middle = (low + high) / 2;
-            if (key_of(leaf.refs[from + (middle + 1) * stride]) < key) {
+            if (is_before(key_of(leaf.refs[from + (middle + 1) * stride]), key)) {
                 low = middle + 1;
             } else {
                 high = middle;
@@ -148,7 +164,7 @@ unsigned OrderedIndex::lower_bound_in(const Leaf& leaf, ByteView key) const {
     }
     while (from < to) {
         const unsigned middle = (from + to) / 2;
-        if (key_of(leaf.refs[middle]) < key) {
+        if (is_before(key_of(leaf.refs[middle]), key)) {
             from = middle + 1;
         } else {
             to = middle;
@@ -203,7 +219,7 @@ Ref OrderedIndex::find(ByteView key) const {
 // ---- inserting ----
 
 bool OrderedIndex::is_after_all(ByteView key) const {
-    return last_->count == 0 || key_of(last_->refs[last_->count - 1]) < key;
+    return last_->count == 0 || is_before(key_of(last_->refs[last_->count - 1]), key);
 }
 
 void OrderedIndex::approach(ByteView key, Approach& to) const {
@@ -245,7 +261,7 @@ void OrderedIndex::insert_together(std::span<const Ref> refs) {
         for (auto& [leaf, key, from, to] : searches) {
             if (from < to) {
                 const unsigned middle = (from + to) / 2;
-                const bool is_behind = key_of(leaf->refs[middle]) < key;
+                const bool is_behind = is_before(key_of(leaf->refs[middle]), key);
                 from = is_behind ? middle + 1 : from;
                 to = is_behind ? to : middle;
                 has_more = has_more || from < to;

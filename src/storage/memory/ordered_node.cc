@@ -15,9 +15,14 @@ std::size_t common_prefix(ByteView a, ByteView b) {
     return static_cast<std::size_t>(in_a - a.begin());
 }
 
-std::uint64_t head_of(ByteView rest) {
+// Of the bytes behind the prefix.
+std::uint64_t head_of(ByteView key, std::size_t prefix_size) {
+    const ByteView rest(key.begin() + prefix_size, key.end());
     if (rest.size() >= 8) {
         return load_big_endian64(rest.data());
+    }
+    if (key.size() >= 8 && !rest.empty()) {
+        return load_big_endian64(key.data() + key.size() - 8) << (64 - 8 * rest.size());
     }
     std::uint64_t head = 0;
     for (std::size_t i = 0; i < rest.size(); ++i) {
@@ -54,13 +59,11 @@ unsigned child_of(const Arena& arena, const Inner& node, ByteView key) {
     if (node.prefix_size > 0) {
         const ByteView prefix =
             read_separator(arena, node.separators[0]).substr(0, node.prefix_size);
-        const int order = key.substr(0, prefix.size()).compare(prefix);
-        if (order != 0) {
-            return order < 0 ? 0 : node.count;
+        if (!are_equal(key.substr(0, prefix.size()), prefix)) {
+            return key < prefix ? 0 : node.count;
         }
-        key.remove_prefix(prefix.size());
     }
-    const std::uint64_t head = head_of(key);
+    const std::uint64_t head = head_of(key, node.prefix_size);
     // A binary search without a branch that depends on the key: half of those are mispredicted.
     unsigned at = 0;
     for (unsigned left = node.count; left > 1; left -= left / 2) {
@@ -69,7 +72,7 @@ unsigned child_of(const Arena& arena, const Inner& node, ByteView key) {
     at += node.heads[at] < head ? 1U : 0U;
     // Almost always none or one of the same head.
     while (at < node.count && node.heads[at] == head &&
-           read_separator(arena, node.separators[at]).substr(node.prefix_size) <= key) {
+           read_separator(arena, node.separators[at]) <= key) {
         ++at;
     }
     return at;
@@ -84,7 +87,7 @@ void refresh_heads(const Arena& arena, Inner& node) {
     const ByteView last = read_separator(arena, node.separators[node.count - 1]);
     node.prefix_size = static_cast<std::uint32_t>(common_prefix(first, last));
     for (unsigned i = 0; i < node.count; ++i) {
-        node.heads[i] = head_of(read_separator(arena, node.separators[i]).substr(node.prefix_size));
+        node.heads[i] = head_of(read_separator(arena, node.separators[i]), node.prefix_size);
     }
 }
 
@@ -107,7 +110,7 @@ void insert_child(const Arena& arena, Inner& node, unsigned at, Ref separator, R
     if (at == 0 || at + 1 == node.count) {
         refresh_heads(arena, node);
     } else {
-        node.heads[at] = head_of(read_separator(arena, separator).substr(node.prefix_size));
+        node.heads[at] = head_of(read_separator(arena, separator), node.prefix_size);
     }
 }
 

@@ -218,7 +218,10 @@ MemoryTable::Written MemoryTable::write_hashed(ByteView key, ByteView head, Byte
     hash_->prefetch(hash);
     OrderedIndex::Approach approach;
     tree_.approach(key, approach);
-    hash_->prefetch_entries(hash);
+    // Most writes have just looked their key up.
+    if (found_ == kNullRef || !are_equal(found_entry_.key, key)) {
+        hash_->prefetch_entries(hash);
+    }
     const Arena::Blob entry = new_entry(key, head, tail, kUsedMark);
     const HashIndex::Place place = hash_->find(hash, key);
     if (place.bucket == nullptr) {
