@@ -80,9 +80,10 @@ async::Task<Result<security::CallerHandle>> Authenticator::log_in(security::Arri
 }
 
 Status Authenticator::check(const kv::CallContext& context) {
-    if (!is_guarded_ || find_rights(context) != nullptr) {
-        return {};
-    }
+    return !is_guarded_ || find_rights(context) != nullptr ? Status() : refuse(context);
+}
+
+Status Authenticator::refuse(const kv::CallContext& context) {
     Status why = gatekeeper_.refusal(context.caller.get());
     if (why.ok()) {
         return {Code::kUnavailable, "the clock changed during the call; retry it"};

@@ -49,6 +49,8 @@ public:
     // Whether the caller may do anything at all. A refusal is audited.
     // Errors: those of Gatekeeper::refusal().
     Status check(const kv::CallContext& context);
+    // The error of check(), never ok. Requires: find_rights() has just returned null.
+    Status refuse(const kv::CallContext& context);
     // Null: the caller is refused. Valid until the next suspension.
     [[nodiscard]] const security::Rights* find_rights(const kv::CallContext& context) {
         return gatekeeper_.find_rights(context.caller.get());

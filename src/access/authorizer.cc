@@ -44,6 +44,11 @@ Status permission_denied(const CallContext& context,
 
 }  // namespace
 
+std::string command_refusal_text(std::string_view user, std::string_view command) {
+    return "User " + std::string(user) + " has no permissions to run the '" + std::string(command) +
+           "' command";
+}
+
 // ---- the cluster ----
 
 bool Authorizer::may(const CallContext& context, Verb verb) {
@@ -264,11 +269,15 @@ Status Authorizer::authorize(const CallContext& context,
 Result<Bytes> Authorizer::export_rights(const CallContext& context, const Keyspace& keyspace) {
     const std::string& name = keyspace.info().name;
     KVSTORE_TRY_OK(check_any(context, name, std::nullopt));
-    KVSTORE_TRY(const auto* const rights, check_rights(context, name));
+    const security::Rights* const rights = callers_.find_rights(context);
+    if (rights == nullptr) {
+        return callers_.refuse(context);
+    }
     const auto& audited = callers_.rules().policy->audited;
     const auto entry = audited.find(name);
-    return encode_rights(*rights,
-                         entry != audited.end() ? std::optional(entry->second) : std::nullopt);
+    return encode_rights(rights->in(name),
+                         entry != audited.end() ? std::optional(entry->second) : std::nullopt,
+                         rights->selectors());
 }
 
 // ---- the audit log ----
@@ -291,6 +300,13 @@ Status Authorizer::deny_channel(const CallContext& context, Verb verb, ByteView 
         {.action = std::string(security::verb_name(verb)), .key = Bytes(channel)});
     return permission_denied(
         context, *callers_.rules().policy, verb, " on the channel of this request");
+}
+
+Status Authorizer::deny_command(const CallContext& context, std::string_view command) {
+    audit_.record_refusal(context.caller.get(), {.action = std::string(command)});
+    return {Code::kPermissionDenied,
+            command_refusal_text(context.caller != nullptr ? context.caller->proof.label() : "",
+                                 command)};
 }
 
 bool Authorizer::is_audited(const Keyspace& keyspace, Verb verb) const {

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "access/authenticator.h"
@@ -11,6 +12,9 @@
 #include "kv/types/keyspace.h"
 
 namespace kvstore::access {
+
+// In the words of Redis 7.2, which clients compare.
+[[nodiscard]] std::string command_refusal_text(std::string_view user, std::string_view command);
 
 // Decides for the caller in a context. An open cluster permits everything. The name of a function
 // says what it writes to the audit log:
@@ -94,10 +98,12 @@ public:
                      Verb verb,
                      const security::KeyRange& range);
 
-    // ---- channels, whose patterns the Redis front end matches ----
+    // ---- channels and commands, whose rules the Redis front end matches ----
 
     // Audits a refusal with the channel in the place of a key, and returns its error.
     Status deny_channel(const kv::CallContext& context, Verb verb, ByteView channel);
+    // Audits a refusal with the command as its action, and returns its error.
+    Status deny_command(const kv::CallContext& context, std::string_view command);
 
     // ---- for decisions that are made elsewhere ----
 

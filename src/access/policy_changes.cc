@@ -57,9 +57,11 @@ bool takes_away(const Policy& before, const Policy& after) {
 }
 
 // By the cluster's newest rules, which this node's may lag behind.
-Status check_is_administrator(const Policy& policy, const Proof& proof, std::uint64_t now_ms) {
-    KVSTORE_TRY_OK(security::check_proof(policy, proof, now_ms));
-    if (!security::rights_of(policy, proof).has(security::Verb::kSecure)) {
+Status check_is_administrator(const Policy& policy,
+                              const security::Caller& caller,
+                              std::uint64_t now_ms) {
+    KVSTORE_TRY_OK(security::check_proof(policy, caller.proof, caller.origin.protocol, now_ms));
+    if (!security::rights_of(policy, caller.proof).has(security::Verb::kSecure)) {
         return {Code::kPermissionDenied,
                 "a change of the access rules needs a login with the permission 'secure'"};
     }
@@ -73,10 +75,24 @@ Status check_keeps_a_way_in(const Policy& policy, const Proof& proof) {
         return !user.is_disabled && !user.passwords.empty() &&
                security::Rights(policy.grants_of(user)).has(security::Verb::kSecure);
     };
-    if (proof.kind == Proof::Kind::kPassword && std::ranges::none_of(policy.users, can_log_in)) {
+    const bool has_password =
+        proof.kind == Proof::Kind::kPassword || proof.kind == Proof::Kind::kAnyPassword;
+    if (has_password && std::ranges::none_of(policy.users, can_log_in)) {
         return {Code::kConflict,
                 "no administrator would have a password; give one a password, or make this change "
                 "with a client certificate"};
+    }
+    return {};
+}
+
+Status check_is_storable(const Policy& policy, Level level) {
+    const std::string advice =
+        " need cluster version 3; upgrade every node, then run `kvstore cluster upgrade`";
+    if (level < security::kChannelRulesLevel && policy.has_channel_rules()) {
+        return {Code::kConflict, "permissions on channels" + advice};
+    }
+    if (level < security::kCommandRulesLevel && policy.has_command_rules()) {
+        return {Code::kConflict, "nopass and rules for single commands or categories" + advice};
     }
     return {};
 }
@@ -122,7 +138,7 @@ async::Task<Result<PolicySync::Written>> PolicySync::change_once(const security:
     KVSTORE_CO_TRY(const Policy before, Policy::of_rows(kv_.view()->rows.rows));
     Policy after = before;
     if (before.version != 0) {
-        KVSTORE_CO_TRY_OK(check_is_administrator(before, caller->proof, wall_ms()));
+        KVSTORE_CO_TRY_OK(check_is_administrator(before, *caller, wall_ms()));
     }
     const Status edited = (*edit)(after);
     if (after.secret.empty()) {
@@ -131,11 +147,7 @@ async::Task<Result<PolicySync::Written>> PolicySync::change_once(const security:
     }
     KVSTORE_CO_TRY_OK(edited);
     KVSTORE_CO_TRY_OK(security::check_policy(after));
-    if (kv_.level() < security::kChannelRulesLevel && after.has_channel_rules()) {
-        co_return Status(Code::kConflict,
-                         "permissions on channels need cluster version 3; upgrade every node, then "
-                         "run `kvstore cluster upgrade`");
-    }
+    KVSTORE_CO_TRY_OK(check_is_storable(after, kv_.level()));
     KVSTORE_CO_TRY_OK(check_keeps_a_way_in(after, caller->proof));
     if (after.stage.stage == security::Stage::kRequired &&
         before.stage.at(wall_ms()) != security::Stage::kRequired) {

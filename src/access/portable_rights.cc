@@ -6,19 +6,50 @@
 #include "base/coding.h"
 
 namespace kvstore::access {
+namespace {
 
-Bytes encode_rights(const security::KeyRights& keys, std::optional<security::Audited> audited) {
+void put_key_rights(Bytes& to, const security::KeyRights& keys) {
+    for (const security::KeySet& set : keys.sets) {
+        const std::vector<security::KeyRange> ranges = set.inside({}, {});
+        put_varint(to, ranges.size());
+        for (const security::KeyRange& range : ranges) {
+            put_length_prefixed(to, range.from);
+            put_length_prefixed(to, range.to);
+        }
+    }
+}
+
+void take_key_rights(Decoder& from, security::KeyRights& keys) {
+    for (security::KeySet& set : keys.sets) {
+        std::vector<security::KeyRange> ranges;
+        for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
+            security::KeyRange& range = ranges.emplace_back();
+            range.from = from.length_prefixed();
+            range.to = from.length_prefixed();
+        }
+        set = security::KeySet::of_ranges(std::move(ranges));
+    }
+}
+
+}  // namespace
+
+Bytes encode_rights(const security::KeyRights& keys,
+                    std::optional<security::Audited> audited,
+                    std::span<const security::SelectorRights> selectors) {
     Bytes bytes;
-    if (!audited && std::ranges::all_of(keys.sets, &security::KeySet::is_all)) {
+    if (!audited && selectors.empty() &&
+        std::ranges::all_of(keys.sets, &security::KeySet::is_all)) {
         return bytes;
     }
     put_fixed(bytes, audited ? static_cast<std::uint8_t>(*audited) : std::uint8_t{0});
-    for (const security::KeySet& set : keys.sets) {
-        const std::vector<security::KeyRange> ranges = set.inside({}, {});
-        put_varint(bytes, ranges.size());
-        for (const security::KeyRange& range : ranges) {
-            put_length_prefixed(bytes, range.from);
-            put_length_prefixed(bytes, range.to);
+    put_key_rights(bytes, keys);
+    put_varint(bytes, selectors.size());
+    for (const security::SelectorRights& selector : selectors) {
+        put_length_prefixed(bytes, selector.command_rules);
+        put_key_rights(bytes, selector.keys);
+        put_varint(bytes, selector.channels.size());
+        for (const Bytes& channel : selector.channels) {
+            put_length_prefixed(bytes, channel);
         }
     }
     return bytes;
@@ -30,14 +61,14 @@ PortableRights decode_rights(ByteView bytes) {
     if (const auto audited = from.fixed<std::uint8_t>(); audited != 0) {
         rights.audited = static_cast<security::Audited>(audited);
     }
-    for (security::KeySet& set : rights.keys.sets) {
-        std::vector<security::KeyRange> ranges;
-        for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
-            security::KeyRange& range = ranges.emplace_back();
-            range.from = from.length_prefixed();
-            range.to = from.length_prefixed();
+    take_key_rights(from, rights.keys);
+    for (std::uint64_t left = from.varint(); left > 0 && from.ok(); --left) {
+        security::SelectorRights& selector = rights.selectors.emplace_back();
+        selector.command_rules = from.length_prefixed();
+        take_key_rights(from, selector.keys);
+        for (std::uint64_t channels = from.varint(); channels > 0 && from.ok(); --channels) {
+            selector.channels.emplace_back(from.length_prefixed());
         }
-        set = security::KeySet::of_ranges(std::move(ranges));
     }
     return from.at_end() ? std::move(rights) : PortableRights();
 }

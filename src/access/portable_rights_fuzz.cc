@@ -22,7 +22,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         return 0;
     }
     for (const Bytes& malformed : {Bytes(input) + '\0', Bytes(input.substr(0, size - 1))}) {
-        for (const kvstore::security::KeySet& set : decode_rights(malformed).keys.sets) {
+        const kvstore::access::PortableRights none = decode_rights(malformed);
+        KVSTORE_ASSERT(none.selectors.empty());
+        for (const kvstore::security::KeySet& set : none.keys.sets) {
             KVSTORE_ASSERT(set.empty());
         }
     }

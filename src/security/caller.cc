@@ -12,7 +12,7 @@ Status not_valid(const std::string& why) {
     return {Code::kUnauthenticated, why};
 }
 
-Status check_user(const Policy& policy, const Proof& proof) {
+Status check_user(const Policy& policy, const Proof& proof, std::string_view protocol) {
     const auto user = policy.users.find(proof.name);
     if (user == policy.users.end()) {
         return proof.kind == Proof::Kind::kToken
@@ -22,9 +22,18 @@ Status check_user(const Policy& policy, const Proof& proof) {
     if (user->second.is_disabled) {
         return not_valid("the user '" + proof.name + "' is disabled");
     }
-    if (proof.kind == Proof::Kind::kPassword &&
-        std::ranges::count(user->second.passwords, proof.mark, &crypto::PasswordHash::hash) == 0) {
+    const bool is_any_password = proof.kind == Proof::Kind::kAnyPassword;
+    if ((is_any_password && !user->second.takes_any_password) ||
+        (proof.kind == Proof::Kind::kPassword &&
+         std::ranges::count(user->second.passwords, proof.mark, &crypto::PasswordHash::hash) ==
+             0)) {
         return not_valid("the password of '" + proof.name + "' has changed; log in again");
+    }
+    if (protocol != kRedisProtocol &&
+        (is_any_password || (proof.is_of_user() && user->second.has_command_rules))) {
+        return not_valid("the user '" + proof.name +
+                         "' may use only the Redis protocol, because it has " +
+                         (is_any_password ? "no password" : "ACL rules for Redis commands"));
     }
     return {};
 }
@@ -67,6 +76,7 @@ std::string Proof::label() const {
     switch (kind) {
         case Kind::kNone:
         case Kind::kPassword:
+        case Kind::kAnyPassword:
         case Kind::kCertificate: break;
         case Kind::kKey: return "key:" + name;
         case Kind::kToken: return "jwt:" + name;
@@ -76,7 +86,10 @@ std::string Proof::label() const {
     return name;
 }
 
-Status check_proof(const Policy& policy, const Proof& proof, std::uint64_t now_ms) {
+Status check_proof(const Policy& policy,
+                   const Proof& proof,
+                   std::string_view protocol,
+                   std::uint64_t now_ms) {
     if (proof.ends_ms != 0 && now_ms >= proof.ends_ms) {
         return not_valid("the credentials of '" + proof.label() + "' have expired");
     }
@@ -85,8 +98,9 @@ Status check_proof(const Policy& policy, const Proof& proof, std::uint64_t now_m
         case Proof::Kind::kOwner:
         case Proof::Kind::kRelay: return {};
         case Proof::Kind::kPassword:
+        case Proof::Kind::kAnyPassword:
         case Proof::Kind::kCertificate:
-        case Proof::Kind::kToken: return check_user(policy, proof);
+        case Proof::Kind::kToken: return check_user(policy, proof, protocol);
         case Proof::Kind::kKey: break;
     }
     const auto key = policy.keys.find(proof.name);
@@ -109,9 +123,8 @@ Rights rights_of(const Policy& policy, const Proof& proof) {
             break;
         case Proof::Kind::kRelay: grants = {{.verbs = verbs_of(Verb::kRead)}}; break;
         case Proof::Kind::kPassword:
-        case Proof::Kind::kCertificate:
-            grants = policy.grants_of(policy.users.at(proof.name));
-            break;
+        case Proof::Kind::kAnyPassword:
+        case Proof::Kind::kCertificate: return policy.rights_of(policy.users.at(proof.name));
         case Proof::Kind::kKey: grants = policy.grants_of(policy.keys.at(proof.name).roles); break;
         case Proof::Kind::kToken:
             for (const std::string& role : proof.roles) {

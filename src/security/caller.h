@@ -17,6 +17,8 @@
 
 namespace kvstore::security {
 
+inline constexpr std::string_view kRedisProtocol = "redis";
+
 // A connection, as far as access depends on it.
 struct Origin {
     std::string_view protocol = "unknown";  // a constant
@@ -49,6 +51,7 @@ struct Proof {
     enum class Kind : std::uint8_t {
         kNone,  // a client without a name
         kPassword,
+        kAnyPassword,  // of a user with `nopass`
         kCertificate,
         kKey,
         kToken,
@@ -64,10 +67,18 @@ struct Proof {
 
     // "ada", "key:ci", "jwt:ada", "(owner)"; empty without a name.
     [[nodiscard]] std::string label() const;
+    // Whether it has the rights of the user `name`.
+    [[nodiscard]] bool is_of_user() const {
+        return kind == Kind::kPassword || kind == Kind::kAnyPassword || kind == Kind::kCertificate;
+    }
 };
 
-// Errors: kUnauthenticated: it has ended, or its user, password or key is gone.
-Status check_proof(const Policy& policy, const Proof& proof, std::uint64_t now_ms);
+// Errors: kUnauthenticated: it has ended; its user, password or key is gone; or it does not hold in
+//         this protocol.
+Status check_proof(const Policy& policy,
+                   const Proof& proof,
+                   std::string_view protocol,
+                   std::uint64_t now_ms);
 // Requires: check_proof() is ok.
 [[nodiscard]] Rights rights_of(const Policy& policy, const Proof& proof);
 

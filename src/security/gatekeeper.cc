@@ -72,7 +72,8 @@ Status Gatekeeper::refusal(const Caller* caller) const {
                 "this node cannot confirm its access rules with the cluster "
                 "(security.policy_max_age); use another node"};
     }
-    KVSTORE_TRY_OK(check_proof(*rules_->policy, proof, to_unix_ms(clock_.wall_now())));
+    KVSTORE_TRY_OK(
+        check_proof(*rules_->policy, proof, known.origin.protocol, to_unix_ms(clock_.wall_now())));
     return rules_->for_all;
 }
 
@@ -139,7 +140,8 @@ CallerHandle Gatekeeper::recall(const Arrival& arrival) {
 }
 
 CallerHandle Gatekeeper::remember(const Arrival& arrival, Proof proof) {
-    if (proof.kind != Proof::Kind::kOwner) {  // which depends on the address
+    // These depend on the address and on the protocol.
+    if (proof.kind != Proof::Kind::kOwner && proof.kind != Proof::Kind::kAnyPassword) {
         keep(digest_of(rules_->salt, *arrival.credentials), proof);
     }
     return std::make_shared<Caller>(Caller{.origin = arrival.origin, .proof = std::move(proof)});

@@ -49,6 +49,12 @@ async::Task<Result<Proof>> Logins::prove(std::shared_ptr<const Rules> rules, Arr
                          "the credentials are neither a user with a password nor an API key, and "
                          "security.jwt.issuer is not set");
     }
+    if (const auto user = rules->policy->users.find(given.user);
+        user != rules->policy->users.end() && user->second.takes_any_password &&
+        !user->second.is_disabled && arrival.origin.protocol == kRedisProtocol) {
+        const Proof proof{.kind = Proof::Kind::kAnyPassword, .name = given.user};
+        co_return proof;
+    }
     if (!check_new_password(given.secret).ok()) {
         co_return wrong_credentials();
     }

@@ -1,6 +1,7 @@
 #include "security/policy.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/clean_text.h"
 #include "base/json_escape.h"
@@ -79,6 +80,11 @@ Status check_assignments(const Policy& policy, std::span<const Assignment> assig
 
 Status check_entry(const Policy& policy, const User& user) {
     KVSTORE_TRY_OK(check_count(user.passwords.size(), kPasswordsMax, "passwords"));
+    if (user.has_command_rules && !user.roles.empty()) {
+        return bad_rule(
+            "a user cannot have both roles and rules for single Redis commands or categories; use "
+            "two users, or begin ACL SETUSER with reset");
+    }
     std::size_t patterns = 0;
     std::size_t channels = 0;
     for (const Selector& selector : user.selectors) {
@@ -157,6 +163,13 @@ Status check_entries(const Policy& policy,
     return check_count(entries.size(), kNamesMax, kind + "s");
 }
 
+void add_grants(std::vector<Grant>& to, const Selector& selector, Verbs channel_verbs) {
+    if (const Verbs on_cluster = selector.commands & kAllVerbs & ~kKeyVerbs; on_cluster != 0) {
+        to.push_back({.verbs = on_cluster});
+    }
+    std::ranges::move(selector.pattern_grants(channel_verbs), std::back_inserter(to));
+}
+
 bool has_administrator(const Policy& policy) {
     return std::ranges::any_of(policy.users, [&policy](const auto& entry) {
         return !entry.second.is_disabled &&
@@ -205,22 +218,46 @@ std::vector<Grant> Policy::grants_of(std::span<const Assignment> assignments) co
     return grants;
 }
 
-std::vector<Grant> Policy::grants_of(const User& user) const {
-    std::vector<Grant> grants = grants_of(user.roles);
-    for (const Selector& selector : user.selectors) {
-        if (const Verbs on_cluster = selector.commands & ~kKeyVerbs; on_cluster != 0) {
-            grants.push_back({.verbs = on_cluster});
-        }
-        for (const Selector::Pattern& pattern : selector.patterns) {
-            grants.push_back(
-                {.verbs = pattern.verbs & selector.commands & kKeyVerbs,
-                 .scope = {.keyspace = std::string(kEveryDatabase), .prefix = pattern.prefix}});
-        }
-        for (const Bytes& channel : selector.channels) {
-            grants.push_back(channel_grant(kChannelVerbs, channel));
+std::vector<Grant> Selector::pattern_grants(Verbs channel_verbs) const {
+    std::vector<Grant> grants;
+    grants.reserve(patterns.size() + channels.size());
+    for (const Pattern& pattern : patterns) {
+        grants.push_back(
+            {.verbs = pattern.verbs & commands & kKeyVerbs,
+             .scope = {.keyspace = std::string(kEveryDatabase), .prefix = pattern.prefix}});
+    }
+    for (const Bytes& channel : channels) {
+        if ((channel_verbs & kChannelVerbs) != 0) {
+            grants.push_back(channel_grant(channel_verbs & kChannelVerbs, channel));
         }
     }
     return grants;
+}
+
+std::vector<Grant> Policy::grants_of(const User& user) const {
+    if (user.has_command_rules) {
+        return {};
+    }
+    std::vector<Grant> grants = grants_of(user.roles);
+    for (const Selector& selector : user.selectors) {
+        add_grants(grants, selector, kChannelVerbs);
+    }
+    return grants;
+}
+
+Rights Policy::rights_of(const User& user) const {
+    if (!user.has_command_rules) {
+        return Rights(grants_of(user));
+    }
+    std::vector<Grant> grants;
+    std::vector<SelectorRights> selectors;
+    for (const Selector& selector : user.selectors) {
+        add_grants(grants, selector, selector.commands);
+        selectors.push_back({.command_rules = selector.command_rules,
+                             .keys = Rights(selector.pattern_grants(0)).in(kEveryDatabase),
+                             .channels = selector.channels});
+    }
+    return Rights(grants, std::move(selectors));
 }
 
 Status check_policy(const Policy& policy) {
@@ -236,6 +273,14 @@ Status check_policy(const Policy& policy) {
         if (!is_spelled_with(keyspace, "._-/")) {
             return bad_rule(shown_name(keyspace) + " is not a valid keyspace name");
         }
+    }
+    // In Redis it turns logins off, and gives this user's rights to clients that do not log in.
+    if (const auto user = policy.users.find("default"); user != policy.users.end() &&
+                                                        user->second.takes_any_password &&
+                                                        !user->second.is_disabled) {
+        return bad_rule(
+            "the user 'default' cannot be enabled with nopass; give it a password. To admit "
+            "clients without a login, run `kvstore security relax`");
     }
     if (!has_administrator(policy)) {
         return {

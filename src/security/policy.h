@@ -36,6 +36,8 @@ inline constexpr std::size_t kPolicyBytesMax = 8U << 20U;
 
 // Programs below this cluster version cannot read a user or role that has channel patterns.
 inline constexpr Level kChannelRulesLevel{3};
+// Nor a user that has `nopass` or Selector::command_rules.
+inline constexpr Level kCommandRulesLevel{3};
 
 // A role, given to a user or a key. A scope that is not everything narrows the role's verbs on
 // keys, and leaves out its verbs on the cluster and on channels.
@@ -58,6 +60,12 @@ struct Selector {
     bool forbids_flush = false;  // -@dangerous
     std::vector<Pattern> patterns;
     std::vector<Bytes> channels{};  // patterns, each with both verbs on channels
+    // As in "+@all -keys". Without User::has_command_rules they decide nothing: they are kept for
+    // later rules to build on, and are empty if `commands` says the same.
+    std::string command_rules{};
+
+    // Of its key patterns, and of its channel patterns with `channel_verbs`.
+    [[nodiscard]] std::vector<Grant> pattern_grants(Verbs channel_verbs) const;
 
     friend bool operator==(const Selector&, const Selector&) = default;
 };
@@ -67,6 +75,10 @@ struct User {
     std::vector<crypto::PasswordHash> passwords;
     std::vector<Assignment> roles;
     std::vector<Selector> selectors;
+    bool takes_any_password = false;  // `nopass`; over the Redis protocol only
+    // It may use only the Redis protocol, and has no roles. The `commands` of each selector are
+    // then the verbs that its allowed commands need, those on channels included.
+    bool has_command_rules = false;
 
     friend bool operator==(const User&, const User&) = default;
 };
@@ -101,13 +113,16 @@ struct Policy {
     static Result<Policy> of_rows(std::span<const std::pair<Bytes, Bytes>> rows);
     // By key.
     [[nodiscard]] Rows rows() const;
-    // Whether its rows need kChannelRulesLevel.
+    // Whether its rows need kChannelRulesLevel, and whether they need kCommandRulesLevel.
     [[nodiscard]] bool has_channel_rules() const;
+    [[nodiscard]] bool has_command_rules() const;
 
     // Null: there is none of this name, also not built in.
     [[nodiscard]] const std::vector<Grant>* find_role(std::string_view name) const;
     [[nodiscard]] std::vector<Grant> grants_of(std::span<const Assignment> assignments) const;
+    // Those that hold in every protocol, so none for a user with command rules.
     [[nodiscard]] std::vector<Grant> grants_of(const User& user) const;
+    [[nodiscard]] Rights rights_of(const User& user) const;
 
     friend bool operator==(const Policy&, const Policy&) = default;
 };

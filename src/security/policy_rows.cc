@@ -18,12 +18,21 @@ constexpr std::string_view kAuditedRows = "security/audited/";
 constexpr std::uint64_t kRowLayout = 1;
 // Only for a user or role with channel patterns, so that older programs can read all others.
 constexpr std::uint64_t kChannelRowLayout = 2;
+// Only for a user with `nopass` or with the text of command rules.
+constexpr std::uint64_t kCommandRowLayout = 3;
 
 std::uint64_t row_layout_of(const auto& /*record*/) {
     return kRowLayout;
 }
 
 std::uint64_t row_layout_of(const User& user) {
+    const auto has_rules = [](const Selector& selector) {
+        return !selector.command_rules.empty();
+    };
+    if (user.takes_any_password || user.has_command_rules ||
+        std::ranges::any_of(user.selectors, has_rules)) {
+        return kCommandRowLayout;
+    }
     const auto has_channels = [](const Selector& selector) {
         return !selector.channels.empty();
     };
@@ -99,16 +108,24 @@ constexpr auto kUserFields = [](auto& row, auto& user) {
     });
     visit_assignments(row, user.roles);
     row.list(user.selectors, [&row](auto& selector) {
-        row.number(selector.commands, 0, kAllVerbs);
+        const bool has_rules = row.layout == kCommandRowLayout;
+        row.number(selector.commands, 0, has_rules ? kAllVerbs | kChannelVerbs : kAllVerbs);
         row.number(selector.forbids_flush, 0, 1);
         row.list(selector.patterns, [&row](auto& pattern) {
             row.number(pattern.verbs, 0, kKeyVerbs);
             row.text(pattern.prefix);
         });
-        if (row.layout == kChannelRowLayout) {
+        if (row.layout >= kChannelRowLayout) {
             row.list(selector.channels, [&row](auto& channel) { row.text(channel); });
         }
+        if (has_rules) {
+            row.text(selector.command_rules);
+        }
     });
+    if (row.layout == kCommandRowLayout) {
+        row.number(user.takes_any_password, 0, 1);
+        row.number(user.has_command_rules, 0, 1);
+    }
 };
 constexpr auto kRoleFields = [](auto& row, auto& grants) {
     row.list(grants, [&row](auto& grant) {
@@ -143,7 +160,7 @@ Bytes write_row(const auto& record, auto fields) {
 
 bool read_row(ByteView stored, auto& record, auto fields) {
     RowReader row(stored);
-    row.number(row.layout, kRowLayout, kChannelRowLayout);
+    row.number(row.layout, kRowLayout, kCommandRowLayout);
     fields(row, record);
     // A change of the rules compares rows with what it would write, so each has one form.
     return row.is_whole() && row.layout == row_layout_of(record);
@@ -225,6 +242,11 @@ bool Policy::has_channel_rules() const {
         return row_layout_of(entry.second) == kChannelRowLayout;
     };
     return std::ranges::any_of(users, has_channels) || std::ranges::any_of(roles, has_channels);
+}
+
+bool Policy::has_command_rules() const {
+    return std::ranges::any_of(
+        users, [](const auto& entry) { return row_layout_of(entry.second) == kCommandRowLayout; });
 }
 
 std::uint64_t version_of_row(ByteView stored) {

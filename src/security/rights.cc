@@ -125,11 +125,12 @@ std::vector<Bytes> channel_patterns_of(std::span<const Grant> grants, Verbs verb
     return {patterns.begin(), patterns.end()};
 }
 
-Rights::Rights(std::span<const Grant> grants)
+Rights::Rights(std::span<const Grant> grants, std::vector<SelectorRights> selectors)
     : in_databases_(rights_in(kEveryDatabase, grants)),
       elsewhere_(rights_in(kEveryKeyspace, grants)),
       publishes_(channel_patterns_of(grants, verbs_of(Verb::kPublish))),
-      subscribes_(channel_patterns_of(grants, verbs_of(Verb::kSubscribe))) {
+      subscribes_(channel_patterns_of(grants, verbs_of(Verb::kSubscribe))),
+      selectors_(std::move(selectors)) {
     for (const Grant& grant : grants) {
         verbs_ |= grant.verbs;
         const std::string& name = grant.scope.keyspace;

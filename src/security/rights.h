@@ -137,6 +137,13 @@ struct KeyRights {
     }
 };
 
+// What one selector of a user with command rules allows.
+struct SelectorRights {
+    std::string command_rules;
+    KeyRights keys;  // in every Redis database
+    std::vector<Bytes> channels;
+};
+
 // The distinct patterns of the grants that have any of `verbs`; only kEveryChannel if it is among them.
 [[nodiscard]] std::vector<Bytes> channel_patterns_of(std::span<const Grant> grants, Verbs verbs);
 
@@ -146,7 +153,11 @@ struct KeyRights {
 class Rights {
 public:
     Rights() = default;
-    explicit Rights(std::span<const Grant> grants);
+    explicit Rights(std::span<const Grant> grants, std::vector<SelectorRights> selectors = {});
+
+    // Empty unless the caller has command rules. Its other rights are then only an upper bound:
+    // the Redis front end must also find a selector that allows each command.
+    [[nodiscard]] std::span<const SelectorRights> selectors() const { return selectors_; }
 
     // Requires: a verb on the cluster.
     [[nodiscard]] bool has(Verb verb) const { return (verbs_ & verbs_of(verb)) != 0; }
@@ -163,6 +174,7 @@ private:
     KeyRights elsewhere_;
     std::vector<Bytes> publishes_;
     std::vector<Bytes> subscribes_;
+    std::vector<SelectorRights> selectors_;
 };
 
 }  // namespace kvstore::security

@@ -220,9 +220,8 @@ class Logins(SecurityTestCase):
         for rules, words in (
             ("~a?c", "prefix"),
             ("~exact", "prefix"),
-            ("+get", "every protocol"),
-            ("nopass", "password"),
-            ("~* +@all -@dangerous", "flush"),
+            ("+gte", "Unknown command"),
+            ("-auth", "every client"),
         ):
             self.assertRaisesRegex(RedisError, words, root, "ACL", "SETUSER", "bob", *rules.split())
         with node.redis() as client:
@@ -236,6 +235,33 @@ class Logins(SecurityTestCase):
             self.assertIn("NOAUTH", str(client.read()))
             self.assertRaises(ConnectionError, client.read)
         self.assertEqual(root("ACL", "DELUSER", "bob", "nobody"), 1)
+
+    def test_command_rules_and_nopass_hold_over_the_redis_protocol_only(self) -> None:
+        node = self.secured()
+        root = self.redis_as(node, self.admins[node])
+        root("ACL", "SETUSER", "bob", "on", ">bob", "~*", "+@all", "-@dangerous")
+        root("ACL", "SETUSER", "eve", "on", "nopass", "~*", "+@read")
+        bob, eve = self.redis_as(node, basic("bob", "bob")), self.redis_as(node, basic("eve", "any"))
+
+        self.assertEqual((bob("SET", "k", "v"), eve("GET", "k")), ("OK", b"v"))
+        for _ in range(2):
+            self.assertRaisesRegex(RedisError, "NOPERM .* 'flushall' command", bob, "FLUSHALL")
+        self.eventually(lambda: root("ACL", "LOG")[0][:4] == [b"count", 2, b"reason", b"command"])
+        self.assertIn(b"no permissions to run the 'keys'", root("ACL", "DRYRUN", "bob", "KEYS", "*"))
+        self.assertIn(b"user bob on ~* resetchannels +@all -@dangerous", root("ACL", "LIST"))
+        self.assertIn(b"user eve on nopass ~* resetchannels -@all +@read", root("ACL", "LIST"))
+        refused = node.http("GET", "/v1/security/whoami", None, basic("bob", "bob"))
+        self.assertEqual(refused.status, 401)
+        self.assertIn("only the Redis protocol", refused.json()["detail"])
+        self.assertEqual(node.http("GET", "/v1/security/whoami", None, basic("eve", "any")).status, 401)
+        users = {user["name"]: user for user in self.admin(node, "GET", "/v1/security/users")["users"]}
+        self.assertEqual(users["bob"]["command_rules"][0]["commands"], "+@all -@dangerous")
+        self.assertEqual((users["bob"]["grants"], users["eve"]["nopass"]), ([], True))
+        self.admin(node, "PATCH", "/v1/security/users/bob", {"grant": [{"role": "reader"}]}, expect=400)
+        self.assertRaisesRegex(RedisError, "give it a password", root, "ACL", "SETUSER", "default", "on", "nopass")
+
+        self.admin(node, "PATCH", "/v1/security/users/eve", {"password": "new"})
+        self.assertRaisesRegex(RedisError, "NOAUTH", eve, "GET", "k")
 
     def test_a_key_ends_on_an_open_connection(self) -> None:
         node = self.secured()

@@ -116,6 +116,18 @@ json::array grants_body(const std::vector<Grant>& grants) {
     return list;
 }
 
+json::array command_rules_body(const security::User& user) {
+    json::array list;
+    for (const security::Selector& selector : user.selectors) {
+        if (user.has_command_rules) {
+            list.push_back(
+                json::object{{"commands", selector.command_rules},
+                             {"grants", grants_body(selector.pattern_grants(selector.commands))}});
+        }
+    }
+    return list;
+}
+
 // ---- changes ----
 
 Status no_such(std::string_view kind, const std::string& name) {
@@ -223,6 +235,7 @@ struct UserChange {
     Status apply(security::User& user) const {
         user.is_disabled = is_disabled.value_or(user.is_disabled);
         user.passwords = passwords.value_or(user.passwords);
+        user.takes_any_password = user.takes_any_password && !passwords;
         for (const Assignment& each : revoked) {
             if (std::erase(user.roles, each) == 0) {
                 return {Code::kNotFound,
@@ -250,8 +263,10 @@ Reply list_users(Call* call) {
         list.push_back(json::object{{"name", name},
                                     {"disabled", user.is_disabled},
                                     {"passwords", user.passwords.size()},
+                                    {"nopass", user.takes_any_password},
                                     {"roles", assignments_body(user.roles)},
-                                    {"grants", grants_body(policy->grants_of(user))}});
+                                    {"grants", grants_body(policy->grants_of(user))},
+                                    {"command_rules", command_rules_body(user)}});
     }
     co_return body;
 }

@@ -176,10 +176,16 @@ CommandTask run_whoami(ClientSession* session) {
 std::string users_text(const json::object& response) {
     TextTable table({"USER", "STATE", "ROLES", "RIGHTS"});
     for (const json::object* const user : items_of(response, "users")) {
+        std::string rules;
+        for (const json::object* const each : items_of(*user, "command_rules")) {
+            rules +=
+                " (" + shown_member(*each, "commands") + ": " + rights_text(*each, "grants") + ")";
+        }
+        const std::string state = truth_of(*user, "disabled") ? "disabled" : "enabled";
         table.add({shown_member(*user, "name"),
-                   truth_of(*user, "disabled") ? "disabled" : "enabled",
+                   truth_of(*user, "nopass") ? state + ",nopass" : state,
                    rights_text(*user, "roles"),
-                   rights_text(*user, "grants")});
+                   rules.empty() ? rights_text(*user, "grants") : "Redis only" + rules});
     }
     return table.text();
 }

@@ -8,6 +8,8 @@
 
 #include "crypto/digest.h"
 #include "frontend/resp/command.h"
+#include "frontend/resp/command_rules.h"
+#include "frontend/resp/internal/command_table.h"
 #include "security/secrets.h"
 
 namespace kvstore::resp {
@@ -29,7 +31,7 @@ Status refused_rule(ByteView rule, std::string_view why) {
                 "': " + std::string(why)};
 }
 
-// 0: every user has these commands. Nullopt: it cannot be granted by itself.
+// 0: every user without command rules has these commands. Nullopt: verbs cannot express it.
 std::optional<Verbs> verbs_of_commands(std::string_view name) {
     constexpr auto kNames =
         std::to_array<std::pair<std::string_view, Verbs>>({{"@all", security::kAllVerbs},
@@ -51,28 +53,56 @@ std::optional<Verbs> verbs_of_commands(std::string_view name) {
     return found != kNames.end() ? std::optional(found->second) : std::nullopt;
 }
 
+std::string_view target_of_rule(std::string_view rule) {
+    return rule.substr(rule.empty() ? 0 : 1);
+}
+
+// Rules that give its verbs. Unlike acl_commands_text(), they leave nothing out.
+std::string rules_of_verbs(const Selector& selector) {
+    if (selector.commands == security::kAllVerbs && !selector.forbids_flush) {
+        return "+@all";
+    }
+    const bool administers = (selector.commands & kAclAdmin & ~kAclInfo) != 0;
+    std::string rules = "-@all";
+    rules += (selector.commands & kAclRead) != 0 ? " +@read" : "";
+    rules += (selector.commands & kAclWrite) != 0 ? " +@write" : "";
+    rules += selector.forbids_flush ? " -@dangerous" : "";
+    rules += administers ? " +@admin" : "";
+    if (((selector.commands & kAclInfo) != 0) != administers) {
+        rules += administers ? " -info" : " +info";
+    }
+    return rules;
+}
+
+std::string command_rules_of(const Selector& selector) {
+    return selector.command_rules.empty() ? rules_of_verbs(selector) : selector.command_rules;
+}
+
+// A rule replaces the earlier ones for its target and for that target's subcommands.
 Status apply_commands(Selector& selector, ByteView rule, std::string_view word) {
-    if (word == "-@dangerous") {
-        selector.commands &= ~kAclAdmin;
-        selector.forbids_flush = true;
-        return {};
+    constexpr std::size_t kRulesBytesMax = 8U << 10U;
+    const std::string_view target = target_of_rule(word);
+    if (!is_rule_target(target)) {
+        return refused_rule(rule, "Unknown command or category name in ACL");
     }
-    const std::optional<Verbs> verbs = verbs_of_commands(word.substr(1));
-    if (!verbs) {
-        return refused_rule(rule,
-                            "permissions apply to every protocol, so they cannot be granted by "
-                            "command; use @read, @write, @admin, @all or info");
+    if (const CommandSpec* const spec = CommandTable::find(target);
+        word.starts_with('-') && spec != nullptr && spec->has(kFlagNoAuth)) {
+        return refused_rule(rule, "every client may use this command, even without a login");
     }
-    if (word.front() == '+') {
-        selector.commands |= *verbs;
-    } else if (*verbs == 0) {
-        return refused_rule(rule,
-                            "every user may use these commands; the keys in them are authorized");
-    } else {
-        selector.commands &= ~*verbs;
+    const std::string before = target == "@all" ? "" : command_rules_of(selector);
+    std::string& rules = selector.command_rules;
+    rules.clear();
+    for (std::string_view rest = before; !rest.empty();) {
+        const std::string_view earlier = take_word(rest);
+        const std::string_view name = target_of_rule(earlier);
+        if (name != target && name.substr(0, name.find('|')) != target) {
+            rules.append(earlier).append(" ");
+        }
     }
-    selector.forbids_flush = selector.forbids_flush && *verbs != security::kAllVerbs;
-    return {};
+    rules += word;
+    return rules.size() <= kRulesBytesMax
+               ? Status()
+               : refused_rule(rule, "a selector has at most 8 KiB of rules for commands");
 }
 
 Status apply_pattern(Selector& selector, ByteView rule) {
@@ -191,6 +221,7 @@ Status apply_password(security::User& user, ByteView rule, const PasswordHashes&
                             "a user has at most 4 passwords; begin with resetpass");
     }
     user.passwords.push_back(std::move(named));
+    user.takes_any_password = false;
     return {};
 }
 
@@ -201,8 +232,7 @@ Status add_selector(security::User& user, ByteView text) {
     }
     Selector& selector = user.selectors.emplace_back();
     while (!text.empty()) {
-        const ByteView rule = text.substr(0, text.find(' '));
-        text.remove_prefix(std::min(rule.size() + 1, text.size()));
+        const ByteView rule = take_word(text);
         KVSTORE_TRY_OK(rule.empty() ? Status() : apply_to_selector(selector, rule));
     }
     return {};
@@ -221,12 +251,11 @@ Status apply_to_user(security::User& user, ByteView rule, const PasswordHashes& 
         user.is_disabled = word == "off";
     } else if (word == "reset") {
         user = {.is_disabled = true, .passwords = {}, .roles = {}, .selectors = {Selector()}};
-    } else if (word == "resetpass") {
+    } else if (word == "resetpass" || word == "nopass") {
         user.passwords.clear();
+        user.takes_any_password = word == "nopass";
     } else if (word == "clearselectors") {
         user.selectors.resize(1);
-    } else if (word == "nopass") {
-        return refused_rule(rule, "every user has a password or a client certificate");
     } else if (word.find_first_of("><#!") == 0) {
         return apply_password(user, rule, hashes);
     } else if (word.starts_with('(')) {
@@ -255,6 +284,44 @@ bool lets_flush(const Selector& selector) {
     });
 }
 
+// Sets the selector's verbs from its rules. Returns: false if verbs cannot express them.
+bool express_as_verbs(Selector& selector) {
+    selector.commands = 0;
+    selector.forbids_flush = false;
+    for (std::string_view rest = selector.command_rules; !rest.empty();) {
+        const std::string_view rule = take_word(rest);
+        const bool adds = rule.starts_with('+');
+        const std::optional<Verbs> verbs =
+            rule == "-@dangerous" ? kAclAdmin : verbs_of_commands(target_of_rule(rule));
+        if (!verbs || (!adds && *verbs == 0)) {
+            return false;
+        }
+        selector.commands = adds ? selector.commands | *verbs : selector.commands & ~*verbs;
+        selector.forbids_flush = selector.forbids_flush || rule == "-@dangerous";
+    }
+    return !selector.forbids_flush || !lets_flush(selector);
+}
+
+void derive_verbs(security::User& user, Level level) {
+    bool needs_rules = false;
+    for (Selector& selector : user.selectors) {
+        selector.command_rules = command_rules_of(selector);
+        // As verbs, -@dangerous forbids less. So taking away keys must not switch back to them.
+        needs_rules = needs_rules || !express_as_verbs(selector) ||
+                      (user.has_command_rules && selector.forbids_flush);
+    }
+    user.has_command_rules = needs_rules;
+    for (Selector& selector : user.selectors) {
+        if (user.has_command_rules) {
+            selector.commands = verbs_needed_by(selector.command_rules);
+            selector.forbids_flush = false;
+        } else if (level < security::kCommandRulesLevel ||
+                   selector.command_rules == rules_of_verbs(selector)) {
+            selector.command_rules.clear();
+        }
+    }
+}
+
 }  // namespace
 
 Status apply_acl_rules(security::User& user,
@@ -279,12 +346,8 @@ Status apply_acl_rules(security::User& user,
         if (!stores_channels && has_every_channel(selector)) {
             selector.channels.clear();
         }
-        if (selector.forbids_flush && lets_flush(selector)) {
-            return refused_rule("-@dangerous",
-                                "a user who may write every key may also flush them; give prefixes "
-                                "such as ~app:*, or write -@admin");
-        }
     }
+    derive_verbs(user, level);
     return {};
 }
 
@@ -301,7 +364,10 @@ std::string acl_rules_without_secrets(std::span<const ByteView> rules) {
     return text;
 }
 
-std::string acl_commands_text(const Selector& selector) {
+std::string acl_commands_text(const security::User& user, const Selector& selector) {
+    if (user.has_command_rules) {
+        return selector.command_rules;
+    }
     if (selector.commands == security::kAllVerbs) {
         return "+@all";
     }

@@ -1,7 +1,7 @@
 // The rules of ACL SETUSER as changes of a user, and back as text.
 //
-// kvstore grants what is done to keys, in every protocol alike. A rule that it could keep for Redis
-// clients alone is refused with the reason.
+// While verbs can express all of a user's rules, they hold in every protocol. Otherwise the user
+// has command rules (command_rules.h), and may use only the Redis protocol.
 #pragma once
 
 #include <map>
@@ -30,8 +30,9 @@ Status apply_acl_rules(security::User& user,
 // be a password without its sign.
 [[nodiscard]] std::string acl_rules_without_secrets(std::span<const ByteView> rules);
 
-// "+@read +@write", or "-@all".
-[[nodiscard]] std::string acl_commands_text(const security::Selector& selector);
+// "-@all +@read +@write", or "+@all -keys".
+[[nodiscard]] std::string acl_commands_text(const security::User& user,
+                                            const security::Selector& selector);
 // "~a* %R~b*".
 [[nodiscard]] std::string acl_keys_text(const security::Selector& selector);
 // "&a* &b"; empty without channels.

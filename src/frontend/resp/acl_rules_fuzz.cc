@@ -20,10 +20,15 @@ std::vector<std::string_view> rules_of(std::string_view text) {
     return rules;
 }
 
-std::string text_of(const kvstore::security::Selector& selector) {
-    return kvstore::resp::acl_keys_text(selector) + " " +
-           kvstore::resp::acl_channels_text(selector) + " " +
-           kvstore::resp::acl_commands_text(selector);
+std::string text_of(const kvstore::security::User& user) {
+    std::string text;
+    for (const kvstore::security::Selector& selector : user.selectors) {
+        const std::string own = kvstore::resp::acl_keys_text(selector) + " " +
+                                kvstore::resp::acl_channels_text(selector) + " " +
+                                kvstore::resp::acl_commands_text(user, selector);
+        text += text.empty() ? own : " (" + own + ")";
+    }
+    return text;
 }
 
 }  // namespace
@@ -36,11 +41,15 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (!apply_acl_rules(user, rules, {}).ok()) {
         return 0;
     }
-    for (const kvstore::security::Selector& selector : user.selectors) {
-        const std::string text = text_of(selector);
+    // A pattern that ends with a bracket would close its selector.
+    const std::string text = text_of(user);
+    if (static_cast<std::size_t>(std::ranges::count(text, ')')) < user.selectors.size()) {
         kvstore::security::User again;
         KVSTORE_ASSERT(apply_acl_rules(again, rules_of(text), {}).ok());
-        KVSTORE_ASSERT(text_of(again.selectors.front()) == text);
+        KVSTORE_ASSERT(text_of(again) == text);
+        KVSTORE_ASSERT(again.has_command_rules == user.has_command_rules);
     }
+    kvstore::security::User unchanged = user;
+    KVSTORE_ASSERT(apply_acl_rules(unchanged, {}, {}).ok() && unchanged == user);
     return 0;
 }

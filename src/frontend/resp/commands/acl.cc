@@ -1,7 +1,10 @@
 // ACL: the cluster's users, as Redis clients manage them.
 #include <algorithm>
 #include <array>
+#include <optional>
+#include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -9,6 +12,7 @@
 #include "admin/security_service.h"
 #include "base/parse.h"
 #include "frontend/resp/acl_rules.h"
+#include "frontend/resp/command_rules.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
@@ -26,6 +30,27 @@ async::Task<Status> administer(AwaitedCall* call) {
 }
 
 // ---- changes ----
+
+// A change is authorized by the verb `secure` in the newest rules, which MONITOR needs too.
+Status check_newest_command_rules(const security::Policy& policy,
+                                  const security::Proof& proof,
+                                  Arguments arguments) {
+    const auto user = policy.users.find(proof.name);
+    if (!proof.is_of_user() || user == policy.users.end() || !user->second.has_command_rules) {
+        return {};
+    }
+    const security::Rights rights = policy.rights_of(user->second);
+    const SelectorChoice choice =
+        choose_selector(rights.selectors(), *CommandTable::find(arguments.front()), arguments);
+    return choice.selector != nullptr
+               ? Status()
+               : Status(Code::kPermissionDenied,
+                        access::command_refusal_text(proof.name, choice.object));
+}
+
+security::Proof proof_of(const AwaitedCall& call) {
+    return call.context.caller != nullptr ? call.context.caller->proof : security::Proof();
+}
 
 async::Task<Result<PasswordHashes>> hash_passwords(admin::SecurityService* service,
                                                    std::string user,
@@ -56,7 +81,9 @@ async::Task<Status> set_user(AwaitedCall* call, admin::SecurityService* service)
     const Arguments rules = call->arguments().subspan(3);
     KVSTORE_CO_TRY(const PasswordHashes hashes, co_await hash_passwords(service, name, rules));
     const Level level = call->hub.access().level();  // the edit runs on the home core
-    const auto edit = [&](security::Policy& policy) {
+    const security::Proof proof = proof_of(*call);
+    const auto edit = [&](security::Policy& policy) -> Status {
+        KVSTORE_TRY_OK(check_newest_command_rules(policy, proof, call->arguments()));
         const auto [user, is_new] = policy.users.try_emplace(name);
         user->second.is_disabled = user->second.is_disabled || is_new;
         return apply_acl_rules(user->second, rules, hashes, level);
@@ -77,12 +104,14 @@ async::Task<Status> delete_users(AwaitedCall* call, admin::SecurityService* serv
         action.append(" ").append(name);
     }
     std::size_t count = 0;
-    const auto edit = [&](security::Policy& policy) {
+    const security::Proof proof = proof_of(*call);
+    const auto edit = [&](security::Policy& policy) -> Status {
+        KVSTORE_TRY_OK(check_newest_command_rules(policy, proof, call->arguments()));
         count = 0;
         for (const ByteView name : names) {
             count += policy.users.erase(std::string(name));
         }
-        return Status();
+        return {};
     };
     KVSTORE_CO_TRY_OK((co_await service->change(std::move(action), edit)).status());
     call->reply.integer(static_cast<std::int64_t>(count));
@@ -97,6 +126,7 @@ async::Task<Result<std::shared_ptr<const security::Policy>>> shown_policy(
     KVSTORE_CO_TRY(auto policy, co_await service->policy());
     if (policy->version == 0) {
         auto open = std::make_shared<security::Policy>();
+        open->users["default"].takes_any_password = true;
         open->users["default"].selectors = {
             {.commands = security::kAllVerbs,
              .patterns = {{.verbs = security::kKeyVerbs, .prefix = {}}},
@@ -119,13 +149,13 @@ std::vector<security::Selector> shown_selectors(AwaitedCall& call,
     return selectors;
 }
 
-std::string selector_text(const security::Selector& selector) {
+std::string selector_text(const security::User& user, const security::Selector& selector) {
     const std::string keys = acl_keys_text(selector);
     const std::string channels = acl_channels_text(selector);
     std::string text = keys.empty() ? "" : keys + " ";
     text += channels == "&*" ? "" : "resetchannels ";
     text += channels.empty() ? "" : channels + " ";
-    return text + acl_commands_text(selector);
+    return text + acl_commands_text(user, selector);
 }
 
 async::Task<Status> list_users(AwaitedCall* call, admin::SecurityService* service) {
@@ -134,19 +164,21 @@ async::Task<Status> list_users(AwaitedCall* call, admin::SecurityService* servic
     call->reply.array(policy->users.size());
     for (const auto& [name, user] : policy->users) {
         std::string line = "user " + name + (user.is_disabled ? " off" : " on");
-        line += policy->version == 0 ? " nopass" : "";
+        line += user.takes_any_password ? " nopass" : "";
         const std::vector<security::Selector> selectors = shown_selectors(*call, *policy, user);
         for (const security::Selector& each : selectors) {
-            line += &each == selectors.data() ? " " + selector_text(each)
-                                              : " (" + selector_text(each) + ")";
+            line += &each == selectors.data() ? " " + selector_text(user, each)
+                                              : " (" + selector_text(user, each) + ")";
         }
         call->reply.bulk(wants_names ? name : line);
     }
     co_return Status();
 }
 
-void reply_selector(ReplyWriter& reply, const security::Selector& selector) {
-    reply.pair("commands", acl_commands_text(selector));
+void reply_selector(ReplyWriter& reply,
+                    const security::User& user,
+                    const security::Selector& selector) {
+    reply.pair("commands", acl_commands_text(user, selector));
     reply.pair("keys", acl_keys_text(selector));
     reply.pair("channels", acl_channels_text(selector));
 }
@@ -163,9 +195,9 @@ async::Task<Status> show_user(AwaitedCall* call, admin::SecurityService* service
     const std::vector<security::Selector> selectors = shown_selectors(*call, *policy, user);
     reply.map(7);
     reply.bulk("flags");
-    reply.set(policy->version == 0 ? 2 : 1);
+    reply.set(user.takes_any_password ? 2 : 1);
     reply.bulk(user.is_disabled ? "off" : "on");
-    if (policy->version == 0) {
+    if (user.takes_any_password) {
         reply.bulk("nopass");
     }
     reply.bulk("passwords");
@@ -173,12 +205,12 @@ async::Task<Status> show_user(AwaitedCall* call, admin::SecurityService* service
     for (const crypto::PasswordHash& password : user.passwords) {
         reply.bulk(security::hex_text(password.hash));
     }
-    reply_selector(reply, selectors.front());
+    reply_selector(reply, user, selectors.front());
     reply.bulk("selectors");
     reply.array(selectors.size() - 1);
     for (const security::Selector& selector : std::span(selectors).subspan(1)) {
         reply.map(3);
-        reply_selector(reply, selector);
+        reply_selector(reply, user, selector);
     }
     reply.bulk("roles");
     reply.array(user.roles.size());
@@ -188,51 +220,66 @@ async::Task<Status> show_user(AwaitedCall* call, admin::SecurityService* service
     co_return Status();
 }
 
-async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) {
-    KVSTORE_CO_TRY(const auto policy, co_await shown_policy(service));
-    const auto user = policy->users.find(call->arguments()[2]);
-    const Arguments arguments = call->arguments().subspan(3);
-    TransactionStep step;
-    step.spec = CommandTable::find(arguments.front());
-    if (user == policy->users.end() || step.spec == nullptr ||
-        !arity_suits(step.spec->arity, arguments.size()) || call->session() == nullptr) {
-        co_return Status(Code::kInvalidArgument,
-                         user == policy->users.end()
-                             ? "User not found"
-                             : "Command not found, or it has the wrong number of arguments");
-    }
-    step.arguments.assign(arguments);
-    const security::Rights rights(policy->grants_of(user->second));
-    const security::KeyRights& keys = rights.in(call->keyspace->info().name);
+std::optional<security::Verb> find_lacked_verb(Session& session,
+                                               const security::Rights& rights,
+                                               const CommandSpec& spec,
+                                               Arguments arguments) {
+    const security::KeyRights& keys = rights.in(session.keyspace()->info().name);
     // Plans the command as a transaction does, without running it. A program has no such plan.
     mvcc::Command command;
-    const bool has_plan = step.spec->kind == CommandKind::kWrite && !step.spec->has(kFlagProgram);
-    if (has_plan && !step.spec->has(kFlagEndsMulti)) {
+    TransactionStep step;
+    step.spec = &spec;
+    step.arguments.assign(arguments);
+    if (spec.kind == CommandKind::kWrite && !spec.has(kFlagProgram | kFlagEndsMulti)) {
         step.command = &command;
-        step.run(*call->session(), Protocol::kResp2, /*errors=*/nullptr);
+        step.run(session, Protocol::kResp2, /*errors=*/nullptr);
     }
     const auto lack = access::find_lack(keys, command);
     std::optional<security::Verb> lacked = lack ? std::optional(lack->verb) : std::nullopt;
-    const KeyPositions positions(*step.spec, arguments);
-    const security::Verb verb =
-        step.spec->has(kFlagWrite) ? security::Verb::kWrite : step.spec->read_verb();
+    if (!rights.selectors().empty()) {
+        return lacked;  // choose_selector() has checked the rest
+    }
+    const KeyPositions positions(spec, arguments);
+    const security::Verb verb = spec.has(kFlagWrite) ? security::Verb::kWrite : spec.read_verb();
     for (std::size_t i = 0; command.operations.empty() && i < positions.count(); ++i) {
         lacked = keys.of(verb).contains(arguments[positions.at(i)]) ? lacked : verb;
     }
     const security::KeySet& listed = keys.of(security::Verb::kList);
-    if (step.spec->kind == CommandKind::kInstant && step.spec->has(kFlagReadonly)) {
-        lacked =
-            (step.spec->permission == Permission::kAllKeyNames ? listed.is_all() : !listed.empty())
-                ? lacked
-                : security::Verb::kList;
+    if (spec.kind == CommandKind::kInstant && spec.has(kFlagReadonly)) {
+        lacked = (spec.permission == Permission::kAllKeyNames ? listed.is_all() : !listed.empty())
+                     ? lacked
+                     : security::Verb::kList;
     }
-    const Permission permission = permission_of(*step.spec, arguments);
+    const Permission permission = permission_of(spec, arguments);
     if (!covers_channels(rights, permission, arguments)) {
         const std::optional<security::Verb> on_cluster = cluster_verb_of(permission);
         lacked = on_cluster && !rights.has(*on_cluster) ? on_cluster : lacked;
         lacked = permission == Permission::kPublish ? security::Verb::kPublish : lacked;
     }
-    if (lacked) {
+    return lacked;
+}
+
+async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) {
+    KVSTORE_CO_TRY(const auto policy, co_await shown_policy(service));
+    const auto user = policy->users.find(call->arguments()[2]);
+    const Arguments arguments = call->arguments().subspan(3);
+    const CommandSpec* const spec = CommandTable::find(arguments.front());
+    if (user == policy->users.end() || spec == nullptr ||
+        !arity_suits(spec->arity, arguments.size()) || call->session() == nullptr) {
+        co_return Status(Code::kInvalidArgument,
+                         user == policy->users.end()
+                             ? "User not found"
+                             : "Command not found, or it has the wrong number of arguments");
+    }
+    const security::Rights rights = policy->rights_of(user->second);
+    const SelectorChoice choice = choose_selector(rights.selectors(), *spec, arguments);
+    const bool is_refused =
+        user->second.has_command_rules && choice.selector == nullptr && !spec->has(kFlagNoAuth);
+    const std::optional<security::Verb> lacked =
+        is_refused ? choice.verb : find_lacked_verb(*call->session(), rights, *spec, arguments);
+    if (is_refused && choice.verb == kCommandRefused) {
+        call->reply.bulk(access::command_refusal_text(user->first, choice.object));
+    } else if (lacked) {
         call->reply.bulk(
             "This user has no permissions for this command: it lacks the permission '" +
             std::string(security::verb_name(*lacked)) + "'");
@@ -242,11 +289,40 @@ async::Task<Status> dry_run(AwaitedCall* call, admin::SecurityService* service) 
     co_return Status();
 }
 
-void reply_refusal(ReplyWriter& reply, const security::AuditEvent& event, std::uint64_t now_ms) {
+// Equal refusals, each within a minute of the next.
+struct RefusalGroup {
+    const security::AuditEvent* newest = nullptr;
+    std::uint64_t oldest_ms = 0;
+    std::int64_t count = 0;
+};
+
+// Requires: the newest event is the first.
+std::vector<RefusalGroup> group_refusals(std::span<const security::AuditEvent> events) {
+    constexpr std::uint64_t kGapMsMax = 60'000;
+    const auto facts_of = [](const security::AuditEvent& event) {
+        return std::tie(
+            event.user, event.protocol, event.address, event.action, event.keyspace, event.key);
+    };
+    std::vector<RefusalGroup> groups;
+    for (const security::AuditEvent& event : events) {
+        const auto found = std::ranges::find_if(groups, [&](const RefusalGroup& group) {
+            return facts_of(*group.newest) == facts_of(event) &&
+                   group.oldest_ms <= event.at_ms + kGapMsMax;
+        });
+        RefusalGroup& group =
+            found != groups.end() ? *found : groups.emplace_back(RefusalGroup{.newest = &event});
+        group.oldest_ms = event.at_ms;
+        ++group.count;
+    }
+    return groups;
+}
+
+void reply_refusal(ReplyWriter& reply, const RefusalGroup& group, std::uint64_t now_ms) {
+    const security::AuditEvent& event = *group.newest;
     const std::string_view other = event.action.starts_with("login") ? "auth" : "command";
     const bool is_of_channel = event.keyspace.empty() && !event.key.empty();
     reply.map(7);
-    reply.pair("count", 1);
+    reply.pair("count", group.count);
     reply.pair("reason", is_of_channel ? "channel" : event.keyspace.empty() ? other : "key");
     reply.pair("context", "toplevel");
     reply.pair("object", event.keyspace.empty() && !is_of_channel ? event.action : event.key);
@@ -268,15 +344,16 @@ async::Task<Status> show_log(AwaitedCall* call, admin::SecurityService* service)
     if (!resets && !count) {
         co_return Status(Code::kInvalidArgument, "value is not an integer or out of range");
     }
-    KVSTORE_CO_TRY(auto events, co_await service->recent_refusals(resets));
+    KVSTORE_CO_TRY(const auto events, co_await service->recent_refusals(resets));
     if (resets) {
         call->reply.ok();
         co_return Status();
     }
-    events.resize(std::min(events.size(), *count));
-    call->reply.array(events.size());
-    for (const security::AuditEvent& event : events) {
-        reply_refusal(call->reply, event, call->hub.now_ms());
+    std::vector<RefusalGroup> groups = group_refusals(events);
+    groups.resize(std::min(groups.size(), *count));
+    call->reply.array(groups.size());
+    for (const RefusalGroup& group : groups) {
+        reply_refusal(call->reply, group, call->hub.now_ms());
     }
     co_return Status();
 }
@@ -288,25 +365,23 @@ Outcome acl_whoami(Call& call) {
 }
 
 Outcome acl_cat(Call& call) {
-    constexpr auto kCategories = std::to_array<std::pair<std::string_view, CommandFlags>>(
-        {{"read", kFlagReadonly}, {"write", kFlagWrite}, {"admin", kFlagAdmin}});
-    std::vector<std::string_view> names;
-    for (const auto& [category, flag] : kCategories) {
-        if (call.size() == 2) {
-            names.push_back(category);
-            continue;
+    std::vector<std::string> names;
+    if (call.size() == 2) {
+        for (const std::string_view name : kCategoryNames) {
+            names.emplace_back(name.substr(1));
         }
-        for (const CommandSpec& spec : CommandTable::all()) {
-            if (equals_ignoring_case(call[2], category) && spec.has(flag)) {
-                names.push_back(spec.name);
+    } else if (const Categories category = category_named("@" + lower_case(call[2]));
+               category != 0) {
+        for (const CommandId command : runnable_commands()) {
+            if ((command.categories() & category) != 0) {
+                names.push_back(command.name());
             }
         }
-    }
-    if (names.empty()) {
-        return call.fail("ERR Unknown category; permissions are granted for read, write and admin");
+    } else {
+        return call.fail("ERR Unknown category; ACL CAT lists them");
     }
     call.reply().array(names.size());
-    for (const std::string_view name : names) {
+    for (const std::string& name : names) {
         call.reply().bulk(name);
     }
     return Outcome::kReplied;

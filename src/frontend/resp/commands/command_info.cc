@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "frontend/resp/command_rules.h"
 #include "frontend/resp/commands/family.h"
 #include "frontend/resp/commands/key_flags.h"
 #include "frontend/resp/glob.h"
@@ -41,23 +42,12 @@ bool shows(const CommandSpec& spec, CommandFlags flag) {
 }
 
 std::vector<std::string_view> categories(const CommandSpec& spec) {
+    const Categories own = CommandId{.spec = &spec}.categories();
     std::vector<std::string_view> names;
-    if (spec.has(kFlagWrite)) {
-        names.emplace_back("@write");
-    }
-    if (spec.has(kFlagReadonly)) {
-        names.emplace_back("@read");
-    }
-    if (!spec.category.empty()) {
-        names.push_back(spec.category);
-    }
-    if (spec.has(kFlagAdmin)) {
-        names.emplace_back("@admin");
-        names.emplace_back("@dangerous");
-    }
-    names.emplace_back(spec.has(kFlagFast) ? "@fast" : "@slow");
-    if (shows(spec, kFlagBlocks)) {
-        names.emplace_back("@blocking");
+    for (const std::string_view name : kCategoryNames) {
+        if ((own & category_named(name)) != 0) {
+            names.push_back(name);
+        }
     }
     return names;
 }
@@ -206,18 +196,12 @@ Outcome command_docs(Call& call) {
     return Outcome::kReplied;
 }
 
-// `listed` is the name of the command, or of one of its subcommands.
-bool is_listed(Call& call,
-               const CommandSpec& spec,
-               std::string_view listed,
-               const std::string& by) {
+bool is_listed(Call& call, CommandId command, const std::string& by) {
     if (by == "pattern") {
-        return glob_matches(lower_case(call[4]), listed);
+        return glob_matches(lower_case(call[4]), command.name());
     }
     if (by == "aclcat") {
-        return std::ranges::any_of(categories(spec), [&call](std::string_view name) {
-            return equals_ignoring_case(call[4], name.substr(1));
-        });
+        return (command.categories() & category_named("@" + lower_case(call[4]))) != 0;
     }
     return by.empty();
 }
@@ -235,14 +219,14 @@ Outcome command_list(Call& call) {
     }
     std::vector<std::string> names;
     for (const CommandSpec& spec : CommandTable::all()) {
-        const auto add = [&](std::string name) {
-            if (is_listed(call, spec, name, by)) {
-                names.push_back(std::move(name));
+        const auto add = [&](CommandId command) {
+            if (is_listed(call, command, by)) {
+                names.push_back(command.name());
             }
         };
-        add(std::string(spec.name));
+        add({.spec = &spec});
         for (const Subcommand& subcommand : spec.subcommands) {
-            add(std::string(spec.name) + "|" + std::string(subcommand.name));
+            add({.spec = &spec, .subcommand = &subcommand});
         }
     }
     call.reply().set(names.size());

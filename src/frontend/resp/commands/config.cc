@@ -181,6 +181,13 @@ Outcome config_set(Call& call) {
     kv::KeyspaceChange change;
     for (std::size_t at = 2; at < call.size(); at += 2) {
         const std::string name = lower_case(call[at]);
+        if (name == "requirepass") {
+            return fail_to_set(
+                call,
+                name,
+                "a client cannot turn logins on or off this way; run `kvstore security "
+                "enable`, and set passwords with ACL SETUSER");
+        }
         const auto is_named = [&name](const auto& setting) {
             return setting.first == name;
         };

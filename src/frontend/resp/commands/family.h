@@ -62,7 +62,7 @@ CommandRows introspection_commands();
 struct CommandFamily {
     CommandRows (*rows)();
     std::string_view group;     // for COMMAND DOCS and the manual
-    std::string_view category;  // the ACL category for COMMAND INFO; may be empty
+    std::string_view category;  // its commands' ACL category (command_rules.h); may be empty
 };
 
 inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
@@ -88,7 +88,7 @@ inline constexpr auto kCommandFamilies = std::to_array<CommandFamily>({
     {sort_commands, "generic", "@list"},
     {expire_commands, "generic", "@keyspace"},
     {scan_commands, "generic", "@keyspace"},
-    {wait_commands, "generic", "@keyspace"},
+    {wait_commands, "generic", "@connection"},
     {connection_commands, "connection", "@connection"},
     {client_commands, "connection", "@connection"},
     {consistency_commands, "cluster", "@connection"},

@@ -1,5 +1,9 @@
 #include "frontend/resp/internal/authorization.h"
 
+#include <algorithm>
+
+#include "frontend/resp/command_rules.h"
+#include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
 #include "frontend/resp/internal/session.h"
@@ -15,31 +19,41 @@ const kv::CallContext& identify(Session& session) {
     return session.reads();
 }
 
-bool has_channels(access::Access& access,
-                  const kv::CallContext& context,
-                  Permission permission,
-                  Arguments arguments) {
-    const security::Rights* const rights = access.authenticator().find_rights(context);
-    return rights != nullptr && covers_channels(*rights, permission, arguments);
-}
-
 Status authorize_publish(access::Access& access,
                          const kv::CallContext& context,
+                         const security::Rights& rights,
                          Arguments arguments) {
-    KVSTORE_TRY_OK(access.authenticator().check(context));
     // Below that version the command itself fails, and its error says more than a refusal.
     if (arguments.size() < 2 || access.level() < security::kChannelRulesLevel ||
-        has_channels(access, context, Permission::kPublish, arguments)) {
+        covers_channels(rights, Permission::kPublish, arguments)) {
         return {};
     }
     return access.authorizer().deny_channel(context, security::Verb::kPublish, arguments[1]);
+}
+
+Status check_command_rules(Session& session,
+                           const security::Rights& rights,
+                           const CommandSpec& spec,
+                           Arguments arguments) {
+    // Such a request does not run, and gets its own error.
+    if (!arity_suits(spec.arity, arguments.size()) || !subcommand_error(spec, arguments).empty()) {
+        return {};
+    }
+    const SelectorChoice choice = choose_selector(rights.selectors(), spec, arguments);
+    return choice.selector != nullptr ? Status()
+                                      : deny_request(session.hub().access(),
+                                                     session.reads(),
+                                                     *session.keyspace(),
+                                                     {.verb = choice.verb, .key = choice.object});
 }
 
 }  // namespace
 
 security::Origin origin_of(const Session& session) {
     const env::Connection& connection = session.connection();
-    return security::Arrival::of("redis", connection.peer(), connection.tls(), std::nullopt).origin;
+    return security::Arrival::of(
+               security::kRedisProtocol, connection.peer(), connection.tls(), std::nullopt)
+        .origin;
 }
 
 std::string user_of(const Session& session) {
@@ -68,23 +82,30 @@ std::optional<security::Verb> cluster_verb_of(Permission permission) {
 Status authorize(Session& session, const CommandSpec& spec, Arguments arguments) {
     access::Access& access = session.hub().access();
     const kv::CallContext& context = identify(session);
-    const Permission permission = permission_of(spec, arguments);
-    if (permission == Permission::kNone) {
+    if (spec.has(kFlagNoAuth)) {
         return {};
+    }
+    const Permission permission = permission_of(spec, arguments);
+    const security::Rights* const rights = access.authenticator().find_rights(context);
+    if (rights == nullptr) {
+        return permission == Permission::kNone ? Status() : access.authenticator().refuse(context);
+    }
+    if (!rights->selectors().empty()) [[unlikely]] {
+        KVSTORE_TRY_OK(check_command_rules(session, *rights, spec, arguments));
     }
     if (permission == Permission::kAllDatabases) {
         return check_may_flush_all(access, context);
     }
     if (permission == Permission::kPublish) {
-        return authorize_publish(access, context, arguments);
+        return authorize_publish(access, context, *rights, arguments);
     }
     if (permission == Permission::kObserveChannels &&
-        has_channels(access, context, permission, arguments)) {
+        covers_channels(*rights, permission, arguments)) {
         return {};
     }
     const std::optional<security::Verb> verb = cluster_verb_of(permission);
     if (!verb) {
-        return access.authenticator().check(context);
+        return {};
     }
     std::string action(spec.name);
     if (!spec.subcommands.empty() && arguments.size() > 1) {
@@ -95,6 +116,33 @@ Status authorize(Session& session, const CommandSpec& spec, Arguments arguments)
 
 Status check_login(Session& session) {
     return session.hub().access().authenticator().check(identify(session));
+}
+
+Status check_may_continue(Session& session, std::string_view commands) {
+    access::Access& access = session.hub().access();
+    const kv::CallContext& context = identify(session);
+    const security::Rights* const rights = access.authenticator().find_rights(context);
+    if (rights == nullptr) {
+        return access.authenticator().refuse(context);
+    }
+    return rights->selectors().empty() || allows_any_of(rights->selectors(), commands)
+               ? Status()
+               : access.authorizer().deny_command(context, take_word(commands));
+}
+
+Status deny_request(access::Access& access,
+                    const kv::CallContext& context,
+                    const kv::Keyspace& keyspace,
+                    const access::Lack& lack) {
+    if (lack.verb == kCommandRefused) {
+        return access.authorizer().deny_command(context, lack.key);
+    }
+    if (lack.verb == security::Verb::kPublish) {
+        return access.authorizer().deny_channel(context, lack.verb, lack.key);
+    }
+    // Another node may have sent it.
+    const security::Verb verb = std::min(lack.verb, security::Verb::kOperate);
+    return access.authorizer().deny(context, keyspace.info().name, {.verb = verb, .key = lack.key});
 }
 
 Status check_may_flush_all(access::Access& access, const kv::CallContext& context) {

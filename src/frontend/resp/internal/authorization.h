@@ -1,9 +1,11 @@
 // Who a connection's client is, and whether it has the permission that a command's row asks for.
-// The keys of a command are not authorized here, but by the access module while the command runs.
+// The access module authorizes the keys of a command while it runs. For a user with command rules,
+// they are also checked here against one selector.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "frontend/resp/command.h"
 
@@ -18,10 +20,23 @@ namespace kvstore::resp {
 // The permission on the cluster that is checked before the handler runs, if any.
 [[nodiscard]] std::optional<security::Verb> cluster_verb_of(Permission permission);
 
-// Requires of both: the cluster has access rules.
+// Whether a command on keys may skip authorize(). `rights` is null for a refused caller.
+[[nodiscard]] inline bool needs_only_key_checks(const security::Rights* rights) {
+    return rights != nullptr && rights->selectors().empty();
+}
+
+// Requires of these three: the cluster has access rules.
 // Errors: kUnauthenticated, kPermissionDenied, and kUnavailable while the rules are not known.
 Status authorize(Session& session, const CommandSpec& spec, Arguments arguments);
 Status check_login(Session& session);
+// Whether the client is logged in, and its command rules, if it has any, allow one of `commands`.
+Status check_may_continue(Session& session, std::string_view commands);
+
+// Audits what choose_selector() or a program has found missing, and returns its error.
+Status deny_request(access::Access& access,
+                    const kv::CallContext& context,
+                    const kv::Keyspace& keyspace,
+                    const access::Lack& lack);
 
 // Whether the caller may write all keys of every database that this node knows.
 Status check_may_flush_all(access::Access& access, const kv::CallContext& context);

@@ -351,8 +351,9 @@ bool Session::may_use_runs() const {
     return !has_mode_ && pause_ == Pause::kNone && client_.reply_mode == ReplyMode::kOn &&
            !transaction_.is_open() && !hub_.meter().is_tracing() && !keyspace_->is_dropped() &&
            !keyspace_->is_quorum() &&
-           (!is_guarded_ || (reads_.caller != nullptr &&
-                             hub_.access().authenticator().find_rights(reads_) != nullptr));
+           (!is_guarded_ ||
+            (reads_.caller != nullptr &&
+             needs_only_key_checks(hub_.access().authenticator().find_rights(reads_))));
 }
 
 // Returns: how many requests have started together; nullopt: the first waits for a read barrier.

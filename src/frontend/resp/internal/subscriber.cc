@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
@@ -66,7 +67,8 @@ void Subscriber::note_sent(std::size_t size_before) {
 }
 
 void Subscriber::close_if_logged_out() {
-    const Status why = session_.is_closing() ? Status() : check_login(session_);
+    const Status why =
+        session_.is_closing() ? Status() : check_may_continue(session_, kSubscribeCommands);
     if (!why.ok()) {
         session_.send_error(error_text(why));
         session_.close_after_replies();

@@ -59,7 +59,8 @@ public:
     void note_sent(std::size_t size_before);
     // Calls send() for a message about `key`, if the client may list that key.
     void deliver(std::string_view keyspace, ByteView key, std::initializer_list<ByteView> words);
-    // Sends the error and closes the connection if its login is no longer valid.
+    // Sends the error and closes the connection if its login is no longer valid, or if its
+    // command rules no longer let it subscribe.
     void close_if_logged_out();
     void on_output_drained() { above_soft_limit_since_.reset(); }
 

@@ -74,7 +74,7 @@ enum class ReplyItem : std::uint8_t {
     // Instead of the replies. Nothing was written.
     kError = 2,  // its text
     kWatchFailed = 3,
-    kRefused = 4,  // for want of a permission: the verb (1 byte) and the key
+    kRefused = 4,  // for want of a permission: the verb (1 byte) and the object of a SelectorChoice
     // Beside the replies. A message follows the reply of its command.
     kMessage = 5,  // whether it is sharded (1 byte), the channel behind its length, the text
     kDenied = 6,   // as kRefused, for a call of a script

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
@@ -25,6 +26,16 @@ void put_key_item(Bytes& to, ReplyItem kind, Verb verb, ByteView key) {
     const std::size_t begin = begin_item(to, kind);
     put_fixed(to, verb);
     end_item(to.append(key), begin);
+}
+
+std::string script_refusal_text(Verb verb) {
+    const std::string start = "ERR The user executing the script can't ";
+    if (verb == kCommandRefused) {
+        return start + "run this command or subcommand";
+    }
+    return start + (verb == Verb::kPublish
+                        ? "publish to the channel mentioned in the command"
+                        : "access at least one of the keys mentioned in the command arguments");
 }
 
 }  // namespace
@@ -126,7 +137,8 @@ void ProgramRun::run_commands(Bytes& reply) {
 }
 
 void ProgramRun::run_handler(const CommandSpec& spec, Arguments arguments, ReplyWriter reply) {
-    if (workspace_.keep_running(kCommandSteps + arguments.size())) {
+    if (workspace_.keep_running(kCommandSteps + arguments.size()) &&
+        (selectors().empty() || use_selector(spec, arguments))) {
         Call call(hub_, *this, spec, arguments, reply);
         (spec.in_program != nullptr ? spec.in_program : spec.handler)(call);
     }
@@ -149,9 +161,7 @@ void ProgramRun::run_for_script(const CommandSpec& spec, Arguments arguments, Re
         if (++denial_count_ <= kAuditedDenialsMax) {
             put_key_item(notes_, ReplyItem::kDenied, lack->first, lack->second);
         }
-        reply.error(
-            "ERR The user executing the script can't access at least one of the keys mentioned in "
-            "the command arguments");
+        reply.error(script_refusal_text(lack->first));
     } else {
         reply.status(refusal_);
     }
@@ -186,6 +196,21 @@ bool ProgramRun::is_memory_full() {
 
 bool ProgramRun::may(Verb verb, ByteView key) const {
     return !rights_ || rights_->keys.of(verb).contains(key);
+}
+
+std::span<const security::SelectorRights> ProgramRun::selectors() const {
+    return rights_ ? rights_->selectors : std::span<const security::SelectorRights>();
+}
+
+// The command gets only the keys of its selector, so SORT cannot read those of another.
+bool ProgramRun::use_selector(const CommandSpec& spec, Arguments arguments) {
+    const SelectorChoice choice = choose_selector(selectors(), spec, arguments);
+    if (choice.selector == nullptr) {
+        deny(choice.verb, choice.object);
+    } else if (rights_) {
+        rights_->keys = choice.selector->keys;
+    }
+    return choice.selector != nullptr;
 }
 
 void ProgramRun::deny(Verb verb, ByteView key) {

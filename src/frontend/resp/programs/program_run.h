@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +38,8 @@ public:
     [[nodiscard]] bool permits_range(security::Verb verb, ByteView from, ByteView to);
     // The same question without consequences.
     [[nodiscard]] bool may(security::Verb verb, ByteView key) const;
+    // Empty unless the caller has command rules.
+    [[nodiscard]] std::span<const security::SelectorRights> selectors() const;
     // The command's reply becomes this error. Outside a script, the whole program fails.
     // Requires: the command has not written anything.
     void refuse(const Status& why);
@@ -76,6 +79,7 @@ public:
 private:
     void run_commands(Bytes& reply);
     void run_handler(const CommandSpec& spec, Arguments arguments, ReplyWriter reply);
+    [[nodiscard]] bool use_selector(const CommandSpec& spec, Arguments arguments);
     [[nodiscard]] bool admits(const mvcc::Operation& operation);
     void apply(const mvcc::Operation& operation,
                std::size_t at,

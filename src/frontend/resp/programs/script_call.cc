@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/arguments.h"
 #include "frontend/resp/internal/command_table.h"
 #include "frontend/resp/internal/hub.h"
@@ -84,6 +85,10 @@ public:
         }
         if (!arity_suits(spec->arity, arguments.size())) {
             return Status(Code::kInvalidArgument, "Wrong number of args for redis.acl_check_cmd()");
+        }
+        if (!program_.selectors().empty()) {
+            return runs_in_programs(*spec) &&
+                   choose_selector(program_.selectors(), *spec, arguments).selector != nullptr;
         }
         if (spec->permission == Permission::kPublish) {
             return may_publish(program_.head().channel_rights, arguments[1]);

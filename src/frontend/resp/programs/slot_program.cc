@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "crypto/digest.h"
+#include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/command_log/observation.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/messages/channel_rights.h"
@@ -325,14 +326,14 @@ bool SlotProgram::take(ReplyItem kind, ByteView bytes) {
 
 void SlotProgram::take_permission_item(ReplyItem kind, ByteView bytes) {
     Decoder from(bytes);
-    const auto verb = std::min(from.fixed<security::Verb>(), security::Verb::kOperate);
+    const auto verb = from.fixed<security::Verb>();
     access::Access& access = hub_.access();
     Status why(Code::kPermissionDenied, "permission denied");
     if (access.is_guarded() && kind == ReplyItem::kUsed) {
-        access.authorizer().audit_use(caller_, *slot_.keyspace, verb, from.rest());
+        access.authorizer().audit_use(
+            caller_, *slot_.keyspace, std::min(verb, security::Verb::kOperate), from.rest());
     } else if (access.is_guarded()) {
-        why = access.authorizer().deny(
-            caller_, slot_.keyspace->info().name, {.verb = verb, .key = from.rest()});
+        why = deny_request(access, caller_, *slot_.keyspace, {.verb = verb, .key = from.rest()});
     }
     if (kind == ReplyItem::kRefused) {
         slot_.answer.reply.status(why);

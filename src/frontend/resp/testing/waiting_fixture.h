@@ -1,4 +1,4 @@
-// The fixture of the tests of blocked clients and of client tracking.
+// The fixture of the tests of blocked clients, client tracking and command rules.
 #pragma once
 
 #include <chrono>
@@ -45,6 +45,7 @@ protected:
         std::unique_ptr<TestClient> client = connect();
         client->call("PING");
         auto caller = std::make_shared<security::Caller>();
+        caller->origin.protocol = security::kRedisProtocol;
         caller->proof = {.kind = security::Proof::Kind::kCertificate, .name = std::move(user)};
         dynamic_cast<Session&>(*handler_).use_caller(std::move(caller));
         return client;
@@ -57,6 +58,9 @@ protected:
         policy->roles["of-bob"] = {{.verbs = verbs}};
         policy->users["ada"].roles = {{.role = "of-ada"}};
         policy->users["bob"].roles = {{.role = "of-bob"}};
+        use_policy(std::move(policy));
+    }
+    void use_policy(std::shared_ptr<const security::Policy> policy) {
         auto rules = std::make_shared<security::Rules>();
         rules->serial = ++serial_;
         rules->policy = std::move(policy);
@@ -70,6 +74,10 @@ protected:
         }
         access_->authenticator().install(*sync_, std::move(rules));
         world_.run_for(std::chrono::milliseconds(100));
+    }
+    // Since the last call, the newest first.
+    std::vector<security::AuditEvent> take_refusals() {
+        return sync_->auditor().recent_refusals(/*clears=*/true);
     }
 
 private:

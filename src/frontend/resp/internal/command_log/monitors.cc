@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
 
@@ -19,6 +20,9 @@ std::size_t core_number_of(const Session& session) {
 std::string_view find_monitor_error(Session& session, bool follows_gap) {
     if (!session.hub().access().authorizer().may(session.reads(), security::Verb::kSecure)) {
         return "NOPERM this connection no longer has the permission 'secure', which MONITOR needs";
+    }
+    if (session.hub().access().is_guarded() && !check_may_continue(session, "monitor").ok()) {
+        return "NOPERM this connection may no longer run MONITOR";
     }
     return follows_gap ? "ERR MONITOR has missed commands, because they arrived too fast" : "";
 }

@@ -1,0 +1,82 @@
+// The categories of commands, and what a selector's rules such as "+@all -keys" allow.
+//
+// Categories follow from the rows. The last rule that matches a command decides.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "frontend/resp/command.h"
+#include "security/rights.h"
+
+namespace kvstore::resp {
+
+inline constexpr auto kCategoryNames = std::to_array<std::string_view>(
+    {"@keyspace",   "@read",        "@write",    "@set",         "@sortedset", "@list",
+     "@hash",       "@string",      "@bitmap",   "@hyperloglog", "@geo",       "@stream",
+     "@pubsub",     "@admin",       "@fast",     "@slow",        "@blocking",  "@dangerous",
+     "@connection", "@transaction", "@scripting"});
+
+// A bit for each of kCategoryNames.
+using Categories = std::uint32_t;
+
+// 0: there is none of this name.
+[[nodiscard]] constexpr Categories category_named(std::string_view name) {
+    Categories bit = 1;
+    for (const std::string_view each : kCategoryNames) {
+        if (each == name) {
+            return bit;
+        }
+        bit <<= 1U;
+    }
+    return 0;
+}
+
+// A command, or one of its subcommands.
+struct CommandId {
+    const CommandSpec* spec = nullptr;
+    const Subcommand* subcommand = nullptr;
+
+    // "get", "config|get".
+    [[nodiscard]] std::string name() const;
+    [[nodiscard]] Categories categories() const;
+};
+
+// Each command that runs without a subcommand, and each subcommand.
+[[nodiscard]] std::vector<CommandId> runnable_commands();
+
+// Removes the first word of `text` and the blank after it, and returns that word.
+[[nodiscard]] std::string_view take_word(std::string_view& text);
+
+// Whether a rule may have this lower-case name after its sign. Commands that only Redis has count.
+[[nodiscard]] bool is_rule_target(std::string_view name);
+// The verbs that the allowed commands need, those on channels included.
+[[nodiscard]] security::Verbs verbs_needed_by(std::string_view rules);
+
+// The commands that start a subscription.
+inline constexpr std::string_view kSubscribeCommands = "subscribe psubscribe ssubscribe";
+// Whether a selector allows one of `commands`, which have blanks between them.
+[[nodiscard]] bool allows_any_of(std::span<const security::SelectorRights> selectors,
+                                 std::string_view commands);
+
+// Stands where the verb of a refusal does, if no selector allows the command itself.
+inline constexpr security::Verb kCommandRefused = security::Verb::kSecure;
+
+struct SelectorChoice {
+    const security::SelectorRights* selector = nullptr;
+    // Without a selector: the missing verb and its key or channel, or kCommandRefused and a name.
+    security::Verb verb = kCommandRefused;
+    Bytes object{};
+};
+
+// Finds the first selector that allows the command, the keys among its arguments and its channel.
+// Requires: the arity suits.
+[[nodiscard]] SelectorChoice choose_selector(std::span<const security::SelectorRights> selectors,
+                                             const CommandSpec& spec,
+                                             Arguments arguments);
+
+}  // namespace kvstore::resp
