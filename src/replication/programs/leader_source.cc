@@ -75,6 +75,10 @@ Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
         const std::uint64_t hash = hash64(key);
         cache->note_reads({&hash, 1}, setting_.now_ms, shard.state().key_count);
     }
+    if (mvcc::is_page_key(key)) {
+        hint_all(
+            {&key, 1});  // fetches all of the page at once, while the pending table is searched
+    }
     const bool is_locked = shard.ledger().parts.is_written(key);
     if (pending_ != nullptr && !is_locked) {
         using Answer = mvcc::PendingTable::Answer;
@@ -86,9 +90,6 @@ Lookup LeaderSource::find(ByteView key, mvcc::Record& record) {
             case Answer::kUnknown: return stop(Obstacle::kUnapplied);
             case Answer::kUnchanged: break;
         }
-    }
-    if (mvcc::is_page_key(key)) {
-        hint_all({&key, 1});  // fetches all of the page at once, and not its key first
     }
     const Lookup found = shard.find(key, /*now_ms=*/0, &record);
     if (found != Lookup::kMustWait) {

@@ -51,6 +51,9 @@ void ChangeLog::open_piece(std::uint64_t time_ms) {
         file->salt = env_.entropy.next();
         file->base = file->last = last_;
         file->path = directory_ + "/" + history::change_file_name(file->number);
+        if (!files_.empty() && files_.back()->size >= file_bytes_) {
+            file->tail.reserve(files_.back()->tail.capacity());
+        }
         files_.push_back(std::move(file));
         has_news_ = true;
     }

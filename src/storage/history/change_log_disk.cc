@@ -9,8 +9,8 @@
 namespace kvstore::storage {
 namespace {
 
-// Copied out of a tail in one turn.
-constexpr std::uint64_t kWriteBytesMax = 1U << 20U;
+// Copied out of a tail in one turn. One turn of writes to large collections appends about 2 MiB.
+constexpr std::uint64_t kWriteBytesMax = 4U << 20U;
 
 // Up to the next sector, or whole sectors, or the rest.
 std::size_t next_write_size(std::uint64_t offset, std::uint64_t end) {
@@ -145,7 +145,9 @@ async::Task<Status> ChangeLog::write_tail(FilePtr file) {
     }
     file->tail.erase(0, end - begin);
     file->durable_size = end;
-    if (file->is_removed || file != files_.back() || end - begin > 2 * flush_bytes_) {
+    // Under a steady load, the next round needs as much room as this one.
+    const std::uint64_t needed = std::max<std::uint64_t>(flush_bytes_, 2 * file->tail.size());
+    if (file->is_removed || file != files_.back() || file->tail.capacity() > 4 * needed) {
         file->tail.shrink_to_fit();
     }
     drop_settled_pieces();
