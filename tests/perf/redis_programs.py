@@ -7,6 +7,7 @@ import contextlib
 import dataclasses
 import functools
 import hashlib
+import itertools
 import pathlib
 import resource
 import statistics
@@ -140,18 +141,23 @@ def small(options: argparse.Namespace, folder: pathlib.Path) -> Iterator[str]:
 def queue_row(options: argparse.Namespace, servers: Iterable[Any], name: str, key: str, pipeline: int) -> str:
     """Half of the connections push while the others pop, in rounds of equal counts, so the lists stay short."""
     loads = (["LPUSH", key, "job:__rand_int__"], ["RPOP", key])
-    rates = []
-    for store in map(store_of, servers):
-        count, taken = 10 * CLIENTS * pipeline, list[float]()
-        while len(taken) < options.rounds:
+
+    def rounds_of(store: Any) -> Iterator[float]:
+        count = 10 * CLIENTS * pipeline
+        while True:
             one = functools.partial(
                 drive, store, operations=count, clients=CLIENTS // 2, pipeline=pipeline, keys=options.keys
             )
             with concurrent.futures.ThreadPoolExecutor(len(loads)) as pool:
                 rate = min(sample.rate for sample in pool.map(one, loads))
-            taken += [len(loads) * rate] if count / rate >= options.seconds else []
+            if count / rate >= options.seconds:
+                settle(store)
+                yield len(loads) * rate
             count = max(count, int(rate * options.seconds * ROUND_MARGIN))
-        rates.append(statistics.median(taken))
+
+    # The servers take turns, so that a slow period of the machine affects both.
+    turns = itertools.islice(zip(*(rounds_of(store_of(server)) for server in servers)), options.rounds)
+    rates = [statistics.median(taken) for taken in zip(*turns)]
     ratio = rates[0] / rates[1]
     return (
         f"| {name} | {pipeline} | {rates[0] / 1e3:,.0f} | {rates[1] / 1e3:,.0f} | **{ratio:.2f}** "
