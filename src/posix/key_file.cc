@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "posix/internal/posix_file.h"
+#include "posix/internal/disk/posix_file.h"
 
 namespace kvstore::posix {
 namespace {

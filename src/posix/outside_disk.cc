@@ -3,9 +3,9 @@
 #include <filesystem>
 #include <system_error>
 
+#include "posix/internal/disk/pool_file_io.h"
+#include "posix/internal/disk/posix_disk.h"
 #include "posix/internal/errors.h"
-#include "posix/internal/pool_file_io.h"
-#include "posix/internal/posix_disk.h"
 
 namespace kvstore::posix {
 

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "posix/internal/posix_file.h"
+#include "posix/internal/disk/posix_file.h"
 
 namespace kvstore::posix {
 

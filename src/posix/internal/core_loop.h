@@ -10,14 +10,14 @@
 #include "env/env.h"
 #include "posix/internal/asio_services.h"
 #include "posix/internal/blocking_pool.h"
-#include "posix/internal/durable_writer.h"
-#include "posix/internal/pool_file_io.h"
+#include "posix/internal/disk/durable_writer.h"
+#include "posix/internal/disk/pool_file_io.h"
+#include "posix/internal/disk/posix_disk.h"
+#include "posix/internal/disk/uring_file_io.h"
 #include "posix/internal/posix_clock.h"
-#include "posix/internal/posix_disk.h"
 #include "posix/internal/posix_entropy.h"
 #include "posix/internal/posix_network.h"
 #include "posix/internal/reactor.h"
-#include "posix/internal/uring_file_io.h"
 #include "posix/runtime.h"
 
 namespace kvstore::posix {

@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "async/scheduler.h"
-#include "posix/internal/file_io.h"
+#include "posix/internal/disk/file_io.h"
 #include "posix/internal/reactor.h"
 
 namespace kvstore::posix {

@@ -1,4 +1,4 @@
-#include "posix/internal/uring_file_io.h"
+#include "posix/internal/disk/uring_file_io.h"
 
 #include <cerrno>
 #include <utility>

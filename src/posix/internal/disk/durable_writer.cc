@@ -1,4 +1,4 @@
-#include "posix/internal/durable_writer.h"
+#include "posix/internal/disk/durable_writer.h"
 
 #include <cstddef>
 #include <utility>
@@ -8,7 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "posix/internal/pool_file_io.h"
+#include "posix/internal/disk/pool_file_io.h"
 
 namespace kvstore::posix {
 namespace {

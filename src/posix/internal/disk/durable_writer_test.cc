@@ -1,4 +1,4 @@
-#include "posix/internal/durable_writer.h"
+#include "posix/internal/disk/durable_writer.h"
 
 #include <cerrno>
 #include <chrono>
@@ -12,8 +12,8 @@
 #include <sched.h>
 
 #include "async/sync.h"
-#include "posix/internal/pool_file_io.h"
-#include "posix/internal/posix_file.h"
+#include "posix/internal/disk/pool_file_io.h"
+#include "posix/internal/disk/posix_file.h"
 #include "posix/runtime.h"
 #include "posix/testing/temporary_folder.h"
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "posix/internal/blocking_pool.h"
-#include "posix/internal/file_io.h"
+#include "posix/internal/disk/file_io.h"
 
 namespace kvstore::posix {
 

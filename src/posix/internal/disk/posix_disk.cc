@@ -1,4 +1,4 @@
-#include "posix/internal/posix_disk.h"
+#include "posix/internal/disk/posix_disk.h"
 
 #include <algorithm>
 #include <array>
@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 #include "base/parse.h"
+#include "posix/internal/disk/posix_file.h"
 #include "posix/internal/errors.h"
-#include "posix/internal/posix_file.h"
 
 namespace kvstore::posix {
 namespace {

@@ -1,4 +1,4 @@
-#include "posix/internal/pool_file_io.h"
+#include "posix/internal/disk/pool_file_io.h"
 
 #include <cerrno>
 #include <utility>

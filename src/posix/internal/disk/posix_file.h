@@ -6,7 +6,7 @@
 
 #include "env/disk.h"
 #include "posix/internal/blocking_pool.h"
-#include "posix/internal/file_io.h"
+#include "posix/internal/disk/file_io.h"
 
 namespace kvstore::posix {
 

@@ -10,7 +10,7 @@
 #include "async/scheduler.h"
 #include "env/clock.h"
 #include "posix/internal/blocking_pool.h"
-#include "posix/internal/file_io.h"
+#include "posix/internal/disk/file_io.h"
 
 namespace kvstore::posix {
 

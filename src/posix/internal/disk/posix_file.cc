@@ -1,4 +1,4 @@
-#include "posix/internal/posix_file.h"
+#include "posix/internal/disk/posix_file.h"
 
 #include <algorithm>
 #include <cerrno>
