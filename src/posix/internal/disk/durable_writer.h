@@ -22,10 +22,14 @@ namespace kvstore::posix {
 // Runs on   One core.
 class DurableWriter final : public FileIo {
 public:
-    // `other` gets all other operations, and the durable writes that find the thread busy. Without
-    // a short time slice the thread would wait behind the core, so `other` then gets everything.
+    // The thread gets a durable write that begins in the turn in which the last one ended, unless it
+    // is busy. `other` gets the rest. Without a short time slice the thread would wait behind the
+    // core, so `other` then gets everything.
     DurableWriter(async::Scheduler& scheduler, const env::Clock& clock, FileIo& other)
         : clock_(clock), other_(other), pool_(scheduler, thread_) {}
+    DurableWriter(const DurableWriter&) = delete;
+    DurableWriter& operator=(const DurableWriter&) = delete;
+    ~DurableWriter() override { thread_.finish(); }
 
     async::Task<std::int64_t> run(FileRequest request) override;
 
