@@ -303,14 +303,11 @@ bool express_as_verbs(Selector& selector) {
 }
 
 void derive_verbs(security::User& user, Level level) {
-    bool needs_rules = false;
     for (Selector& selector : user.selectors) {
         selector.command_rules = command_rules_of(selector);
-        // As verbs, -@dangerous forbids less. So taking away keys must not switch back to them.
-        needs_rules = needs_rules || !express_as_verbs(selector) ||
-                      (user.has_command_rules && selector.forbids_flush);
+        // Only `reset` switches back. As verbs, rules such as -@all and -@dangerous forbid less.
+        user.has_command_rules = user.has_command_rules || !express_as_verbs(selector);
     }
-    user.has_command_rules = needs_rules;
     for (Selector& selector : user.selectors) {
         if (user.has_command_rules) {
             selector.commands = verbs_needed_by(selector.command_rules);

@@ -36,7 +36,7 @@ constexpr auto kFurtherVerbs = std::to_array<std::pair<Verb, std::string_view>>(
     {Verb::kSecure, "slowlog|get"},
     {Verb::kOperate, "config|get"},
     {Verb::kObserve, "function|list"},
-    {Verb::kSubscribe, kSubscribeCommands},
+    {Verb::kSubscribe, "subscribe psubscribe ssubscribe"},
 });
 
 // Rules for them match nothing, and are accepted so that a user can be copied from Redis.
@@ -257,16 +257,11 @@ Verbs verbs_needed_by(std::string_view rules) {
     return verbs;
 }
 
-bool allows_any_of(std::span<const security::SelectorRights> selectors, std::string_view commands) {
-    while (!commands.empty()) {
-        const CommandId command{.spec = CommandTable::find(take_word(commands))};
-        for (const security::SelectorRights& selector : selectors) {
-            if (rules_allow(selector.command_rules, command)) {
-                return true;
-            }
-        }
-    }
-    return false;
+bool allows_command(std::span<const security::SelectorRights> selectors, std::string_view name) {
+    const CommandId command{.spec = CommandTable::find(name)};
+    return std::ranges::any_of(selectors, [command](const security::SelectorRights& selector) {
+        return rules_allow(selector.command_rules, command);
+    });
 }
 
 SelectorChoice choose_selector(std::span<const security::SelectorRights> selectors,

@@ -57,11 +57,9 @@ struct CommandId {
 // The verbs that the allowed commands need, those on channels included.
 [[nodiscard]] security::Verbs verbs_needed_by(std::string_view rules);
 
-// The commands that start a subscription.
-inline constexpr std::string_view kSubscribeCommands = "subscribe psubscribe ssubscribe";
-// Whether a selector allows one of `commands`, which have blanks between them.
-[[nodiscard]] bool allows_any_of(std::span<const security::SelectorRights> selectors,
-                                 std::string_view commands);
+// Whether a selector allows the command of this name.
+[[nodiscard]] bool allows_command(std::span<const security::SelectorRights> selectors,
+                                  std::string_view name);
 
 // Stands where the verb of a refusal does, if no selector allows the command itself.
 inline constexpr security::Verb kCommandRefused = security::Verb::kSecure;

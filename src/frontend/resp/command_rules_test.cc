@@ -96,12 +96,14 @@ TEST(AclRules, AStoredRuleAgainstDangerousCommandsHoldsWhenAllKeysAreAdded) {
     EXPECT_EQ(shown_commands(user), "-@all +@read +@write -@dangerous");
 }
 
-TEST(AclRules, TakingAwayKeysDoesNotWeakenARuleAgainstDangerousCommands) {
-    security::User user = user_with_rules("~* +@all -@dangerous");
+TEST(AclRules, OnlyResetEndsCommandRules) {
+    security::User user = user_with_rules("~* &* +@all -@dangerous");
 
-    ASSERT_TRUE(apply_rule_text(user, "resetkeys ~a*").ok());
-    EXPECT_TRUE(user.has_command_rules);
-    ASSERT_TRUE(apply_rule_text(user, "nocommands +@read").ok());
+    for (const char* const rules : {"resetkeys ~a*", "-@all", "+@all"}) {
+        ASSERT_TRUE(apply_rule_text(user, rules).ok());
+        EXPECT_TRUE(user.has_command_rules) << rules;
+    }
+    ASSERT_TRUE(apply_rule_text(user, "reset +@read").ok());
     EXPECT_FALSE(user.has_command_rules);
 }
 
@@ -291,6 +293,18 @@ TEST_F(RespCommandRules, ASubscriberIsClosedWhenItMayNoLongerSubscribe) {
     set_rules("~* &* +get");
 
     EXPECT_EQ(bob_->take(), refusal_of("subscribe"));
+    EXPECT_TRUE(bob_->is_closed());
+}
+
+TEST_F(RespCommandRules, EachKindOfSubscriptionNeedsItsOwnCommand) {
+    set_rules("~* &* +@all -keys");
+    bob_->call("PSUBSCRIBE c*");
+    set_rules("~* &* +@all -subscribe");
+    ASSERT_FALSE(bob_->is_closed());
+
+    set_rules("~* &* +@all -psubscribe");
+
+    EXPECT_EQ(bob_->take(), refusal_of("psubscribe"));
     EXPECT_TRUE(bob_->is_closed());
 }
 

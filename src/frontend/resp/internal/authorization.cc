@@ -118,16 +118,16 @@ Status check_login(Session& session) {
     return session.hub().access().authenticator().check(identify(session));
 }
 
-Status check_may_continue(Session& session, std::string_view commands) {
+Status check_may_continue(Session& session, std::string_view command) {
     access::Access& access = session.hub().access();
     const kv::CallContext& context = identify(session);
     const security::Rights* const rights = access.authenticator().find_rights(context);
     if (rights == nullptr) {
         return access.authenticator().refuse(context);
     }
-    return rights->selectors().empty() || allows_any_of(rights->selectors(), commands)
+    return rights->selectors().empty() || allows_command(rights->selectors(), command)
                ? Status()
-               : access.authorizer().deny_command(context, take_word(commands));
+               : access.authorizer().deny_command(context, command);
 }
 
 Status deny_request(access::Access& access,

@@ -29,8 +29,8 @@ namespace kvstore::resp {
 // Errors: kUnauthenticated, kPermissionDenied, and kUnavailable while the rules are not known.
 Status authorize(Session& session, const CommandSpec& spec, Arguments arguments);
 Status check_login(Session& session);
-// Whether the client is logged in, and its command rules, if it has any, allow one of `commands`.
-Status check_may_continue(Session& session, std::string_view commands);
+// Whether the client is logged in, and its command rules, if it has any, allow `command`.
+Status check_may_continue(Session& session, std::string_view command);
 
 // Audits what choose_selector() or a program has found missing, and returns its error.
 Status deny_request(access::Access& access,

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "frontend/resp/command_rules.h"
 #include "frontend/resp/internal/authorization.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/session.h"
@@ -67,8 +66,15 @@ void Subscriber::note_sent(std::size_t size_before) {
 }
 
 void Subscriber::close_if_logged_out() {
-    const Status why =
-        session_.is_closing() ? Status() : check_may_continue(session_, kSubscribeCommands);
+    if (session_.is_closing()) {
+        return;
+    }
+    constexpr std::array<std::string_view, kTopics.size()> kCommands{
+        "subscribe", "psubscribe", "ssubscribe"};
+    Status why = check_login(session_);
+    for (std::size_t topic = 0; topic < kTopics.size() && why.ok(); ++topic) {
+        why = names_[topic].empty() ? Status() : check_may_continue(session_, kCommands[topic]);
+    }
     if (!why.ok()) {
         session_.send_error(error_text(why));
         session_.close_after_replies();

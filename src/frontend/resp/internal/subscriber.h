@@ -60,7 +60,7 @@ public:
     // Calls send() for a message about `key`, if the client may list that key.
     void deliver(std::string_view keyspace, ByteView key, std::initializer_list<ByteView> words);
     // Sends the error and closes the connection if its login is no longer valid, or if its
-    // command rules no longer let it subscribe.
+    // command rules no longer allow one of its subscriptions.
     void close_if_logged_out();
     void on_output_drained() { above_soft_limit_since_.reset(); }
 
