@@ -38,13 +38,13 @@ protected:
         if (!has_short_slices) {
             GTEST_SKIP() << "short time slices need Linux 6.12";
         }
-        ASSERT_EQ(::sched_getaffinity(0, sizeof(allowed), &allowed), 0);
+        ASSERT_EQ(::sched_getaffinity(0, sizeof(allowed_), &allowed_), 0);
     }
-    void TearDown() override { ::sched_setaffinity(0, sizeof(allowed), &allowed); }
+    void TearDown() override { ::sched_setaffinity(0, sizeof(allowed_), &allowed_); }
 
     // Each begins in the turn in which the one before it ended. Returns: the last result.
     async::Task<std::int64_t> write_in_a_row(int count, int descriptor) {
-        co_await runtime.env().clock.sleep(std::chrono::microseconds(1));
+        co_await runtime_.env().clock.sleep(std::chrono::microseconds(1));
         std::int64_t result = 0;
         for (int i = 0; i < count; ++i) {
             char byte = static_cast<char>('a' + i);
@@ -53,7 +53,7 @@ protected:
                                       .offset = static_cast<std::uint64_t>(i),
                                       .data = &byte,
                                       .size = 1};
-            result = co_await writer.run(request);
+            result = co_await writer_.run(request);
         }
         co_return result;
     }
@@ -69,29 +69,29 @@ protected:
         return cpus;
     }
 
-    cpu_set_t allowed{};
-    TemporaryFolder folder;
-    std::string path = folder.path() + "/log";
-    Descriptor file{::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600)};
-    Runtime runtime{RuntimeOptions{.root_directory = folder.path()}};
-    CountingFileIo other;
-    DurableWriter writer{runtime.env().scheduler, runtime.env().clock, other};
+    cpu_set_t allowed_{};
+    TemporaryFolder folder_;
+    std::string path_ = folder_.path() + "/log";
+    Descriptor file_{::open(path_.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600)};
+    Runtime runtime_{RuntimeOptions{.root_directory = folder_.path()}};
+    CountingFileIo other_;
+    DurableWriter writer_{runtime_.env().scheduler, runtime_.env().clock, other_};
 };
 
 TEST_F(DurableWrites, OnlyThoseThatWereQueuedUseTheThread) {
-    EXPECT_EQ(runtime.block_on(write_in_a_row(4, file.value())), 1);
-    EXPECT_EQ(other.count, 1);
-    EXPECT_EQ(runtime.block_on(write_in_a_row(1, file.value())), 1);
-    EXPECT_EQ(other.count, 2);
+    EXPECT_EQ(runtime_.block_on(write_in_a_row(4, file_.value())), 1);
+    EXPECT_EQ(other_.count, 1);
+    EXPECT_EQ(runtime_.block_on(write_in_a_row(1, file_.value())), 1);
+    EXPECT_EQ(other_.count, 2);
 
     std::string content;
-    std::ifstream(path) >> content;
+    std::ifstream(path_) >> content;
     EXPECT_EQ(content, "abcd");
 }
 
 TEST_F(DurableWrites, AnErrorOnTheThreadIsReturned) {
-    EXPECT_EQ(runtime.block_on(write_in_a_row(2, /*descriptor=*/-1)), -EBADF);
-    EXPECT_EQ(other.count, 1);
+    EXPECT_EQ(runtime_.block_on(write_in_a_row(2, /*descriptor=*/-1)), -EBADF);
+    EXPECT_EQ(other_.count, 1);
 }
 
 TEST_F(DurableWrites, NoneWaitsBehindAnother) {
@@ -116,21 +116,21 @@ TEST_F(DurableWrites, NoneWaitsBehindAnother) {
         }
     };
 
-    runtime.block_on(Beside::write_three(&runtime.env().clock, &writer, file.value()));
+    runtime_.block_on(Beside::write_three(&runtime_.env().clock, &writer_, file_.value()));
 
-    EXPECT_EQ(other.count, 2);
+    EXPECT_EQ(other_.count, 2);
 }
 
 TEST_F(DurableWrites, TheThreadFollowsTheCoreToEachCpu) {
     for (std::size_t cpu = 0; cpu < CPU_SETSIZE; ++cpu) {
-        if (!CPU_ISSET(cpu, &allowed)) {
+        if (!CPU_ISSET(cpu, &allowed_)) {
             continue;
         }
         cpu_set_t only{};
         CPU_SET(cpu, &only);
         ASSERT_EQ(::sched_setaffinity(0, sizeof(only), &only), 0);
 
-        runtime.block_on(write_in_a_row(2, file.value()));
+        runtime_.block_on(write_in_a_row(2, file_.value()));
 
         const cpu_set_t followed = cpus_of_the_writer();
         EXPECT_TRUE(CPU_EQUAL(&followed, &only)) << "CPU " << cpu;
