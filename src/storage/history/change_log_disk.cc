@@ -9,8 +9,8 @@
 namespace kvstore::storage {
 namespace {
 
-// Copied out of a tail in one turn. One turn of writes to large collections appends about 2 MiB.
-constexpr std::uint64_t kWriteBytesMax = 4U << 20U;
+// Copied out of a tail in one turn. A larger write delays those of the log.
+constexpr std::uint64_t kWriteBytesMax = 1U << 20U;
 
 // Up to the next sector, or whole sectors, or the rest.
 std::size_t next_write_size(std::uint64_t offset, std::uint64_t end) {
