@@ -308,8 +308,10 @@ async::Task<Status> ProgramQueue::wait_until(const Batch* batch, Callback<bool()
 async::Task<Status> ProgramQueue::drain(const Batch* batch) {
     locks_.hold();
     if (!owner_.has_nothing_under_way()) {
-        co_await async::next_turn(
-            shared_.env.scheduler);  // the log gets what this turn has gathered
+        // The log gets gathered commands at the end of a turn. Those from a hook at the end of this
+        // turn wait for the end of the next.
+        co_await async::next_turn(shared_.env.scheduler);
+        co_await async::next_turn(shared_.env.scheduler);
         Callback<bool()> is_applied = [this, last = last_placed_] {
             return group_.shard().applied_index() >= last && !group_.shard().is_in_command();
         };
