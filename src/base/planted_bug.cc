@@ -150,6 +150,20 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "program-reads-unconfirmed",
     "pages-keep-change-tag",
     "blocked-pop-drops-late-reply",
+    "split-links-without-flush",
+    "split-cursor-ignores-bounds",
+    "split-sums-skip-writes",
+    "split-closes-over-part",
+    "split-parent-serves-reads",
+    "split-drops-requests",
+    "split-lease-has-two-homes",
+    "split-retires-early",
+    "split-ignores-session",
+    "split-reorders-pipeline",
+    "split-watch-skips-parent",
+    "split-watch-ignores-child",
+    "split-restore-ignores-range",
+    "merge-takes-one-revision",
 };
 static_assert(!kNames.back().empty(), "every planted bug has a name");
 

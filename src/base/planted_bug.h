@@ -173,6 +173,21 @@ enum class PlantedBug : std::uint8_t {
     kPagesKeepChangeTag,          // a write to a page leaves the change tag as it is
     kBlockedPopDropsLateReply,    // an element that is popped during the timeout is not sent
 
+    // ---- splits and merges ----
+    kSplitLinksWithoutFlush,    // a child links the files before the last flush
+    kSplitCursorIgnoresBounds,  // a child shows its sibling's rows
+    kSplitSumsSkipWrites,       // the sums of a split miss the writes after its announcement
+    kSplitClosesOverPart,       // a shard closes while a transaction is prepared there
+    kSplitParentServesReads,    // a closed parent answers reads of the present
+    kSplitDropsRequests,        // children begin without request ids
+    kSplitLeaseHasTwoHomes,     // both children are the home of a lease
+    kSplitRetiresEarly,         // a parent is removed before its children are founded
+    kSplitIgnoresSession,       // a node with an old map ignores a session's newer shards
+    kSplitReordersPipeline,     // a connection's write overtakes one that is retried
+    kSplitWatchSkipsParent,     // a watch enters the children before it has read the parent
+    kSplitWatchIgnoresChild,    // a watch sends a transaction without its part in a child
+    kSplitRestoreIgnoresRange,  // a restore gives a child all rows of its parent
+    kMergeTakesOneRevision,     // a merged shard continues the revisions of its first parent
     kCount,
 };
 

@@ -22,6 +22,7 @@
 #include "base/callback.h"
 #include "base/id.h"
 #include "base/status.h"
+#include "storage/row_bounds.h"
 
 namespace kvstore::storage {
 
@@ -160,12 +161,22 @@ struct EngineStatistics {
     std::uint64_t blocking_read_count = 0;  // reads that blocked the core (see find_blocking)
     std::uint64_t compaction_count = 0;
     std::uint64_t compaction_nanoseconds = 0;
+    // Of the sorted files, and of the changes that wait for a cut. Without history.
+    std::uint64_t data_bytes = 0;
+    bool has_foreign_rows = false;  // the files still hold rows outside the RowBounds
 };
 
 // The share, from 0 to 1, that the fullest table uses of the size that the engine can address.
 struct TableFill {
     double records = 0;  // kCurrent, kExpiry
     double history = 0;  // kLog, kIndex
+};
+
+// The first state of an engine that begins with a part of another one's rows.
+struct FirstState {
+    Index applied;
+    RowBounds bounds;
+    std::vector<std::pair<Bytes, Bytes>> meta;  // all rows of kMeta
 };
 
 // Whether a commit only asks to wait, and has lost nothing.
@@ -284,6 +295,15 @@ public:
     // Requires: no batch is open.
     [[nodiscard]] virtual std::unique_ptr<SnapshotSource> snapshot_source() = 0;
 
+    // Fills an empty folder with an engine that has the records and expiry rows of the last
+    // persist() within the bounds, and no history. It shares the files instead of copying rows.
+    // Errors: kUnimplemented: this engine has no sorted files. kDiskFull, kIoError, kCorruption,
+    //         kUnavailable. The folder is then incomplete.
+    virtual async::Task<Status> link_into(std::string /*directory*/,
+                                          ShardId /*shard*/,
+                                          const FirstState* /*state*/) {
+        co_return Status(Code::kUnimplemented, "the engine has no sorted files");
+    }
     // Reads everything stored and checks it. Errors: kCorruption with the place.
     virtual async::Task<Status> verify() = 0;
     // Gives back space that deleted data holds.

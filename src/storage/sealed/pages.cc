@@ -88,11 +88,12 @@ Result<crypto::SecretKey> open_sealed_front(const Keyring& keyring,
         return Status(Code::kCorruption, "the file was encrypted by a newer kvstore")
             .with_reason(Reason::kNewerFormat);
     }
-    if (!front.starts_with(sealed_label(name))) {
-        const ByteView written = front.substr(kSealedNameAt, kKeyLabelSize - kSealedNameAt);
-        return Status(
-            Code::kCorruption,
-            "the file was written as " + std::string(written.substr(0, written.find('\0'))));
+    ByteView written = front.substr(kSealedNameAt, kKeyLabelSize - kSealedNameAt);
+    written = written.substr(0, written.find('\0'));
+    // A split links tables into other shards. The manifest names each table by its unique id.
+    const bool is_table = name.ends_with(kSealedTableName) && written.ends_with(kSealedTableName);
+    if (!is_table && !front.starts_with(sealed_label(name))) {
+        return Status(Code::kCorruption, "the file was written as " + std::string(written));
     }
     return key;
 }

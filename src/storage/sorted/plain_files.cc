@@ -157,8 +157,38 @@ public:
         co_return values;
     }
 
-    [[nodiscard]] std::unique_ptr<View> view(Use /*use*/) override {
+    [[nodiscard]] std::unique_ptr<View> whole_view(Use /*use*/) override {
         return std::make_unique<PlainView>(image_);
+    }
+
+    Status load_bounds() {
+        if (ByteView stored; find_in(*image_, Table::kMeta, kBoundsKey, &stored)) {
+            KVSTORE_TRY(auto decoded, decode_bounds(stored));
+            set_bounds(std::move(decoded));
+        }
+        return {};
+    }
+
+    async::Task<Status> link_into(std::string directory, ShardId shard) override {
+        // Index 0 is below that of the first cut, which therefore replaces this file.
+        ViewSource rows(whole_view(Use::kOnce), Index(), /*pool=*/nullptr);
+        EndingSource source(rows, is_closing_);
+        const auto written = co_await write_snapshot(&env_, directory, shard, &source, 0);
+        co_return written.ok() ? Status() : env::device_failure(written.status());
+    }
+
+    async::Task<Status> trim() override {
+        if (is_adding_) {
+            co_return Status(Code::kUnavailable, "a flush is under way");
+        }
+        auto image = std::make_shared<Image>(*image_);
+        std::erase_if((*image)[static_cast<std::size_t>(Table::kCurrent)],
+                      [this](const auto& row) { return !bounds()->has_record(row->key); });
+        std::erase_if((*image)[static_cast<std::size_t>(Table::kExpiry)],
+                      [this](const auto& row) { return !bounds()->has_expiry(row->key); });
+        image_ = std::move(image);
+        set_bounds(/*bounds=*/nullptr);
+        co_return Status();
     }
 
     async::Task<Status> add(Cut cut) override {
@@ -168,7 +198,9 @@ public:
         }
         ViewSource rows(std::make_unique<PlainView>(image), cut.applied, /*pool=*/nullptr);
         EndingSource source(rows, is_closing_);
+        is_adding_ = true;
         auto written = co_await write_snapshot(&env_, directory_, newest_.shard, &source, 0);
+        is_adding_ = false;
         if (!written.ok()) {
             co_return env::device_failure(written.status());
         }
@@ -197,6 +229,7 @@ private:
     SnapshotInfo newest_;
     std::shared_ptr<const Image> image_;
     bool is_closing_ = false;
+    bool is_adding_ = false;
 };
 
 }  // namespace
@@ -208,8 +241,10 @@ async::Task<Result<std::unique_ptr<SortedFiles>>> open_plain_files(env::Env* env
     ImageLoader loader;
     KVSTORE_CO_TRY(SnapshotInfo newest,
                    co_await load_newest_snapshot(env, directory, shard, must_exist, &loader));
-    co_return std::unique_ptr<SortedFiles>(std::make_unique<PlainFiles>(
-        *env, std::move(directory), std::move(newest), std::move(loader.image)));
+    auto files = std::make_unique<PlainFiles>(
+        *env, std::move(directory), std::move(newest), std::move(loader.image));
+    KVSTORE_CO_TRY_OK(files->load_bounds());
+    co_return std::unique_ptr<SortedFiles>(std::move(files));
 }
 
 }  // namespace kvstore::storage::sorted

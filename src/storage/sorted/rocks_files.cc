@@ -11,6 +11,7 @@
 #include "storage/sealed/sealed_env.h"
 #include "storage/sorted/empty_view.h"
 #include "storage/sorted/internal/database.h"
+#include "storage/sorted/internal/database_link.h"
 #include "storage/sorted/internal/manual_compaction.h"
 #include "storage/sorted/internal/rocks_status.h"
 #include "storage/sorted/internal/rocks_view.h"
@@ -90,20 +91,32 @@ private:
     bool is_in_table_ = false;
 };
 
+// The rows that a purge erases.
+struct Purged {
+    std::uint8_t prefix = 0;
+    RowBounds::Interval keys{};
+    const RowBounds* kept_expiries = nullptr;  // null: no row is kept
+};
+
 // Erases some rows from `*next` on. That becomes nullopt when none is left. Adds their size to `*bytes`.
 Status purge_some(Database& database,
                   RunWriter& writer,
-                  std::uint8_t prefix,
+                  const Purged& purged,
                   std::optional<Bytes>* next,
                   std::uint64_t* bytes) {
-    RocksCursor rows(database, /*snapshot=*/nullptr, prefix, Use::kOnce);
+    RocksCursor rows(database, /*snapshot=*/nullptr, purged.prefix, Use::kOnce);
+    const auto has_row = [&rows, &to = purged.keys.to] {
+        return rows.valid() && (to.empty() || rows.key() < to);
+    };
     rows.seek(next->value_or(Bytes()));
-    for (std::size_t count = 0; rows.valid() && count < kPurgedKeysMax; rows.next(), ++count) {
-        KVSTORE_TRY_OK(writer.erase(prefix, rows.key()));
-        *bytes += rows.key().size() + rows.value().size();
+    for (std::size_t count = 0; has_row() && count < kPurgedKeysMax; rows.next(), ++count) {
+        if (purged.kept_expiries == nullptr || !purged.kept_expiries->has_expiry(rows.key())) {
+            KVSTORE_TRY_OK(writer.erase(purged.prefix, rows.key()));
+            *bytes += rows.key().size() + rows.value().size();
+        }
     }
     KVSTORE_TRY_OK(rows.status());
-    *next = rows.valid() ? std::optional<Bytes>(rows.key()) : std::nullopt;
+    *next = has_row() ? std::optional<Bytes>(rows.key()) : std::nullopt;
     return writer.ingest();
 }
 
@@ -121,7 +134,8 @@ public:
     Lookup find_cached(ByteView key, ByteView* value) override;
     async::Task<Result<std::vector<std::optional<Bytes>>>> load(const std::vector<Bytes>* keys,
                                                                 std::size_t bytes_max) override;
-    [[nodiscard]] std::unique_ptr<View> view(Use use) override;
+    async::Task<Status> link_into(std::string directory, ShardId shard) override;
+    async::Task<Status> trim() override;
     async::Task<Status> add(Cut cut) override;
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
@@ -151,6 +165,7 @@ private:
         Prefixes prefixes;
     };
 
+    [[nodiscard]] std::unique_ptr<View> whole_view(Use use) override;
     async::Task<Status> write(const Cut* cut, const StoredState* state);
     async::Task<void> wait_for_merges();
     void merge_if_due(std::uint64_t tends);
@@ -162,7 +177,8 @@ private:
     [[nodiscard]] std::optional<std::uint8_t> find_purgeable();
     void start_purging();
     async::Task<void> purge_all();
-    async::Task<Status> purge(std::uint8_t prefix);
+    async::Task<Status> purge(Purged purged);
+    async::Task<Status> merge_all_levels();
     // Suspends: until `is_over`, which runs on the pool.
     async::Task<Status> wait_for_readers(Callback<bool()> is_over);
     [[nodiscard]] std::string next_name() { return std::to_string(++run_count_); }
@@ -202,6 +218,7 @@ async::Task<Status> RocksFiles::open_database() {
     compaction_.emplace(env_, *database_);
     state_ = database_->opened_state();
     prefixes_ = std::make_shared<const Prefixes>(state_.prefixes);
+    set_bounds(database_->opened_bounds());
     co_return Status();
 }
 
@@ -234,7 +251,7 @@ async::Task<Result<std::vector<std::optional<Bytes>>>> RocksFiles::load(
     co_return values;
 }
 
-std::unique_ptr<View> RocksFiles::view(Use use) {
+std::unique_ptr<View> RocksFiles::whole_view(Use use) {
     if (database_ == nullptr) {
         KVSTORE_ASSERT(!gate_.is_closing());
         return std::make_unique<EmptyView>();
@@ -434,7 +451,8 @@ void RocksFiles::start_purging() {
 // A purge that fails or is cut short begins again later, also after a start.
 async::Task<void> RocksFiles::purge_all() {
     for (auto prefix = find_purgeable(); prefix; prefix = find_purgeable()) {
-        const Status purged = co_await purge(*prefix);
+        const Purged dead{.prefix = *prefix};
+        const Status purged = co_await purge(dead);
         if (!purged.ok()) {
             break;
         }
@@ -443,28 +461,86 @@ async::Task<void> RocksFiles::purge_all() {
     is_purging_ = false;
 }
 
-async::Task<Status> RocksFiles::purge(std::uint8_t prefix) {
-    Callback<Status()> drop = [this, prefix] {
-        return database_->drop_files(prefix);
-    };
-    KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(drop)));
+async::Task<Status> RocksFiles::purge(Purged purged) {
+    if (purged.kept_expiries == nullptr) {
+        Callback<Status()> drop = [this, &purged] {
+            return database_->drop_files(purged.prefix, purged.keys);
+        };
+        KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(drop)));
+    }
     std::uint64_t bytes = 0;
-    for (std::optional<Bytes> next = Bytes(); next.has_value();) {
+    for (std::optional<Bytes> next = purged.keys.from; next.has_value();) {
         co_await wait_for_merges();
         if (is_closing_) {
             co_return engine_closing_status();
         }
-        Callback<Status()> step = [this, prefix, &next, &bytes, name = next_name()] {
+        Callback<Status()> step = [this, &purged, &next, &bytes, name = next_name()] {
             RunWriter writer(*database_, name, options_.file_bytes);
-            Status purged = purge_some(*database_, writer, prefix, &next, &bytes);
-            if (!purged.ok()) {
+            Status done = purge_some(*database_, writer, purged, &next, &bytes);
+            if (!done.ok()) {
                 writer.discard();
             } else if (!next && bytes > kMergedBytesMin) {
-                purged = database_->merge_soon(prefix);
+                done = database_->merge_soon(purged.prefix);
             }
-            return purged;
+            return done;
         };
         KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(step)));
+    }
+    co_return Status();
+}
+
+// ---- files that two shards share ----
+
+async::Task<Status> RocksFiles::link_into(std::string directory, ShardId /*shard*/) {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside() || database_ == nullptr) {
+        co_return engine_closing_status();
+    }
+    RocksOptions options = options_;
+    options.directory = directory;
+    Callback<Status()> work = [this, &options, path = env_.disk.native_path(directory)] {
+        return link_database(*database_, path, options);
+    };
+    co_return co_await run_off_core(&env_.disk, std::move(work));
+}
+
+// No cut writes a key outside the bounds, so cuts go on meanwhile.
+async::Task<Status> RocksFiles::trim() {
+    const async::GateGuard inside(gate_);
+    if (!inside.is_inside()) {
+        co_return engine_closing_status();
+    }
+    // Keeps the prefix of a table that is cleared meanwhile from being used again.
+    const std::shared_ptr<const Prefixes> in_use = prefixes_;
+    std::vector<Purged> foreign;
+    for (RowBounds::Interval& gap : bounds()->gaps()) {
+        foreign.push_back({.prefix = state_.prefix(Table::kCurrent), .keys = std::move(gap)});
+    }
+    foreign.push_back({.prefix = state_.prefix(Table::kExpiry), .kept_expiries = bounds().get()});
+    for (Purged& rows : foreign) {
+        KVSTORE_CO_TRY_OK(co_await purge(std::move(rows)));
+    }
+    KVSTORE_CO_TRY_OK(co_await merge_all_levels());
+    set_bounds(/*bounds=*/nullptr);
+    co_return Status();
+}
+
+// Takes the deletes down to the rows that they erase, so that the files have their real size.
+async::Task<Status> RocksFiles::merge_all_levels() {
+    std::uint64_t rounds = 0;
+    for (bool has_ended = false; !has_ended;) {
+        Callback<Status()> step = [this, &rounds, &has_ended] {
+            if (database_->is_merging()) {
+                return database_->check();
+            }
+            has_ended = rounds++ >= database_->depth();
+            return has_ended ? Status() : database_->merge_soon();
+        };
+        KVSTORE_CO_TRY_OK(co_await run_off_core(&env_.disk, std::move(step)));
+        co_await env_.clock.sleep(kPause);
+        if (is_closing_) {
+            co_return engine_closing_status();
+        }
     }
     co_return Status();
 }

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "async/task.h"
@@ -13,6 +14,7 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "storage/engine.h"
+#include "storage/sorted/bounded_view.h"
 
 namespace kvstore::storage::sorted {
 
@@ -58,13 +60,25 @@ public:
         const std::vector<Bytes>* keys, std::size_t bytes_max) = 0;
     // For any thread; it may block. While add() runs, each table is as before or as after it, and
     // one that the cut clears may be anything.
-    [[nodiscard]] virtual std::unique_ptr<View> view(Use use) = 0;
+    [[nodiscard]] std::unique_ptr<View> view(Use use) {
+        return bounded_view(whole_view(use), bounds_);
+    }
 
     // Makes the cut durable as a whole. After a crash or a failure, all of it is there or nothing.
     // Requires: no other is under way.
     // Errors:   kDiskFull, kIoError, kCorruption; kUnavailable: they are closing. The same cut may
     //           be added again.
     virtual async::Task<Status> add(Cut cut) = 0;
+
+    // Gives an empty folder the same files, for the engine of `shard`.
+    // Errors: kDiskFull, kIoError, kCorruption; kUnavailable: they are closing.
+    virtual async::Task<Status> link_into(std::string directory, ShardId shard) = 0;
+    // Whether they were opened with a row kBoundsKey, and trim() has not succeeded since.
+    [[nodiscard]] bool has_foreign_rows() const { return bounds_ != nullptr; }
+    // Removes those rows. That is durable with the next cut at the latest.
+    // Requires: has_foreign_rows(), and no other trim() is under way.
+    // Errors:   as add(). It may be called again.
+    virtual async::Task<Status> trim() = 0;
 
     // As those of Engine.
     virtual async::Task<Status> verify() = 0;
@@ -78,6 +92,14 @@ public:
     virtual void begin_closing() {}
     // Suspends: until every view has ended.
     virtual async::Task<Status> close() = 0;
+
+protected:
+    [[nodiscard]] virtual std::unique_ptr<View> whole_view(Use use) = 0;
+    [[nodiscard]] const std::shared_ptr<const RowBounds>& bounds() const { return bounds_; }
+    void set_bounds(std::shared_ptr<const RowBounds> bounds) { bounds_ = std::move(bounds); }
+
+private:
+    std::shared_ptr<const RowBounds> bounds_;
 };
 
 }  // namespace kvstore::storage::sorted

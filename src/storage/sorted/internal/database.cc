@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/reason.h"
+#include "storage/sorted/bounded_view.h"
 #include "storage/sorted/internal/database_options.h"
 #include "storage/sorted/internal/manifest.h"
 #include "storage/sorted/internal/rocks_status.h"
@@ -26,11 +27,12 @@ rocksdb::Slice state_key() {
     return {&kStateKeyByte, 1};
 }
 
-// The keys of a prefix, as RocksDB takes a range.
+// Keys of a prefix, as RocksDB takes a range.
 class PrefixBounds {
 public:
-    explicit PrefixBounds(std::uint8_t prefix)
-        : from_(1, static_cast<char>(prefix)), to_(prefix_end(from_)) {}
+    explicit PrefixBounds(std::uint8_t prefix, const RowBounds::Interval& keys = {})
+        : from_(static_cast<char>(prefix) + keys.from),
+          to_(keys.to.empty() ? prefix_end(from_.substr(0, 1)) : from_.front() + keys.to) {}
     PrefixBounds(const PrefixBounds&) = delete;
     PrefixBounds& operator=(const PrefixBounds&) = delete;
 
@@ -59,6 +61,10 @@ bool FirstFailure::set(Status status) {
 
 // ---- DatabaseEvents ----
 
+DatabaseEvents::~DatabaseEvents() {
+    cache_->resident_bytes -= reader_bytes;
+}
+
 void DatabaseEvents::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) {
     if (is_shortage(job.status)) {
         brake->note_shortage(job.stats.total_input_bytes);
@@ -75,7 +81,8 @@ void DatabaseEvents::note_sizes(rocksdb::DB& db) {
     };
     key_count = property("rocksdb.estimate-num-keys");
     file_bytes = property("rocksdb.live-sst-files-size");
-    reader_bytes = property("rocksdb.estimate-table-readers-mem");
+    const std::uint64_t resident = property("rocksdb.estimate-table-readers-mem");
+    cache_->resident_bytes += resident - reader_bytes.exchange(resident);
     std::string count;
     if (db.GetProperty("rocksdb.num-files-at-level0", &count)) {
         unmerged_count = parse_uint64(count).value_or(0);
@@ -123,7 +130,7 @@ void DatabaseEvents::report(const Status& status) {
 
 Result<std::unique_ptr<Database>> Database::open(const std::string& path,
                                                  const RocksOptions& options) {
-    auto events = std::make_shared<DatabaseEvents>(path);
+    auto events = std::make_shared<DatabaseEvents>(path, options.cache);
     auto database = std::make_unique<Database>(path, events);
     database->env_ = options.keyring != nullptr
                          ? std::make_unique<RocksEnv>(*options.keyring, options.directory)
@@ -148,6 +155,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path,
     }
     events->note_sizes(*opened);
     KVSTORE_TRY_OK(database->read_state());
+    KVSTORE_TRY_OK(database->read_bounds());
     database->note_manifest();
     return database;
 }
@@ -179,6 +187,17 @@ Status Database::read_state() {
         return Status(Code::kCorruption, path_ + ": the engine's state record is missing");
     }
     return to_status(any->status(), path_);
+}
+
+Status Database::read_bounds() {
+    const Bytes key = static_cast<char>(opened_state_.prefix(Table::kMeta)) + Bytes(kBoundsKey);
+    std::string stored;
+    const rocksdb::Status status = db_->Get(read_options(), key, &stored);
+    if (!status.ok()) {
+        return status.IsNotFound() ? Status() : to_status(status, path_);
+    }
+    KVSTORE_TRY(opened_bounds_, decode_bounds(stored));
+    return {};
 }
 
 Status Database::check() const {
@@ -224,7 +243,8 @@ Status Database::get_all(std::uint8_t prefix,
     std::vector<rocksdb::Status> statuses(keys.size());
     rocksdb::ReadOptions options = read_options();
     options.value_size_soft_limit = bytes_max;
-    options.fill_cache = false;  // the engine keeps the rows themselves
+    // The engine keeps the rows themselves, so only parts of indexes and filters are worth caching.
+    options.fill_cache = events_->cache().may_have_partitions();
     db_->MultiGet(options,
                   db_->DefaultColumnFamily(),
                   keys.size(),
@@ -288,10 +308,10 @@ Status Database::remove_strays() {
     return {};
 }
 
-Status Database::drop_files(std::uint8_t prefix) {
+Status Database::drop_files(std::uint8_t prefix, const RowBounds::Interval& keys) {
     KVSTORE_ASSERT(prefix != kStatePrefix);
     KVSTORE_TRY_OK(check());
-    const PrefixBounds bounds(prefix);
+    const PrefixBounds bounds(prefix, keys);
     KVSTORE_TRY_OK(report(rocksdb::DeleteFilesInRange(db_.get(),
                                                       db_->DefaultColumnFamily(),
                                                       bounds.lower(),

@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "storage/engine.h"
+#include "storage/row_bounds.h"
 #include "storage/sorted/internal/merge_brake.h"
 #include "storage/sorted/internal/rocks_env.h"
 #include "storage/sorted/internal/stored_state.h"
@@ -44,7 +45,12 @@ private:
 // What RocksDB's threads report. Runs on: any thread.
 class DatabaseEvents final : public rocksdb::EventListener {
 public:
-    explicit DatabaseEvents(std::string directory) : directory_(std::move(directory)) {}
+    DatabaseEvents(std::string directory, std::shared_ptr<BlockCache> cache)
+        : directory_(std::move(directory)), cache_(std::move(cache)) {}
+    DatabaseEvents(const DatabaseEvents&) = delete;
+    DatabaseEvents& operator=(const DatabaseEvents&) = delete;
+    ~DatabaseEvents() override;
+    [[nodiscard]] const BlockCache& cache() const { return *cache_; }
 
     void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override;
     void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override;
@@ -72,6 +78,7 @@ public:
 
 private:
     std::string directory_;
+    std::shared_ptr<BlockCache> cache_;  // its sum includes reader_bytes
 };
 
 // Whether a compaction writes the lowest level again where a merge has only just written it.
@@ -98,6 +105,11 @@ public:
     // The state as it stood when the database was opened.
     [[nodiscard]] const StoredState& opened_state() const { return opened_state_; }
 
+    // Of the same moment. Null: all rows are its own.
+    [[nodiscard]] const std::shared_ptr<const RowBounds>& opened_bounds() const {
+        return opened_bounds_;
+    }
+
     // The failure, if there was one.
     [[nodiscard]] Status check() const;
     // RocksDB's error in our words; one that makes the replica unusable is remembered.
@@ -116,8 +128,8 @@ public:
 
     // Takes in all of these files or none, durably. Errors: kCorruption, kIoError, kDiskFull.
     Status ingest(const std::vector<rocksdb::ExternalSstFileInfo>& files);
-    // Removes the files that lie under one prefix as a whole. Older rows of it may show again.
-    Status drop_files(std::uint8_t prefix);
+    // Removes the files that lie within these keys of a prefix. Older rows there may show again.
+    Status drop_files(std::uint8_t prefix, const RowBounds::Interval& keys);
     // Has the files that reach into a prefix merged in the background.
     Status merge_soon(std::uint8_t prefix);
     // The same for all files.
@@ -150,6 +162,7 @@ public:
 
 private:
     Status read_state();
+    Status read_bounds();
     Status remove_strays();
     void note_manifest();
 
@@ -160,6 +173,7 @@ private:
     std::unique_ptr<rocksdb::DB> db_;
     rocksdb::ReadOptions cache_options_;
     StoredState opened_state_;
+    std::shared_ptr<const RowBounds> opened_bounds_;
     std::atomic<bool> has_strays_{false};  // tables of an ingestion that failed
 };
 

@@ -15,12 +15,11 @@
 
 namespace kvstore::storage::sorted {
 
-struct BlockCache {
-    std::shared_ptr<rocksdb::Cache> blocks;
-};
-
 std::shared_ptr<BlockCache> make_block_cache(std::uint64_t bytes) {
-    return std::make_shared<BlockCache>(BlockCache{rocksdb::NewLRUCache(bytes)});
+    auto cache = std::make_shared<BlockCache>();
+    cache->blocks = rocksdb::NewLRUCache(bytes);
+    cache->resident_bytes_max = bytes;
+    return cache;
 }
 
 namespace {
@@ -69,19 +68,60 @@ public:
     }
 };
 
+// Writes each table with or without partitions, as BlockCache says. One reader reads both kinds.
+class TableChooser final : public rocksdb::TableFactory {
+public:
+    TableChooser(rocksdb::BlockBasedTableOptions table, std::shared_ptr<BlockCache> cache)
+        : cache_(std::move(cache)), whole_(rocksdb::NewBlockBasedTableFactory(table)) {
+        table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+        table.partition_filters = true;
+        partitioned_.reset(rocksdb::NewBlockBasedTableFactory(table));
+    }
+
+    [[nodiscard]] const char* Name() const override { return whole_->Name(); }
+    [[nodiscard]] const rocksdb::Customizable* Inner() const override { return whole_.get(); }
+    [[nodiscard]] bool IsDeleteRangeSupported() const override { return true; }
+
+    using TableFactory::NewTableReader;
+    rocksdb::Status NewTableReader(const rocksdb::ReadOptions& read,
+                                   const rocksdb::TableReaderOptions& options,
+                                   std::unique_ptr<rocksdb::RandomAccessFileReader>&& file,
+                                   std::uint64_t size,
+                                   std::unique_ptr<rocksdb::TableReader>* reader,
+                                   bool prefetches) const override {
+        // Reading all partitions of a new table would push those in use out of the cache.
+        return whole_->NewTableReader(read,
+                                      options,
+                                      std::move(file),
+                                      size,
+                                      reader,
+                                      prefetches && !cache_->may_have_partitions());
+    }
+
+    rocksdb::TableBuilder* NewTableBuilder(const rocksdb::TableBuilderOptions& options,
+                                           rocksdb::WritableFileWriter* file) const override {
+        return (cache_->needs_partitions() ? partitioned_ : whole_)->NewTableBuilder(options, file);
+    }
+
+private:
+    std::shared_ptr<BlockCache> cache_;
+    std::unique_ptr<rocksdb::TableFactory> whole_;
+    std::unique_ptr<rocksdb::TableFactory> partitioned_;
+};
+
 void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     rocksdb::BlockBasedTableOptions table;
     table.block_cache = options.cache->blocks;
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
     table.whole_key_filtering = true;
-    // Index and filter stay with the open file: a read on the core then never misses them. They
-    // are counted in EngineStatistics::memory_bytes.
+    // An index or filter without partitions stays with the open file, so a read on the core never
+    // misses it. It counts in EngineStatistics::memory_bytes.
     table.cache_index_and_filter_blocks = false;
     table.format_version = 5;
     table.flush_block_policy_factory = std::make_shared<LargeValuePolicyFactory>();
     // A third of the memory, and so fewer cache misses for a cold key.
     table.index_block_restart_interval = 8;
-    to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    to.table_factory = std::make_shared<TableChooser>(table, options.cache);
     // Every file stays open, so that the cache tier always knows its files (see Database::find_cached()).
     to.max_open_files = -1;
     to.compression = to_compression(options.compression);

@@ -1,15 +1,34 @@
 // How RocksDB is set up, with the reason for each setting that is not its default.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
 
+#include <rocksdb/cache.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 
 #include "storage/sorted/rocks_files.h"
 
 namespace kvstore::storage::sorted {
+
+// What the databases of a node share. Runs on: any thread.
+//
+// The index and the filter of a table stay in memory while all of them together are smaller than
+// the cache. Beyond that, new tables get them in partitions, which are read through the cache.
+struct BlockCache {
+    [[nodiscard]] bool needs_partitions() const { return resident_bytes >= resident_bytes_max; }
+    // Merges lower the sum for a moment, while most tables may have partitions.
+    [[nodiscard]] bool may_have_partitions() const {
+        return resident_bytes >= resident_bytes_max / 2;
+    }
+
+    std::shared_ptr<rocksdb::Cache> blocks;
+    std::uint64_t resident_bytes_max = 0;
+    std::atomic<std::uint64_t> resident_bytes = 0;
+};
 
 // Requires: options.cache.
 [[nodiscard]] rocksdb::Options make_database_options(

@@ -193,6 +193,7 @@ void TieredEngine::tend() {
         cut_to_leave();
         cutter_->tend();
         files_->tend();
+        tend_trim();
     }
 }
 
@@ -245,6 +246,7 @@ async::Task<Status> TieredEngine::scrub() {
     constexpr Duration kBatchLook = std::chrono::milliseconds(5);
     const async::GateGuard inside(gate_);
     is_compaction_cancelled_ = false;
+    KVSTORE_CO_TRY_OK(co_await wait_for_trim());
     while (!gate_.is_closing() && !is_compaction_cancelled_ && tables_.batch_is_open()) {
         co_await env_.clock.sleep(kBatchLook);
     }
@@ -282,6 +284,9 @@ EngineStatistics TieredEngine::statistics() const {
     if (cutter_ != nullptr && cutter_->is_failing()) {
         statistics.memory_bytes += changes_.open_sizes().own;  // nothing else may bound them
     }
+    statistics.data_bytes =
+        statistics.disk_bytes + changes_.open_sizes().changed + changes_.frozen_sizes().changed;
+    statistics.has_foreign_rows = files_ != nullptr && files_->has_foreign_rows();
     statistics.history_bytes = history_.size_bytes();
     statistics.disk_bytes += statistics.history_bytes;
     statistics.load_count = load_count_;

@@ -75,6 +75,9 @@ public:
     async::Task<Status> persist() override;
     void tend() override;
     [[nodiscard]] std::unique_ptr<SnapshotSource> snapshot_source() override;
+    async::Task<Status> link_into(std::string directory,
+                                  ShardId shard,
+                                  const FirstState* state) override;
     async::Task<Status> verify() override;
     async::Task<Status> compact() override;
     async::Task<Status> scrub() override;
@@ -85,12 +88,19 @@ public:
 
 private:
     // ---- tiered_engine_open.cc ----
-    async::Task<Status> open_files();
+    async::Task<Result<std::unique_ptr<sorted::SortedFiles>>> open_files(std::string directory,
+                                                                         ShardId shard,
+                                                                         bool must_hold_data);
     async::Task<Result<Index>> newest_snapshot();
     async::Task<Status> open_snapshots();
     async::Task<Status> convert();
     async::Task<void> remove_snapshots();
     void begin_cutting(bool is_loaded);
+
+    // ---- tiered_engine_link.cc ----
+    void tend_trim();
+    async::Task<void> trim();
+    async::Task<Status> wait_for_trim();
 
     // ---- tiered_engine_read.cc ----
     Lookup search(Table table, ByteView key, ByteView* value);
@@ -132,6 +142,9 @@ private:
     ChangeLog history_;
     Status failure_;  // of a read that a write needed
     bool is_compaction_cancelled_ = false;
+    bool is_trimming_ = false;
+    bool has_stale_bounds_ = false;  // the row kBoundsKey, after the trim
+    Status trim_failure_;            // of the last attempt
     Bytes found_;
     std::uint64_t load_count_ = 0;
     std::uint64_t passing_load_count_ = 0;
