@@ -7,6 +7,7 @@
 #include "base/planted_bug.h"
 #include "kv/programs/past_collection.h"
 #include "kv/shard/inquiry.h"
+#include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::access {
@@ -82,7 +83,7 @@ public:
           kv_(kv),
           context_(context),
           keyspace_(std::move(keyspace)),
-          shards_(keyspace_->shards()),
+          shards_(keyspace_->all_shards()),
           cursor_(cursor) {}
 
     async::Task<Result<UndoStep>> run(UndoOrder order) {
@@ -130,6 +131,15 @@ private:
     [[nodiscard]] Result<const kv::Position::Place*> place_in(const kv::Moment& moment,
                                                               ShardId shard) {
         return moment.position.place_of(*keyspace_, shard, kv_.options());
+    }
+
+    // The shard that held a key at a moment, and its revision then.
+    [[nodiscard]] Result<kv::Position::Place> place_of_key(const kv::Moment& moment,
+                                                           const Bytes& key) {
+        KVSTORE_TRY_OK(keyspace_->check_not_dropped());
+        KVSTORE_TRY(const auto shards,
+                    kv::shards_at(*keyspace_, moment.position, key, key + '\0', kv_.options()));
+        return shards.at(0).place;
     }
 
     // Also of the shards that are done, for another run.
@@ -201,14 +211,22 @@ private:
         return true;
     }
 
-    [[nodiscard]] kv::Inquiry inquiry_of_absent(const kv::KeyspaceShard& shard) const {
+    // Requires: there is a moment `until`.
+    Result<kv::Inquiry> inquiry_of_absent(const kv::KeyspaceShard& shard) {
         kv::Inquiry inquiry{.kind = kv::Inquiry::Kind::kCameAndWent};
         for (const auto& [key, states] : keys_) {
             if (states.now || !shard.contains(key)) {
                 continue;
             }
+            KVSTORE_TRY(const kv::Position::Place then, place_of_key(*cursor_.until, key));
+            if (shard.id() < then.shard) {
+                continue;  // it was closed before
+            }
+            // All of a later shard's history is after the mistake.
+            const bool is_later = shard.id() != then.shard;
+            inquiry.revision = is_later ? shard.resharding().first_revision() : then.revision;
             inquiry.keys.push_back(key);
-            if (states.wrong && !planted_bug(PlantedBug::kKvUndoInfersExpiry)) {
+            if (is_later || (states.wrong && !planted_bug(PlantedBug::kKvUndoInfersExpiry))) {
                 inquiry.ending.push_back(key);
             }
         }
@@ -217,13 +235,13 @@ private:
 
     // Leaves the absent keys that a client has written or deleted after the mistake.
     async::Task<Status> leave_deleted_again() {
-        for (const kv::ShardHandle& shard : shards_) {
-            kv::Inquiry inquiry = inquiry_of_absent(*shard);
-            if (!cursor_.until || inquiry.keys.empty()) {
+        // Not shards_: the present may have been read from newer ones.
+        for (const kv::ShardHandle& shard :
+             cursor_.until ? keyspace_->all_shards() : std::vector<kv::ShardHandle>()) {
+            KVSTORE_CO_TRY(const kv::Inquiry inquiry, inquiry_of_absent(*shard));
+            if (inquiry.keys.empty()) {
                 continue;
             }
-            KVSTORE_CO_TRY(const auto* const place, place_in(*cursor_.until, shard->id()));
-            inquiry.revision = place->revision;
             KVSTORE_CO_TRY(kv::Finding found,
                            co_await kv_.shard_reader().inquire(shard, inquiry, context_.deadline));
             if (!found.holds) {  // an older node cannot tell an expiry from a delete
@@ -306,14 +324,13 @@ private:
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         KVSTORE_CO_TRY_OK(access_.authorizer().authorize(
             context_, *keyspace_, Verb::kWrite, std::span(&wanted.key, 1)));
-        KVSTORE_CO_TRY(const auto* const place,
-                       place_in(cursor_.moment, keyspace_->shard_of(wanted.key)->id()));
+        KVSTORE_CO_TRY(const kv::Position::Place place, place_of_key(cursor_.moment, wanted.key));
         kv::PastCollection copy(kv_.shard_reader(),
                                 kv_.writes(),
                                 context_,
                                 {.keyspace = keyspace_,
                                  .past = &wanted,
-                                 .as_of = place->revision,
+                                 .as_of = place.revision,
                                  .replaced = revision_of(states->now)});
         KVSTORE_CO_TRY_OK(co_await copy.resume(cursor_.next));
         Progress progress = Progress::kUnderWay;

@@ -31,6 +31,9 @@ constexpr std::array<std::string_view, kLandmarks> kLandmarkNames = {
     "transaction-recovered",
     "shard-held",
     "part-sent-early",
+    "shard-split",
+    "shards-merged",
+    "parent-removed",
 };
 static_assert(!kLandmarkNames.back().empty(), "every landmark has a name");
 

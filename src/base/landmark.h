@@ -35,6 +35,9 @@ enum class Landmark : std::uint8_t {
     kTransactionRecovered,  // a leader ends a part whose coordinator is silent
     kShardHeld,             // a reader keeps writers away for a moment
     kPartSentEarly,         // a watch sends a part before its place in its shard
+    kShardSplit,            // the children of a split are published
+    kShardsMerged,          // the child of a merge is published
+    kParentRemoved,         // a closed shard has outlived its history
     kCount,
 };
 inline constexpr std::size_t kLandmarks = static_cast<std::size_t>(Landmark::kCount);

@@ -28,6 +28,7 @@ std::string_view code_name(Code code) noexcept {
         case Code::kInternal: return "internal";
         case Code::kLocked: return "locked";
         case Code::kNoLease: return "no lease";
+        case Code::kMoved: return "unavailable";  // as clients know it
     }
     return "internal";
 }

@@ -39,6 +39,7 @@ enum class Code : std::uint8_t {
     kInternal,
     kLocked,   // a transaction is in the way; try again
     kNoLease,  // the lease has ended, or never was
+    kMoved,    // the shard was split or merged; route the request again
 };
 
 [[nodiscard]] std::string_view code_name(Code code) noexcept;

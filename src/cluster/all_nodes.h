@@ -33,6 +33,7 @@ enum class Subject : std::uint8_t {
     kRedisSubscriptions = 2,
     kRedisScripts = 3,
     kRedisKeyspaceEvents = 4,
+    kResharding = 5,
 };
 
 // Below this cluster version no other node is called.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -36,6 +37,19 @@ std::string_view name_of(ActionKind kind) {
 // For people.
 std::string_view name_of(const ShardStep& step) {
     return step.acts.empty() ? "write record" : name_of(step.acts.front().kind);
+}
+
+// A founder makes a child out of its own replicas of the parents, so those must stay where they are.
+std::set<ShardId> parents_in_use(const ClusterView& view) {
+    std::set<ShardId> parents;
+    for (const ShardRecord& record : view.metadata.shards) {
+        for (const ShardParent& parent : record.resharding.parents) {
+            if (record.epoch == kFounding) {
+                parents.insert(parent.id);
+            }
+        }
+    }
+    return parents;
 }
 
 }  // namespace
@@ -85,9 +99,12 @@ private:
             return node != input_.nodes.end() && node->state == NodeState::kActive &&
                    node->liveness != Liveness::kDead && !node->is_learner;
         };
+        const std::set<ShardId> needed = parents_in_use(*view_);
         for (const ShardRecord& record : view_->metadata.shards) {
             PlacementShard shard = survey_.shard_of(record);
             shard.is_changing = shard.is_changing || is_being_founded(shard);
+            shard.is_changing =
+                shard.is_changing || record.resharding.is_closing() || needed.contains(record.id);
             shard.heirs_in_vain = owner_.transfers_.waiting(record.id, input_.now);
             const LedShard* const group = survey_.find_group(record.id);
             if (group != nullptr && !group->is_changing) {

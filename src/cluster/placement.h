@@ -34,11 +34,15 @@
 // take data with it. Leaders are balanced along paths of transfers: A may give one to B, which
 // gives one of its own to C.
 //
+// The shards of keyspaces that split are balanced apart from the others, by their bytes. One moves
+// when a node is a tenth away from the mean, and the move brings both nodes clearly closer together.
+//
 // Every choice is made by rules with the id as the last; the same input gives the same plan.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -100,6 +104,8 @@ struct PlacementShard {
     NodeId leader;                      // 0: none is known
     NodeId preferred_leader;            // 0: whoever balances best
     std::vector<NodeId> wanted;         // as ShardRecord
+    // Of one replica. With a value, the shard is balanced by bytes instead of by count.
+    std::optional<std::uint64_t> bytes{};
     // A change of its members, or a transfer, is under way.
     bool is_changing = false;
 };

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "base/coding.h"
+#include "base/fields.h"
 
 namespace kvstore::cluster {
 namespace {
@@ -12,6 +13,7 @@ namespace {
 constexpr std::uint64_t kLayoutFirst = 1;
 constexpr std::uint64_t kLayoutWithMore = 2;
 constexpr std::size_t kIdDigits = 20;
+constexpr std::string_view kReshardingSign = "sp";
 
 Bytes numbered_key(std::string_view prefix, std::uint64_t id) {
     const std::string digits = std::to_string(id);
@@ -62,8 +64,17 @@ std::uint32_t read_uint32(Decoder& decoder) {
 }
 
 template <typename Record>
+bool has_more_fields(const Record& record) {
+    if constexpr (std::is_same_v<Record, ShardRecord>) {
+        return !record.later_fields.empty() || record.resharding != Resharding();
+    } else {
+        return !record.later_fields.empty();
+    }
+}
+
+template <typename Record>
 void put_layout(Bytes& to, const Record& record) {
-    put_varint(to, record.later_fields.empty() ? kLayoutFirst : kLayoutWithMore);
+    put_varint(to, has_more_fields(record) ? kLayoutWithMore : kLayoutFirst);
 }
 
 // What a decoder does after its last field.
@@ -76,7 +87,7 @@ Result<Record> finish(std::string_view name,
         return corrupt(name, "truncated");
     }
     record.later_fields = decoder.rest();
-    if (record.later_fields.empty() != (layout == kLayoutFirst)) {
+    if (has_more_fields(record) == (layout == kLayoutFirst)) {
         return corrupt(name,
                        layout == kLayoutFirst ? "unexpected trailing bytes"
                                               : "its additional fields are missing");
@@ -228,6 +239,9 @@ Bytes encode_shard(const ShardRecord& shard) {
     put_varint(to, shard.history_ms);
     put_varint(to, shard.preferred_leader.value());
     put_ids(to, shard.wanted);
+    if (shard.resharding != Resharding()) {
+        put_length_prefixed(to.append(kReshardingSign), encode_fields(shard.resharding));
+    }
     to += shard.later_fields;
     return to;
 }
@@ -283,6 +297,15 @@ Result<ShardRecord> decode_shard(ByteView stored) {
     shard.history_ms = decoder.varint();
     shard.preferred_leader = NodeId(decoder.varint());
     shard.wanted = read_ids(decoder);
+    if (decoder.rest().starts_with(kReshardingSign)) {
+        decoder.bytes(kReshardingSign.size());
+        const ByteView fields = decoder.length_prefixed();
+        KVSTORE_TRY(shard.resharding, decode_fields<Resharding>(fields, "a shard record"));
+        // Conditional writes compare bytes, so a record has one form.
+        if (shard.resharding == Resharding() || encode_fields(shard.resharding) != fields) {
+            return corrupt("shard", "its split fields are malformed");
+        }
+    }
     return finish("shard", layout, decoder, std::move(shard));
 }
 

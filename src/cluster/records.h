@@ -19,7 +19,7 @@
 //
 //     node     layout id name store peer http grpc resp zone state protocol learner
 //     shard    layout id epoch keyspace start end voters learners engine history_ms preferred
-//              wanted
+//              wanted; from level 3 on "sp", a length and its Resharding, unless that is empty
 //     cluster  layout cluster_id next_node next_shard replace_after_ms format_version
 //
 // Numbers are varints, but `store` and `cluster_id` (8 bytes, little-endian, being random). Texts
@@ -37,11 +37,12 @@
 #include "base/bytes.h"
 #include "base/id.h"
 #include "base/status.h"
+#include "cluster/resharding.h"
 #include "quorum/ring.h"
 
 namespace kvstore::cluster {
 
-// How often the bounds or the replicas of a shard have changed. The first is 1.
+// How often the replicas of a shard have changed. The first is 1.
 using ShardEpoch = StrongId<struct ShardEpochTag>;
 
 // The shard whose rows these records are.
@@ -99,9 +100,8 @@ struct NodeRecord {
 inline constexpr ShardEpoch kFounding{1};
 inline constexpr ShardEpoch kFounded{2};
 
-// A shard is its id; one state of it is its id and epoch. Its bounds are neither: splitting makes a
-// shard's range shorter and gives the rest to a shard with a new id, merging makes it longer, and
-// each raises the epoch of the one that stays.
+// A shard is its id; one state of it is its id and epoch. Its range never changes: a split or merge
+// closes it, and adds shards with new ids.
 struct ShardRecord {
     ShardId id;
     ShardEpoch epoch;
@@ -115,6 +115,7 @@ struct ShardRecord {
     NodeId preferred_leader;       // 0: whoever it is
     // Where an operator wants the replicas, rising; empty: where placement puts them.
     std::vector<NodeId> wanted;
+    Resharding resharding{};
     Bytes later_fields;
 
     [[nodiscard]] bool contains(ByteView key) const noexcept {

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace kvstore::cluster {
 namespace {
 
@@ -51,6 +53,7 @@ Status check_border(const ShardRecord& before, const ShardRecord& after) {
 }
 
 Status check_cover(std::span<const ShardRecord> shards) {
+    KVSTORE_ASSERT(!shards.empty());
     const ShardRecord& first = shards.front();
     if (!first.range_start.empty()) {
         return corrupt(first.keyspace,
@@ -74,7 +77,10 @@ Status check_cover(std::span<const ShardRecord> shards) {
 Result<std::shared_ptr<const ShardMap>> ShardMap::build(MapVersion version,
                                                         std::vector<ShardRecord> shards) {
     std::ranges::sort(shards, {}, [](const ShardRecord& shard) {
-        return std::tie(shard.keyspace, shard.range_start, shard.id);
+        return std::tuple(std::string_view(shard.keyspace),
+                          shard.resharding.is_closed(),
+                          ByteView(shard.range_start),
+                          shard.id);
     });
     auto map = std::make_shared<ShardMap>();
     map->version_ = version;
@@ -103,22 +109,43 @@ Status ShardMap::index_ids() {
 Status ShardMap::index_keyspaces() {
     for (std::size_t i = 0; i < shards_.size(); ++i) {
         if (keyspaces_.empty() || keyspaces_.back().name != shards_[i].keyspace) {
-            keyspaces_.push_back({.name = shards_[i].keyspace, .first = i, .count = 0});
+            keyspaces_.push_back(
+                {.name = shards_[i].keyspace, .first = i, .count = 0, .open_count = 0});
         }
         ++keyspaces_.back().count;
+        keyspaces_.back().open_count += shards_[i].resharding.is_closed() ? 0U : 1U;
     }
     for (const Keyspace& keyspace : keyspaces_) {
-        KVSTORE_TRY_OK(check_cover(shards().subspan(keyspace.first, keyspace.count)));
+        if (keyspace.open_count == 0) {
+            return corrupt(keyspace.name, "all its shards are closed");
+        }
+        KVSTORE_TRY_OK(check_cover(shards().subspan(keyspace.first, keyspace.open_count)));
     }
     return {};
 }
 
+const ShardMap::Keyspace* ShardMap::find_keyspace(std::string_view name) const noexcept {
+    const auto found = std::ranges::lower_bound(keyspaces_, name, {}, &Keyspace::name);
+    return found != keyspaces_.end() && found->name == name ? &*found : nullptr;
+}
+
 std::span<const ShardRecord> ShardMap::shards(std::string_view keyspace) const noexcept {
-    const auto found = std::ranges::lower_bound(keyspaces_, keyspace, {}, &Keyspace::name);
-    if (found == keyspaces_.end() || found->name != keyspace) {
-        return {};
-    }
-    return shards().subspan(found->first, found->count);
+    const Keyspace* const found = find_keyspace(keyspace);
+    return found != nullptr ? shards().subspan(found->first, found->open_count) : shards().first(0);
+}
+
+std::span<const ShardRecord> ShardMap::all_shards(std::string_view keyspace) const noexcept {
+    const Keyspace* const found = find_keyspace(keyspace);
+    return found != nullptr ? shards().subspan(found->first, found->count) : shards().first(0);
+}
+
+std::span<const ShardRecord> ShardMap::closed_shards(std::string_view keyspace) const noexcept {
+    return all_shards(keyspace).subspan(shards(keyspace).size());
+}
+
+const ShardRecord* ShardMap::left_of(const ShardRecord& shard) const noexcept {
+    const auto before = overlapping(shard.keyspace, {}, shard.range_start);
+    return shard.range_start.empty() || before.empty() ? nullptr : &before.back();
 }
 
 const ShardRecord* ShardMap::find(std::string_view keyspace, ByteView key) const noexcept {

@@ -32,7 +32,7 @@ using MapVersion = StrongId<struct MapVersionTag>;
 // Runs on    Any thread; immutable.
 //
 // Invariants
-//   the shards of each keyspace cover every key once
+//   the open shards of each keyspace cover every key once; lookups by key find only those
 //   no two shards have one id
 class ShardMap {
 public:
@@ -58,9 +58,16 @@ public:
                                                            ByteView start,
                                                            ByteView end) const noexcept;
 
-    // All of one keyspace, in the order of their keys.
+    // The open ones of a keyspace, in the order of their keys.
     [[nodiscard]] std::span<const ShardRecord> shards(std::string_view keyspace) const noexcept;
-    // All, by keyspace and then in the order of their keys.
+    // The closed parents of a keyspace.
+    [[nodiscard]] std::span<const ShardRecord> closed_shards(
+        std::string_view keyspace) const noexcept;
+    // Both: first the open ones, then the closed ones.
+    [[nodiscard]] std::span<const ShardRecord> all_shards(std::string_view keyspace) const noexcept;
+    // The open shard that ends where `shard` begins; null: it is the first.
+    [[nodiscard]] const ShardRecord* left_of(const ShardRecord& shard) const noexcept;
+    // All, by keyspace and then as in all_shards().
     [[nodiscard]] std::span<const ShardRecord> shards() const noexcept { return shards_; }
 
 private:
@@ -68,8 +75,10 @@ private:
         std::string name;
         std::size_t first = 0;  // of shards_
         std::size_t count = 0;
+        std::size_t open_count = 0;
     };
 
+    [[nodiscard]] const Keyspace* find_keyspace(std::string_view name) const noexcept;
     Status index_ids();
     Status index_keyspaces();
 

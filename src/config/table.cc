@@ -251,6 +251,25 @@ Rows keyspace_rows() {
     };
 }
 
+Rows sharding_rows() {
+    return {
+        row("default_split", KVSTORE_FIELD(kv.defaults.splits), choice<bool>({{"off", false}, {"auto", true}}),
+            "Whether the shards of new strong `lsm` keyspaces split and merge automatically. Caches never do."),
+        row("sharding.split_bytes", KVSTORE_FIELD(kv.sizing.split_bytes), or_zero(size(kMiB, kTiB)),
+            "Size above which a shard splits. 0 means 4 to 32 GiB, depending on the size of its keyspace."),
+        row("sharding.split_writes_per_second", KVSTORE_FIELD(kv.sizing.split_writes_per_second), count(1, kTiB),
+            "Write rate above which a shard splits."),
+        row("sharding.split_busy_time", KVSTORE_FIELD(kv.sizing.split_busy_time), duration(1s, 24h),
+            "How long that rate must last. It is also the pause after a split that failed."),
+        row("sharding.merge_bytes", KVSTORE_FIELD(kv.sizing.merge_bytes), size(0, cluster::kMergedBytesMax),
+            "Combined size up to which two idle neighbouring shards merge."),
+        row("sharding.merge_idle_time", KVSTORE_FIELD(kv.sizing.merge_idle_time), duration(1s, 8760h),
+            "How long both shards must have had almost no writes."),
+        row("sharding.parent_lifetime", KVSTORE_FIELD(kv.sizing.parent_lifetime), duration(1s, 24h),
+            "Minimum time for which a shard stays after its split or merge. It also stays as long as its history."),
+    };
+}
+
 Rows storage_rows() {
     using storage::Compression;
     using storage::Durability;
@@ -490,6 +509,7 @@ Rows all_rows() {
     add("Network", network_rows());
     add("Cluster", cluster_rows());
     add("Keyspaces", keyspace_rows());
+    add("Splitting", sharding_rows());
     add("Storage", storage_rows());
     add("Limits", limit_rows());
     add("Authentication", access_rows());

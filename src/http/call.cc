@@ -17,6 +17,7 @@ CallCode call_code_of(const Status& status) {
         case Code::kCompacted:
         case Code::kFutureRevision: return CallCode::kOutOfRange;
         case Code::kNotLeader:
+        case Code::kMoved:
         case Code::kUnavailable:
         case Code::kIoError: return CallCode::kUnavailable;
         case Code::kTooLarge:

@@ -23,6 +23,7 @@ unsigned http_status(Code code) {
         case Code::kCompacted: return 410;
         case Code::kFutureRevision: return 400;
         case Code::kNotLeader:
+        case Code::kMoved:
         case Code::kUnavailable:
         case Code::kLocked:
         case Code::kIoError: return 503;

@@ -1,5 +1,6 @@
 #include "kv/kv.h"
 
+#include "async/all_of.h"
 #include "env/on_core.h"
 #include "kv/shard/read_server.h"
 #include "replication/cores/spread.h"
@@ -24,7 +25,12 @@ async::Task<void> serve(ShardReader* reader,
 Kv::Kv(Key /*key*/, env::Env& env, replication::Host& host, Options options)
     : CoreContext(env, host, std::move(options)),
       home_(*this),
-      catalog_(std::make_unique<Catalog>(reader_, reads_, writes_, [this] { publish(); })),
+      catalog_(std::make_unique<Catalog>(
+          reader_,
+          reads_,
+          writes_,
+          [this] { publish(); },
+          [this](ShardId shard) { return drain(shard); })),
       restores_(std::make_unique<Restores>(*catalog_, reader_)) {
     set_metadata(catalog_->system());
     keyspaces().set_source(catalog_->source());
@@ -76,6 +82,38 @@ void Kv::publish() {
     }
 }
 
+async::Task<Status> Kv::drain(ShardId shard) {
+    const Inside inside = enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    std::vector<async::Task<Status>> cores;
+    cores.push_back(drain_here(shard));
+    for (std::uint32_t number = 1; number <= workers_.size(); ++number) {
+        const env::CoreId core(number);
+        cores.push_back(env::on_core(&env(), core, of(core).drain_here(shard)));
+    }
+    const std::vector<Status> outcomes = co_await async::all_of(&env().scheduler, std::move(cores));
+    for (const Status& drained : outcomes) {
+        KVSTORE_CO_TRY_OK(drained);
+    }
+    co_return Status();
+}
+
+// The commands of a core are applied in their order, so an empty one comes after the earlier ones.
+async::Task<Status> Kv::drain_here(ShardId shard) {
+    constexpr Duration kDrainTimeout = std::chrono::seconds(2);
+    const Inside inside = enter();
+    KVSTORE_CO_TRY_OK(inside.status());
+    const async::Deadline deadline = deadline_after(kDrainTimeout);
+    const Pending pending = proposer_.propose_own(shard, {}, deadline);
+    const Result<CommandOutcome> outcome = co_await pending->done();
+    KVSTORE_CO_TRY_OK(outcome.status());
+    while (programs_.has_unmovable(shard)) {
+        KVSTORE_CO_TRY_OK(check_deadline(deadline));
+        co_await env().clock.sleep(std::chrono::milliseconds(1));
+    }
+    co_return Status();
+}
+
 void Kv::exclude(Status why) {
     set_exclusion(std::move(why));
     host().retire(exclusion());
@@ -94,6 +132,8 @@ async::Task<void> Kv::stop_worker() {
 
 async::Task<void> Kv::stop() {
     admission_.stop();
+    // First, since its work for other nodes runs on the workers too.
+    co_await catalog().resharder().stop();
     if (broadcast_ != nullptr) {
         const auto stop_there = [this](env::Env* there) {
             return of(there->cores.self()).stop_worker();

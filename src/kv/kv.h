@@ -103,6 +103,9 @@ private:
     void start_workers(replication::Spread& spread);
     async::Task<void> stop_worker();
     void publish();
+    // As ReshardNotices::Drain, for all cores and for this one.
+    async::Task<Status> drain(ShardId shard);
+    async::Task<Status> drain_here(ShardId shard);
 
     void on_ask(ShardId shard, rpc::Received request, rpc::Responder responder) override;
     void tend_ledger(ShardId id) override;

@@ -33,7 +33,7 @@ Applier::Applier(storage::Engine& engine, ShardState& state, Ledger& ledger)
       writer_(engine, state, ledger) {}
 
 const Applier::Kind& Applier::kind_of(OperationKind kind) {
-    static constexpr std::array<Kind, 32> kKinds = {{
+    static constexpr std::array<Kind, 34> kKinds = {{
         {},
         {.handler = &Applier::get_and_note_clock, .on_one_key = true},
         {.handler = &Applier::put_if_leased, .on_one_key = true},
@@ -66,6 +66,8 @@ const Applier::Kind& Applier::kind_of(OperationKind kind) {
         {.handler = &Applier::edit, .on_one_key = true},
         {},
         {.handler = &Applier::evict},
+        {.handler = &Applier::announce_split},
+        {.handler = &Applier::close_for_split},
     }};
     static_assert(kKinds.size() == static_cast<std::size_t>(kOperationTraits.back().kind) + 1);
     const auto at = static_cast<std::size_t>(kind);

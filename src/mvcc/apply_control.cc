@@ -86,7 +86,10 @@ Status Applier::apply_controlled(const Control& control, ApplySink* sink) {
         case Step::kRefuse: return refuse_transaction(control, sink);
         case Step::kForget: break;
     }
-    ledger_.requests.forget_some(writer_.now_ms(), kForgottenAtOnce);
+    // A child that is made later must get the same request rows.
+    if (!state_.is_superseded) {
+        ledger_.requests.forget_some(writer_.now_ms(), kForgottenAtOnce);
+    }
     for (const txn::Id floor : ledger_.verdicts.find_old(writer_.now_ms())) {
         ledger_.verdicts.raise_floor(floor);
     }
@@ -124,9 +127,10 @@ Result<bool> Applier::answer_repeat(const Control& control, ApplySink* sink) {
         // The sink may call into the engine.
         const Bytes outcome(found->outcome);
         const Bytes note(found->note);
-        const auto appendix = control.step != Step::kNone || control.is_of_programs
-                                  ? std::optional<ByteView>(note)
-                                  : std::nullopt;
+        const auto appendix =
+            control.step != Step::kNone || control.is_of_programs || control.wants_note
+                ? std::optional<ByteView>(note)
+                : std::nullopt;
         Retelling retelling(*sink, appendix, /*is_repeat=*/true);
         KVSTORE_TRY_OK(replay_outcome(outcome, &retelling));
     }

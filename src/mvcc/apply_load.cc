@@ -17,6 +17,7 @@ Status Applier::begin_load(const Operation& operation) {
             refuse(Code::kConflict);
             return {};
         }
+        writer_.split().set(std::nullopt);
         writer_.keep_history(0);
         writer_.jump_to(revision);
         ledger_.loading_since = writer_.stamp();

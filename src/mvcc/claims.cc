@@ -8,6 +8,10 @@
 namespace kvstore::mvcc {
 
 void add_claims(const Operation& operation, std::vector<txn::Claim>& claims) {
+    if (operation.kind == OperationKind::kClose) {
+        claims.push_back({.is_range = true, .is_write = true});
+        return;
+    }
     // A page changes only together with its header, whose claim covers it.
     if (!is_for_clients(operation) ||
         (operation.kind == OperationKind::kEdit && is_page_key(operation.key))) {

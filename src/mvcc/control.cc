@@ -4,7 +4,8 @@
 //     with a step:     id (16 bytes), seniority, open_from, deciding, patience_ms, mark, settled
 //     request (16 bytes; zero: none)
 //     with a request:  fingerprint (8 bytes), note
-//     from level 3:    flags, left out if zero: bit 0 all or nothing, 1 of programs, 2 numbered
+//     from level 3:    flags, left out if zero: bit 0 all or nothing, 1 of programs, 2 numbered,
+//                      3 wants the note
 #include "mvcc/control.h"
 
 #include "base/coding.h"
@@ -15,8 +16,14 @@ namespace {
 constexpr std::uint64_t kAllOrNothingFlag = 1;
 constexpr std::uint64_t kOfProgramsFlag = 2;
 constexpr std::uint64_t kNumberedFlag = 4;
+constexpr std::uint64_t kWantsNoteFlag = 8;
 
 bool take_flags(std::uint64_t flags, Control& control) {
+    if ((flags & ~kAllOrNothingFlag) == kWantsNoteFlag) {
+        control.wants_note = true;
+        control.is_all_or_nothing = flags != kWantsNoteFlag;
+        return control.step == Step::kNone && control.request.is_set();
+    }
     control.is_all_or_nothing = flags == kAllOrNothingFlag;
     control.is_numbered = flags == (kOfProgramsFlag | kNumberedFlag);
     control.is_of_programs = flags == kOfProgramsFlag || control.is_numbered;
@@ -51,7 +58,8 @@ void encode_control(const Control& control, Bytes& to) {
         put_varint(to,
                    (control.is_all_or_nothing ? kAllOrNothingFlag : 0) |
                        (control.is_of_programs ? kOfProgramsFlag : 0) |
-                       (control.is_numbered ? kNumberedFlag : 0));
+                       (control.is_numbered ? kNumberedFlag : 0) |
+                       (control.wants_note ? kWantsNoteFlag : 0));
     }
 }
 

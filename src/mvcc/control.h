@@ -66,8 +66,12 @@ struct Control {
     // and only the last is remembered.
     bool is_numbered = false;
 
+    // For kNone with a request id: a repeat is told the note too, as for kCommit. The first attempt
+    // may have been a transaction over shards that have merged since.
+    bool wants_note = false;
+
     [[nodiscard]] bool has_flags() const {
-        return is_all_or_nothing || is_of_programs || is_numbered;
+        return is_all_or_nothing || is_of_programs || is_numbered || wants_note;
     }
 };
 

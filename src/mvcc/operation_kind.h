@@ -57,6 +57,15 @@ enum class OperationKind : std::uint8_t {
     kEdit = 29,
     // ---- of level 3, for caches (docs/internals/cache.md) ----
     kEvict = 31,  // deletes `key` if its mod_revision is condition.revision and it is not locked
+    // ---- of level 3, for splits and merges (docs/internals/split.md) ----
+    // A superseded shard answers both with its SplitState as the result's text.
+    //
+    // Announces a split at `key`, or without a key a merge. The result's number names the
+    // announcement, which replaces any other. With `delta`, it withdraws that one instead.
+    kAnnounceSplit = 32,
+    // Supersedes the shard, if announcement `delta` stands and no part is prepared. `argument` is
+    // Measurement::base.
+    kClose = 33,
 };
 
 // What an operation works on.
@@ -140,6 +149,8 @@ inline constexpr auto kOperationTraits = [] {
         {kRun,            kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
         {kEdit,           kKey,     kReadWrite, kRows,    Cause::kNone,           Level(3)},
         {kEvict,          kKey,     kOperate,   kHistory, Cause::kNone,           Level(3)},
+        {kAnnounceSplit,  kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
+        {kClose,          kShard,   kOperate,   kNothing, Cause::kNone,           Level(3)},
     });
     // clang-format on
 }();

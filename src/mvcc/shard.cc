@@ -82,9 +82,28 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
     if (state.level > kFirstLevel) {
         KVSTORE_CO_TRY_OK(shard->ledger_->load(*engine));
     }
+    if (state.level >= kSplitLevel) {
+        KVSTORE_CO_TRY_OK(co_await shard->applier_->writer().split().load(engine));
+    }
     shard->ledger_->deletions.note_all(state.revision);
     shard->ledger_->deleted_keys.note_all(state.revision);
     co_return shard;
+}
+
+bool Shard::refuse_if_superseded(ByteView encoded, ApplySink* sink) const {
+    if (!state_.is_superseded) {
+        return false;
+    }
+    Command command;
+    // Bytes that are no command fail as they do in an open shard.
+    if (!is_bundle(encoded) &&
+        (!decode_command(encoded, command).ok() || is_allowed_after_close(command))) {
+        return false;
+    }
+    for (std::size_t left = command_count(encoded); left > 0 && sink != nullptr; --left) {
+        sink->on_refused(moved_status());
+    }
+    return true;
 }
 
 Status Shard::apply(Index index, ByteView encoded, ApplySink* sink) {
@@ -94,6 +113,9 @@ Status Shard::apply(Index index, ByteView encoded, ApplySink* sink) {
     }
     stored_ = false;  // at once: `sink` may take a view
     KVSTORE_ASSERT(!is_in_command());
+    if (refuse_if_superseded(encoded, sink)) [[unlikely]] {
+        return note_applied(index, {});
+    }
     if (is_bundle(encoded)) {
         return apply_bundle(index, encoded, sink, SIZE_MAX);
     }
@@ -108,6 +130,9 @@ Status Shard::apply(Index index, ByteView encoded, ApplySink* sink) {
 Status Shard::begin_bundle(Index index, ByteView encoded, ApplySink* sink) {
     KVSTORE_TRY_OK(failure_);
     KVSTORE_ASSERT(index > applied_ && is_bundle(encoded) && !is_in_command());
+    if (refuse_if_superseded(encoded, sink)) {
+        return note_applied(index, {});
+    }
     return apply_bundle(index, encoded, sink, /*count_max=*/0);
 }
 
@@ -153,6 +178,11 @@ Status Shard::apply(Index index, Version stamp, const Operation& operation, Appl
         return failure_;
     }
     stored_ = false;  // at once: `sink` may take a view
+    if (state_.is_superseded) [[unlikely]] {
+        Bytes encoded;
+        encode_command(stamp, operation, encoded);
+        return apply(index, encoded, sink);
+    }
     return note_applied(index, applier_->apply(stamp, operation, sink));
 }
 
@@ -180,6 +210,10 @@ std::uint64_t Shard::expired_count() const {
 
 Bytes& Shard::timer_floor() {
     return applier_->writer().timer_floor();
+}
+
+const std::optional<SplitState>& Shard::split_state() const {
+    return applier_->writer().split().state();
 }
 
 ShardCache* Shard::cache() const {
@@ -273,6 +307,7 @@ void Shard::store_state() {
     if (std::exchange(stored_hidden_, state_.hidden) != state_.hidden) {
         engine_.put(Table::kMeta, internal::kHiddenKey, internal::encode_hidden(state_.hidden));
     }
+    applier_->writer().split().store(engine_);
     stored_ = true;
 }
 

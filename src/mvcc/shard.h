@@ -8,6 +8,7 @@
 //               "clock"                           -> its clock_ahead_ms, where that was ever said
 //               "hidden"                          -> its HiddenCounts, where it ever had pages
 //               "cleared"...                      -> deletes of all records that are being swept
+//               "split"                           -> an announced split, or the close (split/)
 //               "filed"                           -> the revision after which history is in files
 //               "~"...                            -> the ledger (ledger/ledger.h)
 //               "history"...                      -> of those files (storage/history/catalog.h)
@@ -35,6 +36,7 @@
 #include "mvcc/change.h"
 #include "mvcc/command.h"
 #include "mvcc/record.h"
+#include "mvcc/shard_state.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc {
@@ -46,54 +48,8 @@ class Applier;
 class PublishedState;
 struct Ledger;
 struct ShardCache;
+struct SplitState;
 struct SweepSlice;
-
-// kConfigure with this history closes the shard for good: its keyspace was dropped. It is longer
-// than any history that a keyspace may have. Versions that do not know its meaning apply it as a
-// history, so replicas of all versions hold the same records.
-inline constexpr std::uint64_t kClosingHistoryMs = 315'360'000'001;  // ten years and a millisecond
-
-// Of the pages of collections, which no client sees.
-struct HiddenCounts {
-    std::uint64_t count = 0;
-    std::uint64_t expiring_count = 0;  // drop markers, and the timers of hashes
-
-    friend bool operator==(const HiddenCounts&, const HiddenCounts&) = default;
-};
-
-// The facts about a shard that are not in its records. Equal on every replica at equal applied
-// indexes.
-struct ShardState {
-    Revision revision;  // of the last change; 0: none yet
-    // Reads as of a revision below it, and watches from it or below, are refused. Without history
-    // it is `revision`.
-    Revision compacted_revision;
-    Version last_stamp;
-    std::uint64_t key_count = 0;  // with records that have expired but were not deleted yet
-    std::uint64_t expiring_key_count = 0;
-    std::uint64_t history_ms = 0;  // kClosingHistoryMs: closed
-    // How far the shard's time, which is that of its stamps, is ahead of the wall clock, as its
-    // leader said last. Decides nothing here: it is for leaders and readers.
-    std::int64_t clock_ahead_ms = 0;
-    // Sum modulo 2^64 of the hashes of all (key, record) in kCurrent: order-free, so it can roll.
-    std::uint64_t digest = 0;
-    // The same of the ledger's rows. It is not stored, and so 0 in a state that was read from a view.
-    std::uint64_t ledger_digest = 0;
-    // Decides which commands it takes (level_of()). It begins at the first, and rises by its log.
-    Level level = kFirstLevel;
-    HiddenCounts hidden{};  // in neither count of keys
-
-    [[nodiscard]] std::uint64_t record_count() const { return key_count + hidden.count; }
-    [[nodiscard]] bool has_expiring_records() const {
-        return expiring_key_count + hidden.expiring_count > 0;
-    }
-    // The number that replicas compare.
-    [[nodiscard]] std::uint64_t whole_digest() const { return digest + ledger_digest; }
-    // Later writes are refused without effect, and its records are not shown.
-    [[nodiscard]] bool is_closed() const {
-        return history_ms == kClosingHistoryMs && !planted_bug(PlantedBug::kMvccForgetsClosing);
-    }
-};
 
 struct ScanRequest {
     Bytes from{};  // inclusive
@@ -270,6 +226,9 @@ public:
 
     // Records that have expired and went, here and since this object was made.
     [[nodiscard]] std::uint64_t expired_count() const;
+    // Of the announcement, or of the close.
+    [[nodiscard]] const std::optional<SplitState>& split_state() const;
+
     // Null unless the shard is a cache. Writes keep its usage up to date.
     [[nodiscard]] ShardCache* cache() const;
     void set_cache(std::shared_ptr<ShardCache> cache);
@@ -370,6 +329,8 @@ private:
                                   std::uint64_t bytes_end);
     async::Task<Status> apply_bundle_slice();
 
+    // Returns: whether the shard is superseded, and has refused the command or bundle for that.
+    bool refuse_if_superseded(ByteView encoded, ApplySink* sink) const;
     // Puts the state beside the records of the open batch.
     void store_state();
     Status write_sweep();

@@ -147,7 +147,7 @@ public:
     // read_barrier(). False without a replica here.
     [[nodiscard]] virtual bool can_read_now() const = 0;
     // Errors: kUnavailable (also: no replica here), kDeadlineExceeded, kCorruption (quarantined),
-    //         kNotFound (closed).
+    //         kNotFound (closed). kMoved: the replica is superseded, and so has all its records.
     virtual async::Task<Status> read_barrier(async::Deadline deadline) = 0;
 
     // How old at most what the replica here shows may be: everything that was acknowledged so long ago is in

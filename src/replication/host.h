@@ -28,6 +28,8 @@
 #include "env/env.h"
 #include "metrics/registry.h"
 #include "mvcc/cache/cache_options.h"
+#include "mvcc/split/child_state.h"
+#include "mvcc/split/measure.h"
 #include "replication/group.h"
 #include "replication/node_clock.h"
 #include "replication/program_runner.h"
@@ -50,6 +52,18 @@ struct ShardDescription {
     std::vector<NodeId> founders{};
     // Joins a group that others founded, and is sent what it lacks.
     bool is_newcomer = false;
+    // Not stored. The replica begins with the state that Host::seed_child() has left for it.
+    bool is_seeded = false;
+    // Not stored. The replica campaigns at once, instead of after an election timeout.
+    bool is_first_leader = false;
+};
+
+// The first state of a child, on its way through the replicas of its parents.
+struct ChildSeed {
+    ShardDescription child;
+    mvcc::ChildState state;
+    std::size_t parent_count = 1;
+    std::size_t added_count = 0;
 };
 
 // A replica that is fenced: it neither votes nor acknowledges nor shows anything, until its shard
@@ -160,6 +174,7 @@ struct ShardStatistics {
     // Both are 0 unless the shard is a cache.
     std::uint64_t cache_bytes = 0;
     std::uint64_t cache_evicted_count = 0;
+    bool has_unsettled_decisions = false;
 };
 
 struct ReplicaStanding {
@@ -237,6 +252,16 @@ public:
     // Errors: kAlreadyExists (also a fenced one), kUnavailable (stopping); kDiskFull, kIoError: the
     //         folder may remain, and counts for nothing.
     virtual async::Task<Result<Group*>> create_shard(ShardDescription description) = 0;
+
+    // Adds the rows of a closed parent to the first state of its child. After the last parent, a
+    // create_shard() with is_seeded takes that state. A restart discards it.
+    // Errors: kNotFound, kCorruption: there is no usable replica of the parent here.
+    //         kLocked: it has not applied its close yet. kUnavailable, kDiskFull, kIoError.
+    virtual async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) = 0;
+
+    // Reads all records of the replica here, as of one moment, while writes go on.
+    // Errors: kNotFound, kUnavailable, kCorruption, kIoError.
+    virtual async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) = 0;
 
     // Ends the replica, also a fenced one, and removes its folder. Its proposals fail with
     // kUnavailable (unknown effect); no pointer to its RaftGroup may be used after the call began.

@@ -184,6 +184,14 @@ std::string shard_engine_folder(ShardId shard) {
     return shard_folder(shard) + "/engine";
 }
 
+std::string shard_incoming_folder(ShardId shard) {
+    return shard_folder(shard) + "/incoming";
+}
+
+std::string shard_received_folder(ShardId shard) {
+    return shard_folder(shard) + "/received";
+}
+
 std::string encode_shard_file(const ShardDescription& description) {
     std::string content(kFirstLine);
     content += "id " + std::to_string(description.id.value()) + "\n";
@@ -239,7 +247,12 @@ async::Task<Status> create_shard_folder(env::Disk* disk, ShardDescription descri
     if (found) {
         co_return Status(Code::kAlreadyExists, path + " exists already");
     }
-    KVSTORE_CO_TRY_OK(co_await disk->create_directories(shard_engine_folder(description.id)));
+    // Without an engine's folder, opening the shard takes the received one.
+    auto making = description.is_seeded
+                      ? disk->rename(shard_incoming_folder(description.id),
+                                     shard_received_folder(description.id))
+                      : disk->create_directories(shard_engine_folder(description.id));
+    KVSTORE_CO_TRY_OK(co_await std::move(making));
     // A shard's file without its engine's folder would look like lost data.
     KVSTORE_CO_TRY_OK(co_await disk->sync_directory(shard_folder(description.id)));
     KVSTORE_CO_TRY_OK(co_await write_shard_file(disk, description));

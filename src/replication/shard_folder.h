@@ -11,7 +11,7 @@
 // The last line covers every byte before it (CRC-32C, hexadecimal). The file stands twice
 // (env/twin_file.h), as `shard-copy` too; older programs wrote one.
 //
-// The file is written after the folder and before any data, and when the shard is dropped it is
+// The file is written after the folder and before any data but a child's seed, and when the shard is dropped it is
 // renamed to `dropped` before any data is removed. So a folder that has neither and holds data has
 // lost its file, and is never taken for rubbish.
 //
@@ -37,6 +37,10 @@ inline constexpr std::string_view kShardsFolder = "shards";
 
 [[nodiscard]] std::string shard_folder(ShardId shard);
 [[nodiscard]] std::string shard_engine_folder(ShardId shard);
+// Holds a state while it is incomplete: one from the leader, or the seed of a child.
+[[nodiscard]] std::string shard_incoming_folder(ShardId shard);
+// Holds it when it is complete, until it becomes the engine's folder.
+[[nodiscard]] std::string shard_received_folder(ShardId shard);
 
 [[nodiscard]] std::string encode_shard_file(const ShardDescription& description);
 // Errors: kCorruption.
@@ -44,8 +48,8 @@ Result<ShardDescription> decode_shard_file(std::string_view content);
 
 // Writes both copies anew. Errors: kDiskFull, kIoError.
 async::Task<Status> write_shard_file(env::Disk* disk, ShardDescription description);
-// Makes the folder and its file, durable when it returns.
-// Errors: kAlreadyExists, kDiskFull, kIoError.
+// Makes the folder and its file, durable when it returns. A seed becomes its engine's folder.
+// Errors: kAlreadyExists, kDiskFull, kIoError; kNotFound: the seed is missing.
 async::Task<Status> create_shard_folder(env::Disk* disk, ShardDescription description);
 
 struct ShardFolders {

@@ -164,6 +164,9 @@ async::Task<Status> make_missing_shards(LocalHost* host, const RecoverySurvey* s
         if (host->find_group(shard.id) != nullptr) {
             KVSTORE_CO_TRY_OK(co_await host->drop_shard(shard.id));  // it was never sent a state
         }
+        if (shard.epoch == cluster::kFounding) {
+            continue;  // the next start makes it out of its parents
+        }
         const auto made = co_await host->create_shard(kv::description_of(shard));
         KVSTORE_CO_TRY_OK(made.status());
     }

@@ -25,18 +25,19 @@ void add_keyspace(RecoveryPlan& plan, kv::KeyspaceInfo info) {
 
 // The shards of a keyspace have consecutive ids in the order of their keys. Their bounds stood in
 // the lost records, so each one begins at the first key that it holds.
-void adopt_unlisted(RecoveryPlan& plan,
-                    const cluster::ShardMap& listed,
-                    const std::vector<HeldReplica>& held) {
+void adopt_unlisted(RecoveryPlan& plan, const std::vector<HeldReplica>& held) {
     const HeldReplica* before = nullptr;
     for (const HeldReplica& replica : held) {
         const replication::ShardDescription& shard = replica.description;
         const bool is_name_taken = has_keyspace(plan, shard.keyspace);
-        if (shard.id == kv::kSystemShard || listed.find(shard.id) != nullptr ||
+        if (shard.id == kv::kSystemShard ||
+            std::ranges::count(plan.shards, shard.id, &ShardRecord::id) != 0 ||
             replica.state.is_closed() || (is_name_taken && replica.state.key_count == 0)) {
             continue;
         }
-        if (before != nullptr && before->description.keyspace == shard.keyspace &&
+        // The children of a split have newer data, and so get the name.
+        const bool is_parent = replica.state.is_superseded;
+        if (!is_parent && before != nullptr && before->description.keyspace == shard.keyspace &&
             before->description.engine == shard.engine && before->last_key < replica.first_key) {
             ShardRecord next = plan.shards.back();
             plan.shards.back().range_end = replica.first_key;
@@ -45,15 +46,35 @@ void adopt_unlisted(RecoveryPlan& plan,
             plan.shards.push_back(std::move(next));
         } else {
             kv::KeyspaceInfo info;
-            info.name =
-                is_name_taken ? "recovered-" + std::to_string(shard.id.value()) : shard.keyspace;
+            info.name = is_name_taken || is_parent ? "recovered-" + std::to_string(shard.id.value())
+                                                   : shard.keyspace;
             info.shard = shard.id;
+            info.first_shard_count = is_parent ? 1 : 0;  // so that it gets children again
             info.options.engine = shard.engine;
             info.options.history = std::chrono::milliseconds(replica.state.history_ms);
             add_keyspace(plan, std::move(info));
         }
-        before = &replica;
+        before = is_parent ? nullptr : &replica;
     }
+}
+
+const HeldReplica* find_replica(const std::vector<HeldReplica>& held, ShardId id) {
+    const auto found = std::ranges::find(
+        held, id, [](const HeldReplica& replica) { return replica.description.id; });
+    return found != held.end() ? &*found : nullptr;
+}
+
+bool holds_closed(const std::vector<HeldReplica>& held, ShardId id) {
+    const HeldReplica* const replica = find_replica(held, id);
+    return replica != nullptr && replica->state.is_superseded;
+}
+
+// Whether the node lacks this child of a split or merge, and can make it out of its parents.
+bool can_be_made(const ShardRecord& shard, const std::vector<HeldReplica>& held) {
+    const std::vector<cluster::ShardParent>& parents = shard.resharding.parents;
+    return !parents.empty() && find_replica(held, shard.id) == nullptr &&
+           std::ranges::all_of(
+               parents, [&held](const auto& parent) { return holds_closed(held, parent.id); });
 }
 
 void list_rings(RecoveryPlan& plan, const cluster::ClusterView& known) {
@@ -142,11 +163,15 @@ RecoveryPlan plan_recovery(const DataDirectory& directory,
                   held.empty() ? ShardId() : held.back().description.id.next()});
     plan.shards = known.metadata.shards;
     list_rings(plan, known);
-    adopt_unlisted(plan, *known.map, held);
+    // A replica that has missed its close is adopted instead.
+    std::erase_if(plan.shards, [&held](const ShardRecord& shard) {
+        return shard.resharding.is_closed() && !holds_closed(held, shard.id);
+    });
+    adopt_unlisted(plan, held);
     adopt_rings(plan, rings);
     add_essentials(plan, *known.map);
     for (ShardRecord& shard : plan.shards) {
-        shard.epoch = shard.epoch.next();
+        shard.epoch = can_be_made(shard, held) ? cluster::kFounding : shard.epoch.next();
         shard.voters = {directory.number};
         shard.learners.clear();
         shard.wanted.clear();

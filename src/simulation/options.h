@@ -86,6 +86,7 @@ struct Options {
     bool is_of_quorum = false;   // clients of a quorum keyspace take the place of the plain ones
     bool is_of_backups = false;  // or those of a keyspace that is archived and restored
     bool has_leader_leases = false;
+    bool has_splits = false;  // all strong keyspaces split and merge all the time
     // The size of the largest values; 0: the seed decides.
     std::uint64_t value_bytes = 0;
     Bounds bounds;

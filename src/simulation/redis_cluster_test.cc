@@ -653,7 +653,98 @@ TEST_F(RedisPrograms, ALeaderAnswersEveryDamagedBatch) {
     expect_that_all_nodes_serve();
 }
 
+// Database 1 may split, and its key "a" holds "0".
+class RedisSplit : public RedisCluster {
+protected:
+    RedisSplit() {
+        kv::Kv& kv = fleet().at(0).node->kv();
+        const kv::KeyspaceOptions options{.splits = true};
+        EXPECT_TRUE(
+            world()
+                .block_on(*fleet().at(0).host, kv.catalog().create({}, "redis/1", options, {}))
+                .ok());
+        world().run_for(seconds(10));
+        EXPECT_THAT(ask(*connect(fleet().at(0)), "SELECT 1;SET a 0;", 2), Each("+OK"));
+        world().run_for(seconds(1));
+    }
+
+    static kv::KeyspaceHandle keyspace_of(Member& member) {
+        return member.node->kv().keyspaces().find("redis/1");
+    }
+    static async::Task<void> split_in_the_middle(Member* member) {
+        kv::Resharder& resharder = member->node->kv().catalog().resharder();
+        static_cast<void>(
+            co_await resharder.split_at(keyspace_of(*member), "m", async::Deadline::never()));
+    }
+
+    // Sends increments during a split, without waiting for replies. Returns: whether they kept order.
+    bool increments_keep_their_order() {
+        Member& member = fleet().at(0);
+        const auto client = connect(member);
+        ask(*client, "SELECT 1;", 1);
+        member.host->spawn(split_in_the_middle(&member));
+        RedisTexts expected;
+        for (int after = 0; after < 200;
+             after += keyspace_of(member)->shards().size() == 2 ? 1 : 0) {
+            client->send(redis_arrays("INCR a;"));
+            expected.push_back(":" + std::to_string(expected.size() + 1));
+            world().run_for(std::chrono::microseconds(200));
+        }
+        return wait_for_replies(*client, expected.size()) == expected;
+    }
+
+    // A node is cut off before it learns of the close. A session then writes to a child.
+    // Returns: whether that node shows the session the value from before.
+    bool session_misses_its_write() {
+        const ShardId parent = keyspace_of(fleet().at(0))->info().shard;
+        std::size_t at = 0;
+        while (!fleet().at(at).node->kv().host().standing(parent).is_leader) {
+            ++at;
+        }
+        Member& driver = fleet().at(at);
+        Member& late = fleet().at((at + 1) % 3);
+        driver.host->spawn(split_in_the_middle(&driver));
+        until([&] { return keyspace_of(driver)->group().facts().is_superseded; });
+        cut_off(late);
+        until([&] { return keyspace_of(driver)->shards().size() == 2; });
+        world().run_for(seconds(5));
+
+        kv::CallContext context{.session = std::make_shared<kv::SessionToken>()};
+        const mvcc::Command write{
+            .operations = {{.kind = mvcc::OperationKind::kPut, .key = "a", .argument = "1"}}};
+        EXPECT_TRUE(
+            world()
+                .block_on(*driver.host,
+                          driver.node->kv().writes().execute(context, keyspace_of(driver), &write))
+                .ok());
+        context.consistency = kv::Consistency::kEventual;
+        const auto read = world().block_on(
+            *late.host, late.node->kv().reads().get(context, keyspace_of(late), "a", Revision()));
+        return read.ok() && read->value_or(kv::OwnedRecord()).value != "1";
+    }
+};
+
+TEST_F(RedisSplit, APipelineKeepsItsOrder) {
+    EXPECT_TRUE(increments_keep_their_order());
+}
+
+TEST_F(RedisSplit, ANodeWithAnOldMapDoesNotHideASessionsWrite) {
+    EXPECT_FALSE(session_misses_its_write());
+}
+
 #if defined(KVSTORE_PLANTED_BUGS)
+
+TEST_F(RedisSplit, AWriteThatOvertakesARetryIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitReordersPipeline);
+
+    EXPECT_FALSE(increments_keep_their_order());
+}
+
+TEST_F(RedisSplit, IgnoringASessionsNewerShardsIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitIgnoresSession);
+
+    EXPECT_TRUE(session_misses_its_write());
+}
 
 TEST_F(RedisPrograms, ARetryUnderANewNumberIsCaught) {
     const ScopedPlantedBug planted(PlantedBug::kProgramRetriesUnnumbered);

@@ -28,6 +28,7 @@
 #include "simulation/internal/quorum_clients.h"
 #include "simulation/internal/replica_watch.h"
 #include "simulation/internal/service_watch.h"
+#include "simulation/internal/splitter.h"
 #include "simulation/internal/transactions/transaction_clients.h"
 
 namespace kvstore::simulation {
@@ -98,6 +99,7 @@ public:
           fleet_(world_, random_, node_count_ - joiner_count_, joiner_count_, &plan_),
           keyspaces_(world_, fleet_, plan_.keyspaces),
           operators_(world_, fleet_, random_),
+          splitter_(world_, fleet_, ~seed),
           clients_(world_, fleet_, random_, options, plan_),
           errands_(world_, fleet_, random_, plan_),
           disturbances_(world_, fleet_),
@@ -137,6 +139,9 @@ public:
             faults_.start();
             service_.start();
             plan_growth();
+            if (plan_.has_splits) {
+                splitter_.start();
+            }
             goes_on = run_for(options_.length);
         }
         goes_on = goes_on && recover() && run_for(kCalm) && end_clients() && settle() &&
@@ -320,6 +325,7 @@ private:
     }
 
     bool end_clients() {
+        splitter_.stop();
         clients_.stop();
         service_.stop();
         if (transactions_) {
@@ -522,6 +528,7 @@ private:
     internal::Fleet fleet_;
     internal::Keyspaces keyspaces_;
     internal::Operators operators_;
+    internal::Splitter splitter_;
     internal::Clients clients_;
     internal::Errands errands_;
     internal::Disturbances disturbances_;

@@ -179,11 +179,12 @@ Status set_own_clients(Options& options, const Words& words) {
                : Status();
 }
 
-Status set_leader_leases(Options& options, const Words& words) {
+template <bool Options::* Member>
+Status set_switch(Options& options, const Words& words) {
     if (words.size() != 2 || (words[1] != "yes" && words[1] != "no")) {
-        return invalid("leader-leases must be `yes` or `no`");
+        return invalid(std::string(words[0]) + " must be `yes` or `no`");
     }
-    options.has_leader_leases = words[1] == "yes";
+    options.*Member = words[1] == "yes";
     return {};
 }
 
@@ -278,7 +279,8 @@ constexpr std::array kSettings{
     Setting{"programs", set_programs},
     Setting{"quorum", set_own_clients},
     Setting{"backups", set_own_clients},
-    Setting{"leader-leases", set_leader_leases},
+    Setting{"leader-leases", set_switch<&Options::has_leader_leases>},
+    Setting{"splits", set_switch<&Options::has_splits>},
     Setting{"faults", set_faults},
 };
 
@@ -297,7 +299,7 @@ Status apply_line(Options& options, const Words& words) {
         (near.empty()
              ? ": nodes, joiners, cores, cores-min, clients, keys, keyspaces, length, pause, "
                "recovery, values, bounds, mix, transactions, programs, quorum, backups, "
-               "leader-leases, faults"
+               "leader-leases, splits, faults"
              : ", did you mean " + quoted(near) + "?"));
 }
 

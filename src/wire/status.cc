@@ -19,10 +19,10 @@ constexpr std::array kCodes = {
     Code::kFutureRevision,   Code::kNotLeader,       Code::kUnavailable,      Code::kOverloaded,
     Code::kDeadlineExceeded, Code::kDiskFull,        Code::kMemoryFull,       Code::kIoError,
     Code::kCorruption,       Code::kUnauthenticated, Code::kPermissionDenied, Code::kUnimplemented,
-    Code::kInternal,         Code::kLocked,          Code::kNoLease,
+    Code::kInternal,         Code::kLocked,          Code::kNoLease,          Code::kMoved,
 };
 // Each code has its number; kOk has none.
-static_assert(kCodes.size() == static_cast<std::size_t>(Code::kNoLease));
+static_assert(kCodes.size() == static_cast<std::size_t>(Code::kMoved));
 // mvcc/outcome_codec.h stores and sends a code as its enumerator.
 static_assert(std::ranges::is_sorted(kCodes));
 

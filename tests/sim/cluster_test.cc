@@ -301,6 +301,17 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kRequestForgetsAndRepeats, "old-requests"}),
     planted_name);
 
+// The other bugs of splits have directed tests, in src/kv/catalog/resharder_test.cc and
+// src/simulation/redis_cluster_test.cc.
+INSTANTIATE_TEST_SUITE_P(
+    Splits,
+    PlantedInACluster,
+    testing::Values(Planted{PlantedBug::kSplitClosesOverPart, "splits-transactions", 9},
+                    Planted{PlantedBug::kSplitWatchIgnoresChild, "splits-transactions"},
+
+                    Planted{PlantedBug::kSplitRestoreIgnoresRange, "splits-backup"}),
+    planted_name);
+
 // The other bugs of programs have directed tests, in src/simulation/redis_cluster_test.cc and
 // src/mvcc/programs/workspace_test.cc.
 INSTANTIATE_TEST_SUITE_P(Programs,

@@ -45,6 +45,13 @@ json::object shard_body(const cluster::ShardInfo& shard) {
                       {"wanted", numbers_of(shard.record.wanted)}};
     http::put_bytes(body, "start", shard.record.range_start);
     http::put_bytes(body, "end", shard.record.range_end);
+    const cluster::Resharding& resharding = shard.record.resharding;
+    if (resharding.bytes != 0) {
+        body["bytes"] = resharding.bytes;
+    }
+    if (!resharding.refusal.empty()) {
+        body["refusal"] = resharding.refusal;
+    }
     return body;
 }
 
@@ -159,8 +166,22 @@ Reply end_upgrade(Call* call) {
 }
 
 Reply list_shards(Call* call) {
-    KVSTORE_CO_TRY(const auto shards, co_await call->services().cluster.shards());
-    co_return list_body("shards", shards, &shard_body);
+    KVSTORE_CO_TRY(auto shards, co_await call->services().cluster.shards());
+    const auto is_closed = [](const cluster::ShardInfo& shard) {
+        return shard.record.resharding.is_closed();
+    };
+    json::array closed;
+    for (const cluster::ShardInfo& shard : shards) {
+        if (is_closed(shard)) {
+            closed.push_back(shard_body(shard));
+        }
+    }
+    std::erase_if(shards, is_closed);
+    json::object body = list_body("shards", shards, &shard_body);
+    if (!closed.empty()) {
+        body["closed"] = std::move(closed);
+    }
+    co_return body;
 }
 
 Reply move_shard(Call* call) {

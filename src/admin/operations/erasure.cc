@@ -78,6 +78,9 @@ async::Task<Status> forget_past(kv::Kv* kv,
     const std::vector<kv::ShardHandle> shards = keyspace->shards();
     const auto shard = std::ranges::find(
         shards, place.shard, [](const kv::ShardHandle& handle) { return handle->id(); });
+    if (shard == shards.end() && keyspace->may_have_split()) {
+        co_return Status();  // it is a closed parent by now, and is removed as a whole
+    }
     if (shard == shards.end()) {
         co_return Status(Code::kUnavailable, "the shards of the keyspace have changed");
     }
@@ -92,6 +95,29 @@ async::Task<Status> forget_past(kv::Kv* kv,
     co_return code == Code::kOk || code == Code::kCompacted
         ? Status()
         : Status(code, "a shard did not drop its history");
+}
+
+// A child that was made since the position shares files that its parent had not rewritten yet.
+async::Task<Status> scrub_newer_shards(kv::Kv* kv, kv::Position position) {
+    const auto& all = kv->keyspaces().by_name();
+    const auto named = std::ranges::find(
+        all, position.keyspace, [](const auto& entry) { return entry.second->info().shard; });
+    if (named == all.end() || !named->second->may_have_split()) {
+        co_return Status();
+    }
+    const kv::KeyspaceHandle keyspace = named->second;
+    for (bool has_found = true; std::exchange(has_found, false);) {
+        KVSTORE_CO_TRY_OK(co_await kv->catalog().resharder().remove_unlisted_replicas());
+        for (const kv::ShardHandle& shard : keyspace->all_shards()) {
+            if (std::ranges::find(position.places, shard->id(), &kv::Position::Place::shard) ==
+                position.places.end()) {
+                has_found = true;
+                position.places.push_back({.shard = shard->id(), .revision = Revision()});
+                KVSTORE_CO_TRY_OK(co_await kv->host().scrub_shard(shard->id(), Revision()));
+            }
+        }
+    }
+    co_return Status();
 }
 
 async::Task<Result<kv::KeyspaceHandle>> erased_keyspace(const Call* call) {
@@ -148,6 +174,7 @@ Reply erase_files(Call* call) {
     for (const kv::Position::Place& place : position.places) {
         KVSTORE_CO_TRY_OK(co_await host.scrub_shard(place.shard, place.revision));
     }
+    KVSTORE_CO_TRY_OK(co_await scrub_newer_shards(&call->services().kv, position));
     // All shards share the log, so each has to release the old files.
     KVSTORE_CO_TRY_OK(co_await host.renew_log());
     KVSTORE_CO_TRY_OK(co_await host.persist_all());
@@ -200,6 +227,13 @@ async::Task<Result<Erased>> erase_range(
         if (!forgotten.ok()) {
             co_return forgotten.with_unknown_effect();
         }
+    }
+    // Closed parents hold the keys as they were, also in files that they share with a sibling.
+    if (keyspace->may_have_split()) {
+        const Status retired =
+            co_await kv->catalog().resharder().retire_parents(keyspace, archived_by);
+        KVSTORE_CO_TRY_OK(retired.with_context("closed shards still hold the keys; erase again")
+                              .with_unknown_effect());
     }
     // Any other shard may have kept the answer to a transaction that read the range.
     std::vector<kv::Position::Place>& places = taken->places;

@@ -26,6 +26,9 @@ json::object keyspace_body(const kv::Keyspace& keyspace) {
         {"engine", info.options.engine == replication::EngineKind::kMemory ? "memory" : "lsm"},
         {"history", format_duration(info.options.history)},
         {"shards", std::move(shards)}};
+    if (keyspace.may_have_split()) {
+        body["split"] = info.options.splits ? "auto" : "off";
+    }
     if (const mvcc::CacheOptions& cache = info.options.cache; cache.is_on()) {
         body["max_memory_bytes"] = cache.bytes_max;
         body["eviction"] = mvcc::name_of(cache.policy);
@@ -78,6 +81,11 @@ Result<kv::KeyspaceChange> settings_of(const Fields& fields) {
     if (const std::string policy = fields.text("eviction"); !policy.empty()) {
         KVSTORE_TRY(change.cache_policy, parse_eviction(policy));
     }
+    if (const std::string split = fields.text("split"); split == "auto" || split == "off") {
+        change.splits = split == "auto";
+    } else if (!split.empty()) {
+        return bad_request("'split' must be auto or off");
+    }
     return change;
 }
 
@@ -85,7 +93,8 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, kv::KeyspaceOptions
     const std::string mode = fields.text("replication");
     if (mode == "quorum") {
         options.replication = kv::Replication::kQuorum;
-        for (const std::string name : {"history", "split_at"}) {
+
+        for (const std::string name : {"history", "split_at", "split"}) {
             if (fields.has(name)) {
                 return bad_request("'" + name + "' applies only to strong keyspaces");
             }
@@ -115,7 +124,9 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, kv::KeyspaceOptions
     options.history = settings.history.value_or(options.history);
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
+
     options.cache = settings.applied_to(options.cache);
+    options.splits = settings.splits.value_or(options.splits && options.can_split());
     return options;
 }
 
@@ -163,6 +174,20 @@ Reply run_change(Call* call) {
 Reply run_drop(Call* call) {
     KVSTORE_CO_TRY_OK(co_await drop_keyspace(call, call->fields().text("name")));
     co_return json::object();
+}
+
+// Resharder::split_at() or merge_at().
+template <auto Change>
+Reply run_reshard(Call* call) {
+    constexpr Duration kReshardTimeout = std::chrono::minutes(10);
+    kv::Kv& store = call->services().kv;
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
+                   co_await find_keyspace(call, call->fields().text("name")));
+    const async::Deadline deadline{
+        .at = std::min(call->context().deadline.at, store.deadline_after(kReshardTimeout).at)};
+    KVSTORE_CO_TRY_OK(co_await (store.catalog().resharder().*Change)(
+        keyspace, call->fields().text("key"), deadline));
+    co_return keyspace_body(*keyspace);
 }
 
 Reply run_get_ring(Call* call) {
@@ -280,6 +305,7 @@ std::vector<Operation> keyspace_operations() {
     constexpr Field kMaxMemory = setting(
         "max_memory_bytes", kNumber, "cache: the size limit; 0: none", 0, mvcc::kCacheBytesMax);
     constexpr Field kEviction = setting("eviction", kText, "cache: which keys to delete");
+    constexpr Field kSplit = setting("split", kText, "strong: auto or off");
     // clang-format off
     return {
         {.name = "listKeyspaces", .permission = kLogin, .handler = run_list,
@@ -290,7 +316,7 @@ std::vector<Operation> keyspace_operations() {
          .fields = {required({"name", kText, "its name"}),
                     setting("replication", kText, "strong or quorum"), kFactor,
                     setting("engine", kText, "lsm or memory"), kHistory, kR, kW, kGrace,
-                    kMaxMemory, kEviction,
+                                        kMaxMemory, kEviction, kSplit,
                     setting("virtual_nodes", kNumber, "quorum: tokens per node", 1, UINT16_MAX),
                     setting("slices", kNumber, "quorum: slices per node", 1, UINT16_MAX),
                     {"split_at", kKeys, "strong: the keys at which further shards begin"}},
@@ -303,13 +329,25 @@ std::vector<Operation> keyspace_operations() {
         {.name = "changeKeyspace", .permission = kOperate, .handler = run_change,
          .route = "PATCH /v1/keyspaces/{name}", .command = "keyspace change",
          .help = "Change the settings of a keyspace",
-         .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction},
+         .fields = {kName, kHistory, kFactor, kR, kW, kGrace, kMaxMemory, kEviction, kSplit},
          .audits_details = true,
          .http = {.context = kTimeout}},
         {.name = "dropKeyspace", .permission = kOperate, .handler = run_drop,
          .route = "DELETE /v1/keyspaces/{name}", .command = "keyspace drop",
          .help = "Delete a keyspace and its keys", .fields = {kName}, .audits_details = true,
          .http = {.status = 204, .context = kTimeout, .ignores_unknown = true}},
+                {.name = "splitShard", .permission = kOperate,
+         .handler = run_reshard<&kv::Resharder::split_at>,
+         .route = "POST /v1/keyspaces/{name}/split", .command = "shard split",
+         .help = "Split a shard at a key",
+         .fields = {kName, required({"key", kBytes, "the first key of the upper shard"})},
+         .http = {.context = kTimeout}},
+        {.name = "mergeShards", .permission = kOperate,
+         .handler = run_reshard<&kv::Resharder::merge_at>,
+         .route = "POST /v1/keyspaces/{name}/merge", .command = "shard merge",
+         .help = "Merge a shard with the one before it",
+         .fields = {kName, required({"key", kBytes, "the first key of the upper shard"})},
+         .http = {.context = kTimeout}},
         {.name = "getRing", .permission = kObserve, .handler = run_get_ring,
          .route = "GET /v1/rings/{name}", .command = "ring",
          .help = "Show the ring of a quorum keyspace", .fields = {kName}, .audits_details = true,

@@ -14,6 +14,51 @@ auto* find_in(List& list, const Id& id, Member member) {
 
 using TrailCaches = std::vector<std::pair<TrailId, mvcc::CacheOptions>>;
 
+struct TrailSplits {
+    TrailId trail{};
+    bool splits = false;
+    std::vector<Trail::Shard::Lineage> lineages{};
+
+    static auto fields(auto& it) { return std::tie(it.trail, it.splits, it.lineages); }
+};
+
+std::vector<TrailSplits> splits_of(const ArchiveIndex& index) {
+    std::vector<TrailSplits> all;
+    for (const Trail& trail : index.trails) {
+        if (trail.options.splits || std::ranges::any_of(trail.shards, &Trail::Shard::is_closed)) {
+            all.push_back({.trail = trail.id, .splits = trail.options.splits});
+            std::ranges::transform(
+                trail.shards, std::back_inserter(all.back().lineages), &Trail::Shard::lineage);
+        }
+    }
+    return all;
+}
+
+// Returns: whether they fit the trails.
+bool apply_splits(const std::vector<TrailSplits>& all, ArchiveIndex& index) {
+    for (Trail& trail : index.trails) {
+        for (std::size_t i = 1; i < trail.shards.size(); ++i) {
+            trail.shards[i - 1].lineage.range_end = trail.shards[i].range_start;
+        }
+    }
+    for (const TrailSplits& each : all) {
+        Trail* const trail = index.find(each.trail);
+        if (trail == nullptr || trail->shards.size() != each.lineages.size()) {
+            return false;
+        }
+        trail->options.splits = each.splits;
+        for (std::size_t i = 0; i < each.lineages.size(); ++i) {
+            trail->shards[i].lineage = each.lineages[i];
+            if (trail->shards[i].is_closed() &&
+                (each.lineages[i].first_child <= i ||
+                 each.lineages[i].first_child >= each.lineages.size())) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 // Whether its keyspace lives on, and has no later base that was proved.
 bool is_last_resort(const ArchiveIndex& index, const Base& base) {
     const auto is_same_keyspace = [keyspace =
@@ -49,7 +94,8 @@ bool has_expired(const ArchiveIndex& index, const Erasure& erasure) {
         for (std::size_t i = 0; i < trail.shards.size(); ++i) {
             Revision oldest = trail.shards[i].archived;
             for (const Base& base : index.bases) {
-                oldest = base.trail == trail.id ? std::min(oldest, base.shards[i].began) : oldest;
+                oldest =
+                    base.trail == trail.id ? std::min(oldest, base.began_in(trail, i)) : oldest;
             }
             if (oldest < erasure.reach_in(trail, i)) {
                 return false;
@@ -92,9 +138,18 @@ Revision Erasure::reach_in(const Trail& trail, std::size_t shard) const {
     if (keyspace != trail.keyspace) {
         return Revision(UINT64_MAX);
     }
-    const auto* const found =
-        find_in(until, trail.shards[shard].id, &std::pair<ShardId, Revision>::first);
-    return found != nullptr ? found->second : Revision();
+    const Trail::Shard& asked = trail.shards[shard];
+    if (const auto* const found = find_in(until, asked.id, &std::pair<ShardId, Revision>::first)) {
+        return found->second;
+    }
+    // It names all shards that were open, so an older one was closed by then. The trail may not know.
+    const ShardId newest = until.empty() ? ShardId() : std::ranges::max(until).first;
+    const bool was_closed =
+        asked.id < newest && (asked.is_closed() || newest >= keyspace.plus(trail.shards.size()));
+    if (!was_closed) {
+        return {};
+    }
+    return asked.is_closed() ? asked.lineage.last : Revision(UINT64_MAX);
 }
 
 const Trail* ArchiveIndex::find(TrailId id) const {
@@ -148,12 +203,12 @@ std::vector<ChapterRef> ArchiveIndex::all_chapters() const {
 
 bool ArchiveIndex::needs(ChapterNumber chapter, const Piece& piece) const {
     return std::ranges::any_of(bases, [&](const Base& base) {
-        if (base.trail != piece.trail || piece.shard >= base.shards.size() ||
-            !base.reaches(chapter)) {
+        if (base.trail != piece.trail || !base.reaches(chapter)) {
             return false;
         }
         return piece.base != BaseId() ? piece.base == base.id
-                                      : piece.through > base.shards[piece.shard].began;
+                                      : piece.shard >= base.shards.size() ||
+                                            piece.through > base.shards[piece.shard].began;
     });
 }
 
@@ -250,9 +305,13 @@ Bytes ArchiveIndex::encode() const {
         }
     }
     Bytes content = encode_fields(*this);
-    if (!caches.empty() || has_functions) {
+    const std::vector<TrailSplits> splits = splits_of(*this);
+    if (!caches.empty() || has_functions || !splits.empty()) {
         put_field(content, caches);
         put_field(content, has_functions);
+    }
+    if (!splits.empty()) {
+        put_field(content, splits);
     }
     return content;
 }
@@ -265,6 +324,10 @@ Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
     if (!from.at_end()) {
         take_field(from, caches);
         take_field(from, index.has_functions);
+    }
+    std::vector<TrailSplits> splits;
+    if (!from.at_end()) {
+        take_field(from, splits);
     }
     if (!from.at_end()) {
         return Status(Code::kCorruption, "the index of the backup is unreadable");
@@ -285,10 +348,10 @@ Result<ArchiveIndex> ArchiveIndex::decode(ByteView content) {
     };
     const auto fits = [&index](const Base& base) {
         const Trail* const trail = index.find(base.trail);
-        return trail != nullptr && trail->shards.size() == base.shards.size() &&
-               base.shards_done <= base.shards.size();
+        return trail != nullptr && trail->shards.size() >= base.shards.size() &&
+               !base.shards.empty() && base.shards_done <= base.shards.size();
     };
-    if (!std::ranges::all_of(index.trails, is_possible) ||
+    if (!apply_splits(splits, index) || !std::ranges::all_of(index.trails, is_possible) ||
         !std::ranges::all_of(index.bases, fits)) {
         return Status(Code::kCorruption, "the index of the backup is inconsistent");
     }

@@ -47,6 +47,22 @@ struct Trail {
         std::optional<std::uint64_t> digest{};
         std::optional<std::uint64_t> changes_hash{};
 
+        // Stored only for a keyspace that splits.
+        struct Lineage {
+            Bytes range_end{};
+            Revision first{};               // of a child
+            Revision last{};                // of a parent
+            std::uint64_t first_child = 0;  // its place in the trail; 0: the shard is open
+
+            static auto fields(auto& it) {
+                return std::tie(it.range_end, it.first, it.last, it.first_child);
+            }
+        };
+        Lineage lineage{};
+
+        [[nodiscard]] bool is_closed() const { return lineage.first_child != 0; }
+        [[nodiscard]] bool is_finished() const { return is_closed() && archived >= lineage.last; }
+
         static auto fields(auto& it) {
             return std::tie(it.id, it.range_start, it.archived, it.digest, it.changes_hash);
         }
@@ -56,12 +72,23 @@ struct Trail {
     std::string name{};
     ShardId keyspace{};
     kv::KeyspaceOptions options{};
-    std::vector<Shard> shards{};  // a quorum keyspace has one, without changes
-    ObjectRef leases{};           // a LeaseList of the last round
+    // The first ones in the order of their keys, and then the children of splits and merges in the
+    // order of their ids. A quorum keyspace has one, without changes.
+    std::vector<Shard> shards{};
+    ObjectRef leases{};  // a LeaseList of the last round
     std::uint64_t leases_hash = 0;
     bool is_open = true;
 
     [[nodiscard]] bool is_quorum() const { return options.replication == kv::Replication::kQuorum; }
+    // Adds the children that the keyspace has got. Returns false if a parent of one is unknown.
+    bool add_children(const kv::Keyspace& newest);
+    // The places of the shards that were open when the trail had `count`, in the order of their keys.
+    [[nodiscard]] std::vector<std::size_t> open_places(std::size_t count) const;
+    // The place of a shard, and then those of its ancestors. Each comes before its own ancestors.
+    [[nodiscard]] std::vector<std::size_t> ancestry_of(std::size_t place) const;
+    // The points of these shards as in Standing::points. Empty: the trail lacks one of the shards.
+    [[nodiscard]] std::vector<kv::ShardPoint> arrange(
+        const std::vector<ShardId>& ids, const std::vector<kv::ShardPoint>& points) const;
     static auto fields(auto& it) {
         return std::tie(it.id,
                         it.name,
@@ -84,12 +111,15 @@ struct Base {
         Revision began{};
         Revision ended{};
 
+        // It was closed before the base began, which has the records of its children instead.
+        [[nodiscard]] bool is_skipped() const { return ended == Revision(UINT64_MAX); }
+
         static auto fields(auto& it) { return std::tie(it.began, it.ended); }
     };
 
     BaseId id{};
     TrailId trail{};
-    std::vector<Shard> shards{};
+    std::vector<Shard> shards{};  // those that the trail had when the base began
     std::uint64_t began_ms = 0;
 
     // How far it is written.
@@ -111,6 +141,10 @@ struct Base {
     bool is_scheduled = false;      // if not, only a name keeps it
 
     [[nodiscard]] bool is_whole() const { return shards_done == shards.size(); }
+    // The revision of a shard after which a restore needs its changes.
+    [[nodiscard]] Revision began_in(const Trail& own, std::size_t shard) const {
+        return shard < shards.size() ? shards[shard].began : own.shards[shard].lineage.first;
+    }
     [[nodiscard]] bool covers(CutNumber cut) const { return first_cut <= cut && cut <= last_cut; }
     [[nodiscard]] bool reaches(ChapterNumber chapter) const {
         return first_chapter <= chapter && (is_open || chapter <= last_chapter);
@@ -165,6 +199,7 @@ struct Standing {
     CutNumber first{};
     CutNumber last{};
     TrailId trail{};  // 0: it existed, and cannot be restored
+        // One for each shard that the trail had then. Those of closed shards are empty.
     std::vector<kv::ShardPoint> points{};
     ObjectRef leases_before{};
     ObjectRef leases_after{};
@@ -292,7 +327,7 @@ struct ArchiveIndex {
     [[nodiscard]] BackupListing listing() const;
 
     // Its fields. With a cache or with functions, a list of the caches' trail ids and CacheOptions
-    // follows, and then `has_functions`.
+    // follows, and then `has_functions`. With a keyspace that splits, the lineages come after that.
     [[nodiscard]] Bytes encode() const;
     // Errors: kCorruption.
     static Result<ArchiveIndex> decode(ByteView content);

@@ -20,6 +20,13 @@ constexpr std::uint64_t kRoundChanges = 200'000;
 // Of all cuts that wait for the store. Beyond it every second cut goes.
 constexpr std::size_t kWaitingPointsMax = 500'000;
 
+std::vector<ShardId> open_shards_of(const cluster::ClusterView& view, std::string_view keyspace) {
+    std::vector<ShardId> ids;
+    std::ranges::transform(
+        view.map->shards(keyspace), std::back_inserter(ids), &cluster::ShardRecord::id);
+    return ids;
+}
+
 Status deposed_status() {
     return {Code::kLocked, "another node has taken over archiving"};
 }
@@ -151,11 +158,9 @@ async::Task<Status> Archiver::take_cut() {
     const std::vector<kv::KeyspaceInfo> known = keyspaces();
     std::vector<std::vector<ShardId>> shards(known.size());
     for (std::size_t i = 0; i < known.size(); ++i) {
-        for (const cluster::ShardRecord& shard : kv_.view()->map->shards(known[i].name)) {
-            shards[i].push_back(shard.id);
-        }
+        shards[i] = open_shards_of(*kv_.view(), known[i].name);
     }
-    KVSTORE_CO_TRY(auto points, co_await kv_.past().take_cluster_cut(std::move(shards)));
+    KVSTORE_CO_TRY(auto points, co_await kv_.past().take_cluster_cut(shards));
     cut.time_ms = kv_.now_ms() + 1;
     // A keyspace that was made meanwhile may have writes from before the cut.
     KVSTORE_CO_TRY_OK(co_await kv_.keyspaces().refresh(work_.deadline()));
@@ -163,10 +168,17 @@ async::Task<Status> Archiver::take_cut() {
         cut.keyspaces.push_back({.name = info.name, .id = info.shard});
         const auto asked = std::ranges::find(known, info.shard, &kv::KeyspaceInfo::shard);
         if (info.options.replication == kv::Replication::kQuorum) {
+            cut.keyspaces.back().shards.push_back(info.shard);
             cut.keyspaces.back().points.emplace_back();
         } else if (asked != known.end()) {
-            cut.keyspaces.back().points =
-                std::move(points[static_cast<std::size_t>(asked - known.begin())]);
+            const auto at = static_cast<std::size_t>(asked - known.begin());
+            // So may the children of a shard that was split meanwhile.
+            if (shards[at] == open_shards_of(*kv_.view(), info.name)) {
+                cut.keyspaces.back().shards = std::move(shards[at]);
+                cut.keyspaces.back().points = std::move(points[at]);
+            } else {
+                wants_cut_ = true;
+            }
         }
     }
     keep_cut(std::move(cut));
@@ -182,9 +194,9 @@ void Archiver::keep_cut(TakenCut cut) {
             without_history_.insert(keyspace.id);
         }
         for (std::size_t i = 0; i < keyspace.points.size(); ++i) {
-            const Revision revision = last_revisions_[keyspace.id.plus(i)] =
+            const Revision revision = last_revisions_[keyspace.shards[i]] =
                 keyspace.points[i].revision;
-            const auto known = before.find(keyspace.id.plus(i));
+            const auto known = before.find(keyspace.shards[i]);
             changes += known != before.end() ? revision.value() - known->second.value() : 0;
             wants_round_ = wants_round_ || known == before.end();
         }
@@ -266,15 +278,37 @@ async::Task<Status> Archiver::commit() {
     co_return Status();
 }
 
-async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasures) {
+std::vector<std::pair<ShardId, Revision>> Archiver::history_floors() const {
     std::vector<std::pair<ShardId, Revision>> floors;
     for (const Trail& trail : index_.trails) {
         for (std::size_t i = 0; trail.is_open && i < trail.shards.size(); ++i) {
-            // The next archiver reads the last archived revision once more.
-            floors.emplace_back(trail.shards[i].id,
-                                std::max<std::uint64_t>(trail.shards[i].archived.value(), 1) - 1);
+            const Trail::Shard& shard = trail.shards[i];
+            const auto is_to_read_it = [&](const Base& base) {
+                return base.trail == trail.id && base.is_open && i >= base.shards_done &&
+                       i < base.shards.size() && !base.shards[i].is_skipped();
+            };
+            if (!shard.is_finished() || std::ranges::any_of(index_.bases, is_to_read_it)) {
+                // The next archiver reads the last archived revision once more.
+                floors.emplace_back(shard.id,
+                                    std::max<std::uint64_t>(shard.archived.value(), 1) - 1);
+            } else if (kv_.view()->map->find(shard.id) != nullptr) {
+                floors.emplace_back(shard.id, UINT64_MAX);  // which lets it be removed
+            }
+        }
+        // Parents that were closed before the trail began are of no use to it.
+        for (const cluster::ShardRecord& parent : kv_.view()->map->closed_shards(trail.name)) {
+            if (trail.is_open &&
+                parent.id < std::ranges::max(trail.shards, {}, &Trail::Shard::id).id &&
+                std::ranges::count(trail.shards, parent.id, &Trail::Shard::id) == 0) {
+                floors.emplace_back(parent.id, UINT64_MAX);
+            }
         }
     }
+    return floors;
+}
+
+async::Task<Status> Archiver::publish(ObjectRef ref, std::vector<Erasure> erasures) {
+    const std::vector<std::pair<ShardId, Revision>> floors = history_floors();
     bool is_deposed = false;
     Desk::Edit name_it = [&](DeskRow& row) {
         is_deposed = row.term != term_;

@@ -67,7 +67,8 @@ private:
         struct Keyspace {
             std::string name;
             ShardId id;
-            std::vector<kv::ShardPoint> points{};  // none: it did not answer
+            std::vector<ShardId> shards{};         // in the order of their keys
+            std::vector<kv::ShardPoint> points{};  // of those; none: it did not answer
 
             // A change of the option that was cut short has reached only some shards.
             [[nodiscard]] bool has_history() const {
@@ -108,6 +109,7 @@ private:
     // These two require the turn of rounds.
     async::Task<Status> commit();
     async::Task<Status> seal_chapter();
+    [[nodiscard]] std::vector<std::pair<ShardId, Revision>> history_floors() const;
     async::Task<Status> publish(ObjectRef ref, std::vector<Erasure> erasures);
     async::Task<Result<ObjectRef>> put(ObjectKind kind, Bytes content);
 
@@ -121,7 +123,9 @@ private:
     async::Task<Status> copy_leases(TrailId id);
     async::Task<Status> copy_rules();
     void record(const TakenCut& taken, const std::map<TrailId, ObjectRef>& leases_before);
-    bool extend_bases(const Trail& trail, const TakenCut::Keyspace& keyspace, MonotonicTime began);
+    bool extend_bases(const Trail& trail,
+                      const std::vector<kv::ShardPoint>& points,
+                      MonotonicTime began);
     void extend_span(TrailId trail);
     void lose_trail(TrailId id, const std::string& why);
 

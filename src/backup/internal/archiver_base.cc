@@ -102,7 +102,10 @@ void Archiver::open_bases() {
                   .began_ms = now_ms,
                   .first_chapter = index_.open.number};
         for (const Trail::Shard& shard : trail.shards) {
-            base.shards.push_back({.began = shard.archived, .ended = shard.archived});
+            base.shards.push_back(
+                shard.is_closed()
+                    ? Base::Shard{.began = shard.lineage.last, .ended = Revision(UINT64_MAX)}
+                    : Base::Shard{.began = shard.archived, .ended = shard.archived});
         }
         index_.bases.push_back(std::move(base));
     }
@@ -121,6 +124,10 @@ async::Task<Status> Archiver::read_page(Base* base, Bytes* rows) {
         .from = base->next_key,
         .bytes = std::min<std::uint64_t>(kPageBytes, desk_.settings().object_bytes)};
     const ShardId shard = trail->shards[base->shards_done].id;
+    if (base->shards[base->shards_done].is_skipped()) {
+        ++base->shards_done;
+        co_return Status();
+    }
     KVSTORE_CO_TRY(
         const kv::Excerpt page,
         co_await kv::load_excerpt(&kv_.shard_reader(), shard, question, work_.deadline()));
@@ -187,6 +194,9 @@ async::Task<Status> Archiver::write_base_object(BaseId id) {
     }
     if (Base* const known = index_.find(id); known != nullptr && known->is_open) {
         *known = base;
+        // An erasure removes closed shards at once. Another base then reads their children.
+        known->is_open = read.code() != Code::kNotFound ||
+                         !index_.find(base.trail)->shards[piece.shard].is_closed();
         if (piece.object.is_set()) {
             index_.open.pieces.push_back(std::move(piece));
         }

@@ -173,6 +173,9 @@ async::Task<Status> Archiver::rewrite_lists() {
 }
 
 async::Task<Status> Archiver::rewrite_piece(Piece* piece) {
+    if (piece->shard >= index_.find(piece->trail)->shards.size()) {
+        co_return Status(Code::kCorruption, "the index of the backup is inconsistent");
+    }
     const ErasedKeys erased(
         index_.seeds, index_.erasures, *index_.find(piece->trail), piece->shard);
     // A rotation ends the term.

@@ -20,6 +20,8 @@ constexpr std::size_t kCutsOfARoundMax = 60;
 constexpr std::uint64_t kSpanPauseMsMax = 30'000;
 // A shard that stays silent for longer misses the round.
 constexpr Duration kSilencePatience = std::chrono::seconds(3);
+constexpr std::string_view kParentRemoved =
+    "a shard was split or merged, and removed before its changes were archived";
 
 async::Task<Result<kv::Excerpt>> load_patiently(kv::Kv* kv,
                                                 ShardId shard,
@@ -93,13 +95,15 @@ void Archiver::open_trails(const TakenCut& cut) {
         if (keyspace == nullptr || keyspace->info().shard != seen.id) {
             continue;
         }
-        if (seen.points.size() != keyspace->shards().size()) {
+        if (!seen.shards.empty() && seen.points.size() != seen.shards.size()) {
             troubles_["keyspace '" + seen.name + "'"] =
                 Status(Code::kUnavailable, "one of its shards does not respond");
             continue;
         }
         kv::KeyspaceOptions options = keyspace->info().options;
-        const bool can_begin = seen.has_history() || keyspace->is_quorum();
+        const bool can_begin =
+            (seen.has_history() || keyspace->is_quorum()) &&
+            std::ranges::equal(seen.shards, keyspace->shards(), {}, {}, &kv::KeyspaceShard::id);
         if (std::ranges::count(desk_.seen().lent, seen.id) != 0) {
             options.history = Duration();
         }
@@ -115,7 +119,8 @@ void Archiver::open_trails(const TakenCut& cut) {
                 trail.shards.push_back({.id = shard.id(),
                                         .range_start = shard.range_start(),
                                         .archived = seen.points[i].revision,
-                                        .digest = seen.points[i].digest});
+                                        .digest = seen.points[i].digest,
+                                        .lineage = {.range_end = shard.range_end()}});
                 same_past_.insert(shard.id());
             }
             index_.trails.push_back(std::move(trail));
@@ -127,16 +132,23 @@ void Archiver::open_trails(const TakenCut& cut) {
 async::Task<Status> Archiver::follow(TrailId id,
                                      const Cuts* cuts,
                                      std::map<TrailId, std::string>* ended) {
+    const kv::KeyspaceHandle newest = kv_.keyspaces().find(index_.find(id)->name);
+    const bool may_have_split = newest != nullptr && newest->may_have_split() &&
+                                newest->info().shard == index_.find(id)->keyspace;
+    const bool has_lineage = !may_have_split || index_.find(id)->add_children(*newest);
     const Trail trail = *index_.find(id);
-    std::vector<kv::ShardPoint> goal;
+    const TakenCut::Keyspace* last_seen = nullptr;
     bool exists = false;
     for (const TakenCut& cut : *cuts) {
         const auto seen = std::ranges::find(cut.keyspaces, trail.keyspace, &TakenCut::Keyspace::id);
         exists = seen != cut.keyspaces.end();
-        goal = exists && !seen->points.empty() ? seen->points : goal;
+        last_seen = exists && !seen->points.empty() ? &*seen : last_seen;
     }
-    if (!exists || (!goal.empty() && goal.size() != trail.shards.size())) {
-        (*ended)[id] = exists ? "its shards have changed" : "";
+    const std::vector<kv::ShardPoint> goal =
+        last_seen != nullptr ? trail.arrange(last_seen->shards, last_seen->points)
+                             : std::vector<kv::ShardPoint>();
+    if (!exists || !has_lineage) {
+        (*ended)[id] = exists ? std::string(kParentRemoved) : "";
         co_return Status();
     }
     if (trail.is_quorum() || goal.empty()) {
@@ -145,7 +157,14 @@ async::Task<Status> Archiver::follow(TrailId id,
     std::vector<async::Task<Status>> copies;
     copies.reserve(goal.size() + 1);
     for (std::size_t i = 0; i < goal.size(); ++i) {
-        copies.push_back(with(&copies_, copy_changes(id, i, goal[i])));
+        const Trail::Shard& shard = trail.shards[i];
+        if (shard.is_finished()) {
+            same_past_.insert(shard.id);
+        } else {
+            const kv::ShardPoint end{.revision = shard.lineage.last};
+            copies.push_back(
+                with(&copies_, copy_changes(id, i, shard.is_closed() ? end : goal[i])));
+        }
     }
     copies.push_back(copy_leases(id));
     const std::vector<Status> copied =
@@ -153,6 +172,8 @@ async::Task<Status> Archiver::follow(TrailId id,
     for (const Status& outcome : copied) {
         if (outcome.code() == Code::kCompacted) {
             (*ended)[id] = "changes could not be archived: " + std::string(outcome.message());
+        } else if (outcome.code() == Code::kNotFound && may_have_split && !newest->is_dropped()) {
+            (*ended)[id] = kParentRemoved;
         } else if (!outcome.ok() && outcome.code() != Code::kNotFound) {
             troubles_["keyspace '" + trail.name + "'"] = outcome;
         }
@@ -215,7 +236,7 @@ async::Task<Status> Archiver::copy_changes(TrailId id, std::size_t shard, kv::Sh
             piece.after = piece.through;
         }
     }
-    if (piece.through == until) {
+    if (piece.through == until && !known.is_closed()) {
         index_.find(id)->shards[shard].digest = goal.digest;
     }
     co_return read;
@@ -299,10 +320,13 @@ void Archiver::record(const TakenCut& taken, const std::map<TrailId, ObjectRef>&
     for (const TakenCut::Keyspace& keyspace : taken.keyspaces) {
         Standing standing{.name = keyspace.name, .first = cut.number, .last = cut.number};
         const Trail* const trail = index_.find_open_trail(keyspace.id);
-        if (trail != nullptr && extend_bases(*trail, keyspace, taken.began)) {
+        const std::vector<kv::ShardPoint> points =
+            trail != nullptr ? trail->arrange(keyspace.shards, keyspace.points)
+                             : std::vector<kv::ShardPoint>();
+        if (!points.empty() && extend_bases(*trail, points, taken.began)) {
             extend_span(trail->id);
             standing.trail = trail->id;
-            standing.points = keyspace.points;
+            standing.points = points;
             standing.leases_before = leases_before.at(trail->id);
             standing.leases_after = trail->leases;
         }
@@ -324,24 +348,27 @@ void Archiver::record(const TakenCut& taken, const std::map<TrailId, ObjectRef>&
 
 // Returns: whether a base of the trail restores the newest cut.
 bool Archiver::extend_bases(const Trail& trail,
-                            const TakenCut::Keyspace& keyspace,
+                            const std::vector<kv::ShardPoint>& points,
                             MonotonicTime began) {
-    const auto is_archived = [&](const kv::ShardPoint& point, const Trail::Shard& shard) {
-        index_.highest_revision = std::max(index_.highest_revision, point.revision);
-        return point.revision <= shard.archived &&
-               (trail.is_quorum() || same_past_.contains(shard.id));
-    };
-    const auto is_behind = [](const kv::ShardPoint& point, const Base::Shard& shard) {
-        return point.revision >= shard.ended;
-    };
-    if (!std::ranges::equal(keyspace.points, trail.shards, is_archived)) {
-        return false;
+    for (std::size_t i = 0; i < points.size(); ++i) {
+        const Trail::Shard& shard = trail.shards[i];
+        const bool was_closed = shard.is_closed() && shard.lineage.first_child < points.size();
+        index_.highest_revision = std::max(index_.highest_revision, points[i].revision);
+        if (shard.archived < (was_closed ? shard.lineage.last : points[i].revision) ||
+            (!trail.is_quorum() && !same_past_.contains(shard.id))) {
+            return false;
+        }
     }
+    const std::vector<std::size_t> open = trail.open_places(points.size());
+    const auto is_behind = [&](const Base& base) {
+        return base.shards.size() <= points.size() && std::ranges::all_of(open, [&](std::size_t i) {
+                   return i >= base.shards.size() || points[i].revision >= base.shards[i].ended;
+               });
+    };
     bool is_covered = false;
     for (Base& base : index_.bases) {
         if (base.trail != trail.id || !base.is_open || !base.is_whole() ||
-            (whole_since_.contains(base.id) && began < whole_since_[base.id]) ||
-            !std::ranges::equal(keyspace.points, base.shards, is_behind)) {
+            (whole_since_.contains(base.id) && began < whole_since_[base.id]) || !is_behind(base)) {
             continue;
         }
         if (base.first_cut == CutNumber()) {

@@ -27,11 +27,11 @@ Loader::Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal)
                     : 0),
       sending_(kv.env().scheduler, goal_.keyspace->is_quorum() ? 1 : kLoadsAtOnce) {}
 
-void Loader::take(const mvcc::PackedRow& row) {
+void Loader::take(const mvcc::PackedRow& row, const ErasedKeys& erased) {
     const bool is_page = mvcc::is_page_key(row.key);
     const bool is_wanted =
         is_page ? mvcc::owner_of(row.key).starts_with(prefix_) : row.key.starts_with(prefix_);
-    if (!is_wanted || goal_.erased.contains(row)) {
+    if (!is_wanted || erased.contains(row)) {
         return;
     }
     mvcc::Record record = mvcc::decode_record(row.record).value_or(mvcc::Record());
@@ -127,8 +127,8 @@ async::Task<Status> Loader::send_all(Merge* merge) {
     for (std::uint64_t step = 0; failure_.ok() && !merge->is_done(); ++step) {
         progress.steps_done =
             std::max(first_step, unsent_steps_.empty() ? step : *unsent_steps_.begin());
-        Merge::Sink sink = [this](const mvcc::PackedRow& row) {
-            take(row);
+        Merge::Sink sink = [this](const mvcc::PackedRow& row, std::uint64_t shard) {
+            take(row, goal_.erased.at(shard));
         };
         const Status merged = co_await merge->step(std::move(sink));
         failure_ = failure_.ok() ? merged : failure_;

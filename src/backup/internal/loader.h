@@ -1,6 +1,7 @@
 // Fills one shard of a keyspace that is being restored.
 #pragma once
 
+#include <map>
 #include <set>
 #include <vector>
 
@@ -15,8 +16,8 @@ public:
     struct Goal {
         kv::KeyspaceHandle keyspace;
         ShardId shard;
-        ErasedKeys erased;
-        std::int64_t clock_ahead_ms = 0;  // of the shard that was archived
+        std::map<std::uint64_t, ErasedKeys> erased;  // for each shard of the plan's pieces
+        std::int64_t clock_ahead_ms = 0;             // of the shard that was archived
     };
 
     Loader(kv::Kv& kv, Work& work, JobRecord& record, Goal goal);
@@ -28,7 +29,7 @@ public:
 
 private:
     // Runs off the core.
-    void take(const mvcc::PackedRow& row);
+    void take(const mvcc::PackedRow& row, const ErasedKeys& erased);
     [[nodiscard]] Status check_level() const;
     async::Task<Status> send_all(Merge* merge);
     async::Task<void> send_in_turn(Bytes batch, std::multiset<std::uint64_t>::iterator step);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "async/all_of.h"
+#include "base/planted_bug.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::backup {
@@ -52,8 +53,9 @@ async::Task<Status> Merge::step(Sink sink) {
         from_ = end;
         next_ = 0;
         loaded_.clear();
+        cleared_.clear();
     }
-    if (is_done() && digest_ != plan_.point.digest) {
+    if (is_done() && is_digest_known_ && digest_ != plan_.point.digest) {
         co_return Status(Code::kCorruption,
                          "the backup of " + plan_.name +
                              " does not match the digest that the shard had at revision " +
@@ -82,9 +84,29 @@ bool Merge::decides(const mvcc::PackedRow& row, bool is_change) {
     return is_first && next_ >= bucket.given_until;
 }
 
+bool Merge::is_inherited(const mvcc::PackedRow& row,
+                         const ShardPlan::Range& ancestor,
+                         std::uint64_t digest) {
+    if (row.kind == mvcc::PackedRow::Kind::kErased) {
+        const bool is_inside = cleared_.empty() && plan_.range.contains(ancestor);
+        is_digest_known_ = is_digest_known_ && (is_inside || digest == 0);
+        return is_inside;
+    }
+    const Bytes owner = mvcc::owner_of(row.key);
+    const auto contains = [&owner](const ShardPlan::Range& range) {
+        return range.contains(owner);
+    };
+    return (contains(plan_.range) || planted_bug(PlantedBug::kSplitRestoreIgnoresRange)) &&
+           std::ranges::none_of(cleared_, contains);
+}
+
 Status Merge::sift(ByteView packed, Sink& sink) {
     KVSTORE_TRY(std::vector<mvcc::PackedRow> rows, mvcc::unpack_rows(packed));
     const bool is_change = plan_.pieces[next_].base == BaseId();
+    const std::uint64_t shard = plan_.pieces[next_].shard;
+    const auto found = plan_.ancestors.find(shard);
+    const ShardPlan::Range* const ancestor =
+        found != plan_.ancestors.end() ? &found->second : nullptr;
     if (is_change) {
         std::ranges::reverse(rows);
     }
@@ -93,18 +115,25 @@ Status Merge::sift(ByteView packed, Sink& sink) {
             continue;
         }
         if (row.kind == mvcc::PackedRow::Kind::kClear) {
-            plan_.pieces.resize(next_ + 1);
+            if (ancestor == nullptr || ancestor->contains(plan_.range)) {
+                plan_.pieces.resize(next_ + 1);
+            } else {
+                cleared_.push_back(*ancestor);
+            }
             break;
         }
         if (!decides(row, is_change)) {
             continue;
         }
         KVSTORE_TRY(const std::uint64_t digest, mvcc::digest_of(row));
+        if (ancestor != nullptr && !is_inherited(row, *ancestor, digest)) {
+            continue;
+        }
         digest_ += digest;
         key_count_ +=
             row.kind == mvcc::PackedRow::Kind::kPut && !mvcc::is_page_key(row.key) ? 1U : 0U;
         if (row.kind == mvcc::PackedRow::Kind::kPut && sink) {
-            sink(row);
+            sink(row, shard);
         }
     }
     return {};

@@ -2,7 +2,7 @@
 //
 // Changes are read from the newest back, then the base. The first row of a key decides, so only the
 // fingerprints of changed keys are kept. If they become too many, half of them wait for another
-// pass over the objects.
+// pass over the objects. Rows of an ancestor count only within the shard's range.
 #pragma once
 
 #include <array>
@@ -20,7 +20,8 @@ namespace kvstore::backup {
 class Merge {
 public:
     // Gets each record once, and always in the same order. It runs off the core.
-    using Sink = Callback<void(const mvcc::PackedRow& row)>;
+    // `shard` is the place in the trail of the shard that had the row.
+    using Sink = Callback<void(const mvcc::PackedRow& row, std::uint64_t shard)>;
 
     Merge(Repository& repository, Seeds seeds, ShardPlan plan, std::size_t keys_max);
 
@@ -46,6 +47,10 @@ private:
     Status sift(ByteView packed, Sink& sink);
     // Whether the row tells the state of its key, and was not given before.
     bool decides(const mvcc::PackedRow& row, bool is_change);
+    // Whether a row of an ancestor belongs to the shard, and was not deleted with a whole range.
+    bool is_inherited(const mvcc::PackedRow& row,
+                      const ShardPlan::Range& ancestor,
+                      std::uint64_t digest);
     // Leaves the buckets from `first` on to a later pass.
     void leave_buckets(std::size_t first);
 
@@ -57,9 +62,12 @@ private:
     std::size_t from_ = 0;  // the buckets of this pass
     std::size_t to_ = kBuckets;
     std::size_t seen_count_ = 0;
-    std::size_t next_ = 0;              // piece
-    std::deque<Result<Bytes>> loaded_;  // from next_ on
+    std::size_t next_ = 0;                   // piece
+    std::deque<Result<Bytes>> loaded_;       // from next_ on
+    std::vector<ShardPlan::Range> cleared_;  // by the ancestors that this pass has read
     std::uint64_t digest_ = 0;
+    // An erased row has no key, so after a split it is not known in which child's digest it counts.
+    bool is_digest_known_ = true;
     std::uint64_t key_count_ = 0;
     std::uint64_t bytes_read_ = 0;
 };

@@ -45,7 +45,7 @@ public:
 
     Result<Records> merge(std::size_t keys_max) {
         Records merged;
-        const auto take = [&merged](const mvcc::PackedRow& row) {
+        const auto take = [&merged](const mvcc::PackedRow& row, std::uint64_t /*shard*/) {
             const mvcc::Record record = mvcc::decode_record(row.record).value_or(mvcc::Record());
             EXPECT_TRUE(merged.emplace(row.key, record.value).second);
         };

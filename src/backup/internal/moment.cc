@@ -76,23 +76,29 @@ Status no_such_moment(const ArchiveIndex& index,
     return {Code::kNotFound, text + "; see `kvstore backup list`"};
 }
 
-// Puts the changes in front, newest first. Errors: kCorruption.
-Status order_pieces(ShardPlan& plan, Revision began) {
-    std::vector<Piece> base = plan.pieces;
-    std::erase_if(base, [](const Piece& piece) { return piece.base == BaseId(); });
-    std::erase_if(plan.pieces, [](const Piece& piece) { return piece.base != BaseId(); });
+// Adds the pieces of one shard for its revisions after `began` and up to `until`: the changes,
+// newest first, and then the base. Errors: kCorruption.
+Status add_pieces(ShardPlan& plan,
+                  const std::vector<Piece>& pieces,
+                  Revision began,
+                  Revision until) {
+    std::vector<Piece> changes;
+    std::ranges::copy_if(pieces, std::back_inserter(changes), [until](const Piece& piece) {
+        return piece.base == BaseId() && piece.after < until;
+    });
     Revision reached = began;
-    for (auto piece = plan.pieces.begin(); piece != plan.pieces.end() && piece->after == reached;
-         ++piece) {
+    for (auto piece = changes.begin(); piece != changes.end() && piece->after == reached; ++piece) {
         reached = piece->through;
     }
-    if (reached < plan.point.revision) {
+    if (reached < until) {
         return {Code::kCorruption,
                 "the changes of " + plan.name + " are missing after revision " +
                     std::to_string(reached.value())};
     }
-    std::ranges::reverse(plan.pieces);
-    plan.pieces.insert(plan.pieces.end(), base.begin(), base.end());
+    plan.pieces.insert(plan.pieces.end(), changes.rbegin(), changes.rend());
+    std::ranges::copy_if(pieces, std::back_inserter(plan.pieces), [](const Piece& piece) {
+        return piece.base != BaseId();
+    });
     return {};
 }
 
@@ -154,41 +160,47 @@ async::Task<Result<std::vector<ShardPlan>>> plan_shards(Repository* repository,
                                                         const Base* base,
                                                         const Standing* standing) {
     const Trail& trail = *index->find(base->trail);
-    if (standing->points.size() != trail.shards.size()) {
+    const std::size_t count = standing->points.size();
+    if (count > trail.shards.size() || count < base->shards.size()) {
         co_return Status(Code::kCorruption,
                          "a restore point of keyspace '" + trail.name +
                              "' has different shards from its full backup");
     }
-    std::vector<ShardPlan> plans;
-    plans.reserve(trail.shards.size());
-    for (std::size_t i = 0; i < trail.shards.size(); ++i) {
-        plans.push_back({.name = "shard " + std::to_string(trail.shards[i].id.value()) +
-                                 " of keyspace '" + trail.name + "'",
-                         .point = trail.is_quorum() ? kv::ShardPoint{.digest = base->digest}
-                                                    : standing->points[i]});
-    }
+    std::vector<std::vector<Piece>> pieces(count);
     for (const ChapterRef& ref : index->all_chapters()) {
         if (ref.number < base->first_chapter) {
             continue;
         }
         KVSTORE_CO_TRY(Chapter chapter, co_await repository->load_chapter(index, ref));
         for (Piece& piece : chapter.pieces) {
-            if (piece.trail != trail.id || piece.shard >= plans.size()) {
-                continue;
-            }
-            ShardPlan& plan = plans[piece.shard];
-            if (piece.base != BaseId() ? piece.base == base->id
-                                       : piece.through > base->shards[piece.shard].began &&
-                                             piece.after < plan.point.revision) {
-                plan.pieces.push_back(std::move(piece));
+            if (piece.trail == trail.id && piece.shard < count &&
+                (piece.base != BaseId() ? piece.base == base->id
+                                        : piece.through > base->began_in(trail, piece.shard))) {
+                pieces[piece.shard].push_back(std::move(piece));
             }
         }
         if (ref.last_cut >= standing->last) {
             break;
         }
     }
-    for (std::size_t i = 0; i < plans.size(); ++i) {
-        KVSTORE_CO_TRY_OK(order_pieces(plans[i], base->shards[i].began));
+    std::vector<ShardPlan> plans;
+    for (const std::size_t own : trail.open_places(count)) {
+        const Trail::Shard& shard = trail.shards[own];
+        ShardPlan plan{.name = "shard " + std::to_string(shard.id.value()) + " of keyspace '" +
+                               trail.name + "'",
+                       .point = trail.is_quorum() ? kv::ShardPoint{.digest = base->digest}
+                                                  : standing->points[own],
+                       .range = {.from = shard.range_start, .to = shard.lineage.range_end}};
+        for (const std::size_t place : trail.ancestry_of(own)) {
+            const Trail::Shard& source = trail.shards[place];
+            const Revision until = place == own ? plan.point.revision : source.lineage.last;
+            KVSTORE_CO_TRY_OK(add_pieces(plan, pieces[place], base->began_in(trail, place), until));
+            if (place != own) {
+                plan.ancestors[place] = {.from = source.range_start,
+                                         .to = source.lineage.range_end};
+            }
+        }
+        plans.push_back(std::move(plan));
     }
     co_return plans;
 }

@@ -1,6 +1,7 @@
 // Finds a cut in a repository, and the objects that restore it.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -31,12 +32,28 @@ async::Task<Result<Moment>> find_moment(Repository* repository,
 struct ShardPlan {
     std::string name{};  // for messages
     kv::ShardPoint point{};
-    std::vector<Piece> pieces{};  // changes, newest first; then the base
+    // Changes, newest first; then the base. Those of its ancestors follow in the same way.
+    std::vector<Piece> pieces{};
+
+    struct Range {
+        Bytes from{};
+        Bytes to{};  // exclusive; empty: to the last key
+
+        [[nodiscard]] bool contains(ByteView key) const {
+            return key >= from && (to.empty() || key < to);
+        }
+        [[nodiscard]] bool contains(const Range& other) const {
+            return from <= other.from && (to.empty() || (!other.to.empty() && other.to <= to));
+        }
+    };
+    Range range{};
+    std::map<std::uint64_t, Range> ancestors{};  // by their places in the trail
 
     [[nodiscard]] std::uint64_t bytes() const;
 };
 
-// Returns: one for each shard. Errors: kCorruption: changes are missing. Those of the repository.
+// Returns: one for each shard that was open, in the order of their keys.
+// Errors:  kCorruption: changes are missing. Those of the repository.
 async::Task<Result<std::vector<ShardPlan>>> plan_shards(Repository* repository,
                                                         const ArchiveIndex* index,
                                                         const Base* base,

@@ -346,9 +346,7 @@ async::Task<Result<bool>> add_erasure(
     Erasure erasure{
         .name = std::move(keyspace), .keyspace = erased->keyspace, .prefix_size = prefix.size()};
     for (const kv::Position::Place& place : erased->places) {
-        if (place.revision != Revision()) {
-            erasure.until.emplace_back(place.shard, place.revision);
-        }
+        erasure.until.emplace_back(place.shard, place.revision);
     }
     bool has_repository = false;
     Desk::Edit add = [&](DeskRow& row) {

@@ -255,8 +255,10 @@ async::Task<Result<kv::KeyspaceHandle>> Restore::stage(const Standing* standing,
     kv::KeyspaceOptions options = trail.options;
     options.history = Duration();
     std::vector<Bytes> split_at;
-    for (std::size_t i = 1; i < trail.shards.size(); ++i) {
-        split_at.push_back(trail.shards[i].range_start);
+    for (const std::size_t place : trail.open_places(standing->points.size())) {
+        if (!trail.shards[place].range_start.empty()) {
+            split_at.push_back(trail.shards[place].range_start);
+        }
     }
     auto made = co_await kv_.catalog().create_aside(name, options, std::move(split_at));
     if (made.status().code() == Code::kAlreadyExists || made.status().code() == Code::kConflict) {
@@ -290,13 +292,17 @@ async::Task<Status> Restore::fill_all() {
             return stage(step.standing, step.shard != 0 || progress_.steps_done != 0);
         };
         KVSTORE_CO_TRY(const kv::KeyspaceHandle staged, co_await work_.insist(find));
+        std::map<std::uint64_t, ErasedKeys> erased;
+        for (const Piece& piece : step.plan.pieces) {
+            erased.try_emplace(
+                piece.shard, index_.seeds, erasures, *index_.find(piece.trail), piece.shard);
+        }
         Loader loader(kv_,
                       work_,
                       parts_.record,
                       {.keyspace = staged,
                        .shard = staged->info().shard.plus(step.shard),
-                       .erased = ErasedKeys(
-                           index_.seeds, erasures, *index_.find(step.standing->trail), step.shard),
+                       .erased = std::move(erased),
                        .clock_ahead_ms = step.plan.point.clock_ahead_ms});
         Merge merge(
             repository_, index_.seeds, std::move(step.plan), parts_.desk.settings().merge_keys_max);

@@ -37,6 +37,7 @@ async::Task<Status> Work::pause(Duration span) {
 bool Work::may_pass(const Status& why) {
     switch (why.code()) {
         case Code::kNotLeader:
+        case Code::kMoved:
         case Code::kUnavailable:
         case Code::kOverloaded:
         case Code::kDeadlineExceeded:

@@ -291,7 +291,33 @@ std::string shard_list_text(const json::object& answer) {
                    number_or_dash(shard, "preferred_leader"),
                    or_dash(joined(texts_of(shard, "wanted"), ","))});
     }
-    return table.text();
+    std::string text = table.text();
+    for (const json::object* const shard : items_of(answer, "shards")) {
+        if (shard->contains("refusal")) {
+            text += "shard " + text_of(*shard, "id") +
+                    " was not split or merged: " + text_of(*shard, "refusal") + "\n";
+        }
+    }
+    if (const std::size_t count = items_of(answer, "closed").size(); count > 0) {
+        text += "closed shards that keep their history: " + std::to_string(count) + "\n";
+    }
+    return text;
+}
+
+std::string shard_count_text(const json::object& keyspace) {
+    return "shards of keyspace " + text_of(keyspace, "name") + ": " +
+           std::to_string(texts_of(keyspace, "shards").size()) + "\n";
+}
+
+// `shard split` and `shard merge`.
+CommandTask change_bound(ClientSession* session) {
+    json::object body;
+    set_bytes(body, "key", session->word(0));
+    const std::string path = "/v1/keyspaces/" +
+                             http::percent_encode(session->api.options().keyspace) +
+                             (session->row.words == "shard split" ? "/split" : "/merge");
+    co_return co_await print_response(
+        session, ask_desk(session, http::Method::kPost, path, body), shard_count_text);
 }
 
 CommandTask move_shard(ClientSession* session) {
@@ -479,7 +505,7 @@ Commands shard_commands() {
     return {
         {.words = "shard",
          .group = CommandGroup::kCluster,
-         .summary = "List shards or move their replicas",
+         .summary = "List, split, merge or move shards",
          .description = "A shard is a range of keys that one Raft group replicates.",
          .tolerated_flags = {"from", "to", "automatic", "wait"}},
         {.words = "shard list",
@@ -488,6 +514,20 @@ Commands shard_commands() {
                         "numbers, which `kvstore member list` shows with their names.",
          .examples = {{"List all shards.", "kvstore shard list"}},
          .handler = with_operation<shard_list_text>()},
+        {.words = "shard split",
+         .summary = "Split a shard at a key",
+         .arguments = "KEY",
+         .description = "Splits the shard that contains KEY, so that a shard begins at KEY. The "
+                        "keyspace must have `--split auto`. This bound stays until you merge it.",
+         .examples = {{"Split at the key m.", "kvstore shard split m --keyspace orders"}},
+         .handler = with_client<change_bound>()},
+        {.words = "shard merge",
+         .summary = "Merge a shard with the one before it",
+         .arguments = "KEY",
+         .description = "Merges the shard that begins at KEY with the one before it. Together they "
+                        "may hold up to 256 MiB and 250,000 keys.",
+         .examples = {{"Remove the bound at m.", "kvstore shard merge m --keyspace orders"}},
+         .handler = with_client<change_bound>()},
         {.words = "shard move",
          .summary = "Move a replica to another node",
          .arguments = "ID",

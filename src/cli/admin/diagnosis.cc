@@ -79,6 +79,13 @@ public:
 
     void check_metrics(const NodeCheckup& node) {
         check_alarms(node, kAlarms, node.name);
+        if (node.metric("kvstore_shards_oversized") > 0) {
+            add(Weight::kNote,
+                node.name,
+                "it leads shards that are large enough to split",
+                "run `kvstore keyspace change NAME --split auto`; if that is set, `kvstore shard "
+                "list` shows why they do not split");
+        }
         for (const std::string protocol : {"http", "grpc", "resp"}) {
             // Among fewer requests, one slow login would decide.
             constexpr double kRequestsMin = 100;

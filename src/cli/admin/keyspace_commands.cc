@@ -85,7 +85,8 @@ std::string keyspace_line(const json::object& keyspace) {
     const std::size_t count = texts_of(keyspace, "shards").size();
     return name + "  " + text_of(keyspace, "engine") + "  " + text_of(keyspace, "replication") +
            "  history " + text_of(keyspace, "history") +
-           (count > 1 ? "  " + std::to_string(count) + " shards" : "") + cache_text(keyspace) +
+           (count > 1 ? "  " + std::to_string(count) + " shards" : "") +
+           (text_of(keyspace, "split") == "auto" ? "  split auto" : "") + cache_text(keyspace) +
            "\n";
 }
 
@@ -99,7 +100,8 @@ std::string keyspaces_text(const json::object& response) {
 
 Result<json::object> settings_of(const Arguments& arguments) {
     json::object body;
-    for (const std::string_view name : {"engine", "history", "replication", "grace", "eviction"}) {
+    for (const std::string_view name :
+         {"engine", "history", "replication", "grace", "eviction", "split"}) {
         if (const auto value = arguments.value(name)) {
             body[name] = *value;
         }
@@ -170,6 +172,7 @@ std::vector<FlagSpec> changeable_flags() {
         {"r", "N", "replicas that must respond to a read (quorum only) [a majority]"},
         {"w", "N", "replicas that must acknowledge a write (quorum only) [a majority]"},
         {"grace", "TIME", "how long tombstones of deleted keys are kept (quorum only) [1h]"},
+        {"split", "auto|off", "split and merge shards by size and load (strong only) [off]"},
         {"max-memory", "SIZE", "make it a cache of this size; 0 for no limit (strong only)"},
         {"eviction",
          "POLICY",

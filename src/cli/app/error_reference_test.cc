@@ -107,7 +107,8 @@ ErrorAdvice advice_of(Code code) {
     constexpr std::string_view kWithBackoff = "Yes, with backoff.";
     // clang-format off
     switch (code) {
-        case Code::kOk: break;
+        case Code::kOk:
+        case Code::kMoved: break;  // clients see it as kUnavailable
         case Code::kNotFound: return row("The keyspace, user, backup or other object that the request names does not exist.", "No.");
         case Code::kAlreadyExists: return row("The object to create already exists. For a retried write, it means that an earlier attempt succeeded but its result was too large to keep.", "No.");
         case Code::kInvalidArgument: return row("The request is malformed, or has an invalid value.", "No. Correct the request.");

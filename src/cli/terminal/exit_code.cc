@@ -8,6 +8,7 @@ ExitCode client_exit_code(const Status& status) {
         case Code::kUnavailable:
         case Code::kDeadlineExceeded:
         case Code::kNotLeader:
+        case Code::kMoved:
         case Code::kOverloaded: return ExitCode::kUnavailable;
         case Code::kUnauthenticated:
         case Code::kPermissionDenied: return ExitCode::kDenied;

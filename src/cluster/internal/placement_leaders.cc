@@ -14,15 +14,16 @@ constexpr std::string_view kBalance = "to balance leaders";
 class LeaderBalancer {
 public:
     LeaderBalancer(PlacementState& state, std::vector<Action>& actions)
-        : state_(state), actions_(actions) {
+        : state_(state), actions_(actions), movable_(state.nodes.size()) {
         for (ShardView& shard : state_.shards) {
             if (shard.has_action || !shard.is_settled()) {
                 continue;
             }
             const NodeIndex preferred = preferred_leader(shard);
-            if (preferred == kNoNode) {
-                movable_.push_back(&shard);
-            } else if (preferred != shard.leader && state_.is_heir(shard, preferred)) {
+            if (preferred == kNoNode && shard.leader != kNoNode) {
+                movable_[shard.leader].push_back(&shard);
+            } else if (preferred != kNoNode && preferred != shard.leader &&
+                       state_.is_heir(shard, preferred)) {
                 transfer(shard, preferred, kPreferred);
             }
         }
@@ -38,7 +39,7 @@ public:
             // From its end: each node gives before it is given.
             for (const Edge& edge : path | std::views::reverse) {
                 transfer(*edge.shard, edge.to, kBalance);
-                std::erase(movable_, edge.shard);
+                std::erase(movable_[edge.from], edge.shard);
             }
         }
     }
@@ -88,10 +89,9 @@ private:
 
     template <typename Visit>
     void transfers_from(NodeIndex from, Visit visit) const {
-        for (ShardView* shard : movable_) {
+        for (ShardView* shard : movable_[from]) {
             for (const NodeIndex voter : shard->voters) {
-                if (shard->leader == from && state_.nodes[voter].may_lead &&
-                    state_.is_heir(*shard, voter)) {
+                if (state_.nodes[voter].may_lead && state_.is_heir(*shard, voter)) {
                     visit(Edge{.shard = shard, .from = from, .to = voter});
                 }
             }
@@ -100,7 +100,7 @@ private:
 
     PlacementState& state_;
     std::vector<Action>& actions_;
-    std::vector<ShardView*> movable_;
+    std::vector<std::vector<ShardView*>> movable_;  // by leader
 };
 
 }  // namespace

@@ -155,7 +155,7 @@ PlacementState make_placement_state(const PlacementInput& input, const Placement
     for (const ShardView& shard : state.shards) {
         for (const auto* members : {&shard.voters, &shard.learners}) {
             for (const NodeIndex member : *members) {
-                ++state.nodes[member].replicas;
+                state.nodes[member].add_replica(*shard.shard);
             }
         }
         if (shard.leader != kNoNode) {

@@ -44,11 +44,11 @@ public:
         KVSTORE_ASSERT(shard.target.size() == size);
         for (const auto* members : {&shard.voters, &shard.learners}) {
             for (const NodeIndex member : *members) {
-                --state_.nodes[member].replicas;
+                state_.nodes[member].remove_replica(*shard.shard);
             }
         }
         for (const NodeIndex node : shard.target) {
-            ++state_.nodes[node].replicas;
+            state_.nodes[node].add_replica(*shard.shard);
         }
     }
 
@@ -120,7 +120,7 @@ private:
             const NodeView& node = state_.nodes[at];
             return std::tuple(!state_.counts(shard, at) && shard.is_voter(at),
                               state_.pairs_apart(shard.target, at),
-                              node.replicas,
+                              node.load_for(*shard.shard),
                               shard.is_voter(at),
                               shard.leader != at,
                               node.id);
@@ -143,7 +143,7 @@ private:
         const auto merit = [&](NodeIndex at) {
             return std::tuple(state_.nodes[at].may_take,
                               state_.pairs_apart(shard.target, kNoNode, at),
-                              -static_cast<std::ptrdiff_t>(state_.nodes[at].replicas));
+                              ~state_.nodes[at].load_for(*shard.shard));
         };
         for (NodeIndex at = 0; at < state_.nodes.size(); ++at) {
             if (!state_.nodes[at].may_help || shard.is_member(at) || shard.is_wanted(at)) {
@@ -199,14 +199,25 @@ std::size_t pairs_apart_max(std::size_t replicas, std::size_t zones) {
 class Spreader {
 public:
     Spreader(PlacementState& state, std::size_t budget)
-        : state_(state), budget_(budget), settled_on_(state.nodes.size()) {
+        : state_(state),
+          budget_(budget),
+          settled_on_(state.nodes.size()),
+          sized_on_(state.nodes.size()),
+          is_moving_bytes_(state.nodes.size()) {
         std::set<std::size_t> zones;
         for (const NodeView& node : state_.nodes) {
             zones.insert(node.zone);
         }
         zone_total_ = zones.size();
         for (ShardView& shard : state_.shards) {
+            note_moving_bytes(shard);
             if (shard.is_fixed || is_only_copy(shard)) {
+                continue;
+            }
+            if (shard.shard->bytes) {
+                for (const NodeIndex node : shard.target) {
+                    sized_on_[node].push_back(&shard);
+                }
                 continue;
             }
             if (!shard.is_settled()) {
@@ -239,6 +250,8 @@ public:
             }
             while (budget_ > 0 && level()) {
             }
+            while (budget_ > 0 && level_bytes()) {
+            }
         }
     }
 
@@ -251,8 +264,8 @@ private:
     void move(ShardView& shard, NodeIndex from, NodeIndex to) {
         erase(shard.target, from);
         shard.target.push_back(to);
-        --state_.nodes[from].replicas;
-        ++state_.nodes[to].replicas;
+        state_.nodes[from].remove_replica(*shard.shard);
+        state_.nodes[to].add_replica(*shard.shard);
     }
 
     [[nodiscard]] bool keeps_zones(const ShardView& shard, NodeIndex from, NodeIndex to) const {
@@ -334,8 +347,8 @@ private:
         }
         std::optional<std::pair<NodeIndex, NodeIndex>> best;
         const auto merit = [&](NodeIndex from, NodeIndex to) {
-            return std::tuple(-static_cast<std::ptrdiff_t>(state_.nodes[to].replicas),
-                              state_.nodes[from].replicas,
+            return std::tuple(~state_.nodes[to].load_for(*shard.shard),
+                              state_.nodes[from].load_for(*shard.shard),
                               shard.leader != from);
         };
         for (const NodeIndex from : shard.target) {
@@ -383,6 +396,71 @@ private:
         return false;
     }
 
+    void note_moving_bytes(const ShardView& shard) {
+        for (const auto* nodes : {&shard.voters, &shard.learners, &shard.target}) {
+            for (const NodeIndex node : *nodes) {
+                if (shard.shard->bytes && shard.is_voter(node) != shard.is_wanted(node)) {
+                    is_moving_bytes_[node] = true;
+                }
+            }
+        }
+    }
+
+    // As level(), by bytes. Each move lowers the sum of the squares of the nodes' bytes.
+    bool level_bytes() {
+        constexpr std::uint64_t kToleranceDivisor = 10;
+        std::vector<NodeIndex> nodes;
+        std::uint64_t sum = 0;
+        for (NodeIndex at = 0; at < state_.nodes.size(); ++at) {
+            if (state_.nodes[at].may_take) {
+                nodes.push_back(at);
+                sum += state_.nodes[at].bytes;
+            }
+        }
+        std::ranges::sort(
+            nodes, {}, [&](NodeIndex at) { return std::pair(state_.nodes[at].bytes, at); });
+        const std::uint64_t mean = sum / std::max<std::size_t>(nodes.size(), 1);
+        for (const NodeIndex from : nodes | std::views::reverse) {
+            for (const NodeIndex to : nodes) {
+                const std::uint64_t more = state_.nodes[from].bytes;
+                const std::uint64_t less = state_.nodes[to].bytes;
+                if (more <= less || (more <= mean + (mean / kToleranceDivisor) &&
+                                     less >= mean - (mean / kToleranceDivisor))) {
+                    break;
+                }
+                if (ShardView* const shard = best_to_level(from, to)) {
+                    move(*shard, from, to);
+                    --budget_;
+                    return true;
+                }
+            }
+        }
+        return false;
+    }
+
+    // The shard that is nearest to half of the nodes' difference. It has at most four fifths of
+    // that, so a small change of sizes does not move it back. One far below that gains too little.
+    ShardView* best_to_level(NodeIndex from, NodeIndex to) {
+        // The choice of targets counts such a node differently, and would undo the move.
+        if (is_moving_bytes_[from] || is_moving_bytes_[to]) {
+            return nullptr;
+        }
+        constexpr std::uint64_t kSmallestDivisor = 4096;
+        const std::uint64_t gap = state_.nodes[from].bytes - state_.nodes[to].bytes;
+        ShardView* best = nullptr;
+        std::uint64_t best_rest = gap - (gap / kSmallestDivisor);
+        for (ShardView* const shard : sized_on_[from]) {
+            const std::uint64_t bytes = shard->shard->bytes.value_or(0);
+            const std::uint64_t rest = std::max(gap, 2 * bytes) - std::min(gap, 2 * bytes);
+            if (rest < best_rest && bytes <= gap / 5 * 4 && shard->is_settled() &&
+                !shard->is_wanted(to) && keeps_zones(*shard, from, to)) {
+                best = shard;
+                best_rest = rest;
+            }
+        }
+        return best;
+    }
+
     // The first shard that may move a replica so, rather one that is not led there.
     ShardView* movable(NodeIndex from, NodeIndex to) {
         ShardView* led = nullptr;
@@ -406,6 +484,8 @@ private:
     std::vector<std::size_t> before_;  // replicas of each node before levelling
     std::vector<ShardView*> undecided_;
     std::vector<std::vector<ShardView*>> settled_on_;  // by node, as it was at the beginning
+    std::vector<std::vector<ShardView*>> sized_on_;    // the same for shards with bytes
+    std::vector<bool> is_moving_bytes_;  // by node: it gains or loses such a shard already
 };
 
 // Replicas that are being filled, or wait for it.

@@ -101,6 +101,13 @@ PlacementShard Survey::shard_of(const ShardRecord& record) {
     }
     shard.preferred_leader = record.preferred_leader;
     shard.wanted = record.wanted;
+    if (const Resharding& resharding = record.resharding; resharding.bytes != 0) {
+        shard.bytes = resharding.is_closed() ? 0 : resharding.bytes;
+    }
+    if (record.resharding.follows_left && record.wanted.empty()) {
+        const ShardRecord* const left = view_->map->left_of(record);
+        shard.wanted = left != nullptr ? left->voters : shard.wanted;
+    }
     if (const LedShard* const group = find_group(record.id); group != nullptr) {
         shard.voters = group->voters;
         shard.learners = group->learners;

@@ -141,6 +141,8 @@ Etag RestService::etag_of(const kv::Keyspace& keyspace, ShardId shard, Revision 
     constexpr Level kTagsNameShards{2};
     const bool is_made_once = keyspace.info().name == "default";
     const bool names_shard = !is_made_once && access_.level() >= kTagsNameShards;
+    // A key keeps its revision through splits and merges, but not its shard.
+    shard = keyspace.may_have_split() ? keyspace.info().shard : shard;
     return {.revision = mod_revision, .shard = names_shard ? shard : ShardId()};
 }
 

@@ -18,81 +18,6 @@ using cluster::ShardRecord;
 // How often a change that meets another node's is begun anew.
 constexpr int kAttemptsMax = 20;
 
-Status check_cache_options(const KeyspaceOptions& options, Level level) {
-    if (options.replication == Replication::kQuorum) {
-        return needs_strong("cache mode");
-    }
-    if (level < mvcc::kCacheLevel) {
-        return {Code::kUnimplemented,
-                "cache mode needs cluster version 3; upgrade all nodes, then finalize the upgrade "
-                "with `kvstore cluster upgrade`"};
-    }
-    return options.cache.is_valid()
-               ? Status()
-               : Status(Code::kInvalidArgument, "a cache's max memory must be at most 1024 TiB");
-}
-
-Status check_options(const KeyspaceOptions& options, Level level) {
-    KVSTORE_TRY_OK(options.cache.is_on() ? check_cache_options(options, level) : Status());
-    if (options.replication == Replication::kQuorum) {
-        return options.history == Duration() ? options.quorum.check(options.replication_factor)
-                                             : needs_strong("history");
-    }
-    if (options.quorum != quorum::Settings()) {
-        return {Code::kInvalidArgument,
-                "r, w, virtual_nodes, slices and grace require replication 'quorum'"};
-    }
-    const std::uint32_t factor = options.replication_factor;
-    if (factor != 1 && factor != 3 && factor != 5 && factor != 7) {
-        return {Code::kInvalidArgument,
-                "replication_factor must be 1, 3, 5 or 7, not " + std::to_string(factor)};
-    }
-    if (options.history.count() < 0 || options.history > kHistoryMax) {
-        return {Code::kInvalidArgument, "history must be between 0 and ten years"};
-    }
-    return {};
-}
-
-// Errors: kInvalidArgument.
-Status check_split_points(const std::vector<Bytes>& split_at, const Limits& limits) {
-    if (split_at.size() > kSplitPointsMax) {
-        return {Code::kInvalidArgument,
-                "split_at can have at most " + std::to_string(kSplitPointsMax) + " keys, not " +
-                    std::to_string(split_at.size())};
-    }
-    const Bytes* before = nullptr;
-    for (const Bytes& key : split_at) {
-        if (key.empty() || key.size() > limits.key_bytes_max) {
-            return {Code::kInvalidArgument,
-                    "each key in split_at must have 1 to " + std::to_string(limits.key_bytes_max) +
-                        " bytes, not " + std::to_string(key.size())};
-        }
-        if (before != nullptr && key <= *before) {
-            return {Code::kInvalidArgument,
-                    "the keys to split at must be in strictly ascending order"};
-        }
-        before = &key;
-    }
-    return {};
-}
-
-// Fills in the defaults. Errors: kInvalidArgument, kUnimplemented.
-Status prepare_quorum(KeyspaceOptions& options, const std::vector<Bytes>& split_at, Level level) {
-    if (options.replication != Replication::kQuorum) {
-        return {};
-    }
-    if (level == kFirstLevel) {
-        return {Code::kUnimplemented,
-                "replication 'quorum' needs cluster version 2; finalize the upgrade with `kvstore "
-                "cluster upgrade`"};
-    }
-    options.history = Duration();
-    options.quorum = options.quorum.over(quorum::kDefaultSettings);
-    return split_at.empty() ? Status()
-                            : Status(Code::kInvalidArgument,
-                                     "a quorum keyspace is partitioned by hash; omit split_at");
-}
-
 using kv::is_outage;
 
 template <typename T>
@@ -194,7 +119,11 @@ std::vector<std::vector<NodeId>> choose_voters(CoreContext& core,
 
 }  // namespace
 
-Catalog::Catalog(ShardReader& reader, Reads& reads, Writes& writes, Callback<void()> on_change)
+Catalog::Catalog(ShardReader& reader,
+                 Reads& reads,
+                 Writes& writes,
+                 Callback<void()> on_change,
+                 ReshardNotices::Drain drain)
     : core_(reader.core()),
       reader_(reader),
       reads_(reads),
@@ -203,7 +132,13 @@ Catalog::Catalog(ShardReader& reader, Reads& reads, Writes& writes, Callback<voi
       store_(reader, reads, writes),
       follower_(core_, store_, reader.proposer().admission(), gate_, std::move(on_change)),
       reconciler_(core_, store_),
+      resharder_(reader, store_, reconciler_, follower_, gate_, std::move(drain)),
       changes_(core_.env().scheduler, 1) {}
+
+async::Task<void> Catalog::stop() {
+    co_await resharder_.stop();
+    co_await gate_.close();
+}
 
 // ---- starting ----
 
@@ -243,6 +178,7 @@ async::Task<Status> Catalog::load() {
     KVSTORE_CO_TRY_OK(co_await reconciler_.reconcile());
     KVSTORE_CO_TRY_OK(reconciler_.check_none_missing());
     follower_.start_ring_loop();
+    resharder_.start();
     if (!core_.is_alone()) {
         gate_.spawn(reconcile_loop());
         co_return Status();
@@ -349,7 +285,9 @@ async::Task<Result<KeyspaceHandle>> Catalog::ensure(std::string name) {
         co_return known;
     }
     KVSTORE_CO_TRY_OK(check_keyspace_name(name));
-    auto work = create_now(name, core_.options().defaults, std::vector<Bytes>());
+    KeyspaceOptions options = core_.options().defaults;
+    options.splits = options.splits && options.can_split() && core_.level() >= mvcc::kSplitLevel;
+    auto work = create_now(name, options, std::vector<Bytes>());
     auto created = co_await in_turn(name, std::move(work), async::Deadline::never());
     // Another call may have created it while this one waited for its turn.
     if (created.status().code() == Code::kAlreadyExists &&
@@ -431,7 +369,8 @@ async::Task<Result<KeyspaceHandle>> Catalog::create_now(std::string name,
                                                         std::vector<Bytes> split_at) {
     KVSTORE_CO_TRY_OK(prepare_quorum(options, split_at, core_.level()));
     KVSTORE_CO_TRY_OK(check_options(options, core_.level()));
-    KVSTORE_CO_TRY_OK(check_split_points(split_at, core_.limits()));
+    // A restore has as many shards as splits had made.
+    KVSTORE_CO_TRY_OK(is_aside(name) ? Status() : check_split_points(split_at, core_.limits()));
     Status created(Code::kConflict, "");
     for (int i = 0; i < kAttemptsMax && created.code() == Code::kConflict; ++i) {
         KVSTORE_CO_TRY_OK(co_await store_.refresh());
@@ -454,7 +393,10 @@ async::Task<Result<KeyspaceHandle>> Catalog::create_now(std::string name,
             created = taken.status();
             continue;
         }
-        KeyspaceInfo info{.name = name, .options = options, .shard = *taken};
+        KeyspaceInfo info{.name = name,
+                          .options = options,
+                          .shard = *taken,
+                          .first_shard_count = options.splits ? split_at.size() + 1 : 0};
         auto recording = options.replication == Replication::kQuorum
                              ? create_ring(std::move(info))
                              : create_shards(std::move(info), split_at);
@@ -536,6 +478,10 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
         change.replication_factor.value_or(info.options.replication_factor);
     info.options.quorum = change.quorum.over(info.options.quorum);
     info.options.cache = change.applied_to(info.options.cache);
+    info.options.splits = change.splits.value_or(info.options.splits);
+    if (info.options.splits && !handle->may_have_split()) {
+        info.first_shard_count = handle->shards().size();
+    }
     KVSTORE_CO_TRY_OK(check_options(info.options, core_.level()));
     if (handle->is_quorum()) {
         co_return co_await change_ring(std::move(info), *stored);
@@ -568,6 +514,7 @@ async::Task<Result<KeyspaceInfo>> Catalog::change_once(std::string name, Keyspac
 }
 
 async::Task<Status> Catalog::configure(KeyspaceHandle keyspace, Duration history) {
+    const std::uint64_t layout = keyspace->layout();
     const std::vector<ShardHandle> shards = keyspace->shards();
     for (std::size_t at = 0; at < shards.size(); ++at) {
         const mvcc::Command command{
@@ -581,7 +528,18 @@ async::Task<Status> Catalog::configure(KeyspaceHandle keyspace, Duration history
             co_return Status(code, "the shard refused the new history setting");
         }
     }
-    co_return Status();
+    if (!keyspace->may_have_split()) {
+        co_return Status();
+    }
+    // A parent that misses this only keeps its history for the old time.
+    const mvcc::Command for_parents{.operations = {set_history({}, milliseconds(history))}};
+    for (const ShardHandle& parent : keyspace->closed_shards()) {
+        reader_.proposer().propose_own(parent->id(), for_parents, store_.deadline());
+    }
+    // Children inherit the setting that their parent had at its close.
+    const Status settled = co_await resharder_.wait_for_layout(keyspace, layout);
+    co_return settled.ok() || settled.code() == Code::kConflict ? settled
+                                                                : settled.with_unknown_effect();
 }
 
 async::Task<Status> Catalog::create_ring(KeyspaceInfo info) {
@@ -676,7 +634,7 @@ async::Task<Status> Catalog::drop_now(std::string name, ShardId begun) {
         co_return Status(Code::kInvalidArgument, "keyspace 'default' cannot be dropped");
     }
     std::vector<ShardRecord> open;
-    bool is_closing_done = core_.is_alone();
+    std::optional<std::uint64_t> closed_layout;
     Status dropped(Code::kConflict, "");
     for (int i = 0; i < kAttemptsMax && dropped.code() == Code::kConflict; ++i) {
         const Status read = co_await store_.refresh();
@@ -703,14 +661,14 @@ async::Task<Status> Catalog::drop_now(std::string name, ShardId begun) {
         begun = known->info().shard;
         std::vector<MetadataChange> changes;
         changes.push_back({.key = keyspace_key(name), .value = std::nullopt, .expected = stored});
-        for (const ShardRecord& shard : core_.view()->map->shards(name)) {
+        for (const ShardRecord& shard : core_.view()->map->all_shards(name)) {
             changes.push_back({.key = cluster::shard_key(shard.id),
                                .value = std::nullopt,
                                .expected = cluster::encode_shard(shard)});
         }
-        if (!is_closing_done) {
+        // The write fails if a split has added shards since, and those are closed next time.
+        if (!core_.is_alone() && std::exchange(closed_layout, known->layout()) != known->layout()) {
             open = co_await close_shards(known);
-            is_closing_done = true;
         }
         dropped = co_await store_.write_records(std::move(changes));
     }

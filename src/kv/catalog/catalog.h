@@ -22,11 +22,11 @@
 
 #include "base/callback.h"
 #include "kv/catalog/follower.h"
+#include "kv/catalog/keyspace_checks.h"
 #include "kv/catalog/reconciler.h"
+#include "kv/catalog/resharder.h"
 
 namespace kvstore::kv {
-
-inline constexpr std::size_t kSplitPointsMax = 255;
 
 // Lifetime    Owned by the home core's Kv. stop() before destruction.
 // Runs on     The home core.
@@ -34,7 +34,11 @@ inline constexpr std::size_t kSplitPointsMax = 255;
 class Catalog final : private KeyspaceSource {
 public:
     // `on_change` is called whenever the keyspaces or the view of this core may have changed.
-    Catalog(ShardReader& reader, Reads& reads, Writes& writes, Callback<void()> on_change);
+    Catalog(ShardReader& reader,
+            Reads& reads,
+            Writes& writes,
+            Callback<void()> on_change,
+            ReshardNotices::Drain drain);
     Catalog(const Catalog&) = delete;
     Catalog& operator=(const Catalog&) = delete;
     virtual ~Catalog() = default;
@@ -48,10 +52,11 @@ public:
     async::Task<Status> bootstrap(std::vector<cluster::NodeRecord> nodes,
                                   std::vector<NodeId> voters);
     // Refuses further changes, and waits for those under way.
-    async::Task<void> stop() { return gate_.close(); }
+    async::Task<void> stop();
 
     [[nodiscard]] SystemStore& system() { return store_; }
     [[nodiscard]] KeyspaceSource& source() { return *this; }
+    [[nodiscard]] Resharder& resharder() { return resharder_; }
 
     // Names are 1 to 128 of a-z A-Z 0-9 . _ - and '/' between parts; "system" is taken.
     // `split_at`: the first key of each shard but the first, rising; at most kSplitPointsMax.
@@ -74,7 +79,8 @@ public:
     async::Task<Result<KeyspaceHandle>> create_aside(std::string name,
                                                      KeyspaceOptions options,
                                                      std::vector<Bytes> split_at);
-    // Step 1 of a drop. Returns: the shards that could not be closed.
+    // Step 1 of a drop. Returns: the shards that could not be closed. The caller checks that no
+    // split has added others meanwhile.
     async::Task<std::vector<cluster::ShardRecord>> close_shards(KeyspaceHandle keyspace);
 
 private:
@@ -124,6 +130,7 @@ private:
     SystemStore store_;
     Follower follower_;
     Reconciler reconciler_;
+    Resharder resharder_;
     async::Semaphore changes_;
     std::uint64_t outage_count_ = 0;  // of changes that could not reach the records
     std::uint64_t asked_count_ = 0;   // of changes

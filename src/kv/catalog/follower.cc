@@ -49,25 +49,34 @@ void Follower::apply_keyspace(KeyspaceInfo info, const cluster::ClusterView& new
         return;
     }
     std::vector<Keyspace::Part> parts;
-    for (const cluster::ShardRecord& shard : newest.map->shards(info.name)) {
+    for (const cluster::ShardRecord& shard : newest.map->all_shards(info.name)) {
+        // Without other nodes a route cannot wait for a leader, so the parent stays in use.
+        if (core_.is_alone() && core_.is_open() && shard.epoch == kFounding &&
+            core_.host().find_group(shard.id) == nullptr) {
+            return;
+        }
         parts.push_back({.id = shard.id,
                          .range_start = shard.range_start,
                          .range_end = shard.range_end,
-                         .group = &core_.host().route(shard.id)});
+                         .group = &core_.host().route(shard.id),
+                         .resharding = shard.resharding});
     }
     if (parts.empty()) {
         // Of the time before shards had records.
         parts.push_back({.id = info.shard, .group = &core_.host().route(info.shard)});
     }
     for (const Keyspace::Part& part : parts) {
-        if (part.group->has_replica() && !part.group->facts().is_closed()) {
+        if (part.group->has_replica() && !part.group->facts().is_closed() &&
+            !part.resharding.is_closed()) {
             // A change that was cut short may have reached the shards alone, which act on it.
             info.options.history = std::chrono::milliseconds(part.group->facts().history_ms);
             break;
         }
     }
     Keyspace& keyspace = core_.keyspaces().add(info);
-    forget(keyspace.update(std::move(info), std::move(parts)));
+    const ShardId next_id =
+        newest.metadata.cluster ? newest.metadata.cluster->next_shard_id : ShardId();
+    forget(keyspace.update(std::move(info), std::move(parts), next_id));
     core_.keyspaces().add_shards(keyspace);
 }
 

@@ -1,6 +1,8 @@
 #include "kv/catalog/reconciler.h"
 
+#include "async/all_of.h"
 #include "base/log.h"
+#include "env/retry.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -47,8 +49,22 @@ async::Task<Status> Reconciler::reconcile_once() {
     }
     const std::shared_ptr<const ClusterView> newest = core_.view();
     Status first;
+    // Requests wait for children, so they come first, and side by side.
+    const auto is_new_child = [this](const ShardRecord& record) {
+        return record.epoch == kFounding && !record.resharding.parents.empty() &&
+               lists(record.voters, core_.self()) && !core_.host().has_lost_log();
+    };
+    std::vector<async::Task<Status>> children;
     for (const ShardRecord& record : newest->map->shards()) {
-        if (!is_here(record.id)) {
+        if (is_new_child(record) && !is_here(record.id)) {
+            children.push_back(make_child(&record));
+        }
+    }
+    if (!children.empty()) {
+        static_cast<void>(co_await async::all_of(&core_.env().scheduler, std::move(children)));
+    }
+    for (const ShardRecord& record : newest->map->shards()) {
+        if (!is_new_child(record) && !is_here(record.id)) {
             const Status made = co_await make_missing(&record);
             first = first.ok() ? made : first;
         }
@@ -75,12 +91,7 @@ async::Task<Status> Reconciler::make_missing(const ShardRecord* record) {
     // the record does not tell yet, so it is believed to be a new one only while the log would know
     // better.
     if ((votes && record->epoch != kFounding) || core_.host().has_lost_log()) {
-        const Status fenced =
-            co_await core_.host().fence_missing(record->id, "the replica's files are missing");
-        if (!fenced.ok()) {
-            log_warning("a missing replica could not be fenced; retrying",
-                        {{"shard", record->id.value()}, {"reason", fenced.to_string()}});
-        }
+        co_await fence_missing(record->id, "the replica's files are missing");
         co_return Status();
     }
     replication::ShardDescription description = description_of(*record);
@@ -95,6 +106,63 @@ async::Task<Status> Reconciler::make_missing(const ShardRecord* record) {
                     {{"shard", record->id.value()}, {"reason", created.status().to_string()}});
     }
     co_return Status();
+}
+
+async::Task<void> Reconciler::fence_missing(ShardId shard, std::string why) {
+    const Status fenced = co_await core_.host().fence_missing(shard, std::move(why));
+    if (!fenced.ok()) {
+        log_warning("a missing replica could not be fenced; retrying",
+                    {{"shard", shard.value()}, {"reason", fenced.to_string()}});
+    }
+}
+
+async::Task<Status> Reconciler::seed_child(const ShardRecord* record,
+                                           replication::ChildSeed* seed) {
+    // A follower learns that the close is committed a moment after the leader.
+    constexpr env::RetryPolicy kCloseRetry{.pause_first = std::chrono::milliseconds(1),
+                                           .pause_max = std::chrono::milliseconds(20),
+                                           .attempts_max = 12};
+    for (const cluster::ShardParent& parent : record->resharding.parents) {
+        if (!core_.host().standing(parent.id).is_here) {
+            co_return Status(Code::kNotFound, "its parent has no replica on this node");
+        }
+        Status seeded;
+        env::Retry retry(core_.env(), kCloseRetry);
+        for (bool tries_again = true; tries_again;) {
+            seeded = co_await core_.host().seed_child(parent.id, seed);
+            tries_again = co_await retry.wait_if(seeded.code() == Code::kLocked);
+        }
+        KVSTORE_CO_TRY_OK(seeded);
+    }
+    co_return Status();
+}
+
+async::Task<Status> Reconciler::make_child(const ShardRecord* record) {
+    const std::vector<cluster::ShardParent>& parents = record->resharding.parents;
+    replication::ChildSeed seed{.child = description_of(*record),
+                                .state = {record->range_start, record->range_end},
+                                .parent_count = parents.size()};
+    seed.child.founders = record->voters;
+    seed.child.is_seeded = true;
+    seed.child.is_first_leader = core_.host().standing(parents.back().id).is_leader;
+    Status made = co_await seed_child(record, &seed);
+    const auto is_lost = [this](const cluster::ShardParent& parent) {
+        return !core_.host().standing(parent.id).is_here;
+    };
+    // With other voters, they rebuild it. The only voter keeps trying, since nothing else could.
+    if (!made.ok() && record->voters.size() > 1 && std::ranges::any_of(parents, is_lost)) {
+        co_await fence_missing(record->id, "the replica of its parent is missing or damaged");
+        co_return made;
+    }
+    if (made.ok()) {
+        const auto created = co_await core_.host().create_shard(seed.child);
+        made = created.status();
+    }
+    if (!made.ok() && made.code() != Code::kLocked) {
+        log_warning("a replica could not be created from its parent; retrying",
+                    {{"shard", record->id.value()}, {"reason", made.to_string()}});
+    }
+    co_return made;
 }
 
 bool Reconciler::is_listed(const ShardRecord& record) const {
@@ -201,8 +269,8 @@ async::Task<void> Reconciler::end_founding() {
             continue;
         }
         const auto members = co_await core_.host().progress(record.id);
-        // The first entry of a group has index 2.
-        if (members.has_value() && !members->empty() &&
+        // The first entry of a group has index 2. A group without a log lists no members.
+        if (members.has_value() && (!members->empty() || !record.resharding.parents.empty()) &&
             std::ranges::all_of(*members,
                                 [](const auto& member) { return member.held > Index(1); })) {
             founded.push_back(record);

@@ -6,6 +6,9 @@
 // (replication/fenced_replicas.h) until the records do not list it any more. A shard of one replica
 // on the node that was asked is durable before its record, and is removed after it; so a crash
 // leaves at most a shard without a record, which the next start removes.
+//
+// The child of a split or merge is founded in the same way, but out of the closed replicas of its
+// parents on this node. A founder that lacks one of those is fenced.
 #pragma once
 
 #include <vector>
@@ -36,6 +39,8 @@ public:
     async::Task<Status> create_and_record(std::vector<cluster::ShardRecord> shards,
                                           std::vector<cluster::MetadataChange> changes);
 
+    // Whether a replica is here that the records do not list.
+    [[nodiscard]] bool has_unlisted() const { return !unlisted().empty(); }
     // Whether there is a replica, or a damaged one that the records have to let go first.
     [[nodiscard]] bool is_here(ShardId shard) const;
     // Errors: kCorruption: there are data, and no keyspaces.
@@ -51,6 +56,10 @@ private:
     [[nodiscard]] std::vector<ShardId> unlisted() const;
     [[nodiscard]] bool may_go(ShardId shard) const;
     async::Task<Status> make_missing(const cluster::ShardRecord* record);
+    async::Task<void> fence_missing(ShardId shard, std::string why);
+    async::Task<Status> make_child(const cluster::ShardRecord* record);
+    async::Task<Status> seed_child(const cluster::ShardRecord* record,
+                                   replication::ChildSeed* seed);
     async::Task<Status> remove_unlisted();
     async::Task<Status> put_away();
     async::Task<void> remove_shard(ShardId shard);

@@ -55,7 +55,7 @@ public:
 
     void rename(KeyspaceInfo info, std::string name) {
         set(keyspace_key(info.name), std::nullopt);
-        for (cluster::ShardRecord shard : view_.map->shards(info.name)) {
+        for (cluster::ShardRecord shard : view_.map->all_shards(info.name)) {
             shard.keyspace = name;
             set(cluster::shard_key(shard.id), cluster::encode_shard(shard));
         }
@@ -63,11 +63,22 @@ public:
         set(keyspace_key(info.name), encode_keyspace(info));
     }
 
-    void publish(KeyspaceInfo staged, const Publication& publication) {
+    // `replaced` is null where the name is free.
+    void publish(KeyspaceInfo staged, const Publication& publication, const Keyspace* replaced) {
         staged.options.history = publication.history;
         staged.restoration = {.whole_at = publication.whole_at,
                               .replaced = publication.replaces,
                               .replaced_count = view_.map->shards(publication.name).size()};
+        if (replaced != nullptr && replaced->may_have_split()) {
+            std::vector<ShardId> children;
+            for (const ShardHandle& shard : replaced->all_shards()) {
+                children.push_back(shard->id());
+            }
+            std::ranges::sort(children);
+            staged.restoration.replaced_count = replaced->info().first_shard_count;
+            staged.restoration.replaced_children =
+                std::make_shared<const std::vector<ShardId>>(std::move(children));
+        }
         rename(std::move(staged), publication.name);
     }
 
@@ -144,7 +155,7 @@ async::Task<Status> Restores::publish(Publication publication) {
     RowChanges changes(*core_.view());
     changes.set(publication.permit.first, publication.permit.second);
     if (old == nullptr) {
-        changes.publish(staged->info(), publication);
+        changes.publish(staged->info(), publication, /*replaced=*/nullptr);
     } else {
         changes.set(shelf_key(publication.replaces),
                     encode_fields(ShelfRow{.publication = publication}));
@@ -165,8 +176,12 @@ async::Task<Status> Restores::swap(ShardId shelved) {
     if (old == nullptr || is_aside(old->info().name)) {
         co_return Status();
     }
-    static_cast<void>(co_await catalog_.close_shards(old));
-    KVSTORE_CO_TRY_OK(co_await store_.refresh());
+    // Again if a split has added shards meanwhile.
+    for (std::optional<std::uint64_t> layout;
+         std::exchange(layout, old->layout()) != old->layout();) {
+        static_cast<void>(co_await catalog_.close_shards(old));
+        KVSTORE_CO_TRY_OK(co_await store_.refresh());
+    }
     KVSTORE_CO_TRY(const ShelfRow row, shelf_row(*core_.view(), shelved));
     const KeyspaceHandle staged = core_.keyspaces().find(row.publication.staged);
     if (old->is_dropped() || staged == nullptr) {
@@ -174,7 +189,7 @@ async::Task<Status> Restores::swap(ShardId shelved) {
     }
     RowChanges changes(*core_.view());
     changes.rename(old->info(), shelved_name(old->info().name, shelved));
-    changes.publish(staged->info(), row.publication);
+    changes.publish(staged->info(), row.publication, old.get());
     co_return co_await store_.write_records(changes.take());
 }
 

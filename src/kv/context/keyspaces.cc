@@ -2,6 +2,7 @@
 
 #include "env/on_core.h"
 #include "env/retry.h"
+#include "kv/context/core_context.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -54,7 +55,7 @@ KeyspaceHandle Keyspaces::remove(std::string_view name) {
 }
 
 void Keyspaces::add_shards(const Keyspace& keyspace) {
-    for (const ShardHandle& shard : keyspace.shards()) {
+    for (const ShardHandle& shard : keyspace.all_shards()) {
         shards_.insert_or_assign(shard->id(), shard);
     }
 }
@@ -98,6 +99,12 @@ async::Task<Result<KeyspaceHandle>> Keyspaces::ensure(std::string name) {
 async::Task<Status> Keyspaces::renew(const CallContext* context,
                                      KeyspaceHandle* keyspace,
                                      Status why) {
+    if (why.code() == Code::kMoved) {
+        why = co_await wait_for_move(context, *keyspace, std::move(why));
+        if (why.ok()) {
+            co_return why;
+        }
+    }
     const ShardId shard = (*keyspace)->info().shard;
     const bool is_gone = why.code() == Code::kNotFound && why.effect() == Effect::kNone;
     if (!is_gone || shard == kSystemShard) {
@@ -113,8 +120,41 @@ async::Task<Status> Keyspaces::renew(const CallContext* context,
         *keyspace = *newest;
         co_return Status();
     }
+    // A node that was away learns of a split only when the parent is removed already.
+    if (newest.ok() && (*newest)->may_have_split()) {
+        co_return co_await wait_for_move(context, *newest, mvcc::moved_status());
+    }
     const bool is_sure = newest.ok() || newest.status().code() == Code::kNotFound;
     co_return is_sure ? dropped_status(name) : newest.status();
+}
+
+// The node that publishes new shards tells all others, so nothing needs to be fetched here.
+async::Task<Status> Keyspaces::wait_for_move(const CallContext* context,
+                                             KeyspaceHandle keyspace,
+                                             Status why) {
+    constexpr Duration kMovePatience = std::chrono::seconds(5);
+    constexpr Duration kLookPause = std::chrono::milliseconds(2);
+    constexpr int kLooksMax = 10;
+    if (why.code() != Code::kMoved || why.effect() != Effect::kNone) {
+        co_return why;
+    }
+    env::Clock& clock = core_.env().clock;
+    if (context->moved_since == MonotonicTime()) {
+        context->moved_since = clock.now();
+    }
+    const std::uint64_t layout = keyspace->layout();
+    int looks = 0;
+    do {
+        co_await clock.sleep(kLookPause);
+    } while (++looks < kLooksMax && keyspace->layout() == layout && keyspace->has_closing_shard());
+    KVSTORE_CO_TRY_OK(core_.enter().status());
+    KVSTORE_CO_TRY_OK(core_.check_deadline(context->deadline));
+    if (clock.now() - context->moved_since > kMovePatience) {
+        co_return Status(Code::kUnavailable,
+                         "the shard is being split or merged, and its successors are not ready; "
+                         "nothing was done, try again");
+    }
+    co_return keyspace->check_not_dropped();
 }
 
 async::Task<Status> Keyspaces::wait_for_successor(KeyspaceHandle closed, async::Deadline deadline) {

@@ -59,9 +59,30 @@ public:
     async::Task<Result<KeyspaceHandle>> ensure(std::string name);
 
     // To be called after a call on `keyspace` failed with `why`. If it was dropped and another has
-    // taken its name, `keyspace` is set to that one.
+    // taken its name, `keyspace` is set to that one. After kMoved it is as wait_for_move().
     // Returns: ok: retry the call. Errors: `why`; those of find_newest().
     async::Task<Status> renew(const CallContext* context, KeyspaceHandle* keyspace, Status why);
+    // To be called after a call failed with `why`. Waits a moment for new shards if that is kMoved.
+    // Returns: ok: route the call again.
+    // Errors:  any other `why`. kUnavailable, kDeadlineExceeded: it has waited too long.
+    async::Task<Status> wait_for_move(const CallContext* context,
+                                      KeyspaceHandle keyspace,
+                                      Status why);
+
+    // Runs `attempt()` again while it fails with kMoved. It returns a task.
+    template <typename Attempt>
+    std::invoke_result_t<Attempt> follow_moves(const CallContext* context,
+                                               KeyspaceHandle keyspace,
+                                               Attempt attempt) {
+        for (;;) {
+            auto result = co_await attempt();
+            if (result.ok()) {
+                co_return result;
+            }
+            KVSTORE_CO_TRY_OK(co_await wait_for_move(context, keyspace, status_in(result)));
+        }
+    }
+
     // The checks before a watch, lease, snapshot or read by time.
     // Returns: the keyspace; if that was dropped, the one that has taken its name.
     // Errors:  those of CoreContext::enter() and check_level(), of renew() and Keyspace::require().
@@ -81,6 +102,12 @@ public:
     void remove_shard(ShardId id) { shards_.erase(id); }
 
 private:
+    static Status status_in(const Status& status) { return status; }
+    template <typename T>
+    static Status status_in(const Result<T>& result) {
+        return result.status();
+    }
+
     // This core's handle of the keyspace that `task` finds on the home core.
     async::Task<Result<KeyspaceHandle>> find_through(async::Task<Result<KeyspaceHandle>> task,
                                                      std::string name);

@@ -9,10 +9,12 @@ struct CatalogBroadcast::Entry {
         replication::ShardPlace place;
         Bytes range_start;
         Bytes range_end;
+        cluster::Resharding resharding;
     };
 
     KeyspaceInfo info;
     std::vector<Shard> shards;
+    ShardId next_id;
 };
 
 // The catalogue of the home core at one moment. Immutable.
@@ -44,10 +46,12 @@ void CatalogBroadcast::publish() {
         if (keyspace->is_quorum()) {
             continue;
         }
-        for (const ShardHandle& shard : keyspace->shards()) {
+        entry.next_id = keyspace->shards().front()->first_unknown_id();
+        for (const ShardHandle& shard : keyspace->all_shards()) {
             entry.shards.push_back({.place = spread_.place_of(shard->id()),
                                     .range_start = shard->range_start(),
-                                    .range_end = shard->range_end()});
+                                    .range_end = shard->range_end(),
+                                    .resharding = shard->resharding()});
         }
     }
     for (std::uint32_t core = 1; core < copies_.size(); ++core) {
@@ -109,9 +113,10 @@ void CatalogBroadcast::apply_keyspace(Copy& copy,
             {.id = shard.place.shard,
              .range_start = shard.range_start,
              .range_end = shard.range_end,
-             .group = known != nullptr ? &known->group() : &copy.shards->open(shard.place)});
+             .group = known != nullptr ? &known->group() : &copy.shards->open(shard.place),
+             .resharding = shard.resharding});
     }
-    forget(copy, keyspace.update(entry.info, std::move(parts)));
+    forget(copy, keyspace.update(entry.info, std::move(parts), entry.next_id));
     keyspaces.add_shards(keyspace);
 }
 

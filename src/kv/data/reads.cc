@@ -2,10 +2,12 @@
 
 #include <array>
 
+#include "async/all_of.h"
 #include "base/planted_bug.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/readable.h"
 #include "kv/txn/internal/divided_read.h"
+#include "kv/types/lineage.h"
 #include "kv/types/position.h"
 #include "replication/host/shown_end.h"
 
@@ -16,16 +18,47 @@ namespace {
 constexpr std::size_t kCopiedBytesMax = 32U << 10U;
 
 // The revision at which a snapshot shows a shard.
-Result<Revision> revision_at(const Position& at,
-                             const Keyspace& keyspace,
-                             const KeyspaceShard& shard,
-                             const Options& options) {
-    KVSTORE_TRY(const Position::Place* const place, at.place_of(keyspace, shard.id(), options));
+Result<Revision> revision_at(const Result<Position::Place>& place) {
+    KVSTORE_TRY_OK(place.status());
     if (!place->early.empty()) {
         return Status(Code::kInvalidArgument,
                       "this position is from a watch and is not a snapshot; take a snapshot first");
     }
     return place->revision;
+}
+
+// The shard that a get reads. Sets `*as_of` for a snapshot. Null: that shows the shard empty.
+Result<ShardHandle> shard_for_get(const CallContext& context,
+                                  const Keyspace& keyspace,
+                                  ByteView key,
+                                  const Options& options,
+                                  Revision* as_of) {
+    if (context.at == nullptr) {
+        return shard_at_revision(keyspace, key, as_of);
+    }
+    KVSTORE_TRY(const auto shards,
+                shards_at(keyspace, *context.at, key, Bytes(key) + '\0', options));
+    KVSTORE_TRY(*as_of, revision_at(shards.at(0).place));
+    return *as_of != Revision() ? shards.front().shard : nullptr;
+}
+
+// The shards that a scan reads, in its order.
+Result<std::vector<ShardAt>> shards_for_scan(const CallContext& context,
+                                             const Keyspace& keyspace,
+                                             const mvcc::ScanRequest& request,
+                                             const Options& options) {
+    std::vector<ShardAt> shards;
+    if (context.at != nullptr) {
+        KVSTORE_TRY(shards, shards_at(keyspace, *context.at, request.from, request.to, options));
+    } else {
+        for (ShardHandle& shard : keyspace.overlapping(request.from, request.to)) {
+            shards.push_back({.shard = std::move(shard), .place = Position::Place()});
+        }
+    }
+    if (request.reverse) {
+        std::ranges::reverse(shards);
+    }
+    return shards;
 }
 
 // Adds what a shard gave to the page of all, as far as there is room for: a shard gives one row
@@ -85,7 +118,7 @@ storage::Lookup Reads::find(const CallContext& context,
     }
     const KeyspaceShard& shard = *keyspace.shard_of(key);
     replication::Group& group = shard.group();
-    if (!group.has_replica() || !suits_level(context, shard.id(), group) ||
+    if (!group.has_replica() || !suits_level(context, shard, group) ||
         seen_by(context, shard) > group.revision() || !check_replica(group).ok()) {
         return storage::Lookup::kMustWait;
     }
@@ -267,15 +300,19 @@ async::Task<Result<std::optional<OwnedRecord>>> Reads::get(CallContext context,
             }
             why = found.status();
         } else if (why.ok()) {
-            ShardHandle shard = keyspace->shard_of(key);
-            const ShardId id = shard->id();
-            if (context.at != nullptr) {
-                KVSTORE_CO_TRY(as_of, revision_at(*context.at, *keyspace, *shard, core_.options()));
-                if (as_of == Revision()) {
-                    co_return std::optional<OwnedRecord>();  // the shard was empty
-                }
+            Revision revision = as_of;
+            const Result<ShardHandle> shard =
+                shard_for_get(context, *keyspace, key, core_.options(), &revision);
+            if (!shard.ok()) {
+                KVSTORE_CO_TRY_OK(
+                    co_await core_.keyspaces().wait_for_move(&context, keyspace, shard.status()));
+                continue;
             }
-            auto found = co_await reader_.get(&context, std::move(shard), &key, as_of);
+            if (*shard == nullptr) {
+                co_return std::optional<OwnedRecord>();
+            }
+            const ShardId id = (*shard)->id();
+            auto found = co_await reader_.get(&context, *shard, &key, revision);
             if (found.ok()) {
                 if (found->has_value()) {
                     (*found)->shard = id;
@@ -330,26 +367,25 @@ async::Task<Result<mvcc::ScanPage>> Reads::scan_all(const CallContext* context,
     if (keyspace->is_quorum()) {
         co_return co_await leaderless_.scan(context, keyspace, std::move(request));
     }
-    if (keyspace->shards().size() == 1 && context->at == nullptr) {
+    if (!keyspace->may_have_several_shards() && context->at == nullptr) {
         co_return co_await reader_.scan(context, keyspace->shards().front(), std::move(request));
     }
     if (request.as_of != Revision()) {
         co_return Status(Code::kInvalidArgument,
                          "keyspace '" + keyspace->info().name +
-                             "' has several shards, each with its own revisions; a historical scan "
+                             (keyspace->may_have_split() ? "' may split into" : "' has") +
+                             " several shards, each with its own revisions; a historical scan "
                              "needs the position of a snapshot");
     }
     std::size_t limit = core_.limits().page_rows(request.limit);
-    std::vector<ShardHandle> shards = keyspace->overlapping(request.from, request.to);
-    if (request.reverse) {
-        std::ranges::reverse(shards);
-    }
+    KVSTORE_CO_TRY(const std::vector<ShardAt> shards,
+                   shards_for_scan(*context, *keyspace, request, core_.options()));
     mvcc::ScanPage all;
     for (std::size_t at = 0; at < shards.size(); ++at) {
-        const ShardHandle& shard = shards[at];
+        const ShardHandle& shard = shards[at].shard;
         if (at > 0 && !request.count_only && (limit == 0 || request.bytes_max == 0)) {
             all.has_more = true;
-            all.next = request.reverse ? shards[at - 1]->range_start() : shard->range_start();
+            all.next = request.reverse ? shards[at - 1].shard->range_start() : shard->range_start();
             if (planted_bug(PlantedBug::kKvScanSkipsBorderKey) && !request.reverse) {
                 all.next.push_back('\0');
             }
@@ -359,8 +395,7 @@ async::Task<Result<mvcc::ScanPage>> Reads::scan_all(const CallContext* context,
         mvcc::ScanRequest part = request;
         part.limit = limit;
         if (context->at != nullptr) {
-            KVSTORE_CO_TRY(part.as_of,
-                           revision_at(*context->at, *keyspace, *shard, core_.options()));
+            KVSTORE_CO_TRY(part.as_of, revision_at(shards[at].place));
             if (part.as_of == Revision()) {
                 continue;  // the shard was empty
             }
@@ -388,10 +423,14 @@ async::Task<Result<std::uint64_t>> Reads::count_all(const CallContext* context,
         KVSTORE_CO_TRY(const auto page, co_await leaderless_.scan(context, keyspace, all));
         co_return page.count;
     }
-    const std::vector<ShardHandle> shards = keyspace->shards();
+    std::vector<async::Task<Result<std::uint64_t>>> counting;
+    for (const ShardHandle& shard : keyspace->shards()) {
+        counting.push_back(reader_.count(context, shard));
+    }
+    auto counts = co_await all_of(&core_.env().scheduler, std::move(counting));
     std::uint64_t count = 0;
-    for (const ShardHandle& shard : shards) {
-        KVSTORE_CO_TRY(const std::uint64_t part, co_await reader_.count(context, shard));
+    for (Result<std::uint64_t>& counted : counts) {
+        KVSTORE_CO_TRY(const std::uint64_t part, std::move(counted));
         count += part;
     }
     co_return count;

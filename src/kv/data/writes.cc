@@ -130,6 +130,23 @@ void Writes::submit_slowly(CallContext context,
     }
 }
 
+void Writes::submit_movable(const CallContext& context,
+                            const Keyspace& keyspace,
+                            const mvcc::Operation& operation,
+                            replication::Proposal* proposal) {
+    submit_movable(context, keyspace, mvcc::Command{.operations = {operation}}, proposal);
+}
+
+void Writes::submit_movable(const CallContext& context,
+                            const Keyspace& keyspace,
+                            const mvcc::Command& command,
+                            replication::Proposal* proposal) {
+    submit_slowly({.caller = context.caller, .session = context.session, .trace = proposal->trace},
+                  core_.keyspaces().find(keyspace.info().name),
+                  command,
+                  proposal);
+}
+
 async::Task<Result<CommandOutcome>> Writes::execute(CallContext context,
                                                     KeyspaceHandle keyspace,
                                                     const mvcc::Command* command) {
@@ -181,8 +198,13 @@ async::Task<Result<CommandOutcome>> Writes::execute_in_keyspace(const CallContex
     }
     KVSTORE_CO_TRY_OK(routed.status());
     const ShardId shard = (*routed)->id();
-    if (context->conditions_of != ShardId() && shard != context->conditions_of) {
+    if (context->conditions_of != ShardId() &&
+        !keyspace->shares_revisions(context->conditions_of, shard)) {
         changed = without_hope(*std::exchange(command, &changed));
+    }
+    const bool asks_for_note = context->request.is_set() && keyspace->may_have_split();
+    if (asks_for_note) {
+        ask_for_note(changed);
     }
     const Pending pending =
         transactions_.proposer().propose(*context, *keyspace, **routed, *command);
@@ -191,6 +213,9 @@ async::Task<Result<CommandOutcome>> Writes::execute_in_keyspace(const CallContex
         const bool is_first = planted_bug(PlantedBug::kKvNotesFirstShard);
         context->session->note(is_first ? keyspace->shards().front()->id() : shard,
                                outcome.revision);
+    }
+    if (asks_for_note && outcome.is_repeat) {
+        KVSTORE_CO_TRY(outcome, outcome_of_repeat(*keyspace, std::move(outcome)));
     }
     outcome.shard = shard;
     co_return outcome;
@@ -212,6 +237,78 @@ async::Task<Result<BatchOutcome>> Writes::execute_batch_in(
     if (keyspace->is_quorum()) {
         co_return co_await leaderless_.execute_batch(context, keyspace, operations);
     }
+    // A repeat must find its outcome however the keys are divided by then.
+    const bool is_whole =
+        keyspace->may_have_split() && context->request.is_set() &&
+        std::ranges::find(*operations, mvcc::OperationKind::kDeleteRange, &mvcc::Operation::kind) ==
+            operations->end();
+    const auto attempt = [&] {
+        return is_whole ? execute_whole(context, keyspace, operations)
+                        : execute_parts(context, keyspace, operations);
+    };
+    KVSTORE_CO_TRY(BatchOutcome batch,
+                   co_await core_.keyspaces().follow_moves(context, keyspace, attempt));
+    if (keyspace->may_have_split()) {
+        co_await execute_moved(context, keyspace, operations, &batch);
+    }
+    co_return batch;
+}
+
+// Gives the operations that met a closed shard their outcomes from its children.
+async::Task<void> Writes::execute_moved(const CallContext* context,
+                                        KeyspaceHandle keyspace,
+                                        const std::vector<mvcc::Operation>* operations,
+                                        BatchOutcome* batch) {
+    for (;;) {
+        std::vector<std::size_t> places;
+        std::vector<mvcc::Operation> moved;
+        for (std::size_t i = 0; i < operations->size(); ++i) {
+            if (batch->operations[i].status().code() == Code::kMoved) {
+                places.push_back(i);
+                moved.push_back((*operations)[i]);
+            }
+        }
+        if (places.empty()) {
+            co_return;
+        }
+        const Status waited =
+            co_await core_.keyspaces().wait_for_move(context, keyspace, mvcc::moved_status());
+        Result<BatchOutcome> again = BatchOutcome();
+        if (waited.ok()) {
+            again = co_await execute_parts(context, keyspace, &moved);
+        } else {
+            again = waited;
+        }
+        for (std::size_t i = 0; i < places.size(); ++i) {
+            batch->operations[places[i]] =
+                again.ok() ? std::move(again->operations[i]) : again.status();
+        }
+    }
+}
+
+async::Task<Result<BatchOutcome>> Writes::execute_whole(
+    const CallContext* context,
+    KeyspaceHandle keyspace,
+    const std::vector<mvcc::Operation>* operations) {
+    mvcc::Command command{.operations = *operations};
+    for (mvcc::Operation& operation : command.operations) {
+        operation.delta = names_lease(operation) ? mvcc::kLeaseFailsAlone : operation.delta;
+    }
+    const bool has_one_shard = keyspace->route(command).ok();
+    KVSTORE_CO_TRY(CommandOutcome outcome,
+                   co_await execute_in_keyspace(context, keyspace, &command));
+    BatchOutcome batch{.operations = {}, .revision = has_one_shard ? outcome.revision : Revision()};
+    for (OperationOutcome& result : outcome.operations) {
+        batch.operations.emplace_back(std::move(result));
+    }
+    co_return batch;
+}
+
+async::Task<Result<BatchOutcome>> Writes::execute_parts(
+    const CallContext* context,
+    KeyspaceHandle keyspace,
+    const std::vector<mvcc::Operation>* operations) {
+    KVSTORE_CO_TRY_OK(core_.check_deadline(context->deadline));
     KVSTORE_CO_TRY(std::vector<BatchPart> parts,
                    co_await plan_batch(&transactions_, context, keyspace, operations));
     // All of them before any is waited for.
@@ -239,7 +336,8 @@ async::Task<Result<BatchOutcome>> Writes::execute_batch_in(
         BatchPart& part = parts[i];
         Result<CommandOutcome> outcome = co_await part.collector->done();
         if (!outcome.ok()) {
-            first_failure = first_failure.ok() ? outcome.status() : first_failure;
+            const bool is_worse = first_failure.ok() || first_failure.code() == Code::kMoved;
+            first_failure = is_worse ? outcome.status() : first_failure;
             is_nothing_done = is_nothing_done && outcome.status().effect() == Effect::kNone;
             for (const std::size_t place : part.places) {
                 batch.operations[place] = outcome.status();
@@ -281,17 +379,24 @@ async::Task<Result<std::uint64_t>> Writes::delete_range_in(const CallContext* co
     }
     std::uint64_t deleted = 0;
     bool has_begun = false;
-    for (const ShardHandle& shard : keyspace->overlapping(from, to)) {
-        const Bytes first(shard->first_of(from));
+    for (bool has_more = !keyspace->overlapping(from, to).empty(); has_more;) {
+        const ShardHandle shard = keyspace->shard_of(from);
         const Bytes end(shard->end_of(to));
         const std::vector<mvcc::Operation> operations{
-            {.kind = mvcc::OperationKind::kDeleteRange, .key = first, .argument = end}};
-        const auto outcome = co_await execute_batch_in(context, keyspace, &operations);
-        if (!outcome.ok()) {
-            co_return has_begun ? outcome.status().with_unknown_effect() : outcome.status();
+            {.kind = mvcc::OperationKind::kDeleteRange, .key = from, .argument = end}};
+        const auto outcome = co_await execute_parts(context, keyspace, &operations);
+        Status why = keyspace->check_not_dropped();
+        if (outcome.ok()) {
+            has_begun = true;
+            deleted += static_cast<std::uint64_t>(outcome->operations.front()->number);
+            has_more = end != to;
+            from = end;
+        } else {
+            why = co_await core_.keyspaces().wait_for_move(context, keyspace, outcome.status());
         }
-        has_begun = true;
-        deleted += static_cast<std::uint64_t>(outcome->operations.front()->number);
+        if (has_more && !why.ok()) {
+            co_return has_begun ? why.with_unknown_effect() : why;
+        }
     }
     co_return deleted;
 }

@@ -25,7 +25,8 @@ public:
           leaderless_(leaderless) {}
 
     // Hands an mvcc::Operation or an mvcc::Command to its shard, and reports the outcome to
-    // `proposal`. Sets `shard`; to 0 for a quorum keyspace, which alone needs the context.
+    // `proposal`. Sets `shard`; to 0 for a quorum keyspace or a closing shard, which alone need the
+    // context. Later writes may overtake one for which Keyspace::is_closing() holds.
     // Requires: no put names a lease. Errors: as Admission::submit().
     template <typename Write>
     Status submit(const CallContext& context,
@@ -36,6 +37,11 @@ public:
         if (keyspace.is_quorum()) [[unlikely]] {
             *shard = ShardId();
             return leaderless_.submit(context, keyspace, write, proposal);
+        }
+        if (keyspace.is_closing(write)) [[unlikely]] {
+            *shard = ShardId();
+            submit_movable(context, keyspace, write, proposal);
+            return {};
         }
         return admission_.submit(keyspace, write, proposal, shard);
     }
@@ -83,6 +89,25 @@ public:
                                                     Bytes to);
 
 private:
+    void submit_movable(const CallContext& context,
+                        const Keyspace& keyspace,
+                        const mvcc::Operation& operation,
+                        replication::Proposal* proposal);
+    void submit_movable(const CallContext& context,
+                        const Keyspace& keyspace,
+                        const mvcc::Command& command,
+                        replication::Proposal* proposal);
+    // One attempt of execute_batch_in(), by the shards of now.
+    async::Task<Result<BatchOutcome>> execute_parts(const CallContext* context,
+                                                    KeyspaceHandle keyspace,
+                                                    const std::vector<mvcc::Operation>* operations);
+    async::Task<Result<BatchOutcome>> execute_whole(const CallContext* context,
+                                                    KeyspaceHandle keyspace,
+                                                    const std::vector<mvcc::Operation>* operations);
+    async::Task<void> execute_moved(const CallContext* context,
+                                    KeyspaceHandle keyspace,
+                                    const std::vector<mvcc::Operation>* operations,
+                                    BatchOutcome* batch);
     async::Task<Result<std::uint64_t>> delete_range_in(const CallContext* context,
                                                        KeyspaceHandle keyspace,
                                                        Bytes from,

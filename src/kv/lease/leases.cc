@@ -30,10 +30,50 @@ async::Task<Result<Code>> ask_home(ShardReader* reader,
                                    mvcc::Operation operation) {
     mvcc::Command command{.operations = {operation}};
     add_request(*context, command);
-    const Pending pending = reader->proposer().propose(
-        *context, *keyspace, *home_of(*keyspace, operation.lease), command);
-    KVSTORE_CO_TRY(const CommandOutcome outcome, co_await pending->done());
-    co_return outcome.operations.front().code;
+    for (;;) {
+        const Pending pending = reader->proposer().propose(
+            *context, *keyspace, *home_of(*keyspace, operation.lease), command);
+        const Result<CommandOutcome> outcome = co_await pending->done();
+        if (outcome.ok()) {
+            co_return outcome->operations.front().code;
+        }
+        KVSTORE_CO_TRY_OK(
+            co_await reader->core().keyspaces().wait_for_move(context, keyspace, outcome.status()));
+    }
+}
+
+// Renewing twice does no harm, so all of it may be tried again.
+async::Task<Result<std::vector<std::uint64_t>>> keep_at_homes(ShardReader* reader,
+                                                              const CallContext* context,
+                                                              KeyspaceHandle keyspace,
+                                                              const std::vector<LeaseId>* leases) {
+    struct Kept {
+        mvcc::Command command;
+        std::vector<std::size_t> places;
+        Pending pending;
+    };
+    std::map<ShardId, Kept> homes;
+    for (std::size_t i = 0; i < leases->size(); ++i) {
+        Kept& kept = homes[home_of(*keyspace, (*leases)[i])->id()];
+        kept.command.operations.push_back(
+            {.kind = mvcc::OperationKind::kKeepLease, .lease = (*leases)[i]});
+        kept.places.push_back(i);
+    }
+    for (auto& [home, kept] : homes) {
+        kept.pending = reader->proposer().propose_own(home, kept.command, context->deadline);
+    }
+    std::vector<std::uint64_t> ttls(leases->size());
+    for (auto& [home, kept] : homes) {
+        const Result<CommandOutcome> outcome = co_await kept.pending->done();
+        if (!outcome.ok()) {
+            const bool is_partly_done = homes.size() > 1 && outcome.status().code() != Code::kMoved;
+            co_return is_partly_done ? outcome.status().with_unknown_effect() : outcome.status();
+        }
+        for (std::size_t i = 0; i < kept.places.size(); ++i) {
+            ttls[kept.places[i]] = static_cast<std::uint64_t>(outcome->operations[i].number);
+        }
+    }
+    co_return ttls;
 }
 
 // Waits for the transactions that tie keys to the lease.
@@ -81,6 +121,52 @@ async::Task<Status> delete_leased(ShardReader* reader,
             KVSTORE_CO_TRY_OK(co_await tries.pause(mvcc::locked_status()));
         }
     }
+}
+
+async::Task<Status> delete_leased_everywhere(ShardReader* reader,
+                                             const CallContext* context,
+                                             KeyspaceHandle keyspace,
+                                             LeaseId lease) {
+    std::vector<async::Task<Status>> deleting;
+    for (const ShardHandle& shard : keyspace->shards()) {
+        deleting.push_back(delete_leased(reader, context, shard, lease));
+    }
+    const std::vector<Status> deleted =
+        co_await all_of(&reader->core().env().scheduler, std::move(deleting));
+    const auto failed = std::ranges::find(deleted, false, &Status::ok);
+    co_return failed != deleted.end() ? *failed : Status();
+}
+
+async::Task<Result<std::vector<Bytes>>> find_key_page(ShardReader* reader,
+                                                      KeyspaceHandle keyspace,
+                                                      const Inquiry* asked,
+                                                      async::Deadline deadline) {
+    for (const ShardHandle& shard : keyspace->overlapping(asked->from, ByteView())) {
+        KVSTORE_CO_TRY(Finding found, co_await find_leased_keys(reader, shard, *asked, deadline));
+        // A shard may have more than it gave, so the page ends with the first that has any.
+        if (!found.keys.empty()) {
+            co_return std::move(found.keys);
+        }
+    }
+    co_return std::vector<Bytes>();
+}
+
+async::Task<Result<std::vector<LeaseFacts>>> find_lease_page(ShardReader* reader,
+                                                             KeyspaceHandle keyspace,
+                                                             LeaseId after,
+                                                             async::Deadline deadline) {
+    const Inquiry asked{.kind = Inquiry::Kind::kLeases, .lease = after};
+    std::vector<LeaseFacts> leases;
+    for (const ShardHandle& shard :
+         keyspace->overlapping(home_of(*keyspace, after)->range_start(), ByteView())) {
+        KVSTORE_CO_TRY(const Finding found, co_await reader->inquire(shard, asked, deadline));
+        leases.insert(leases.end(), found.leases.begin(), found.leases.end());
+        if (leases.size() >= kLeasePageMax) {
+            leases.resize(kLeasePageMax);
+            break;
+        }
+    }
+    co_return leases;
 }
 
 // ---- expiry ----
@@ -229,7 +315,9 @@ void ask_homes(const Tended& tended, Jobs& jobs) {
     std::set<ShardId> homes;
     const std::uint64_t now_ms = tended.shard->group().now_ms();
     for (const auto& [due_ms, id] : tended.ledger()->leases.questions()) {
-        if (due_ms > now_ms || homes.size() + 1 == tended.keyspace->shards().size()) {
+        // After a merge, a shard may hold a guest of a lease that it has ended itself.
+        const std::size_t own_count = tended.keyspace->may_have_split() ? 0 : 1;
+        if (due_ms > now_ms || homes.size() + own_count == tended.keyspace->shards().size()) {
             break;
         }
         homes.insert(home_of(*tended.keyspace, id)->id());
@@ -287,6 +375,7 @@ async::Task<Status> Leases::check_puts(KeyspaceHandle keyspace,
             foreign[put.lease].push_back(&put);
         }
     }
+    const std::uint64_t layout = keyspace->layout();
     std::vector<async::Task<Result<Finding>>> asked;
     asked.reserve(foreign.size());
     for (const auto& [lease, writes] : foreign) {
@@ -302,7 +391,8 @@ async::Task<Status> Leases::check_puts(KeyspaceHandle keyspace,
             }
         }
     }
-    co_return keyspace->check_not_dropped();
+    // Other puts may have another shard than their lease by now.
+    co_return keyspace->layout() == layout ? keyspace->check_not_dropped() : mvcc::moved_status();
 }
 
 async::Task<Result<LeaseId>> Leases::grant(CallContext context,
@@ -336,32 +426,10 @@ async::Task<Result<std::vector<std::uint64_t>>> Leases::keep(CallContext context
     if (leases.size() > kKeptAtOnceMax) {
         co_return Status(Code::kTooLarge, "a request can renew at most 100,000 leases; split it");
     }
-    struct Kept {
-        mvcc::Command command;
-        std::vector<std::size_t> places;
-        Pending pending;
+    const auto attempt = [&] {
+        return keep_at_homes(&reader_, &context, keyspace, &leases);
     };
-    std::map<ShardId, Kept> homes;
-    for (std::size_t i = 0; i < leases.size(); ++i) {
-        Kept& kept = homes[home_of(*keyspace, leases[i])->id()];
-        kept.command.operations.push_back(
-            {.kind = mvcc::OperationKind::kKeepLease, .lease = leases[i]});
-        kept.places.push_back(i);
-    }
-    for (auto& [home, kept] : homes) {
-        kept.pending = reader_.proposer().propose_own(home, kept.command, context.deadline);
-    }
-    std::vector<std::uint64_t> ttls(leases.size());
-    for (auto& [home, kept] : homes) {
-        const Result<CommandOutcome> outcome = co_await kept.pending->done();
-        if (!outcome.ok()) {
-            co_return homes.size() > 1 ? outcome.status().with_unknown_effect() : outcome.status();
-        }
-        for (std::size_t i = 0; i < kept.places.size(); ++i) {
-            ttls[kept.places[i]] = static_cast<std::uint64_t>(outcome->operations[i].number);
-        }
-    }
-    co_return ttls;
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
 }
 
 async::Task<Status> Leases::revoke(CallContext context, KeyspaceHandle keyspace, LeaseId lease) {
@@ -373,18 +441,12 @@ async::Task<Status> Leases::revoke(CallContext context, KeyspaceHandle keyspace,
     if (code != Code::kOk) {
         co_return mvcc::no_lease_status();
     }
-    std::vector<async::Task<Status>> deleting;
-    for (const ShardHandle& shard : keyspace->shards()) {
-        deleting.push_back(delete_leased(&reader_, &context, shard, lease));
-    }
-    const std::vector<Status> deleted =
-        co_await all_of(&core_.env().scheduler, std::move(deleting));
-    for (const Status& status : deleted) {
-        KVSTORE_CO_TRY_OK(
-            status.with_context("the lease is revoked, and its keys will be deleted later")
-                .with_unknown_effect());
-    }
-    co_return Status();
+    const auto attempt = [&] {
+        return delete_leased_everywhere(&reader_, &context, keyspace, lease);
+    };
+    const Status deleted = co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
+    co_return deleted.with_context("the lease is revoked, and its keys will be deleted later")
+        .with_unknown_effect();
 }
 
 async::Task<Result<LeaseFacts>> Leases::describe(CallContext context,
@@ -394,8 +456,11 @@ async::Task<Result<LeaseFacts>> Leases::describe(CallContext context,
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));
     const Inquiry asked{.kind = Inquiry::Kind::kLease, .lease = lease};
+    const auto attempt = [&] {
+        return reader_.inquire(home_of(*keyspace, lease), asked, context.deadline);
+    };
     KVSTORE_CO_TRY(const Finding found,
-                   co_await reader_.inquire(home_of(*keyspace, lease), asked, context.deadline));
+                   co_await core_.keyspaces().follow_moves(&context, keyspace, attempt));
     if (found.leases.empty()) {
         co_return mvcc::no_lease_status();
     }
@@ -410,15 +475,10 @@ async::Task<Result<std::vector<Bytes>>> Leases::list_keys(CallContext context,
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));
     const Inquiry asked{.kind = Inquiry::Kind::kLeasedKeys, .lease = lease, .from = from};
-    for (const ShardHandle& shard : keyspace->overlapping(from, ByteView())) {
-        KVSTORE_CO_TRY(Finding found,
-                       co_await find_leased_keys(&reader_, shard, asked, context.deadline));
-        // A shard may have more than it gave, so the page ends with the first that has any.
-        if (!found.keys.empty()) {
-            co_return std::move(found.keys);
-        }
-    }
-    co_return std::vector<Bytes>();
+    const auto attempt = [&] {
+        return find_key_page(&reader_, keyspace, &asked, context.deadline);
+    };
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
 }
 
 async::Task<Result<std::vector<LeaseFacts>>> Leases::list(CallContext context,
@@ -427,19 +487,10 @@ async::Task<Result<std::vector<LeaseFacts>>> Leases::list(CallContext context,
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kLeases));
-    const Inquiry asked{.kind = Inquiry::Kind::kLeases, .lease = after};
-    std::vector<LeaseFacts> leases;
-    for (const ShardHandle& shard :
-         keyspace->overlapping(home_of(*keyspace, after)->range_start(), ByteView())) {
-        KVSTORE_CO_TRY(const Finding found,
-                       co_await reader_.inquire(shard, asked, context.deadline));
-        leases.insert(leases.end(), found.leases.begin(), found.leases.end());
-        if (leases.size() >= kLeasePageMax) {
-            leases.resize(kLeasePageMax);
-            break;
-        }
-    }
-    co_return leases;
+    const auto attempt = [&] {
+        return find_lease_page(&reader_, keyspace, after, context.deadline);
+    };
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
 }
 
 void Leases::tend(const ShardHandle& shard) {

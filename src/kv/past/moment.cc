@@ -1,7 +1,10 @@
 #include "kv/past/moment.h"
 
+#include <ranges>
+
 #include "base/parse.h"
 #include "env/retry.h"
+#include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 #include "txn/mark.h"
 
@@ -48,6 +51,17 @@ public:
         return std::ranges::all_of(transactions_, [this](const auto& entry) {
             return !counts(entry.second) || take_early(entry.second);
         });
+    }
+
+    // The shards in which a transaction that counts has a part.
+    [[nodiscard]] std::set<ShardId> shards_of_counted() const {
+        std::set<ShardId> shards;
+        for (const auto& [id, parts] : transactions_) {
+            if (counts(parts)) {
+                std::ranges::copy(parts | std::views::keys, std::inserter(shards, shards.end()));
+            }
+        }
+        return shards;
     }
 
 private:
@@ -138,6 +152,23 @@ async::Task<Result<Crossing>> ask_for_crossing(ShardReader* reader,
     }
 }
 
+// With clocks that differ, a transaction may count although one of its shards seems to be younger.
+// Returns: the date at which all such shards of the range were open; at least `date_ms`.
+std::uint64_t date_of_parts(const Crossing& crossing,
+                            const std::vector<ShardHandle>& all,
+                            ByteView from,
+                            ByteView to,
+                            std::uint64_t date_ms) {
+    const std::set<ShardId> counted = crossing.shards_of_counted();
+    for (const ShardHandle& shard : all) {
+        if (counted.contains(shard->id()) &&
+            overlaps(from, to, shard->range_start(), shard->range_end())) {
+            date_ms = std::max(date_ms, shard->resharding().born_ms);
+        }
+    }
+    return date_ms;
+}
+
 Status add_early_write(const mvcc::Change& change, EarlyWrites& writes) {
     using Kind = mvcc::Change::Kind;
     if (mvcc::is_page_key(change.key)) {
@@ -203,19 +234,45 @@ async::Task<Result<Moment>> Past::find_moment(
     }
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kHistory));
-    const std::vector<ShardHandle> all = keyspace->shards();
-    std::vector<ShardHandle> wanted = keyspace->overlapping(from, to);
-    if (wanted.empty()) {
-        wanted.push_back(keyspace->shard_of(from));
+    if (!to.empty() && to <= from) {
+        to = from + '\0';
     }
+    const auto attempt = [&] {
+        return find_moment_once(&context, keyspace, from, to, time_ms);
+    };
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
+}
+
+async::Task<Result<Moment>> Past::find_moment_once(const CallContext* context,
+                                                   KeyspaceHandle keyspace,
+                                                   ByteView from,
+                                                   ByteView to,
+                                                   std::uint64_t time_ms) {
+    // A closed shard would answer for any later time, so this node must know of its children.
+    if (keyspace->may_have_split()) {
+        KVSTORE_CO_TRY_OK(co_await core_.keyspaces().refresh(context->deadline));
+        KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+    }
+    const std::vector<ShardHandle> all = keyspace->all_shards();
+    KVSTORE_CO_TRY(std::vector<ShardHandle> wanted, shards_at_time(*keyspace, from, to, time_ms));
     env::Retry retry(core_.env(), kSettleRetry);
     for (unsigned tries = 0;; ++tries) {
         const Inquiry inquiry{.kind = Inquiry::Kind::kMoment,
                               .time_ms = time_ms,
                               .span_ms = all.size() > 1 ? kMarkSpanMs << tries : 0};
-        KVSTORE_CO_TRY(Crossing crossing,
-                       co_await ask_for_crossing(&reader_, wanted, all, inquiry, context.deadline));
-        if (crossing.make_whole()) {
+        KVSTORE_CO_TRY(
+            Crossing crossing,
+            co_await ask_for_crossing(&reader_, wanted, all, inquiry, context->deadline));
+        KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+        const bool is_whole = crossing.make_whole();
+        const std::uint64_t open_ms = date_of_parts(crossing, all, from, to, time_ms);
+        KVSTORE_CO_TRY(std::vector<ShardHandle> needed,
+                       shards_at_time(*keyspace, from, to, open_ms));
+        const auto is_asked = [&crossing](const ShardHandle& shard) {
+            return crossing.has(shard->id());
+        };
+        wanted = std::move(needed);
+        if (is_whole && std::ranges::all_of(wanted, is_asked)) {
             Position position = Position::in(*keyspace, core_.options());
             for (const ShardHandle& shard : wanted) {
                 position.places.push_back(crossing.place(shard->id()));
@@ -238,7 +295,7 @@ async::Task<Result<EarlyWrites>> Past::read_early_writes(KeyspaceHandle keyspace
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
     EarlyWrites writes;
     // A position comes from a client, so only the keyspace's own shards are asked.
-    for (const ShardHandle& shard : std::vector(keyspace->shards())) {
+    for (const ShardHandle& shard : keyspace->all_shards()) {
         const auto place = position->place_of(*keyspace, shard->id(), core_.options());
         if (place.ok()) {
             std::set<Revision> early((*place)->early.begin(), (*place)->early.end());

@@ -54,6 +54,12 @@ public:
         std::vector<std::vector<ShardId>> keyspaces);
 
 private:
+    async::Task<Result<Moment>> find_moment_once(const CallContext* context,
+                                                 KeyspaceHandle keyspace,
+                                                 ByteView from,
+                                                 ByteView to,
+                                                 std::uint64_t time_ms);
+
     CoreContext& core_;
     ShardReader& reader_;
 };

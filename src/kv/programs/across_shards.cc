@@ -207,7 +207,7 @@ public:
             Result<Bytes> reply = co_await attempt();
             const Status& why = reply.status();
             if (reply.ok() || why.effect() != Effect::kNone ||
-                (why.code() != Code::kLocked && !is_outage(why))) {
+                (why.code() != Code::kLocked && why.code() != Code::kMoved && !is_outage(why))) {
                 co_return reply;
             }
             KVSTORE_CO_TRY_OK(co_await tries_.pause(why));
@@ -226,6 +226,8 @@ private:
             ask_for_hold(hold.emplace(reader_.proposer(), tries_, context_.deadline));
             static_cast<void>(co_await hold->wait());  // the conditions decide either way
         }
+        KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
+        layout_ = keyspace_->layout();
         FetchingSource source(reader_, context_, *keyspace_);
         KVSTORE_CO_TRY_OK(co_await source.fetch(&keys_));
         source.now_ms = reader_.core().now_ms();
@@ -307,6 +309,11 @@ private:
         }
         Tries retries(reader_.proposer(), context.deadline);
         for (bool may_be_done = false;;) {
+            // The revision of a shard that it has listed says nothing about that shard's children.
+            if (has_listed_ && keyspace_->layout() != layout_) {
+                co_return may_be_done ? mvcc::moved_status().with_unknown_effect()
+                                      : mvcc::moved_status();
+            }
             const auto outcome = co_await writes_.execute_in_keyspace(&context, keyspace_, command);
             if (outcome.ok()) {
                 co_return outcome->conditions_held;
@@ -317,7 +324,8 @@ private:
                 co_return why;
             }
             const Status goes_on = co_await retries.pause(why.with_unknown_effect());
-            KVSTORE_CO_TRY_OK(is_outage(why) || why.code() == Code::kLocked
+            KVSTORE_CO_TRY_OK(is_outage(why) || why.code() == Code::kLocked ||
+                                      why.code() == Code::kMoved
                                   ? goes_on
                                   : why.with_unknown_effect());
         }
@@ -331,6 +339,7 @@ private:
     const CallContext context_;
     std::vector<Bytes> keys_;  // that the last attempt has read
     bool has_listed_ = false;
+    std::uint64_t layout_ = 0;  // of the keyspace, when the last attempt began
     Tries tries_;
 };
 

@@ -216,7 +216,56 @@ bool BatchSender::may_retry(const Status& why) {
            now - *first_failure_ < kBatchRetryTimeout;
 }
 
+bool BatchSender::has_unmovable() const {
+    const auto is_unmovable = [](const Waiting& waiting) {
+        return !waiting.call->is_movable;
+    };
+    return std::ranges::any_of(sent_, is_unmovable) || std::ranges::any_of(waiting_, is_unmovable);
+}
+
+// Requires: the batch has certainly not been applied.
+void BatchSender::on_moved(const Status& why) {
+    const std::vector<Waiting> refused = sent_;
+    end_batch(sent_.size());
+    send_soon();
+    for (const Waiting& sent : refused) {
+        if (sent.call->is_movable) {
+            --call_count_;
+            async::spawn(follow_move(&programs_, keyspace_, shard_, sent.call));
+        } else {
+            fail(sent.call, why);
+        }
+    }
+}
+
+// The call is inside the gate, and leaves it here. Its sender may end meanwhile.
+async::Task<void> BatchSender::follow_move(Programs* programs,
+                                           KeyspaceHandle keyspace,
+                                           ShardHandle from,
+                                           ProgramCall* call) {
+    CoreContext& core = programs->core_;
+    const std::vector<Bytes> keys = call->named_keys();
+    const ByteView first = keys.empty() ? ByteView() : keys.front();
+    const CallContext context;
+    Status taken;
+    do {
+        taken = co_await core.keyspaces().wait_for_move(&context, keyspace, mvcc::moved_status());
+    } while (taken.ok() && keyspace->shard_of(first) == from);
+    if (taken.ok()) {
+        call->lane.reset();
+        taken = programs->submit(keyspace, keyspace->shard_of(first), call);
+    }
+    if (!taken.ok()) {
+        call->on_program_failed(taken);
+    }
+    core.gate().leave();
+}
+
 void BatchSender::on_failed(const Status& why) {
+    if (why.code() == Code::kMoved && !may_be_done_) {
+        on_moved(why);
+        return;
+    }
     may_be_done_ = may_be_done_ || why.effect() == Effect::kUnknown;
     // This node's clock is far from the shard's. An id without a time is never too old or too new.
     const bool has_wrong_time = why.code() == Code::kOutOfRange && control_ &&

@@ -34,10 +34,12 @@ public:
     [[nodiscard]] bool is_obsolete() const {
         return call_count_ == 0 && sent_.empty() && shard_->is_gone();
     }
+    // Whether it has a program that would fail if the shard closed now.
+    [[nodiscard]] bool has_unmovable() const;
 
 private:
     struct Waiting {
-        ProgramCall* call;
+        ProgramCall* call = nullptr;
         MonotonicTime since;
     };
 
@@ -57,6 +59,11 @@ private:
     void end_batch(std::size_t answered);
     async::Task<void> run_across(ProgramCall* call);
     async::Task<void> retry_later(Waiting locked);
+    void on_moved(const Status& why);
+    static async::Task<void> follow_move(Programs* programs,
+                                         KeyspaceHandle keyspace,
+                                         ShardHandle from,
+                                         ProgramCall* call);
     // These two end the call's next program. Returns: whether that was its last.
     bool reply(ProgramCall* call, ByteView reply);
     bool fail_one(ProgramCall* call, const Status& why);

@@ -357,8 +357,9 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardReader* reade
     auto on_replica = shard->is_far()
                           ? read_far(reader, scan_on_replica, &context, shard, scan, &found)
                           : scan_on_replica(reader, &context, shard, scan, &found);
-    KVSTORE_CO_TRY(const bool is_here, co_await std::move(on_replica));
-    if (!is_here) {
+    const Result<bool> is_here = co_await std::move(on_replica);
+    KVSTORE_CO_TRY_OK(is_here.status().code() == Code::kMoved ? Status() : is_here.status());
+    if (!is_here.ok() || !*is_here) {
         LocalProgram program(reader->core(), context, scan->key, [&](mvcc::Workspace& workspace) {
             found = scan_in(workspace, *scan);
         });

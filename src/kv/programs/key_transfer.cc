@@ -45,6 +45,11 @@ public:
         for (;;) {
             Result<bool> done = co_await attempt();
             const Status why = done.status();
+            if (why.code() == Code::kMoved) {
+                KVSTORE_CO_TRY_OK(co_await reader_.core().keyspaces().wait_for_move(
+                    &context_, order_.source_keyspace, why));
+                continue;
+            }
             if (why.code() != Code::kLocked || why.effect() != Effect::kNone ||
                 tries_.count() + 1 == kTransferAttemptsMax) {
                 co_return done;

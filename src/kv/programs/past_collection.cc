@@ -6,6 +6,7 @@
 
 #include "base/coding.h"
 #include "collection/restored_header.h"
+#include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/edit.h"
 
@@ -156,9 +157,14 @@ async::Task<Status> PastCollection::resume(Bytes position) {
         co_return Status();
     }
     KVSTORE_CO_TRY_OK(target_.keyspace->check_not_dropped());
-    const ShardHandle shard = target_.keyspace->shard_of(page->owner);
+
     Bytes key = page_key_of(page->owner, {.id = page->address.id, .number = 0});
-    KVSTORE_CO_TRY(const auto marker, co_await reader_.get(&context_, shard, &key, Revision()));
+    const auto attempt = [&] {
+        return reader_.get(&context_, target_.keyspace->shard_of(page->owner), &key, Revision());
+    };
+    KVSTORE_CO_TRY(
+        const auto marker,
+        co_await reader_.core().keyspaces().follow_moves(&context_, target_.keyspace, attempt));
     const auto next_page = Decoder(marker ? marker->value : ByteView()).fixed<std::uint64_t>();
     if (marker && marker->value == marker_value(next_page)) {
         new_id_ = page->address.id;
@@ -170,16 +176,16 @@ async::Task<Status> PastCollection::resume(Bytes position) {
 
 // A transaction over shards may count at a moment, and still be later than the moment's revision.
 async::Task<Result<mvcc::ScanPage>> PastCollection::read_pages() {
-    return reader_.scan(
-        &context_,
-        goal_.keyspace->shard_of(goal_.past->key),
-        {.from = old_page_key(next_page_),
-         .to = old_page_key(UINT64_MAX),
-         .limit = kCopiedPagesMax,
-         .bytes_max = kCopiedPageBytes,
-         .as_of =
-             goal_.as_of ? std::max(*goal_.as_of, goal_.past->record.mod_revision) : Revision(),
-         .shows_pages = true});
+    Revision as_of =
+        goal_.as_of ? std::max(*goal_.as_of, goal_.past->record.mod_revision) : Revision();
+    KVSTORE_CO_TRY(ShardHandle shard, shard_at_revision(*goal_.keyspace, goal_.past->key, &as_of));
+    mvcc::ScanRequest request{.from = old_page_key(next_page_),
+                              .to = old_page_key(UINT64_MAX),
+                              .limit = kCopiedPagesMax,
+                              .bytes_max = kCopiedPageBytes,
+                              .as_of = as_of,
+                              .shows_pages = true};
+    co_return co_await reader_.scan(&context_, std::move(shard), std::move(request));
 }
 
 // Pages change only together with their header.
@@ -195,7 +201,12 @@ async::Task<Status> PastCollection::check_source_is_current() {
 }
 
 async::Task<Result<PastCollection::Progress>> PastCollection::step() {
-    Result<Progress> progress = co_await copy_some();
+    const auto attempt = [this] {
+        return copy_some();
+    };
+    context_.moved_since = {};
+    Result<Progress> progress =
+        co_await reader_.core().keyspaces().follow_moves(&context_, goal_.keyspace, attempt);
     // An undo may be resumed, so its stages stay unless the keyspace is full.
     const bool is_given_up =
         !progress.ok() && (goal_.target || progress.status().code() == Code::kMemoryFull);

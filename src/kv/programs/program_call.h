@@ -55,6 +55,9 @@ public:
     txn::RequestId request;         // as CallContext::request
     std::uint64_t fingerprint = 0;  // of that request and its user
     trace::Context program_trace;
+    // Programs::submit() sets it for a closing shard. The program is then routed again if it has
+    // to be, and later ones may overtake it.
+    bool is_movable = false;
     bool runs_alone = false;  // it shares its batch with no other program
     // The caller may set it at any time. If the program has not been sent for the last time yet, an
     // empty one runs in its place, whose reply is empty.

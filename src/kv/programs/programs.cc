@@ -103,6 +103,7 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
     if (core_.is_refusing() || !core_.gate().try_enter()) {
         return core_.enter().status();
     }
+    call->is_movable = !call->is_run && (shard->is_closing() || shard->resharding().is_closed());
     Lanes& lanes = lanes_of(shard);
     if (!call->lane) {
         call->lane = choose_lane(lanes);
@@ -112,6 +113,13 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
     }
     lanes[*call->lane]->add(call);
     return {};
+}
+
+bool Programs::has_unmovable(ShardId shard) const {
+    const auto [first, end] = senders_.equal_range(shard);
+    return std::any_of(first, end, [](const auto& lanes) {
+        return std::ranges::any_of(lanes.second, &BatchSender::has_unmovable);
+    });
 }
 
 async::Task<Result<Bytes>> Programs::run_across(KeyspaceHandle keyspace, const ProgramCall* call) {
@@ -145,6 +153,9 @@ async::Task<Result<std::optional<Bytes>>> Programs::read(CallContext context,
                                                          const Bytes* program) {
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(inside.status());
+    if (shard->is_closing() || shard->resharding().is_closed()) {
+        co_return std::optional<Bytes>();  // as a program, it follows the split
+    }
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
     for (const Bytes& key : *keys) {
         reader_.cache_reads().note(shard, key);
@@ -153,7 +164,8 @@ async::Task<Result<std::optional<Bytes>>> Programs::read(CallContext context,
     auto task = shard->is_far()
                     ? read_far(&reader_, read_on_replica, &context, shard, all, keys, program)
                     : read_on_replica(&reader_, &context, shard, all, keys, program);
-    co_return co_await std::move(task);
+    auto reply = co_await std::move(task);
+    co_return reply.status().code() == Code::kMoved ? std::optional<Bytes>() : std::move(reply);
 }
 
 }  // namespace kvstore::kv

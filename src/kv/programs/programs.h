@@ -58,6 +58,9 @@ public:
                                                    const std::vector<Bytes>* keys,
                                                    const Bytes* program);
 
+    // Whether a program of this core would fail if the shard closed now.
+    [[nodiscard]] bool has_unmovable(ShardId shard) const;
+
 private:
     friend class BatchSender;
 

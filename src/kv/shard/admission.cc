@@ -222,6 +222,9 @@ std::size_t Admission::submit_run(const Keyspace& keyspace,
         return 0;
     }
     const KeyspaceShard& first = *keyspace.shard_of(run.front().key);
+    if (first.is_closing()) [[unlikely]] {
+        return 0;
+    }
     const bool is_only_shard = keyspace.shards().size() == 1;
     const auto is_outside = [&, &limits = core_.limits()](const mvcc::Operation& operation) {
         return (operation.kind != mvcc::OperationKind::kPut && !mvcc::may_be_bundled(operation)) ||

@@ -104,7 +104,8 @@ async::Task<Result<Excerpt>> load_excerpt(ShardReader* reader,
         co_return co_await env::on_core(&core.env(), *owner, std::move(there));
     }
     const CallContext context{.deadline = deadline};
-    KVSTORE_CO_TRY(const Place place, co_await find_place(&core, &context, shard));
+    KVSTORE_CO_TRY(const Place place,
+                   co_await find_place(&core, &context, shard, Revision(), Tense::kPast));
     if (place == Place::kHere) {
         Result<Excerpt> here = co_await load_excerpt_here(shard, question);
         // Each replica gives history up by itself, so the leader may still have it.

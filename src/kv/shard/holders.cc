@@ -61,7 +61,8 @@ async::Task<Result<Holders>> count_holders_here(CoreContext* core,
     if (holders.index == Index()) {
         // What was acknowledged through another leader is applied here behind this.
         const async::Deadline deadline{.at = end + kAskPatience};
-        KVSTORE_CO_TRY_OK(co_await shard->group().read_barrier(deadline));
+        const Status barrier = co_await shard->group().read_barrier(deadline);
+        KVSTORE_CO_TRY_OK(barrier.code() == Code::kMoved ? Status() : barrier);
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
         if (!shard->group().has_replica()) {
             co_return Status(Code::kUnavailable, "the shard has moved off this node");

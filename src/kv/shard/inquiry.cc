@@ -222,8 +222,9 @@ std::uint64_t shifted(std::uint64_t time_ms, std::int64_t by_ms) {
 // The history of a replica, which stays for as long as this object.
 class ReplicaPast {
 public:
-    explicit ReplicaPast(replication::LocalGroup& group)
+    ReplicaPast(replication::LocalGroup& group, Revision first)
         : group_(group),
+          first_(first),
           guard_(group.gate()),
           shard_(group.shard()),
           log_(*shard_.engine().changes()),
@@ -318,7 +319,7 @@ private:
             };
             KVSTORE_CO_TRY_OK(co_await group_.read(std::move(in_tables)));
         }
-        const Revision revision = found.value_or(Revision());
+        const Revision revision = std::max(found.value_or(Revision()), first_);
         co_return revision >= shard_.retained_from() ? std::optional(revision) : std::nullopt;
     }
 
@@ -335,6 +336,7 @@ private:
     }
 
     replication::LocalGroup& group_;
+    Revision first_;  // at which a split or merge made the shard
     async::GateGuard guard_;
     mvcc::Shard& shard_;
     storage::ChangeLog& log_;
@@ -360,7 +362,7 @@ async::Task<Result<Finding>> answer_past_inquiry(env::Env* env,
         group->shard().engine().changes() == nullptr) {
         co_return Status(Code::kUnavailable, "the history of a shard cannot be read here yet");
     }
-    ReplicaPast past(*group);
+    ReplicaPast past(*group, shard->resharding().first_revision());
     if (inquiry->kind == Inquiry::Kind::kMoment) {
         co_return co_await past.find_moment(inquiry->time_ms, inquiry->span_ms);
     }
@@ -379,7 +381,7 @@ async::Task<Result<Finding>> answer_past_inquiry(env::Env* env,
 async::Task<Result<Finding>> answer_inquiry(env::Env* env,
                                             ShardHandle shard,
                                             const Inquiry* inquiry) {
-    if (inquiry->kind >= Inquiry::Kind::kMoment) {
+    if (inquiry->kind >= Inquiry::Kind::kMoment && inquiry->kind != Inquiry::Kind::kRetained) {
         co_return co_await answer_past_inquiry(env, std::move(shard), inquiry);
     }
     replication::Group& group = shard->group();
@@ -395,7 +397,7 @@ async::Task<Result<Finding>> answer_inquiry(env::Env* env,
     } else if (inquiry->kind == Inquiry::Kind::kLeasedKeys &&
                is_tied_by_part(group.ledger()->parts, inquiry->lease)) {
         co_return mvcc::locked_status();
-    } else {
+    } else if (inquiry->kind != Inquiry::Kind::kRetained) {
         const LeaseTime time{.logged_ms = group.facts().last_stamp.milliseconds(),
                              .now_ms = group.now_ms()};
         look_in_ledger(*group.ledger(), *inquiry, time, finding);

@@ -35,6 +35,7 @@ struct Inquiry {
         kCameAndWent = 9,
         kKeepHere = 10,  // for some minutes, this replica does not compact `revision` for its age
         kKeep = 11,      // the same, and it tells its leader
+        kRetained = 12,  // of level 3: only tells how the shard stands, also after its close
     };
     struct Range {
         Bytes from;
@@ -43,6 +44,11 @@ struct Inquiry {
 
         static auto fields(auto& it) { return std::tie(it.from, it.to, it.sum); }
     };
+
+    // Whether a shard that was closed for a split or merge answers it.
+    [[nodiscard]] bool is_about_past() const {
+        return kind == Kind::kDecision || kind == Kind::kChanges || kind >= Kind::kMoment;
+    }
 
     Kind kind = Kind::kUnchanged;
     Revision revision{};
@@ -80,6 +86,13 @@ struct Finding {
                         it.changes);
     }
 };
+
+// Asks for the revisions that a shard has, whether it is open or closed.
+[[nodiscard]] inline Inquiry retention_inquiry(const KeyspaceShard& shard) {
+    // Older nodes do not know kRetained, and have no keyspace that splits.
+    return {.kind = shard.first_unknown_id() != ShardId() ? Inquiry::Kind::kRetained
+                                                          : Inquiry::Kind::kUnchanged};
+}
 
 // Requires: the replica is on this core, and as fresh as the asker wants.
 // Errors:   kCompacted; those of a read.

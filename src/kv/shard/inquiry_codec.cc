@@ -37,7 +37,7 @@ Result<Inquiry> decode_inquiry(ByteView bytes) {
         take_fields(from, inquiry.time_ms, inquiry.span_ms);
     }
     if (!from.at_end() || inquiry.kind < Inquiry::Kind::kUnchanged ||
-        inquiry.kind > Inquiry::Kind::kKeep) {
+        inquiry.kind > Inquiry::Kind::kRetained) {
         return Status(Code::kCorruption, "a request from another node is unreadable");
     }
     return inquiry;

@@ -81,7 +81,7 @@ async::Task<Result<RemoteAnswer>> answer_read(ShardReader* reader, ShardId shard
     }
     if (read.consistency != Consistency::kLinearizable) {
         // Whoever asked goes on to the next; two that have nothing would ask each other for ever.
-        KVSTORE_CO_TRY_OK(check_replica(handle->group()));
+        KVSTORE_CO_TRY_OK(check_replica(handle->group(), Tense::kPast));
         const bool awaits_clocks = core.is_open() ? core.own_host().clock().is_unsure()
                                                   : !core.own_host().clock().knows_date();
         if (awaits_clocks && handle->group().facts().expiring_key_count > 0) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/status.h"
+#include "mvcc/split/split_state.h"
 #include "replication/group.h"
 #include "replication/host.h"
 
@@ -19,9 +20,13 @@ namespace kvstore::kv {
     return group.has_replica() && !group.can_read_now() && group.facts().applied == Index();
 }
 
+// A shard that was closed for a split or merge still answers reads of the past.
+enum class Tense : std::uint8_t { kPresent, kPast };
+
 // Whether there is a state here to show, however old. A replica that has failed may hold anything.
 // Requires: there is a replica here.
-[[nodiscard]] inline Status check_replica(replication::Group& group) {
+[[nodiscard]] inline Status check_replica(replication::Group& group,
+                                          Tense tense = Tense::kPresent) {
     if (group.can_read_now()) {
         return {};
     }
@@ -31,6 +36,10 @@ namespace kvstore::kv {
     }
     if (!group.has_sound_state()) {
         return group.health();
+    }
+    if (facts.is_superseded && tense == Tense::kPresent &&
+        !planted_bug(PlantedBug::kSplitParentServesReads)) {
+        return mvcc::moved_status();
     }
     if (facts.applied == Index() && is_empty(group)) {
         return {Code::kUnavailable, "this replica has not received a snapshot of the shard yet"};

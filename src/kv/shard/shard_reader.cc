@@ -515,7 +515,9 @@ async::Task<Result<Finding>> ShardReader::inquire_as(const CallContext* context,
         co_return co_await read_far(
             this, &ShardReader::inquire_as, context, std::move(shard), inquiry);
     }
-    KVSTORE_CO_TRY(const Place place, co_await find_place(&core_, context, shard));
+    const Tense tense = inquiry->is_about_past() ? Tense::kPast : Tense::kPresent;
+    KVSTORE_CO_TRY(const Place place,
+                   co_await find_place(&core_, context, shard, Revision(), tense));
     if (place == Place::kHere) {
         co_return co_await answer_inquiry(&core_.env(), std::move(shard), inquiry);
     }

@@ -15,11 +15,11 @@ namespace kvstore::kv::testing {
 
 class ThreeShardsFixture : public KvFixture {
 protected:
-    ThreeShardsFixture() {
+    explicit ThreeShardsFixture(const KeyspaceOptions& options = memory_options()) {
         options_.level = kNewestLevel;
         must_open();
         std::vector<Bytes> split_at{"h", "p"};
-        keyspace_ = *run(kv_->catalog().create({}, "parts", memory_options(), std::move(split_at)));
+        keyspace_ = *run(kv_->catalog().create({}, "parts", options, std::move(split_at)));
     }
 
     [[nodiscard]] ShardId shard(ByteView key) const { return keyspace_->shard_of(key)->id(); }

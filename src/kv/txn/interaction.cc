@@ -21,6 +21,12 @@ Status read_has_changed() {
         "something that the transaction read has changed; nothing was done, retry the transaction"};
 }
 
+// Views `key`. No revision is less than 0.
+mvcc::Command never_holding(ByteView key) {
+    return {
+        .conditions = {{.key = key, .condition = {.kind = mvcc::ConditionKind::kModRevisionLess}}}};
+}
+
 // Another attempt may name other keys, so only the id can choose where they meet.
 ShardHandle shard_of_request(const Keyspace& keyspace, const CallContext& context) {
     Bytes named;
@@ -97,6 +103,11 @@ async::Task<bool> Interaction::is_untouched_until(const Seen* seen,
 async::Task<Result<Revision>> Interaction::confirm_in(const Seen* seen,
                                                       Look look,
                                                       async::Deadline deadline) {
+    // Its children do not know which keys it has deleted since.
+    if (seen->shard->resharding().is_closed() ||
+        seen->shard->check_not_gone().code() == Code::kMoved) {
+        co_return read_has_changed();
+    }
     Inquiry inquiry{.revision = seen->revision, .ending = seen->ending.keys()};
     const std::size_t read_count = seen->keys.size() + seen->ranges.size();
     if (read_count > kConfirmedAtOnceMax) {
@@ -146,18 +157,26 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Interaction::read(
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(check_can_run(inside));
     context.consistency = Consistency::kLinearizable;
+    const auto attempt = [&] {
+        return read_once(&context, &keys);
+    };
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace_, attempt);
+}
+
+async::Task<Result<Records>> Interaction::read_once(const CallContext* context,
+                                                    const std::vector<Bytes>* keys) {
     std::vector<Bytes> unwritten;
-    for (const Bytes& key : keys) {
+    for (const Bytes& key : *keys) {
         KVSTORE_CO_TRY_OK(check_limits(mvcc::Operation{.key = key}));
         if (!writes_.contains(key)) {
             unwritten.push_back(key);
         }
     }
-    KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kBeforeRead));
+    KVSTORE_CO_TRY_OK(co_await confirm(context, Look::kBeforeRead));
     KVSTORE_CO_TRY(std::vector<ShardLook> looks,
-                   co_await look_at_keys(&reader_, &context, keyspace_, &unwritten, kBytesMax));
+                   co_await look_at_keys(&reader_, context, keyspace_, &unwritten, kBytesMax));
     if (!looks.empty()) {
-        KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kAfterRead));
+        KVSTORE_CO_TRY_OK(co_await confirm(context, Look::kAfterRead));
     }
     for (const ShardLook& look : looks) {
         Seen& seen = seen_in(look.shard, look.revision);
@@ -175,7 +194,7 @@ async::Task<Result<std::vector<std::optional<OwnedRecord>>>> Interaction::read(
     Records records;
     auto next = found.begin();
     std::size_t own_bytes = 0;
-    for (const Bytes& key : keys) {
+    for (const Bytes& key : *keys) {
         const auto written = writes_.find(key);
         auto& record =
             records.emplace_back(written == writes_.end() ? std::move(*next++) : std::nullopt);
@@ -192,7 +211,6 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
                                                       Bytes from,
                                                       Bytes to,
                                                       std::size_t limit) {
-    constexpr std::size_t kPageBytes = 1U << 20U;
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(check_can_run(inside));
     KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
@@ -202,6 +220,17 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
         co_return mvcc::ScanPage();
     }
     context.consistency = Consistency::kLinearizable;
+    const auto attempt = [&] {
+        return scan_once(&context, from, to, limit);
+    };
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace_, attempt);
+}
+
+async::Task<Result<mvcc::ScanPage>> Interaction::scan_once(const CallContext* context,
+                                                           Bytes from,
+                                                           Bytes to,
+                                                           std::size_t limit) {
+    constexpr std::size_t kPageBytes = 1U << 20U;
     const ShardHandle shard = keyspace_->shard_of(from);
     Range range{.from = std::move(from), .to = Bytes(shard->end_of(to))};
     const mvcc::ScanRequest request{
@@ -209,9 +238,9 @@ async::Task<Result<mvcc::ScanPage>> Interaction::scan(CallContext context,
         .to = range.to,
         .limit = std::min(limit != 0 ? limit : SIZE_MAX, txn::RangeSum::kRowsMax),
         .bytes_max = kPageBytes};
-    KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kBeforeRead));
-    KVSTORE_CO_TRY(mvcc::ScanPage page, co_await reader_.scan(&context, shard, request));
-    KVSTORE_CO_TRY_OK(co_await confirm(&context, Look::kAfterRead));
+    KVSTORE_CO_TRY_OK(co_await confirm(context, Look::kBeforeRead));
+    KVSTORE_CO_TRY(mvcc::ScanPage page, co_await reader_.scan(context, shard, request));
+    KVSTORE_CO_TRY_OK(co_await confirm(context, Look::kAfterRead));
     range.to = page.has_more ? page.next : range.to;
     page.has_more = range.to != to;
     page.next = page.has_more ? range.to : Bytes();
@@ -295,23 +324,39 @@ async::Task<Result<CommandOutcome>> Interaction::commit(CallContext context) {
     if (writes_.empty() && !context.request.is_set() && std::ranges::none_of(seen_, has_ranges)) {
         co_return CommandOutcome();
     }
+    const auto attempt = [&] {
+        return commit_once(&context);
+    };
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace_, attempt);
+}
+
+async::Task<Result<CommandOutcome>> Interaction::commit_once(const CallContext* context) {
     mvcc::Command all = command();
     KVSTORE_CO_TRY_OK(
-        co_await transactions_.leases().check_puts(keyspace_, &all.operations, context.deadline));
+        co_await transactions_.leases().check_puts(keyspace_, &all.operations, context->deadline));
+    // The sum of a range says nothing about its part in a child. Revisions of keys stay valid.
+    const auto has_moved_range = [](const auto& entry) {
+        const Seen& seen = entry.second;
+        return !seen.ranges.empty() &&
+               (seen.shard->resharding().is_closed() || seen.shard->is_gone());
+    };
+    if (std::ranges::any_of(seen_, has_moved_range)) {
+        all = never_holding(all.conditions.front().key);
+    }
     Result<CommandOutcome> outcome = CommandOutcome();
-    if (context.request.is_set() || !keyspace_->route(all).ok()) {
-        const Sameness sameness{.deciding = context.request.is_set()
-                                                ? shard_of_request(*keyspace_, context)
+    if (context->request.is_set() || !keyspace_->route(all).ok()) {
+        const Sameness sameness{.deciding = context->request.is_set()
+                                                ? shard_of_request(*keyspace_, *context)
                                                 : first_shard_of(*keyspace_, all)};
-        outcome = co_await execute_across(&transactions_, &context, keyspace_, &all, sameness);
+        outcome = co_await execute_across(&transactions_, context, keyspace_, &all, sameness);
     } else {
         // Not Writes::execute(): revisions mean nothing in a keyspace that was made anew.
         KeyspaceShard& shard = **keyspace_->route(all);
         const ShardId id = shard.id();
-        const Pending pending = reader_.proposer().propose(context, *keyspace_, shard, all);
+        const Pending pending = reader_.proposer().propose(*context, *keyspace_, shard, all);
         outcome = co_await pending->done();
         if (outcome.ok()) {
-            context.note_seen(id, outcome->revision);
+            context->note_seen(id, outcome->revision);
         }
     }
     if (outcome.ok() && !outcome->conditions_held) {
@@ -320,19 +365,24 @@ async::Task<Result<CommandOutcome>> Interaction::commit(CallContext context) {
     co_return outcome;
 }
 
+async::Task<Result<CommandOutcome>> Interaction::commit_nothing(const CallContext* context) {
+    const Sameness sameness{.deciding = shard_of_request(*keyspace_, *context)};
+    const Bytes key = sameness.deciding->range_start();
+    const mvcc::Command never = never_holding(key);
+    co_return co_await execute_across(&transactions_, context, keyspace_, &never, sameness);
+}
+
 async::Task<Status> Interaction::give_up(CallContext context) {
     if (!context.request.is_set()) {
         co_return read_has_changed();
     }
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY_OK(inside.status());
-    const Sameness sameness{.deciding = shard_of_request(*keyspace_, context)};
-    const ByteView key = sameness.deciding->first_of(ByteView());
-    // No revision is less than 0.
-    const mvcc::Command never{
-        .conditions = {{.key = key, .condition = {.kind = mvcc::ConditionKind::kModRevisionLess}}}};
+    const auto attempt = [&] {
+        return commit_nothing(&context);
+    };
     KVSTORE_CO_TRY(const CommandOutcome outcome,
-                   co_await execute_across(&transactions_, &context, keyspace_, &never, sameness));
+                   co_await core_.keyspaces().follow_moves(&context, keyspace_, attempt));
     co_return outcome.conditions_held ? Status(Code::kAlreadyExists,
                                                Effect::kUnknown,
                                                "an earlier attempt of the request has committed")

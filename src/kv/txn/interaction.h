@@ -75,6 +75,15 @@ private:
         return transactions_.proposer().admission().check_limits(operation);
     }
     Status count(std::size_t bytes);
+
+    async::Task<Result<Records>> read_once(const CallContext* context,
+                                           const std::vector<Bytes>* keys);
+    async::Task<Result<mvcc::ScanPage>> scan_once(const CallContext* context,
+                                                  Bytes from,
+                                                  Bytes to,
+                                                  std::size_t limit);
+    async::Task<Result<CommandOutcome>> commit_once(const CallContext* context);
+    async::Task<Result<CommandOutcome>> commit_nothing(const CallContext* context);
     // Requires: all that was read in the shard stood at `revision`.
     Seen& seen_in(const ShardHandle& shard, Revision revision);
     enum class Look : std::uint8_t { kBeforeRead, kAfterRead };

@@ -29,6 +29,15 @@ using Revisions = std::vector<Revision>;
 
 constexpr Duration kBetweenHolds = std::chrono::milliseconds(50);
 
+std::vector<ShardId> line_key(const std::vector<ShardHandle>& shards) {
+    std::vector<ShardId> ids;
+    ids.reserve(shards.size());
+    for (const ShardHandle& shard : shards) {
+        ids.push_back(shard->id());
+    }
+    return ids;
+}
+
 // Empty where a shard has a write lock.
 async::Task<Result<Revisions>> look_at_shards(ShardReader* reader,
                                               const std::vector<ShardHandle>* shards,
@@ -107,7 +116,7 @@ async::Task<void> Snapshots::serve_line(std::vector<ShardHandle> shards,
             co_await clock.sleep(line->may_hold_at - clock.now());
         }
     }
-    const std::size_t removed = lines_.erase({shards.front()->id(), shards.back()->id()});
+    const std::size_t removed = lines_.erase(line_key(shards));
     KVSTORE_ASSERT(removed == 1);
 }
 
@@ -118,12 +127,22 @@ async::Task<Result<Position>> Snapshots::take(CallContext context,
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kRevisions));
+    const auto attempt = [&] {
+        return take_once(&context, keyspace, from, to);
+    };
+    co_return co_await core_.keyspaces().follow_moves(&context, keyspace, attempt);
+}
+
+async::Task<Result<Position>> Snapshots::take_once(const CallContext* context,
+                                                   KeyspaceHandle keyspace,
+                                                   ByteView from,
+                                                   ByteView to) {
     KVSTORE_CO_TRY_OK(core_.enter().status());
     std::vector<ShardHandle> shards = keyspace->overlapping(from, to);
     if (shards.empty()) {
         shards.push_back(keyspace->shard_of(from));
     }
-    std::shared_ptr<MomentLine>& line = lines_[{shards.front()->id(), shards.back()->id()}];
+    std::shared_ptr<MomentLine>& line = lines_[line_key(shards)];
     const bool is_new = line == nullptr;
     if (is_new) {
         line = std::make_shared<MomentLine>();
@@ -132,7 +151,7 @@ async::Task<Result<Position>> Snapshots::take(CallContext context,
         line->next = std::make_shared<MomentLine::Round>(core_.env().scheduler);
     }
     const std::shared_ptr<MomentLine::Round> round = line->next;
-    round->until = std::max(round->until, context.deadline.at);
+    round->until = std::max(round->until, context->deadline.at);
     if (is_new) {
         core_.gate().spawn(serve_line(shards, line));
     }
@@ -141,7 +160,7 @@ async::Task<Result<Position>> Snapshots::take(CallContext context,
     Position position = Position::in(*keyspace, core_.options());
     for (std::size_t i = 0; i < shards.size(); ++i) {
         position.places.push_back({.shard = shards[i]->id(), .revision = (*round->revisions)[i]});
-        context.note_seen(shards[i]->id(), (*round->revisions)[i]);
+        context->note_seen(shards[i]->id(), (*round->revisions)[i]);
     }
     co_return position;
 }

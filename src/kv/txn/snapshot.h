@@ -31,12 +31,15 @@ public:
                                        Bytes to);
 
 private:
+    async::Task<Result<Position>> take_once(const CallContext* context,
+                                            KeyspaceHandle keyspace,
+                                            ByteView from,
+                                            ByteView to);
     async::Task<void> serve_line(std::vector<ShardHandle> shards, std::shared_ptr<MomentLine> line);
 
     CoreContext& core_;
     ShardReader& reader_;
-    // By first and last shard.
-    std::map<std::pair<ShardId, ShardId>, std::shared_ptr<MomentLine>> lines_;
+    std::map<std::vector<ShardId>, std::shared_ptr<MomentLine>> lines_;  // by their shards
 };
 
 }  // namespace kvstore::kv

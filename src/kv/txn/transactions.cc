@@ -15,11 +15,20 @@ async::Task<Result<CommandOutcome>> take_step(Proposer* proposer,
     co_return co_await pending->done();
 }
 
+// Whether it was a parent and is removed. It then had no part, and no decision that a part needs.
+// A shard of the cluster's past has a lower id than the next one, so an old map cannot mislead.
+bool is_removed_parent(CoreContext& core, ShardId own, ShardId other) {
+    const ShardHandle shard = core.keyspaces().find_shard(own);
+    return shard != nullptr && other < shard->first_unknown_id() &&
+           core.keyspaces().find_shard(other) == nullptr;
+}
+
 // A lock never ends by time: the deciding shard is made to say no, or tells that it said yes.
 async::Task<void> recover_part(Proposer* proposer, ShardId shard, txn::Id id, ShardId deciding) {
     mvcc::Control control{.step = mvcc::Step::kAbort, .id = id};
     Bytes mark;
-    if (deciding != ShardId() && !planted_bug(PlantedBug::kTxnRecoversByTime)) {
+    if (deciding != ShardId() && !is_removed_parent(proposer->core(), shard, deciding) &&
+        !planted_bug(PlantedBug::kTxnRecoversByTime)) {
         const mvcc::Control refuse{.step = mvcc::Step::kRefuse, .id = id};
         Result<CommandOutcome> told = co_await take_step(proposer, deciding, refuse);
         const Code code = told.status().code();
@@ -39,7 +48,7 @@ async::Task<void> settle_parts(Proposer* proposer, ShardId shard, Bytes encoded)
     const txn::Mark mark = txn::decode_mark(encoded).value_or(txn::Mark());
     std::vector<Pending> pending;
     for (const txn::Mark::Part& part : mark.parts) {
-        if (part.is_prepared) {
+        if (part.is_prepared && !is_removed_parent(proposer->core(), shard, part.shard)) {
             pending.push_back(proposer->propose_step(
                 part.shard,
                 {.step = mvcc::Step::kSettle, .id = mark.id, .mark = encoded},
@@ -63,8 +72,8 @@ async::Task<void> forget_old(Proposer* proposer, ShardHandle shard) {
     for (bool has_old = true; has_old && !proposer->core().gate().is_closing();) {
         const Result<CommandOutcome> done = co_await take_step(proposer, shard->id(), forget);
         const mvcc::Ledger* const ledger = shard->is_gone() ? nullptr : shard->group().ledger();
-        has_old =
-            done.ok() && ledger != nullptr && ledger->has_old(done->stamp.milliseconds() - 1'000);
+        has_old = done.ok() && ledger != nullptr && !shard->group().facts().is_superseded &&
+                  ledger->has_old(done->stamp.milliseconds() - 1'000);
     }
 }
 
@@ -103,7 +112,7 @@ void Transactions::tend(const ShardHandle& shard) {
             due.emplace_back(id, settle_parts(&proposer(), shard->id(), verdict.mark));
         }
     }
-    if (ledger.has_old(now_ms)) {
+    if (ledger.has_old(now_ms) && !shard->group().facts().is_superseded) {
         jobs_.start(shard->id(), {.number = 1}, forget_old(&proposer(), shard));
     }
     for (auto& [id, job] : due) {

@@ -77,6 +77,8 @@ struct CallContext {
     bool follows_hold = false;
     // get() and scan() read this snapshot. Outlives the call. Null: they do not.
     const Position* at = nullptr;
+    // Since when the call waits for a split or merge. Keyspaces::renew() keeps it.
+    mutable MonotonicTime moved_since{};
 
     // Notes in the session, if there is one, that the caller has seen `revision` of `shard`.
     void note_seen(ShardId shard, Revision revision) const {

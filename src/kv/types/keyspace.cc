@@ -1,5 +1,7 @@
 #include "kv/types/keyspace.h"
 
+#include <map>
+
 #include "base/json_escape.h"
 #include "base/planted_bug.h"
 #include "mvcc/shard.h"
@@ -209,32 +211,65 @@ Result<KeyspaceShard*> Keyspace::route(const mvcc::Command& command) const {
 
 // ---- what the records say ----
 
-std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts) {
+std::vector<ShardId> Keyspace::update(KeyspaceInfo info, std::vector<Part> parts, ShardId next_id) {
     KVSTORE_ASSERT(!parts.empty());
     KVSTORE_ASSERT(info.shard == info_.shard);
     info_ = std::move(info);
-    std::vector<ShardHandle> before = std::exchange(shards_, {});
+    std::map<ShardId, ShardHandle> before;
+    for (ShardHandle& shard : all_shards()) {
+        before.emplace(shard->id(), std::move(shard));
+    }
+    const std::vector<ShardHandle> open_before = std::exchange(shards_, {});
+    closed_.clear();
     for (Part& part : parts) {
-        const auto known = std::ranges::find(before, part.id, [](const ShardHandle& shard) {
-            return shard != nullptr ? shard->id() : ShardId();
-        });
-        ShardHandle shard = known != before.end()
-                                ? std::exchange(*known, nullptr)
+        auto known = before.extract(part.id);
+        ShardHandle shard = !known.empty()
+                                ? std::move(known.mapped())
                                 : std::make_shared<KeyspaceShard>(info_.name, part.id, part.group);
         shard->range_start_ = std::move(part.range_start);
         shard->range_end_ = std::move(part.range_end);
         shard->restoration_ = info_.restoration;
-        shard->cache_ = cache_share(info_, parts.size());
-        shards_.push_back(std::move(shard));
+        shard->cache_ = {};
+        shard->resharding_ = std::move(part.resharding);
+        shard->first_unknown_id_ = may_have_split() ? next_id : ShardId();
+        (shard->resharding_.is_closed() ? closed_ : shards_).push_back(std::move(shard));
     }
+    for (const ShardHandle& shard : shards_) {
+        shard->cache_ = cache_share(info_, shards_.size());
+    }
+    layout_ += shards_ != open_before ? 1U : 0U;
+    has_closing_shard_ = std::ranges::any_of(shards_, &KeyspaceShard::is_closing);
     std::vector<ShardId> gone;
-    for (const ShardHandle& shard : before) {
-        if (shard != nullptr) {
-            shard->group_ = nullptr;
-            gone.push_back(shard->id());
-        }
+    for (const auto& [id, shard] : before) {
+        shard->group_ = nullptr;
+        shard->is_removed_parent_ = may_have_split();
+        gone.push_back(id);
     }
     return gone;
+}
+
+ShardHandle Keyspace::find_closed(ShardId id) const {
+    const auto found = std::ranges::find(closed_, id, &KeyspaceShard::id);
+    return found != closed_.end() ? *found : nullptr;
+}
+
+std::vector<ShardHandle> Keyspace::all_shards() const {
+    std::vector<ShardHandle> all = shards_;
+    all.insert(all.end(), closed_.begin(), closed_.end());
+    return all;
+}
+
+// A write that names several shards takes the slow way in any case.
+bool Keyspace::names_closing_shard(const mvcc::Operation& operation) const {
+    return shard_of(operation.key)->is_closing();
+}
+
+bool Keyspace::is_closing(const mvcc::Command& command) const {
+    if (!has_closing_shard_) {
+        return false;
+    }
+    const Result<KeyspaceShard*> shard = route(command);
+    return shard.ok() && (*shard)->is_closing();
 }
 
 void Keyspace::show_as_quorum(KeyspaceInfo info) {
@@ -244,10 +279,13 @@ void Keyspace::show_as_quorum(KeyspaceInfo info) {
 
 std::vector<ShardId> Keyspace::drop() {
     std::vector<ShardId> gone;
-    for (const ShardHandle& shard : std::exchange(shards_, {})) {
+    for (const ShardHandle& shard : all_shards()) {
         shard->group_ = nullptr;
         gone.push_back(shard->id());
     }
+    shards_.clear();
+    closed_.clear();
+    has_closing_shard_ = false;
     return is_quorum() ? std::vector<ShardId>() : gone;
 }
 

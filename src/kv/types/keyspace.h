@@ -1,7 +1,7 @@
 // Keyspaces as the operations use them: a name, options, and the shards that hold its keys, each
 // with the way to it.
 //
-// A shard is its id, never its bounds: those change when it is split or merged, and every request
+// A shard's range never changes. A split or merge closes it and adds new shards, so every request
 // looks up anew where its key is. One entry of a log changes one shard.
 #pragma once
 
@@ -20,9 +20,11 @@
 #include "base/id.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "cluster/resharding.h"
 #include "mvcc/cache/cache_options.h"
 #include "mvcc/command.h"
 #include "mvcc/page_key.h"
+#include "mvcc/split/split_state.h"
 #include "quorum/settings.h"
 #include "replication/group.h"
 #include "replication/host.h"
@@ -54,6 +56,13 @@ struct KeyspaceOptions {
     Duration history = std::chrono::minutes(10);
     quorum::Settings quorum{};  // all 0 for a strong keyspace
     mvcc::CacheOptions cache{};
+    bool splits = false;  // `split: auto`
+
+    // Whether `splits` may be set. As a default, it applies only then.
+    [[nodiscard]] bool can_split() const {
+        return replication == Replication::kStrong && engine == replication::EngineKind::kLsm &&
+               !cache.is_on();
+    }
 };
 
 struct KeyspaceChange {
@@ -62,6 +71,7 @@ struct KeyspaceChange {
     quorum::Settings quorum{};
     std::optional<std::uint64_t> cache_bytes_max{};
     std::optional<mvcc::CachePolicy> cache_policy{};
+    std::optional<bool> splits{};
 
     [[nodiscard]] mvcc::CacheOptions applied_to(mvcc::CacheOptions cache) const {
         return {.bytes_max = cache_bytes_max.value_or(cache.bytes_max),
@@ -75,6 +85,8 @@ struct Restoration {
     // The shards of the keyspace that it replaced.
     ShardId replaced{};
     std::uint64_t replaced_count = 0;
+    // Those that splits had added to it, rising. Null: none.
+    std::shared_ptr<const std::vector<ShardId>> replaced_children{};
 };
 
 // Occurs in the names of keyspaces that a restore fills or has replaced. Users cannot choose it.
@@ -87,6 +99,8 @@ struct KeyspaceInfo {
     // dropped before.
     ShardId shard;
     Restoration restoration{};
+    // The shards that it was made with, whose ids follow each other. 0: it was never set to split.
+    std::uint64_t first_shard_count = 0;
 };
 
 [[nodiscard]] inline Status dropped_status(const std::string& keyspace) {
@@ -126,11 +140,20 @@ public:
     [[nodiscard]] ByteView end_of(ByteView to) const {
         return to.empty() || (!range_end_.empty() && range_end_ < to) ? ByteView(range_end_) : to;
     }
-    // Its keyspace was dropped, or it became part of another shard.
+    [[nodiscard]] const cluster::Resharding& resharding() const { return resharding_; }
+    // Whether a command for it must be ready to be routed again.
+    [[nodiscard]] bool is_closing() const { return resharding_.is_closing(); }
+    // Shards from this id on were made after this core's map. 0: the keyspace never splits.
+    [[nodiscard]] ShardId first_unknown_id() const { return first_unknown_id_; }
+
+    // Its keyspace was dropped, or it was a closed parent and is removed.
     [[nodiscard]] bool is_gone() const { return group_ == nullptr; }
-    // Errors: kNotFound: it is gone.
+    // Errors: kNotFound: it is gone with its keyspace. kMoved: it is gone after a split or merge.
     [[nodiscard]] Status check_not_gone() const {
-        return is_gone() ? dropped_status(keyspace_) : Status();
+        if (!is_gone()) {
+            return {};
+        }
+        return is_removed_parent_ ? mvcc::moved_status() : dropped_status(keyspace_);
     }
     // Requires: !is_gone().
     [[nodiscard]] replication::Group& group() const { return *group_; }
@@ -147,6 +170,9 @@ private:
     Restoration restoration_;
     mvcc::CacheOptions cache_;
     replication::Group* group_;
+    cluster::Resharding resharding_;
+    ShardId first_unknown_id_;
+    bool is_removed_parent_ = false;
 };
 using ShardHandle = std::shared_ptr<KeyspaceShard>;
 
@@ -180,6 +206,34 @@ public:
         return is_dropped() ? dropped_status(info_.name) : Status();
     }
     [[nodiscard]] const std::vector<ShardHandle>& shards() const { return shards_; }
+    // Whether it was ever set to split. It then behaves as if it had several shards.
+    [[nodiscard]] bool may_have_split() const { return info_.first_shard_count != 0; }
+    [[nodiscard]] bool may_have_several_shards() const {
+        return shards_.size() > 1 || may_have_split();
+    }
+    // Whether a revision in an ETag of `named` is comparable with those of `shard`.
+    [[nodiscard]] bool shares_revisions(ShardId named, ShardId shard) const {
+        return named == shard ||
+               (named >= info_.shard && named < info_.shard.plus(info_.first_shard_count));
+    }
+    // The parents that still keep their history.
+    [[nodiscard]] const std::vector<ShardHandle>& closed_shards() const { return closed_; }
+    [[nodiscard]] ShardHandle find_closed(ShardId id) const;
+    // The open shards, and then the closed ones.
+    [[nodiscard]] std::vector<ShardHandle> all_shards() const;
+    // Rises whenever shards() changes.
+    [[nodiscard]] std::uint64_t layout() const { return layout_; }
+    [[nodiscard]] bool has_closing_shard() const { return has_closing_shard_; }
+    // Whether a split that this core does not know yet may have made the shard.
+    [[nodiscard]] bool is_too_new(ShardId id) const {
+        return may_have_split() && !is_dropped() && id >= shards_.front()->first_unknown_id();
+    }
+    // Whether a key of the write is in a closing shard.
+    [[nodiscard]] bool is_closing(const mvcc::Operation& operation) const {
+        return has_closing_shard_ && names_closing_shard(operation);
+    }
+    [[nodiscard]] bool is_closing(const mvcc::Command& command) const;
+
     // Requires: !is_dropped().
     [[nodiscard]] const ShardHandle& shard_of(ByteView key) const {
         return shards_.size() == 1 ? shards_.front() : find_among_several(key);
@@ -209,11 +263,12 @@ public:
         Bytes range_start{};
         Bytes range_end{};
         replication::Group* group = nullptr;
+        cluster::Resharding resharding{};
     };
-    // Takes what the newest records say. Requires: parts in the order of their keys, which cover
-    // every key.
+    // Takes what the newest records say. Requires: the open parts are in the order of their keys,
+    // and cover every key.
     // Returns: the shards that it does not have any more.
-    std::vector<ShardId> update(KeyspaceInfo info, std::vector<Part> parts);
+    std::vector<ShardId> update(KeyspaceInfo info, std::vector<Part> parts, ShardId next_id = {});
     void show_as_quorum(KeyspaceInfo info);
     // From now on it is dropped. Returns: the shards that it had.
     std::vector<ShardId> drop();
@@ -224,8 +279,13 @@ private:
                                   const mvcc::Operation& operation) const;
     [[nodiscard]] Status check_in(const KeyspaceShard& shard, ByteView key) const;
 
+    [[nodiscard]] bool names_closing_shard(const mvcc::Operation& operation) const;
+
     KeyspaceInfo info_;
     std::vector<ShardHandle> shards_;
+    std::vector<ShardHandle> closed_;
+    std::uint64_t layout_ = 0;
+    bool has_closing_shard_ = false;
 };
 using KeyspaceHandle = std::shared_ptr<Keyspace>;
 

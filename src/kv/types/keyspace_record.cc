@@ -12,6 +12,17 @@ constexpr std::size_t kNameBytesMax = 128;
 
 constexpr std::string_view kRestoredSign = "rs";
 constexpr std::string_view kCacheSign = "ev";
+constexpr std::string_view kSplitSign = "sp";
+
+struct SplitFields {
+    bool splits = false;
+    std::uint64_t first_shard_count = 0;
+    std::vector<ShardId> replaced_children;
+
+    static auto fields(auto& it) {
+        return std::tie(it.splits, it.first_shard_count, it.replaced_children);
+    }
+};
 
 // Skips `sign` if it comes next.
 bool take_sign(Decoder& decoder, std::string_view sign) {
@@ -38,6 +49,23 @@ std::optional<mvcc::CacheOptions> take_cache_options(Decoder& decoder) {
 void put_cache_options(const mvcc::CacheOptions& cache, Bytes& stored) {
     if (cache.is_on()) {
         put_length_prefixed(stored.append(kCacheSign), encode_fields(cache));
+    }
+}
+
+Result<SplitFields> take_split_fields(Decoder& decoder) {
+    return take_sign(decoder, kSplitSign)
+               ? decode_fields<SplitFields>(decoder.length_prefixed(), "split")
+               : SplitFields();
+}
+
+void put_split_fields(const KeyspaceInfo& info, Bytes& stored) {
+    const auto& children = info.restoration.replaced_children;
+    if (info.first_shard_count != 0 || children != nullptr) {
+        const SplitFields split{
+            .splits = info.options.splits,
+            .first_shard_count = info.first_shard_count,
+            .replaced_children = children != nullptr ? *children : std::vector<ShardId>()};
+        put_length_prefixed(stored.append(kSplitSign), encode_fields(split));
     }
 }
 
@@ -70,6 +98,7 @@ Bytes encode_keyspace(const KeyspaceInfo& info) {
         put_fields(stored, restored.whole_at, restored.replaced, restored.replaced_count);
     }
     put_cache_options(info.options.cache, stored);
+    put_split_fields(info, stored);
     return stored;
 }
 
@@ -87,6 +116,8 @@ Result<Bytes> change_keyspace_record(ByteView stored, const KeyspaceInfo& info) 
     changed += later.substr(0, later.size() - decoder.rest().size());
     static_cast<void>(take_cache_options(decoder));
     put_cache_options(info.options.cache, changed);
+    static_cast<void>(take_split_fields(decoder));
+    put_split_fields(info, changed);
     changed += decoder.rest();
     return changed;
 }
@@ -117,10 +148,17 @@ Result<KeyspaceInfo> decode_keyspace(std::string_view name, ByteView stored) {
     info.options.history = std::chrono::milliseconds(history_ms);
     info.restoration = take_restoration(decoder);
     const std::optional<mvcc::CacheOptions> cache = take_cache_options(decoder);
-    if (!cache) {
+    Result<SplitFields> split = take_split_fields(decoder);
+    if (!cache || !split.ok()) {
         return unreadable_keyspace(name);
     }
     info.options.cache = *cache;
+    info.options.splits = split->splits;
+    info.first_shard_count = split->first_shard_count;
+    if (!split->replaced_children.empty()) {
+        info.restoration.replaced_children =
+            std::make_shared<const std::vector<ShardId>>(std::move(split->replaced_children));
+    }
     return info;
 }
 

@@ -6,7 +6,9 @@
 #include <cstdint>
 
 #include "base/level.h"
+#include "cluster/all_nodes.h"
 #include "cluster/directory.h"
+#include "cluster/sizing.h"
 #include "kv/types/keyspace.h"
 #include "trace/context.h"
 
@@ -47,6 +49,7 @@ struct ClusterParts {
     cluster::Directory* directory = nullptr;
     const NodeJudge* judge = nullptr;
     NodeId self{1};
+    cluster::AllNodes* all_nodes = nullptr;  // may be null on a node that is alone
 };
 
 struct Options {
@@ -64,6 +67,8 @@ struct Options {
     // Without a log, a crash takes revisions back and they are given again. Then each start has a
     // number of its own, and positions of other starts are refused. 0: there is a log.
     std::uint64_t run = 0;
+    cluster::SizingOptions sizing{};
+    bool is_log_synced = true;        // before a write is acknowledged
     trace::Tracer* tracer = nullptr;  // null: tracing is off
 };
 

@@ -35,7 +35,7 @@ Result<SessionToken> SessionToken::parse(std::string_view text) {
     ByteView body = *bytes;
     const ByteView checksum = body.substr(body.size() - kChecksumSize);
     body.remove_suffix(kChecksumSize);
-    if (load_fixed<std::uint32_t>(checksum.data()) != crc32c(body)) {
+    if (Decoder(checksum).fixed<std::uint32_t>() != crc32c(body)) {
         return malformed("its checksum does not match");
     }
     Decoder decoder(body);
@@ -145,6 +145,19 @@ void SessionToken::merge(const SessionToken& other) {
 Revision SessionToken::seen(ShardId shard) const {
     const auto found = find(shard);
     return found != marks_.end() ? found->revision : Revision();
+}
+
+bool SessionToken::may_have_seen_from(ShardId shard) const {
+    constexpr ShardId kFirstQuorumKey(std::uint64_t{1} << 63U);
+    return has_forgotten_ || std::ranges::any_of(marks_, [&](const Mark& mark) {
+               return mark.shard >= shard && mark.shard < kFirstQuorumKey;
+           });
+}
+
+bool SessionToken::has_seen_any(std::span<const ShardId> shards) const {
+    return std::ranges::any_of(marks_, [shards](const Mark& mark) {
+        return mark.revision != Revision() && std::ranges::binary_search(shards, mark.shard);
+    });
 }
 
 bool SessionToken::has_forgotten(ShardId shard) const {

@@ -25,6 +25,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -74,6 +75,10 @@ public:
     [[nodiscard]] ByteView seen_head(ShardId key) const;
     // Whether the session may have seen more of `shard` than the token tells.
     [[nodiscard]] bool has_forgotten(ShardId shard) const;
+    // Whether it may have seen a shard with this id or a higher one.
+    [[nodiscard]] bool may_have_seen_from(ShardId shard) const;
+    // Requires: `shards` rise.
+    [[nodiscard]] bool has_seen_any(std::span<const ShardId> shards) const;
     [[nodiscard]] bool empty() const { return marks_.empty() && !has_forgotten_; }
 
     friend bool operator==(const SessionToken&, const SessionToken&) = default;

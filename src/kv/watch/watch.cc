@@ -2,6 +2,7 @@
 
 #include "base/landmark.h"
 #include "base/planted_bug.h"
+#include "kv/types/lineage.h"
 #include "kv/watch/internal/tail.h"
 #include "txn/mark.h"
 
@@ -13,6 +14,7 @@ using ChangeKind = mvcc::Change::Kind;
 
 // Changes that one take() looks at without finding anything.
 constexpr std::size_t kWatchWorkMax = 4096;
+constexpr Duration kMapPause = std::chrono::milliseconds(20);
 
 // A watch's way through one shard.
 struct Cursor;
@@ -37,6 +39,12 @@ struct Cursor {
           early(place.early.begin(), place.early.end()) {}
 
     [[nodiscard]] const KeyspaceShard& shard() const { return reader.tail()->shard(); }
+    // Its shard is a closed parent, and all its changes are passed.
+    [[nodiscard]] bool is_finished() const {
+        const std::optional<Revision>& last = shard().resharding().closed_at;
+        return last &&
+               (reader.passed() >= *last || planted_bug(PlantedBug::kSplitWatchSkipsParent));
+    }
     void pass(Revision revision) {
         reader.pass(revision);
         early.erase(early.begin(), early.upper_bound(revision));
@@ -53,8 +61,13 @@ struct Cursor {
 // keys. Whatever a cursor waits for was decided before its own transaction, so waits form no circle.
 class MergedWatch final : public Watch {
 public:
-    MergedWatch(Position blank, Interest interest)
-        : blank_(std::move(blank)), interest_(std::move(interest)) {}
+    MergedWatch(Watches& watches, CoreContext& core, KeyspaceHandle keyspace, Interest interest)
+        : watches_(watches),
+          clock_(core.env().clock),
+          keyspace_(std::move(keyspace)),
+          blank_(Position::in(*keyspace_, core.options())),
+          interest_(std::move(interest)),
+          timer_(clock_) {}
 
     void add_cursor(std::shared_ptr<Tail> tail, const Position::Place& place) {
         cursors_.push_back(std::make_unique<Cursor>(std::move(tail), interest_, place));
@@ -65,6 +78,8 @@ public:
         KVSTORE_TRY_OK(failure_);
         work_ = 0;
         for (bool has_moved = true; has_moved;) {
+            failure_ = enter_children();
+            KVSTORE_TRY_OK(failure_);
             if (take_mark(batch)) {
                 return true;
             }
@@ -114,7 +129,8 @@ private:
         }
         for (const Position::Place& place : goals_.front().first.places) {
             const Cursor* const cursor = find_cursor(place.shard);
-            if (cursor != nullptr && cursor->reader.passed() < place.revision &&
+            if ((cursor != nullptr ? cursor->reader.passed() < place.revision
+                                   : is_ahead(place.shard)) &&
                 !planted_bug(PlantedBug::kWatchMarkOvertakesEvent)) {
                 return false;
             }
@@ -128,6 +144,75 @@ private:
         const auto found = std::ranges::find(
             cursors_, shard, [](const auto& cursor) { return cursor->shard().id(); });
         return found != cursors_.end() ? found->get() : nullptr;
+    }
+
+    [[nodiscard]] bool is_in_range(ByteView from, ByteView to) const {
+        return overlaps(interest_.from, interest_.to, from, to);
+    }
+
+    // Whether a shard without a cursor may get one. Of two shards with a key in common, the one with
+    // the higher id is the descendant.
+    [[nodiscard]] bool is_ahead(ShardId id) const {
+        if (!keyspace_->may_have_split() || keyspace_->is_too_new(id)) {
+            return keyspace_->may_have_split();
+        }
+        const auto open = std::ranges::find(keyspace_->shards(), id, &KeyspaceShard::id);
+        const ShardHandle shard =
+            open != keyspace_->shards().end() ? *open : keyspace_->find_closed(id);
+        return shard != nullptr && std::ranges::any_of(cursors_, [&](const auto& cursor) {
+                   return cursor->shard().id() < id &&
+                          overlaps(cursor->shard().first_of(interest_.from),
+                                   cursor->shard().end_of(interest_.to),
+                                   shard->range_start(),
+                                   shard->range_end());
+               });
+    }
+
+    // Replaces finished cursors by those of their children, once all parents of these are finished.
+    Status enter_children() {
+        for (std::size_t at = 0; keyspace_->may_have_split() && at < cursors_.size();) {
+            KVSTORE_TRY(
+                const bool has_entered,
+                cursors_[at]->is_finished() ? enter_children_of(cursors_[at]->shard()) : false);
+            at = has_entered ? 0 : at + 1;
+        }
+        return {};
+    }
+
+    Result<bool> enter_children_of(const KeyspaceShard& parent) {
+        KVSTORE_TRY_OK(keyspace_->check_not_dropped());
+        std::vector<ShardHandle> children = keyspace_->all_shards();
+        std::erase_if(children, [&](const ShardHandle& shard) {
+            const auto& parents = shard->resharding().parents;
+            return !is_in_range(shard->range_start(), shard->range_end()) ||
+                   std::ranges::find(parents, parent.id(), &cluster::ShardParent::id) ==
+                       parents.end();
+        });
+        std::ranges::sort(children, {}, &KeyspaceShard::id);
+        const ByteView end = parent.end_of(interest_.to);
+        if (children.empty() || !children.front()->is_in_range(parent.first_of(interest_.from)) ||
+            children.back()->end_of(end) != end) {
+            return parent_removed_status();
+        }
+        std::set<ShardId> finished;
+        for (const cluster::ShardParent& each : children.front()->resharding().parents) {
+            const Cursor* const cursor = find_cursor(each.id);
+            if (is_in_range(each.range_start, each.range_end) &&
+                (cursor == nullptr || !cursor->is_finished())) {
+                return false;
+            }
+            finished.insert(each.id);
+        }
+        for (const auto& cursor : cursors_) {
+            cursor->gathering.reset();  // it may point to a parent's cursor
+        }
+        std::erase_if(cursors_,
+                      [&](const auto& cursor) { return finished.contains(cursor->shard().id()); });
+        for (const ShardHandle& child : children) {
+            const Revision first = child->resharding().first_revision();
+            add_cursor(watches_.tail_of(child, first), {.shard = child->id(), .revision = first});
+        }
+        return true;
     }
 
     [[nodiscard]] bool is_wanted(const mvcc::Change& change) const {
@@ -149,6 +234,9 @@ private:
     // Passes what is not wanted, up to the end of a page, and fills `batch` with what is.
     Status advance(Cursor& cursor, WatchBatch& batch) {
         using enum TailReader::Wakes;
+        if (cursor.is_finished()) {
+            return {};
+        }
         KVSTORE_TRY(const PagePtr page,
                     cursor.reader.next_page(goals_.empty() ? kForItsKeys : kForAnything));
         if (page == nullptr) {
@@ -201,6 +289,15 @@ private:
             if (!mark) {
                 return Status(Code::kCorruption,
                               "the history has an unreadable transaction marker");
+            }
+            const auto is_to_come = [this](const txn::Mark::Part& part) {
+                return part.changes && find_cursor(part.shard) == nullptr && is_ahead(part.shard);
+            };
+            if (std::ranges::any_of(mark->parts, is_to_come) &&
+                !planted_bug(PlantedBug::kSplitWatchIgnoresChild)) {
+                // No tail reports that a new map has shown the shard to be outside the range.
+                timer_.start(clock_.now() + kMapPause, [this] { interest_.on_ready(); });
+                return false;
             }
             cursor.gathering = std::make_unique<Gathering>();
             txn::put_id(cursor.gathering->mark, mark->id);
@@ -287,8 +384,12 @@ private:
         return {};
     }
 
+    Watches& watches_;
+    env::Clock& clock_;
+    const KeyspaceHandle keyspace_;
     const Position blank_;  // without places
     Interest interest_;
+    env::Timer timer_;
     std::vector<std::unique_ptr<Cursor>> cursors_;
     std::vector<std::pair<Position, std::uint64_t>> goals_;
     std::size_t turn_ = 0;
@@ -296,7 +397,7 @@ private:
     Status failure_;
 };
 
-Status check_watch(const Keyspace& keyspace, const WatchRequest& request, std::size_t shard_count) {
+Status check_watch(const Keyspace& keyspace, const WatchRequest& request) {
     if (keyspace.info().options.history == Duration()) {
         return {Code::kInvalidArgument,
                 "keyspace '" + keyspace.info().name +
@@ -309,7 +410,13 @@ Status check_watch(const Keyspace& keyspace, const WatchRequest& request, std::s
     if (request.position && request.after) {
         return {Code::kInvalidArgument, "give a position or a revision, not both"};
     }
-    if (request.after && shard_count > 1) {
+    if (request.after && keyspace.may_have_split() && request.to != request.from + '\0') {
+        return {Code::kInvalidArgument,
+                "keyspace '" + keyspace.info().name +
+                    "' may split into several shards, each with its own revisions; start the watch "
+                    "of a range from a position"};
+    }
+    if (request.after && keyspace.overlapping(request.from, request.to).size() > 1) {
         return {
             Code::kInvalidArgument,
             "the range is in several shards, each with its own revisions; start from a position"};
@@ -344,6 +451,60 @@ std::shared_ptr<Tail> Watches::tail_of(const ShardHandle& shard, Revision revisi
     return tail;
 }
 
+// Where one cursor begins.
+struct Watches::Start {
+    ShardHandle shard;
+    Position::Place place;
+    Revision newest;  // that the shard is known to have
+};
+
+async::Task<Result<std::vector<Watches::Start>>> Watches::find_starts(const CallContext* context,
+                                                                      KeyspaceHandle keyspace,
+                                                                      const WatchRequest* request) {
+    Position start = request->position.value_or(Position::in(*keyspace, core_.options()));
+    if (request->after) {
+        // Revision 0 is not "the newest" here.
+        Revision after = std::max(*request->after, Revision(1));
+        KVSTORE_CO_TRY(const ShardHandle shard,
+                       shard_at_revision(*keyspace, request->from, &after));
+        const bool is_first =
+            *request->after == Revision() && shard->resharding().first_revision() == Revision();
+        start.places.push_back({.shard = shard->id(), .revision = is_first ? Revision() : after});
+    } else if (!request->position) {
+        KVSTORE_CO_TRY(start,
+                       co_await snapshots_.take(*context, keyspace, request->from, request->to));
+        KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+    }
+    KVSTORE_CO_TRY(const auto shards,
+                   shards_at(*keyspace, start, request->from, request->to, core_.options()));
+    std::vector<Finding> now;
+    if (request->position || request->after) {
+        std::vector<ShardHandle> asked;
+        std::ranges::transform(shards, std::back_inserter(asked), &ShardAt::shard);
+        const Inquiry retained = retention_inquiry(*asked.at(0));
+        KVSTORE_CO_TRY(now, co_await reader_.inquire_all(asked, retained, context->deadline));
+    }
+    std::vector<Start> starts;
+    for (std::size_t i = 0; i < shards.size(); ++i) {
+        KVSTORE_CO_TRY(Position::Place place, Result<Position::Place>(shards[i].place));
+        // This core may not know yet that the revision is of a child.
+        if (!now.empty() && place.revision > now[i].revision && keyspace->may_have_split()) {
+            const auto present =
+                co_await reader_.inquire(shards[i].shard, Inquiry(), context->deadline);
+            KVSTORE_CO_TRY_OK(shards[i].shard->resharding().is_closed() && !request->after
+                                  ? Status()
+                                  : present.status());
+        }
+        KVSTORE_CO_TRY_OK(now.empty() ? Status() : check_place(place, now[i]));
+        if (request->position && planted_bug(PlantedBug::kWatchSkipsFirstAfterResume)) {
+            place.revision = std::min(place.revision.next(), now[i].revision);
+        }
+        const Revision newest = now.empty() ? place.revision : now[i].revision;
+        starts.push_back({.shard = shards[i].shard, .place = std::move(place), .newest = newest});
+    }
+    co_return starts;
+}
+
 async::Task<Result<std::unique_ptr<Watch>>> Watches::open(CallContext context,
                                                           KeyspaceHandle keyspace,
                                                           WatchRequest request,
@@ -351,34 +512,20 @@ async::Task<Result<std::unique_ptr<Watch>>> Watches::open(CallContext context,
     const Inside inside = core_.enter();
     KVSTORE_CO_TRY(keyspace,
                    co_await core_.keyspaces().begin(&context, keyspace, Capability::kWatches));
-    const std::vector<ShardHandle> shards = keyspace->overlapping(request.from, request.to);
-    KVSTORE_CO_TRY_OK(check_watch(*keyspace, request, shards.size()));
-    const Position blank = Position::in(*keyspace, core_.options());
-    Position start = request.position.value_or(blank);
-    if (request.after) {
-        start.places.push_back({.shard = shards.front()->id(), .revision = *request.after});
-    }
-    std::vector<Finding> now;
-    if (request.position || request.after) {
-        KVSTORE_CO_TRY(now, co_await reader_.inquire_all(shards, Inquiry(), context.deadline));
-    } else {
-        KVSTORE_CO_TRY(start,
-                       co_await snapshots_.take(context, keyspace, request.from, request.to));
-    }
-    auto watch = std::make_unique<MergedWatch>(blank,
+    KVSTORE_CO_TRY_OK(check_watch(*keyspace, request));
+    const auto attempt = [&] {
+        return find_starts(&context, keyspace, &request);
+    };
+    KVSTORE_CO_TRY(const auto starts,
+                   co_await core_.keyspaces().follow_moves(&context, keyspace, attempt));
+    auto watch = std::make_unique<MergedWatch>(*this,
+                                               core_,
+                                               keyspace,
                                                Interest{.from = std::move(request.from),
                                                         .to = std::move(request.to),
                                                         .on_ready = std::move(on_ready)});
-    for (std::size_t i = 0; i < shards.size(); ++i) {
-        KVSTORE_CO_TRY(const Position::Place* const found,
-                       start.place_of(*keyspace, shards[i]->id(), core_.options()));
-        Position::Place place = *found;
-        KVSTORE_CO_TRY_OK(now.empty() ? Status() : check_place(place, now[i]));
-        if (request.position && planted_bug(PlantedBug::kWatchSkipsFirstAfterResume)) {
-            place.revision = std::min(place.revision.next(), now[i].revision);
-        }
-        watch->add_cursor(tail_of(shards[i], now.empty() ? place.revision : now[i].revision),
-                          place);
+    for (const Start& start : starts) {
+        watch->add_cursor(tail_of(start.shard, start.newest), start.place);
     }
     co_return std::unique_ptr<Watch>(std::move(watch));
 }

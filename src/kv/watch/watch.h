@@ -3,6 +3,7 @@
 // Every change comes once, each key in its order, each transaction whole. A watch of one shard has
 // everything in the order of revisions. A watch holds no changes: it is a position, and takes from
 // pages that all watches of a core share (watch/internal/tail.h). So a slow one costs no memory.
+// After a split or merge, it reads the parents to their end, and then their children.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,7 @@ struct WatchRequest {
     Bytes to{};    // exclusive; empty: to the last key. One key is `from` and a NUL
     // Where it begins; at most one of both. Neither: behind all that was acknowledged so far.
     std::optional<Position> position{};
-    std::optional<Revision> after{};  // of a range in one shard
+    std::optional<Revision> after{};  // of a range in one shard; of one key where shards split
 };
 
 // Views the batch that holds it.
@@ -94,10 +95,15 @@ public:
                                                      WatchRequest request,
                                                      Callback<void()> on_ready);
 
-private:
-    // A new tail begins after `revision`, which the shard has.
+    // For the watches of this core. A new tail begins after `revision`, which the shard has.
     // Requires: it gets a reader before the caller suspends.
     std::shared_ptr<Tail> tail_of(const ShardHandle& shard, Revision revision);
+
+private:
+    struct Start;
+    async::Task<Result<std::vector<Start>>> find_starts(const CallContext* context,
+                                                        KeyspaceHandle keyspace,
+                                                        const WatchRequest* request);
 
     CoreContext& core_;
     ShardReader& reader_;

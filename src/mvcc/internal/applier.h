@@ -158,6 +158,11 @@ private:
     Status end_load(const Operation& operation);
     Status reopen(const Operation& operation);
 
+    // ---- splits and merges (split/apply_split.cc) ----
+    bool tell_if_superseded();
+    Status announce_split(const Operation& operation);
+    Status close_for_split(const Operation& operation);
+
     storage::Engine& engine_;
     ShardState& state_;
     Ledger& ledger_;
@@ -167,6 +172,7 @@ private:
     storage::SliceBounds slice_bounds_;
     bool has_slices_ = false;
     std::optional<LongDelete>* unfinished_ = nullptr;  // null: the command must be done at once
+    Bytes told_split_;
     LogPosition erased_until_;  // erase_own_writes() has dealt with the changes before it
 };
 

@@ -253,6 +253,7 @@ void RecordWriter::move_lease(ByteView key, std::uint64_t from, std::uint64_t to
     if (const std::uint64_t timer = timer_of(record); timer != old_timer) {
         move_timer(key, old_timer, timer);
     }
+    count_for_split(key);
     if (old_pages != 0 && old_pages != pages_id_of(record)) {
         drop_pages(key, old_pages);
     }
@@ -297,8 +298,8 @@ void RecordWriter::drop_pages(ByteView key, std::uint64_t id) {
     begin_command(stamp);
     Found& old = replaced_by_put_;
     KVSTORE_TRY_OK(look_up(key, old));
-    if (old.exists != old.present || old.record.kind != ValueKind::kString || keeps_tables())
-        [[unlikely]] {
+    if (old.exists != old.present || old.record.kind != ValueKind::kString || keeps_tables() ||
+        state_.announcement != 0) [[unlikely]] {
         put(key, old, record_of(value));
     } else {
         // What remains of put(). The compiler drops all that concerns an expiry or a lease.
@@ -349,6 +350,7 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     }
     if (is_page) {
         count_as_hidden(old.record, -1);
+        count_for_split(key);
         return;
     }
     ledger_.deletions.note(old.key_hash, state_.revision);
@@ -358,6 +360,7 @@ void RecordWriter::erase(ByteView key, const Found& old, Change::Kind kind, Chan
     if (old_timer != 0) {
         move_timer(key, old_timer, 0);
     }
+    count_for_split(key);
     if (old_pages != 0) {
         drop_pages(key, old_pages);
     }
@@ -414,6 +417,7 @@ void RecordWriter::erase_all() {
     state_.expiring_key_count = 0;
     state_.hidden = {};
     state_.digest = 0;
+    split_.set(std::nullopt);
     if (cache_ != nullptr) {
         cache_->usage.on_cleared();
         cache_->on_usage_change();

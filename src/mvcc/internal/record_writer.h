@@ -21,6 +21,7 @@
 #include "mvcc/published_state.h"
 #include "mvcc/record.h"
 #include "mvcc/shard.h"
+#include "mvcc/split/split_tracker.h"
 #include "storage/engine.h"
 
 namespace kvstore::mvcc::internal {
@@ -103,7 +104,7 @@ public:
         if (published_ != nullptr) {
             published_->set_key_counts(state_.key_count, state_.expiring_key_count);
             published_->set_history_ms(state_.history_ms);
-            if (!state_.is_closed()) {
+            if (!state_.is_closed() && !state_.is_superseded) {
                 published_->show_rows(clearings_.cleared_below());
             }
         }
@@ -114,6 +115,7 @@ public:
     [[nodiscard]] ShardCache* cache() const { return cache_.get(); }
     void set_cache(std::shared_ptr<ShardCache> cache) { cache_ = std::move(cache); }
 
+    [[nodiscard]] SplitTracker& split() { return split_; }
     [[nodiscard]] FiledHistory& history() { return history_; }
     [[nodiscard]] const FiledHistory& history() const { return history_; }
     // Remembers the keys that the command puts from now on, where history goes to files.
@@ -148,6 +150,11 @@ private:
     void begin_put(const Found& old);
     void end_put(ByteView key, const Found& old, const Record& record, ByteView head);
     void file_mark();
+    void count_for_split(ByteView key) {
+        if (state_.announcement != 0) [[unlikely]] {
+            split_.count_change(key);
+        }
+    }
     void count_as_hidden(const Record& record, int sign);
     // `bytes` is 0 for a removal.
     void count_in_cache(ByteView key, const Found& old, std::uint64_t bytes);
@@ -195,6 +202,7 @@ private:
     Found replaced_by_put_;
 
     Bytes timer_floor_;
+    SplitTracker split_{state_};
 };
 
 }  // namespace kvstore::mvcc::internal

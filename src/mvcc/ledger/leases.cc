@@ -8,12 +8,6 @@
 namespace kvstore::mvcc {
 namespace {
 
-Bytes lease_name(std::uint64_t id, ByteView key = {}) {
-    Bytes name;
-    put_big_endian64(name, id);
-    return name.append(key);
-}
-
 // Once in its lease, and once as a row.
 std::size_t memory_of_tied(ByteView key) {
     constexpr std::size_t kOverhead = 128;
@@ -21,6 +15,20 @@ std::size_t memory_of_tied(ByteView key) {
 }
 
 }  // namespace
+
+Bytes lease_name(std::uint64_t id, ByteView key) {
+    Bytes name;
+    put_big_endian64(name, id);
+    return name.append(key);
+}
+
+Bytes encode_terms(const LeaseTerms& terms) {
+    Bytes value;
+    put_varint(value, terms.ttl_ms);
+    put_varint(value, terms.due_ms);
+    put_varint(value, terms.is_revoked ? 1 : 0);
+    return value;
+}
 
 const Lease* Leases::find(std::uint64_t id) const {
     const auto found = places_.find(id);
@@ -45,11 +53,7 @@ void Leases::set(std::uint64_t id, LeaseTerms terms) {
     schedule_of(stored).erase({stored.due_ms, id});
     stored = terms;
     schedule_of(terms).emplace(terms.due_ms, id);
-    Bytes value;
-    put_varint(value, terms.ttl_ms);
-    put_varint(value, terms.due_ms);
-    put_varint(value, terms.is_revoked ? 1 : 0);
-    rows_.put(RowKind::kLease, lease_name(id), value);
+    rows_.put(RowKind::kLease, lease_name(id), encode_terms(terms));
 }
 
 void Leases::drop(std::uint64_t id) {

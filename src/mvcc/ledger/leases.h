@@ -29,6 +29,11 @@ struct LeaseTerms {
     }
 };
 
+// The name of a row of RowKind::kLease; with a key, of RowKind::kLeasedKey.
+[[nodiscard]] Bytes lease_name(std::uint64_t id, ByteView key = {});
+// The value of a row of RowKind::kLease.
+[[nodiscard]] Bytes encode_terms(const LeaseTerms& terms);
+
 struct Lease : LeaseTerms {
     std::set<Bytes, std::less<>> keys{};
 };

@@ -21,6 +21,11 @@ enum class RowKind : char {
     kVerdict = 'v',
 };
 
+// The key of a row in kMeta.
+[[nodiscard]] inline Bytes ledger_key(RowKind kind, ByteView name) {
+    return Bytes(storage::kLedgerPrefix).append(1, static_cast<char>(kind)).append(name);
+}
+
 // Keeps the sum of the rows' hashes in `digest`.
 class LedgerRows {
 public:

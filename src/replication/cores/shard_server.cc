@@ -34,7 +34,8 @@ struct ShardServer::Queue {
     // The sender saw can_read_now() after the read began, so the replica is fresh enough. But a
     // command that was forwarded to a new leader is answered before or after it is applied here.
     [[nodiscard]] bool shows_its_turn(Group& group) const {
-        if (!group.has_replica() || !group.health().ok() || group.facts().is_closed()) {
+        if (!group.has_replica() || !group.health().ok() || group.facts().is_closed() ||
+            group.facts().is_superseded) {
             return false;
         }
         return first == nullptr ? group.revision() >= answered : group.revision() == answered;

@@ -12,7 +12,7 @@ namespace kvstore::replication {
 namespace {
 
 // Of the files in the engine's folder. What cannot be read counts for nothing: the engine will say so.
-async::Task<std::uint64_t> measure_shard(env::Disk* disk, ShardId shard) {
+async::Task<std::uint64_t> folder_bytes_of(env::Disk* disk, ShardId shard) {
     const std::string folder = shard_engine_folder(shard);
     const auto listed = co_await disk->list(folder);
     const env::OpenOptions for_reading{.writable = false};
@@ -235,7 +235,7 @@ async::Task<Status> SpreadHost::recover() {
 async::Task<void> SpreadHost::deal(const ShardFolders* folders) {
     std::vector<Placement::Shard> shards;
     for (const ShardDescription& whole : folders->whole) {
-        const std::uint64_t bytes = co_await measure_shard(&env_.disk, whole.id);
+        const std::uint64_t bytes = co_await folder_bytes_of(&env_.disk, whole.id);
         shards.push_back({.id = whole.id, .bytes = bytes});
     }
     for (const DamagedReplica& damaged : folders->damaged) {

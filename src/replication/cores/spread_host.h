@@ -64,6 +64,12 @@ public:
     async::Task<Status> drop_shard(ShardId shard) override;
     void set_level(Level level) override;
     void retire(const Status& why) override;
+    async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) override {
+        return run_on(placement_.core_of(parent), host_of(parent).seed_child(parent, seed));
+    }
+    async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) override {
+        return run_on(placement_.core_of(shard), host_of(shard).measure_shard(shard, measured));
+    }
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;

@@ -191,7 +191,7 @@ async::Task<Status> HostShardActor::act(cluster::ActionKind kind,
     const std::optional<raft::ConfOperation> operation = operation_of(kind);
     Status done;
     if (step == Due::kNothing) {
-        done = co_await group->read_barrier(deadline);
+        done = co_await group->confirm_reads(deadline, /*fails_if_superseded=*/false);
     } else if (operation.has_value()) {
         done = co_await change(group, *operation, node);
     } else {

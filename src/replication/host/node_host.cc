@@ -165,8 +165,11 @@ async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription descr
         half_made_.erase(id);
     }
     const Status made = co_await create_shard_folder(&env_.disk, description);
+    const bool is_first_leader = description.is_first_leader;
     if (!made.ok()) {
-        if (made.code() != Code::kAlreadyExists) {
+        // A seed that is missing went with such a folder. Removing the next one too would never end.
+        if (made.code() != Code::kAlreadyExists &&
+            (made.code() != Code::kNotFound || !description.is_seeded)) {
             half_made_.insert(id);
         }
         co_return made;
@@ -193,6 +196,9 @@ async::Task<Result<Group*>> NodeHost::create_shard_inside(ShardDescription descr
         co_return begun;
     }
     replicas_.at(id).maintenance->start();
+    if (is_first_leader) {
+        gate_.spawn(campaign_until_led(id));
+    }
     co_return &routes_.route(id);
 }
 
@@ -489,7 +495,8 @@ ShardStatistics NodeHost::statistics_of(const Replica& replica) {
             .commits = group.check_commits(),
             .lag_entries = raft ? lag_of(*raft) : 0,
             .cache_bytes = cache != nullptr ? cache->usage.live_bytes() : 0,
-            .cache_evicted_count = cache != nullptr ? cache->evicted_count : 0};
+            .cache_evicted_count = cache != nullptr ? cache->evicted_count : 0,
+            .has_unsettled_decisions = !group.shard().ledger().verdicts.unsettled().empty()};
 }
 
 std::vector<ShardStatistics> NodeHost::statistics() {

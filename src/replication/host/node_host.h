@@ -127,6 +127,8 @@ public:
     [[nodiscard]] Status check_one_history() const override { return shared_.contradiction; }
     async::Task<Result<Group*>> create_shard(ShardDescription description) override;
     async::Task<Status> drop_shard(ShardId shard) override;
+    async::Task<Status> seed_child(ShardId parent, ChildSeed* seed) override;
+    async::Task<Status> measure_shard(ShardId shard, mvcc::Measurement* measured) override;
     async::Task<Status> persist_shard(ShardId shard) override;
     async::Task<Status> persist_all() override;
     async::Task<Status> compact_all() override;
@@ -203,6 +205,10 @@ private:
     async::Task<Status> drop_fenced(ShardId shard);
     async::Task<Result<Group*>> create_shard_inside(ShardDescription description);
     async::Task<void> give_up_creating(ShardId shard);
+    // Errors: kNotFound, kCorruption, kUnavailable. Otherwise the caller must enter its gate at once.
+    Result<RaftGroup*> find_readable(ShardId shard);
+    async::Task<Status> copy_to_child(RaftGroup* parent, ChildSeed* seed);
+    async::Task<void> campaign_until_led(ShardId shard);
     async::Task<Status> drop_shard_inside(ShardId shard);
     // Ends a replica that is no part of replicas_ any more, and the states on their way from or to
     // it. Errors: of closing it, which is done all the same.

@@ -47,6 +47,16 @@ bool may_fill_cache(const mvcc::Command& command) {
     return mvcc::adds_data(command) || std::ranges::any_of(command.operations, stores);
 }
 
+// A close holds up all writes of the shard while it waits.
+Duration patience_of(const mvcc::Command& command) {
+    constexpr Duration kClosePatience = std::chrono::milliseconds(200);
+    if (!command.operations.empty() &&
+        command.operations.front().kind == mvcc::OperationKind::kClose) {
+        return kClosePatience;
+    }
+    return is_of_transaction(command) ? LockQueue::kTransactionPatience : LockQueue::kPatience;
+}
+
 txn::Rank rank_of(const mvcc::Command& command) {
     const mvcc::Control control = command.control.value_or(mvcc::Control());
     return {.seniority = control.seniority, .id = control.id};
@@ -239,7 +249,7 @@ Status LockQueue::hold_back(const mvcc::Command& command, Proposal* proposal) {
     waiting.claims = expected_claims(waiting.command);
     waiting.proposal = proposal;
     waiting.lane = proposal != nullptr ? proposal->lane : 0;
-    waiting.until = clock_.now() + (is_of_transaction(command) ? kTransactionPatience : kPatience);
+    waiting.until = clock_.now() + patience_of(command);
     all_waiting_.add(last_number_, waiting);
     bytes_ += waiting.bytes.size();
     look_later();

@@ -117,6 +117,10 @@ async::Task<void> Maintenance::expire_loop() {
         if (group_.shard().ledger().is_loading()) {
             continue;
         }
+        if (group_.shard().state().is_superseded) {
+            is_due = !group_.shard().ledger().verdicts.unsettled().empty() && look_at_ledger();
+            continue;
+        }
         const mvcc::CacheOptions cache = cache_options_();
         cache_.tick(cache);
         if (group_.is_leader()) {

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
+#include "mvcc/split/split_state.h"
 
 namespace kvstore::replication {
 namespace {
@@ -307,6 +308,9 @@ void RaftGroup::on_applied(Index index) {
     update_window();
     release_reads(index);
     waiters_.on_applied(shard_->state().revision);
+    if (shard_->state().is_superseded) [[unlikely]] {
+        waiters_.fail_all(mvcc::moved_status());
+    }
     programs_.on_applied(index);
     queue_.on_applied(index);
     if (apply_.meta().term > served_term_) {
@@ -429,6 +433,14 @@ void RaftGroup::note_idle() {
 
 // ---- reads ----
 
+namespace {
+
+async::Task<Status> superseded_barrier() {
+    co_return mvcc::moved_status();
+}
+
+}  // namespace
+
 bool RaftGroup::can_read_now() const {
     // The only member has applied everything that was ever acknowledged. A learner may apply an
     // entry sooner and show it, unless a failed log has silenced this member.
@@ -436,7 +448,7 @@ bool RaftGroup::can_read_now() const {
     const bool is_trusting =
         planted_bug(PlantedBug::kGroupTrustsItsLeadership) && node_ && node_->is_leader();
     return !is_quarantined() && (is_ahead_of_all || is_trusting) && is_caught_up_ &&
-           !shard_->state().is_closed();
+           !shard_->state().is_closed() && !shard_->state().is_superseded;
 }
 
 // A change of membership that is applied before a command may end can_read_now().
@@ -459,7 +471,15 @@ void RaftGroup::show_in(const std::shared_ptr<Window>& window) {
     update_window();
 }
 
+// A superseded replica needs no round to know that its records are final.
 async::Task<Status> RaftGroup::read_barrier(async::Deadline deadline) {
+    if (shard_->state().is_superseded && !is_quarantined()) {
+        return superseded_barrier();
+    }
+    return confirm_reads(deadline, /*fails_if_superseded=*/true);
+}
+
+async::Task<Status> RaftGroup::confirm_reads(async::Deadline deadline, bool fails_if_superseded) {
     if (is_quarantined()) {
         co_return health_;
     }
@@ -479,7 +499,9 @@ async::Task<Status> RaftGroup::read_barrier(async::Deadline deadline) {
     if (confirmed.code() == Code::kDeadlineExceeded && patience < deadline.at) {
         co_return Status(Code::kUnavailable, "no majority has confirmed that the read is fresh");
     }
-    co_return confirmed;
+    // Only a replica that is still there confirms a read.
+    const bool has_moved = confirmed.ok() && fails_if_superseded && shard_->state().is_superseded;
+    co_return has_moved ? mvcc::moved_status() : confirmed;
 }
 
 async::Task<Result<Bytes>> RaftGroup::ask(Bytes /*request*/,
@@ -530,6 +552,9 @@ async::Task<Status> RaftGroup::wait_for_revision(Revision revision, async::Deadl
     }
     if (shard_->state().revision >= revision) {
         co_return Status();
+    }
+    if (shard_->state().is_superseded) {
+        co_return mvcc::moved_status();
     }
     co_return co_await waiters_.wait(revision, deadline);
 }

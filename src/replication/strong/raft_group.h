@@ -97,10 +97,11 @@ public:
     [[nodiscard]] bool can_read_now() const override;
     [[nodiscard]] bool can_read_in_outcomes() const override;
     async::Task<Status> read_barrier(async::Deadline deadline) override;
-    // Counts from when the newest read round began that was confirmed and is applied, by this
-    // node's clock alone. What a leader's messages say is no proof: they may be from before a pause
-    // of this process, or from a leader that has been replaced, and a heartbeat's commit index is
-    // cut to what this member is known to have.
+    // As read_barrier(), but it always takes a round, and a superseded shard may pass.
+    async::Task<Status> confirm_reads(async::Deadline deadline, bool fails_if_superseded);
+    // Counts from the start of the newest confirmed and applied read round, by this node's clock.
+    // A leader's messages prove nothing: they may be from before a pause of this process or from a
+    // replaced leader, and a heartbeat's commit index is cut to what this member is known to have.
     [[nodiscard]] Duration staleness() const override;
     async::Task<Status> wait_applied(Revision revision, async::Deadline deadline) override;
     async::Task<Status> wait_for_revision(Revision revision, async::Deadline deadline) override;
@@ -153,6 +154,7 @@ public:
     async::Task<Status> install_snapshot(raft::Message message, ReceivedState* state);
     void on_peer_state(NodeId peer, bool is_connected);
     void wake();
+    void campaign();  // now, unless an election of its own is under way
     // Costs no tick and says nothing: somebody else watches over the other members' nodes, and
     // tells what he finds.
     [[nodiscard]] bool is_asleep() const;

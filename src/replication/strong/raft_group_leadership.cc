@@ -127,4 +127,11 @@ void RaftGroup::on_node_changed(NodeId peer) {
     }
 }
 
+void RaftGroup::campaign() {
+    if (takes_part() && node_->role() <= raft::Role::kPreCandidate) {
+        node_->campaign();
+        run_soon();
+    }
+}
+
 }  // namespace kvstore::replication

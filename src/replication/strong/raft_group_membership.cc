@@ -54,7 +54,9 @@ async::Task<Status> RaftGroup::settle_membership() {
     }
     AwaitedProposal nothing(shared_.env.scheduler);
     KVSTORE_CO_TRY_OK(propose(mvcc::Command(), &nothing));
-    co_return co_await nothing.done();
+    // A closed parent refuses it when it is applied, and so after it is committed.
+    const Status done = co_await nothing.done();
+    co_return done.code() == Code::kMoved ? Status() : done;
 }
 
 }  // namespace kvstore::replication

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/planted_bug.h"
+#include "mvcc/split/split_state.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/replica/long_command.h"
 #include "replication/replica/table_room.h"
@@ -171,6 +172,10 @@ std::size_t RaftGroup::propose_run(std::span<const mvcc::Operation> run, Proposa
 }
 
 Status RaftGroup::propose(const mvcc::Command& command, Proposal* proposal) {
+    // Applying refuses it too. This keeps retries out of the log.
+    if (shard_->state().is_superseded && !mvcc::is_allowed_after_close(command)) [[unlikely]] {
+        return mvcc::moved_status();
+    }
     if (mvcc::is_batch(command)) {
         KVSTORE_TRY_OK(admit(command.operations.front().argument.size()));
         return programs_.propose(command, proposal);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/planted_bug.h"
 #include "mvcc/outcome_codec.h"
+#include "mvcc/split/split_state.h"
 #include "replication/replica/expiry_times.h"
 #include "replication/replica/long_command.h"
 #include "replication/strong/forward_codec.h"
@@ -214,6 +215,10 @@ Status RoutedGroup::propose(const mvcc::Command& command, Proposal* proposal) {
     }
     if (leads_here()) {
         return replica_->propose(command, proposal);
+    }
+    if (replica_ != nullptr && replica_->shard().state().is_superseded &&
+        !mvcc::is_allowed_after_close(command)) {
+        return mvcc::moved_status();
     }
     Bytes encoded;
     if (std::ranges::any_of(command.operations, names_end) ||

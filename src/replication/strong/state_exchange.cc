@@ -20,12 +20,6 @@ constexpr Duration kOpenPatience = std::chrono::seconds(5);
 // Until the receiver has made everything durable and installed it.
 constexpr Duration kInstallPatience = std::chrono::minutes(10);
 
-std::string incoming_folder(ShardId shard) {
-    return shard_folder(shard) + "/incoming";
-}
-std::string received_folder(ShardId shard) {
-    return shard_folder(shard) + "/received";
-}
 std::string replaced_folder(ShardId shard) {
     return shard_folder(shard) + "/replaced";
 }
@@ -54,15 +48,15 @@ private:
 
 async::Task<Status> settle_received_state(env::Disk* disk, ShardId shard) {
     KVSTORE_CO_TRY(const bool has_engine, co_await disk->exists(shard_engine_folder(shard)));
-    KVSTORE_CO_TRY(const bool has_received, co_await disk->exists(received_folder(shard)));
+    KVSTORE_CO_TRY(const bool has_received, co_await disk->exists(shard_received_folder(shard)));
     if (!has_engine && has_received) {
         KVSTORE_CO_TRY_OK(
-            co_await disk->rename(received_folder(shard), shard_engine_folder(shard)));
+            co_await disk->rename(shard_received_folder(shard), shard_engine_folder(shard)));
         KVSTORE_CO_TRY_OK(co_await disk->sync_directory(shard_folder(shard)));
     }
     for (const std::string& rubbish : {replaced_folder(shard),
-                                       received_folder(shard),
-                                       incoming_folder(shard),
+                                       shard_received_folder(shard),
+                                       shard_incoming_folder(shard),
                                        kept_folder(shard)}) {
         KVSTORE_CO_TRY(const bool exists, co_await disk->exists(rubbish));
         if (exists) {
@@ -301,8 +295,8 @@ async::Task<Result<GroupMeta>> StateExchange::store(TransferHeader header,
     if (group == nullptr) {
         co_return Status(Code::kNotFound, "no replica of shard " + std::to_string(shard.value()));
     }
-    KVSTORE_CO_TRY_OK(co_await disk.remove(incoming_folder(shard)));
-    auto opened = co_await owner_.open_engine(header.shard, incoming_folder(shard));
+    KVSTORE_CO_TRY_OK(co_await disk.remove(shard_incoming_folder(shard)));
+    auto opened = co_await owner_.open_engine(header.shard, shard_incoming_folder(shard));
     KVSTORE_CO_TRY(const std::unique_ptr<storage::Engine> engine, std::move(opened));
     const Status stored = co_await receive_state(stream, engine.get(), header.applied);
     auto meta = co_await load_group_meta(engine.get());
@@ -313,8 +307,9 @@ async::Task<Result<GroupMeta>> StateExchange::store(TransferHeader header,
     if (!meta->has_value()) {
         co_return Status(Code::kCorruption, "the received snapshot lacks its group record");
     }
-    KVSTORE_CO_TRY_OK(co_await disk.remove(received_folder(shard)));
-    KVSTORE_CO_TRY_OK(co_await disk.rename(incoming_folder(shard), received_folder(shard)));
+    KVSTORE_CO_TRY_OK(co_await disk.remove(shard_received_folder(shard)));
+    KVSTORE_CO_TRY_OK(
+        co_await disk.rename(shard_incoming_folder(shard), shard_received_folder(shard)));
     KVSTORE_CO_TRY_OK(co_await disk.sync_directory(shard_folder(shard)));
     co_return **std::move(meta);
 }

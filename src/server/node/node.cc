@@ -230,6 +230,9 @@ async::Task<Status> Node::open_store() {
     kv::Kv::Options store_options = config_.kv;
     store_options.quorum = config_.host.quorum;
     store_options.cluster.self = directory_.number;
+    store_options.cluster.all_nodes = all_nodes_.get();
+    store_options.sizing.parent_bytes_max = config_.host.history_bytes_max;
+    store_options.is_log_synced = config_.host.wal.durability == storage::Durability::kAlways;
     store_options.cluster_id = cluster_id_of(directory_.cluster_id);
     store_options.is_new = !directory_.has_begun;
     store_options.level = directory_.level;

@@ -99,11 +99,13 @@ void NodeInspector::show_shards(const Shards& shards) {
     std::uint64_t led = 0;
     std::uint64_t lacking = 0;
     std::uint64_t lag = 0;
+    std::uint64_t oversized = 0;
     for (const replication::ShardStatistics& shard : shards) {
         if (shard.leader == kv_.self()) {
             ++led;
             lacking += lacks_replicas(shard) ? 1U : 0U;
             lag = std::max(lag, shard.lag_entries);
+            oversized += kv_.catalog().resharder().is_stuck_too_large(shard) ? 1U : 0U;
         }
     }
     show("kvstore_cluster_shards", "Shards of the cluster.", kv_.view()->metadata.shards.size());
@@ -112,6 +114,9 @@ void NodeInspector::show_shards(const Shards& shards) {
     show("kvstore_shards_under_replicated",
          "Shards led by this node that have too few voters on reachable nodes.",
          lacking);
+    show("kvstore_shards_oversized",
+         "Shards led by this node that are above the split size, and do not split.",
+         oversized);
     show("kvstore_raft_lag_entries",
          "Largest follower lag among the shards that this node leads, in log entries.",
          lag);

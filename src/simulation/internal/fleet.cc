@@ -154,6 +154,11 @@ Fleet::Fleet(sim::World& world,
     if (plan != nullptr) {
         draw_bounds(random, *plan, common);
         common.host.timing.has_leases = plan->has_leader_leases;
+        common.kv.defaults.splits = plan->has_splits;
+        if (plan->has_splits) {
+            common.kv.defaults.engine = replication::EngineKind::kLsm;
+        }
+        common.kv.sizing.parent_lifetime = std::chrono::seconds(5);
         cores_min_ = plan->cores_min;
         cores_max_ = plan->cores_max;
     }

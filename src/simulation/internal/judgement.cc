@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/hash.h"
 #include "history/checks/expiry.h"
 #include "history/verify.h"
 
@@ -22,6 +23,11 @@ void name_shards(history::History& history, const Plan& plan) {
     for (history::Operation& operation : history) {
         const Place place = place_of(operation.key);
         const auto at = keyspaces.find(place.keyspace);
+        // Where shards split, only each key by itself has an order.
+        if (plan.has_splits) {
+            operation.shard = hash64(operation.key);
+            continue;
+        }
         if (at == keyspaces.end()) {
             operation.shard = 0;
             continue;

@@ -45,6 +45,7 @@ async::Task<void> Keyspaces::make(kv::Kv* kv, std::shared_ptr<Making> making) {
     if (const std::optional<quorum::Settings>& settings = making->plan.quorum) {
         options.replication = kv::Replication::kQuorum;
         options.quorum = *settings;
+        options.splits = false;
         options.replication_factor = settings->w != 0 ? 3 : options.replication_factor;
     }
     const auto created = co_await kv->catalog().create(

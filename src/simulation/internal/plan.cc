@@ -72,6 +72,7 @@ Plan draw_plan(Random& random, const Options& options) {
     Plan plan;
     draw_scale(random, options, plan);
     plan.has_leader_leases = options.has_leader_leases;
+    plan.has_splits = options.has_splits;
     plan.cores_min = options.cores_min;
     plan.cores_max = std::max(options.cores, options.cores_min);
     plan.bounds = options.bounds;

@@ -57,6 +57,7 @@ struct Plan {
     std::uint32_t cores_min = 1;
     std::uint32_t cores_max = 1;
     bool has_leader_leases = false;
+    bool has_splits = false;
     Bounds bounds;  // of nodes, as far as the seed is not to decide
     std::vector<FaultKind> faults;
     std::vector<KeyspacePlan> keyspaces;  // beside `default`

@@ -88,6 +88,7 @@ Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
     options.cache = settings.applied_to(options.cache);
+    options.splits = options.splits && options.can_split();
     return options;
 }
 

@@ -91,6 +91,7 @@ v1::Reason reason_of(Code code) {
         case Code::kOutOfRange: return v1::REASON_OUT_OF_RANGE;
         case Code::kCompacted: return v1::REASON_COMPACTED;
         case Code::kFutureRevision: return v1::REASON_FUTURE_REVISION;
+        case Code::kMoved:
         case Code::kNotLeader:
         case Code::kUnavailable:
         case Code::kIoError: return v1::REASON_UNAVAILABLE;

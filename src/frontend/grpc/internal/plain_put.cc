@@ -77,8 +77,9 @@ private:
         if (answer_ == nullptr) {
             return;
         }
-        // The keyspace may have been made anew, which Writes::execute() finds out.
-        if (why.code() == Code::kNotFound && why.effect() == Effect::kNone) {
+        // The keyspace may have been made anew or the shard split, which Writes::execute() finds out.
+        if ((why.code() == Code::kNotFound || why.code() == Code::kMoved) &&
+            why.effect() == Effect::kNone) {
             answer_->set(std::nullopt);
         } else {
             tell_failure(why);
@@ -127,6 +128,9 @@ bool try_put(Shared& shared,
     if (keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog) ||
         !set_lifetime(request.ttl_ms(), /*lease=*/0, operation).ok()) {
         return false;
+    }
+    if (keyspace->is_closing(operation)) {
+        return false;  // the session must note the shard that takes the write
     }
     kv::SessionToken session;
     if (request.has_call()) {

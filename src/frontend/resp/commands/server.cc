@@ -171,16 +171,19 @@ Outcome dbsize_in_program(Call& call) {
     return call.integer(static_cast<std::int64_t>(may ? program.workspace().count_keys() : 0));
 }
 
+Status several_shards_status() {
+    return {Code::kInvalidArgument,
+            "a database of several shards cannot be flushed in a script or transaction; "
+            "send FLUSHDB on its own"};
+}
+
 Outcome flushdb_in_program(Call& call) {
     ProgramRun& program = *call.program();
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
     }
     if (!program.workspace().source().is_whole_keyspace()) {
-        program.refuse(
-            {Code::kInvalidArgument,
-             "a database of several shards cannot be flushed in a script or transaction; "
-             "send FLUSHDB on its own"});
+        program.refuse(several_shards_status());
     } else if (program.permits_range(security::Verb::kWrite, {}, {})) {
         program.workspace().erase_all();
     }
@@ -191,7 +194,10 @@ Outcome flushdb_command(Call& call) {
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
     }
-    const bool must_wait = call.keyspace()->shards().size() > 1 ||
+    if (call.is_in_transaction() && call.keyspace()->may_have_split()) {
+        return call.fail(error_text(several_shards_status()));
+    }
+    const bool must_wait = call.keyspace()->may_have_several_shards() ||
                            !call.keyspace()->has(kv::Capability::kShardLog) ||
                            (holds_full_memory(call.hub().access(), call.keyspace()->info()) &&
                             !call.session().has_request());
@@ -202,6 +208,9 @@ Outcome flushdb_command(Call& call) {
 Outcome flushall_command(Call& call) {
     if (!flush_arguments_suit(call)) {
         return call.syntax_error();
+    }
+    if (call.is_in_transaction() && call.keyspace()->may_have_split()) {
+        return call.fail(error_text(several_shards_status()));
     }
     if (call.is_in_transaction()) {
         // This database within the transaction; the others, if any, behind it.

@@ -34,7 +34,7 @@ std::vector<kv::ShardHandle> shards_of(access::Access& access,
         if (keyspace == nullptr || !keyspace->has(kv::Capability::kShardLog)) {
             continue;
         }
-        for (const kv::ShardHandle& shard : keyspace->shards()) {
+        for (const kv::ShardHandle& shard : keyspace->all_shards()) {
             if (context.session->seen(shard->id()) > Revision() ||
                 context.session->has_forgotten(shard->id())) {
                 shards.push_back(shard);

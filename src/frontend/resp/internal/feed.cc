@@ -18,8 +18,10 @@ constexpr std::size_t kWorkPerTurn = 8192;
 
 kv::Position start_of(const kv::Keyspace& keyspace, const kv::Options& options) {
     kv::Position start = kv::Position::in(keyspace, options);
-    for (const kv::ShardHandle& shard : keyspace.shards()) {
-        start.places.push_back({.shard = shard->id(), .revision = Revision()});
+    for (const kv::ShardHandle& shard : keyspace.all_shards()) {
+        if (shard->resharding().parents.empty()) {
+            start.places.push_back({.shard = shard->id(), .revision = Revision()});
+        }
     }
     return start;
 }

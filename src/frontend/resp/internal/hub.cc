@@ -407,6 +407,8 @@ async::Task<void> Hub::run_look_for_keyspace(Slot* slot) {
         if (newest.ok() && (*newest)->info().shard != gone.shard) {
             slot->answer.reply.error("TRYAGAIN keyspace '" + gone.name +
                                      "' was dropped and recreated; nothing was done");
+        } else if (newest.ok() && (*newest)->may_have_split()) {
+            slot->answer.reply.status(mvcc::moved_status());  // its shard is a removed parent
         } else if (newest.ok() || newest.status().code() == Code::kNotFound) {
             slot->answer.reply.status(kv::dropped_status(gone.name));
         } else {

@@ -318,6 +318,10 @@ Slot& Pipeline::push_write(const CommandSpec& spec) {
 // A proposal that was refused is answered in its turn.
 template <typename Write>
 Outcome Pipeline::submit(Slot& slot, const kv::Keyspace& keyspace, const Write& write) {
+    if (keyspace.is_closing(write) && !planted_bug(PlantedBug::kSplitReordersPipeline))
+        [[unlikely]] {
+        hold_writes_behind(slot);
+    }
     const Status status =
         hub_.access().submit(session_.reads(), keyspace, write, &slot, &slot.shard);
     if (!status.ok()) {
@@ -358,6 +362,9 @@ std::size_t Pipeline::propose(const WritePlan& plan) {
             slot.finisher = first.finisher;
             slot.answer.number = first.number;
             submit(slot, keyspace, operations[done++]);
+            if (uncertain_reads_ > 0) {
+                break;  // that write may have to be routed again
+            }
             continue;
         }
         const auto steps = std::span(plan.steps).subspan(done, count);

@@ -102,7 +102,7 @@ std::size_t Pipeline::run_programs(Requests requests, std::size_t begin) {
         steps[count].spec = request.spec;
         bytes = request.end - begin + ((count + 1) * read_bytes_);
     }
-    if (count < 2 || !may_start(route)) {
+    if (count < 2 || !may_start(route) || route.shard()->is_closing()) {
         return 0;
     }
     Slot& slot = push_write(*requests.front().spec);
@@ -154,7 +154,7 @@ Outcome Pipeline::propose_program(Slot& slot) {
 
 void Pipeline::submit_program(Slot& slot, const ProgramRoute& route, txn::RequestId request) {
     const kv::ShardHandle& shard = route.shard();
-    if (shard == nullptr) {
+    if (shard == nullptr || shard->is_closing()) {
         hold_writes_behind(slot);
     }
     const ShardId id = shard != nullptr ? shard->id() : ShardId();

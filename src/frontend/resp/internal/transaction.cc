@@ -37,6 +37,10 @@ bool TransactionQueue::watches(const kv::Keyspace& keyspace, ByteView key) const
 }
 
 bool TransactionQueue::may_span_shards(const kv::Keyspace& keyspace) const {
+    // The shards may split before it is proposed.
+    if (keyspace.has_closing_shard()) {
+        return true;
+    }
     if (keyspace.shards().size() <= 1) {
         return false;
     }

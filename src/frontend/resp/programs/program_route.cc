@@ -33,7 +33,7 @@ const kv::ShardHandle& ProgramRoute::shard() const {
 bool moves_by_program(Session& session) {
     const kv::Keyspace& keyspace = *session.keyspace();
     return session.hub().access().check_programs(keyspace, {}).ok() &&
-           (!session.has_request() || keyspace.shards().size() == 1);
+           (!session.has_request() || !keyspace.may_have_several_shards());
 }
 
 }  // namespace kvstore::resp

@@ -58,16 +58,25 @@ bool has_seen_replaced(const CallContext& context, const KeyspaceShard& shard) {
             return true;
         }
     }
-    return false;
+    return restored.replaced_children != nullptr &&
+           context.session->has_seen_any(*restored.replaced_children);
 }
 
 }  // namespace
 
-bool suits_level(const CallContext& context, ShardId shard, const replication::Group& group) {
+bool suits_level(const CallContext& context,
+                 const KeyspaceShard& shard,
+                 const replication::Group& group) {
     if (group.can_read_now()) {
         return true;
     }
-    if (context.session != nullptr && context.session->has_forgotten(shard)) {
+    if (context.session != nullptr && context.session->has_forgotten(shard.id())) {
+        return false;
+    }
+    // The session may have used a child of this shard, of whose close this node knows nothing yet.
+    if (context.session != nullptr && shard.first_unknown_id() != ShardId() &&
+        context.session->may_have_seen_from(shard.first_unknown_id()) &&
+        !planted_bug(PlantedBug::kSplitIgnoresSession)) {
         return false;
     }
     switch (context.consistency) {
@@ -100,22 +109,23 @@ Status check_is_here(const KeyspaceShard& shard) {
     return {};
 }
 
-async::Task<Status> begin_read(env::Env* env,
-                               const CallContext* context,
-                               ShardHandle shard,
-                               Revision as_of) {
+async::Task<Status> begin_read(
+    env::Env* env, const CallContext* context, ShardHandle shard, Revision as_of, Tense tense) {
+    tense = as_of != Revision() ? Tense::kPast : tense;
     if (context->deadline.has_passed(env->clock.now())) {
         co_return Status(Code::kDeadlineExceeded, "the deadline has passed");
     }
     KVSTORE_CO_TRY_OK(check_is_here(*shard));
     const bool is_ahead = as_of > shard->group().revision() && !shard->group().can_read_now();
-    if (is_ahead || !suits_level(*context, shard->id(), shard->group())) {
+    if (is_ahead || !suits_level(*context, *shard, shard->group())) {
         trace::Span span(context->trace, *env, "read barrier");
         span.note("kvstore.shard", shard->id().value());
         const Status barrier = co_await shard->group().read_barrier(context->deadline);
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
-        KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));
+        const bool is_final = barrier.code() == Code::kMoved;
+        KVSTORE_CO_TRY_OK(is_final ? Status() : unconfirmed(barrier, shard->group()));
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
+        KVSTORE_CO_TRY_OK(is_final && as_of > shard->group().revision() ? barrier : Status());
     }
     if (seen_by(*context, *shard) > shard->group().revision()) {
         const Revision wanted = seen_by(*context, *shard);
@@ -124,20 +134,18 @@ async::Task<Status> begin_read(env::Env* env,
         KVSTORE_CO_TRY_OK(applied);
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
     }
-    co_return check_replica(shard->group());
+    co_return check_replica(shard->group(), tense);
 }
 
-async::Task<Result<Place>> find_place(CoreContext* core,
-                                      const CallContext* context,
-                                      ShardHandle shard,
-                                      Revision as_of) {
+async::Task<Result<Place>> find_place(
+    CoreContext* core, const CallContext* context, ShardHandle shard, Revision as_of, Tense tense) {
     if (has_seen_replaced(*context, *shard)) {
         co_return Status(Code::kFutureRevision,
                          "a restore has replaced the data that this session read in keyspace '" +
                              shard->keyspace_name() + "'; begin a new session");
     }
     if (!is_elsewhere(*core, *shard) && !is_for_leader(*core, *context, *shard)) {
-        const Status ready = co_await begin_read(&core->env(), context, shard, as_of);
+        const Status ready = co_await begin_read(&core->env(), context, shard, as_of, tense);
         if (ready.ok()) {
             co_return Place::kHere;
         }

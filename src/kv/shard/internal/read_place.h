@@ -6,6 +6,7 @@
 
 #include "kv/context/core_context.h"
 #include "kv/shard/confirmation.h"
+#include "kv/shard/readable.h"
 #include "txn/lock_table.h"
 
 namespace kvstore::kv {
@@ -13,7 +14,7 @@ namespace kvstore::kv {
 // Whether the newest that is here is new enough for the level, but for what the session has seen.
 // One that is not asks the group for a barrier first.
 [[nodiscard]] bool suits_level(const CallContext& context,
-                               ShardId shard,
+                               const KeyspaceShard& shard,
                                const replication::Group& group);
 // The revision that a replica must show to this call.
 [[nodiscard]] Revision seen_by(const CallContext& context, const KeyspaceShard& shard);
@@ -23,12 +24,14 @@ Status check_is_here(const KeyspaceShard& shard);
 
 // What every read asks first: that the replica here is as fresh as the level and the session want.
 // `as_of` counts as seen: whether it exists is not for a replica that is behind to say.
+// With one, the read is of the past whatever `tense` says.
 //
 // Suspends: until it is. Nothing that was known of the shard before still is.
 async::Task<Status> begin_read(env::Env* env,
                                const CallContext* context,
                                ShardHandle shard,
-                               Revision as_of = {});
+                               Revision as_of = {},
+                               Tense tense = Tense::kPresent);
 
 enum class Place : std::uint8_t { kHere, kElsewhere };
 
@@ -38,7 +41,8 @@ enum class Place : std::uint8_t { kHere, kElsewhere };
 async::Task<Result<Place>> find_place(CoreContext* core,
                                       const CallContext* context,
                                       ShardHandle shard,
-                                      Revision as_of = {});
+                                      Revision as_of = {},
+                                      Tense tense = Tense::kPresent);
 
 [[nodiscard]] ReadBeginning beginning_of(const env::Env& env, const replication::Group& group);
 // The shard's time by which a read hides what has run out, to be asked for right before it looks:

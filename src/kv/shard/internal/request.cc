@@ -64,6 +64,12 @@ void add_request(const CallContext& context, mvcc::Command& command) {
                        .is_all_or_nothing = context.is_all_or_nothing};
 }
 
+void ask_for_note(mvcc::Command& command) {
+    if (command.control && command.control->request.is_set()) {
+        command.control->wants_note = true;
+    }
+}
+
 Bytes encode_note(const CommandOutcome& others, const std::vector<std::size_t>& deciding_places) {
     mvcc::OutcomeWriter writer(mvcc::Requests::kOutcomeBytesMax);
     tell_outcome(others, writer);
@@ -72,6 +78,8 @@ Bytes encode_note(const CommandOutcome& others, const std::vector<std::size_t>& 
         std::ranges::none_of(others.operations, &OperationOutcome::lacks_value)) {
         put_field(note, deciding_places);
         note.append(writer.bytes());
+    } else {
+        note = "\xff";
     }
     return note;
 }
@@ -100,6 +108,15 @@ Result<CommandOutcome> outcome_from_note(CommandOutcome repeat) {
     repeat.conditions_held = others.outcome.conditions_held;
     repeat.changed = std::ranges::any_of(repeat.operations, &OperationOutcome::changed);
     return repeat;
+}
+
+Result<CommandOutcome> outcome_of_repeat(const Keyspace& keyspace, CommandOutcome repeat) {
+    if (keyspace.may_have_split() && !repeat.operations.empty() &&
+        repeat.operations.back().text.empty()) {
+        repeat.operations.pop_back();
+        return repeat;
+    }
+    return outcome_from_note(std::move(repeat));
 }
 
 }  // namespace kvstore::kv

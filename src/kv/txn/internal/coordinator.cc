@@ -115,8 +115,8 @@ public:
     [[nodiscard]] const ShardHandle& surprise() const { return surprise_; }
 
 private:
-    static End first_outcome(CommandOutcome repeat) {
-        KVSTORE_TRY(CommandOutcome first, outcome_from_note(std::move(repeat)));
+    [[nodiscard]] End first_outcome(CommandOutcome repeat) const {
+        KVSTORE_TRY(CommandOutcome first, outcome_of_repeat(keyspace_, std::move(repeat)));
         return std::optional(std::move(first));
     }
 
@@ -170,6 +170,9 @@ private:
         }
         if (!planted_bug(PlantedBug::kTxnDecidesBeforePrepares) || cut_.has_guesses()) {
             KVSTORE_CO_TRY_OK(failure);
+        }
+        for (const Cut::Part& part : parts) {
+            KVSTORE_CO_TRY_OK(part.shard->check_not_gone());
         }
         KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
         KVSTORE_CO_TRY(const bool are_right, cut_.has_guesses() ? cut_.correct_guesses() : true);
@@ -350,8 +353,10 @@ public:
           tries_(transactions.proposer(), context_.deadline, context_.request) {}
 
     async::Task<Result<CommandOutcome>> run() {
-        for (;;) {
+        for (const std::uint64_t layout = keyspace_.layout();;) {
             KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
+            // The caller has chosen the deciding shard and its ranges by the shards of before.
+            KVSTORE_CO_TRY_OK(keyspace_.layout() == layout ? Status() : mvcc::moved_status());
             Attempt::End end = co_await attempt();
             if (end.ok() && end->has_value()) {
                 co_return **std::move(end);
@@ -384,7 +389,7 @@ public:
             sameness_.deciding->id(), control, context_.deadline);
         Result<CommandOutcome> told = co_await pending->done();
         if (told.ok()) {
-            co_return outcome_from_note(*std::move(told));
+            co_return outcome_of_repeat(keyspace_, *std::move(told));
         }
         co_return told.status().code() == Code::kAlreadyExists ? told.status() : why;
     }

@@ -1,6 +1,7 @@
 #include "kv/watch/internal/tail.h"
 
 #include "env/retry.h"
+#include "kv/types/lineage.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::kv {
@@ -246,6 +247,11 @@ async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consist
         }
         const Status why =
             found.ok() ? Status(Code::kCompacted, "the history has a gap") : found.status();
+        if (why.code() == Code::kMoved) {
+            co_return shard_->is_gone() && after != shard_->resharding().closed_at
+                ? parent_removed_status()
+                : why;
+        }
         if (why.code() == Code::kCompacted || why.code() == Code::kNotFound) {
             co_return why;
         }
@@ -262,12 +268,35 @@ async::Task<Result<PagePtr>> Tail::read_page(Revision after, Consistency consist
 
 // Those that needed the lost part find out when they fetch it.
 async::Task<Status> Tail::skip_compacted() {
+    if (shard_->check_not_gone().code() == Code::kMoved) {
+        co_return parent_removed_status();
+    }
     const auto deadline = core_.deadline_after(kTailPatience);
-    KVSTORE_CO_TRY(const Finding now, co_await source_.inquire(shard_, Inquiry(), deadline));
+    KVSTORE_CO_TRY(const Finding now,
+                   co_await source_.inquire(shard_, retention_inquiry(*shard_), deadline));
     wake_followers(end_);
     newest_.clear();
     end_ = std::max(end_, now.revision);
     co_await core_.env().clock.sleep(kTailPause);
+    co_return Status();
+}
+
+async::Task<Status> Tail::wait_for_children() {
+    constexpr Duration kLookPause = std::chrono::milliseconds(2);
+    const async::Deadline deadline = core_.deadline_after(kTailPatience);
+    while (!shard_->resharding().is_closed() && is_wanted()) {
+        KVSTORE_CO_TRY_OK(core_.enter().status());
+        if (const Status gone = shard_->check_not_gone(); !gone.ok()) {
+            co_return gone.code() == Code::kMoved ? parent_removed_status() : gone;
+        }
+        if (deadline.has_passed(core_.env().clock.now())) {
+            co_return Status(Code::kUnavailable,
+                             "this node cannot follow the shard's split or merge; resume from the "
+                             "last position on another node");
+        }
+        co_await core_.env().clock.sleep(kLookPause);
+    }
+    wake_followers(end_);
     co_return Status();
 }
 
@@ -280,7 +309,12 @@ async::Task<void> Tail::follow(std::shared_ptr<Tail> self) {
         const Result<PagePtr> page = co_await self->read_page(
             self->end_, is_doubted ? Consistency::kLinearizable : Consistency::kEventual);
         Status failure = page.status();
-        if (failure.code() == Code::kCompacted) {
+        if (failure.code() == Code::kMoved) {
+            failure = co_await self->wait_for_children();
+            if (failure.ok()) {
+                break;
+            }
+        } else if (failure.code() == Code::kCompacted) {
             failure = co_await self->skip_compacted();
         } else if (page.ok() && *page != nullptr) {
             self->deal(**page);

@@ -116,6 +116,8 @@ private:
     // Returns: null: nothing yet. Errors: kCompacted, or what ends the tail.
     async::Task<Result<PagePtr>> read_page(Revision after, Consistency consistency);
     async::Task<Status> skip_compacted();
+    // The shard has no more changes. Suspends: until this core knows its children.
+    async::Task<Status> wait_for_children();
 
     CoreContext& core_;
     ShardReader& source_;

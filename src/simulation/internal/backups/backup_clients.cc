@@ -125,7 +125,7 @@ async::Task<void> BackupClients::set_schedule(std::optional<backup::BackupSchedu
 async::Task<void> BackupClients::operate() {
     Random& random = caller_.random();
     static_cast<void>(co_await insist_on(&caller_, ask_to_init, key_));
-    writers_.start(random.between(2, 4));
+    writers_.start(random.between(2, 4), !plan_.has_splits);
     const backup::BackupSchedule schedule{.every = seconds(random.between(1, 10)),
                                           .keep = seconds(random.chance(1, 4) ? 3 : 3'600)};
     co_await set_schedule(schedule);

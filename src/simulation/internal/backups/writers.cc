@@ -18,7 +18,8 @@ constexpr const char* kStepName = "step";
 
 }  // namespace
 
-void Writers::start(std::size_t count) {
+void Writers::start(std::size_t count, bool deletes_ranges) {
+    deletes_ranges_ = deletes_ranges;
     while (steps_.size() < count) {
         steps_.emplace_back(1);
         caller_.spawn(write(steps_.size() - 1));
@@ -45,7 +46,7 @@ void Writers::touch(std::size_t writer, std::uint64_t shard, transactions::Owned
     } else if (dice < 9) {
         state[key] += number;
         owned.add(kAppend, key, number);
-    } else if (dice < 11 || owned.command.conditions.size() > 1) {
+    } else if (dice < 11 || owned.command.conditions.size() > 1 || !deletes_ranges_) {
         state.erase(key);
         owned.add(kDelete, key);
     } else {

@@ -20,7 +20,8 @@ public:
     explicit Writers(transactions::Caller& caller) : caller_(caller) {}
 
     // They end when the caller stops.
-    void start(std::size_t count);
+    // A command can delete a range only where the bounds of shards are known.
+    void start(std::size_t count, bool deletes_ranges);
 
     // What is wrong if `copy` is to be the keyspace at one moment between the two; empty: nothing.
     [[nodiscard]] std::string judge(const transactions::Values& copy,
@@ -39,6 +40,7 @@ private:
 
     transactions::Caller& caller_;
     std::deque<std::vector<Step>> steps_;  // of each writer; step 0 is the empty beginning
+    bool deletes_ranges_ = true;
 };
 
 }  // namespace kvstore::simulation::internal::backups

@@ -42,8 +42,9 @@ std::string leftover_in(const std::string& name, replication::LocalGroup& group)
     const mvcc::Ledger& ledger = group.shard().ledger();
     const char* const what = !ledger.parts.all().empty()            ? "a prepared part"
                              : !ledger.verdicts.unsettled().empty() ? "an unsettled decision"
-                             : !ledger.leases.all().empty()         ? "a lease"
-                                                                    : nullptr;
+                             : !ledger.leases.all().empty() && !group.facts().is_superseded
+                                 ? "a lease"
+                                 : nullptr;
     return what != nullptr ? name + " keeps " + what : std::string();
 }
 

@@ -1,0 +1,430 @@
+#include "kv/catalog/resharder.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "base/landmark.h"
+#include "base/log.h"
+#include "base/planted_bug.h"
+#include "kv/catalog/split_keys.h"
+#include "kv/shard/excerpt.h"
+#include "kv/types/keyspace_record.h"
+
+namespace kvstore::kv {
+
+namespace {
+
+using cluster::ClusterView;
+using cluster::Resharding;
+using cluster::ReshardRequest;
+using cluster::ShardRecord;
+
+constexpr Duration kLookInterval = std::chrono::milliseconds(500);
+// Between two looks, however often the map changes.
+constexpr Duration kLookPause = std::chrono::milliseconds(10);
+// How long another node has to finish a split or merge that it has begun.
+constexpr Duration kClosedPatience = std::chrono::milliseconds(500);
+constexpr Duration kAnnouncedPatience = std::chrono::seconds(5);
+// Expiry times are of the shard's clock, and a merge keeps them.
+constexpr std::int64_t kClockDistanceMsMax = 100;
+
+cluster::KeyspaceSize size_of(const ClusterView& view, const Keyspace& keyspace) {
+    cluster::KeyspaceSize size{
+        .node_count = static_cast<std::size_t>(std::ranges::count(
+            view.metadata.nodes, cluster::NodeState::kActive, &cluster::NodeRecord::state))};
+    for (const ShardRecord& shard : view.map->shards(keyspace.info().name)) {
+        size.bytes += shard.resharding.bytes;
+    }
+    return size;
+}
+
+bool is_being_made_from(const ShardRecord& child, ShardId parent) {
+    const auto& parents = child.resharding.parents;
+    return child.epoch == kFounding &&
+           std::ranges::find(parents, parent, &cluster::ShardParent::id) != parents.end();
+}
+
+async::Task<Status> refusal(std::string why) {
+    co_return Status(Code::kOutOfRange, std::move(why));
+}
+
+}  // namespace
+
+Resharder::Resharder(ShardReader& reader,
+                     SystemStore& store,
+                     Reconciler& reconciler,
+                     Follower& follower,
+                     async::Gate& gate,
+                     ReshardNotices::Drain drain)
+    : core_(reader.core()),
+      reader_(reader),
+      store_(store),
+      reconciler_(reconciler),
+      gate_(gate),
+      notices_(core_, store, reconciler, follower, std::move(drain)),
+      steps_(reader, store, notices_),
+      wake_(core_.env().scheduler),
+      timer_(core_.env().clock) {}
+
+void Resharder::start() {
+    notices_.start();
+    core_.directory().add_listener([this](const ClusterView& /*newest*/) { wake_if_needed(); });
+    wake_if_needed();
+}
+
+async::Task<void> Resharder::stop() {
+    is_stopping_ = true;
+    timer_.cancel();
+    wake_.set();
+    co_await notices_.stop();
+}
+
+void Resharder::wake_if_needed() {
+    wake_.set();
+    const auto splits = [](const auto& named) {
+        return named.second->may_have_split();
+    };
+    if (!is_running_ && !is_stopping_ && std::ranges::any_of(core_.keyspaces().by_name(), splits)) {
+        is_running_ = true;
+        gate_.spawn(run());
+    }
+}
+
+async::Task<void> Resharder::run() {
+    const auto space = co_await core_.env().disk.space();
+    volume_bytes_ = space.ok() ? space->total : 0;
+    while (!is_stopping_) {
+        co_await core_.env().clock.sleep(kLookPause);
+        wake_.reset();
+        if (core_.is_alone() && !is_stopping_) {
+            // Nothing else retries these on such a node.
+            static_cast<void>(co_await notices_.follow());
+            co_await reconciler_.end_founding();
+            static_cast<void>(co_await store_.refresh());
+        }
+        if (is_stopping_) {
+            break;
+        }
+        if (core_.is_open() && !core_.is_refusing()) {
+            look();
+        }
+        timer_.start(core_.env().clock.now() + kLookInterval, [this] { wake_.set(); });
+        co_await wake_;
+        timer_.cancel();
+    }
+}
+
+void Resharder::look() {
+    const std::shared_ptr<const ClusterView> view = core_.view();
+    const MonotonicTime now = core_.env().clock.now();
+    std::erase_if(watched_, [this](const auto& entry) {
+        return !core_.host().standing(entry.first).is_here;
+    });
+    const std::vector<Replica> replicas = core_.host().statistics();
+    std::map<std::string_view, cluster::KeyspaceSize> sizes;
+    std::vector<Led> all_led;
+    for (const Replica& replica : replicas) {
+        const ShardRecord* const record = view->map->find(replica.description.id);
+        const KeyspaceHandle keyspace =
+            record != nullptr ? core_.keyspaces().find(record->keyspace) : nullptr;
+        if (keyspace == nullptr || !keyspace->may_have_split() || !replica.health.ok()) {
+            continue;
+        }
+        Watched& watched =
+            watched_.try_emplace(record->id, Watched{.activity = {now, replica.state.revision}})
+                .first->second;
+        watched.activity.note(core_.options().sizing, now, replica.state.revision);
+        // Until the trim, the files also hold the sibling's rows.
+        watched.bytes =
+            replica.engine.has_foreign_rows ? record->resharding.bytes : replica.engine.data_bytes;
+        watched.row_count = replica.state.record_count();
+        watched.closed_bytes = replica.state.is_superseded ? replica.engine.disk_bytes : 0;
+        watched.clock_ahead_ms = replica.state.clock_ahead_ms;
+        const std::uint64_t announcement = record->resharding.is_closing()
+                                               ? record->resharding.announcement
+                                               : replica.state.announcement;
+        if (std::exchange(watched.announcement, announcement) != announcement) {
+            watched.announced_at = now;
+        }
+        if (replica.leader == core_.self() && !replica.state.is_closed()) {
+            if (!sizes.contains(record->keyspace)) {
+                sizes.emplace(record->keyspace, size_of(*view, *keyspace));
+            }
+            all_led.push_back({.record = *record,
+                               .replica = replica,
+                               .keyspace = *keyspace,
+                               .size = sizes.at(record->keyspace),
+                               .watched = watched});
+        }
+    }
+    for (const Led& led : all_led) {
+        if (!busy_.contains(led.record.id)) {
+            tend(led);
+        }
+    }
+}
+
+void Resharder::tend(const Led& led) {
+    const ShardRecord& record = led.record;
+    if (record.resharding.is_closed()) {
+        if (may_retire(led)) {
+            start_job({record.id}, retire(record));
+        }
+    } else if (led.watched.announcement != 0) {
+        if (needs_recovery(led)) {
+            start_job({record.id}, steps_.recover(record, led.watched.announcement));
+        }
+    } else if (!is_aside(record.keyspace)) {
+        const bool may_begin = led.keyspace.info().options.splits && may_reshard(record);
+        if (!may_begin || (!tend_split(led) && !tend_merge(led))) {
+            update_record(led);
+        }
+    }
+}
+
+// ---- decisions ----
+
+bool Resharder::is_stuck_too_large(const Replica& replica) const {
+    const ShardRecord* const record = core_.view()->map->find(replica.description.id);
+    const KeyspaceHandle keyspace =
+        record != nullptr ? core_.keyspaces().find(record->keyspace) : nullptr;
+    if (keyspace == nullptr || record->resharding.is_closed() ||
+        (keyspace->info().options.splits && record->resharding.refusal.empty())) {
+        return false;
+    }
+    return replica.engine.data_bytes >
+           cluster::split_threshold(core_.options().sizing, size_of(*core_.view(), *keyspace));
+}
+
+bool Resharder::needs_recovery(const Led& led) const {
+    return core_.env().clock.now() - led.watched.announced_at >=
+           (led.replica.state.is_superseded ? kClosedPatience : kAnnouncedPatience);
+}
+
+bool Resharder::exceeds_parent_bytes(ShardId parent) const {
+    constexpr std::uint64_t kVolumeDivisor = 10;
+    const std::uint64_t set = core_.options().sizing.parent_bytes_max;
+    const std::uint64_t limit = set != 0 ? set : volume_bytes_ / kVolumeDivisor;
+    std::uint64_t bytes = 0;
+    for (auto newer = watched_.lower_bound(parent); newer != watched_.end(); ++newer) {
+        bytes += newer->second.closed_bytes;
+    }
+    return limit != 0 && bytes > limit;
+}
+
+bool Resharder::may_retire(const Led& led) const {
+    const Resharding& closed = led.record.resharding;
+    const ClusterView& view = *core_.view();
+    if (planted_bug(PlantedBug::kSplitRetiresEarly)) {
+        return true;
+    }
+    const bool is_needed =
+        !led.replica.state.is_superseded || led.replica.has_unsettled_decisions ||
+        std::ranges::any_of(
+            view.map->shards(led.record.keyspace),
+            [&led](const ShardRecord& child) { return is_being_made_from(child, led.record.id); });
+    if (is_needed || closed.request == ReshardRequest::kRetire) {
+        return !is_needed;
+    }
+    const Revision last = led.replica.state.revision;
+    const auto has_passed = [&](Duration span) {
+        return core_.now_ms() >= closed.closed_ms + milliseconds(span);
+    };
+    const bool has_expired = has_passed(led.keyspace.info().options.history) &&
+                             led.replica.state.compacted_revision >= last;
+    return has_passed(core_.options().sizing.parent_lifetime) &&
+           (has_expired || exceeds_parent_bytes(led.record.id)) &&
+           history_floor(view, led.record.id, led.replica.engine.history_bytes) > last;
+}
+
+// Linking and trimming take much of a disk, so a node takes part in one split at a time.
+bool Resharder::may_reshard(const ShardRecord& record) const {
+    const auto shares_busy_node = [&record](const ShardRecord& other) {
+        return other.resharding.is_closing() &&
+               std::ranges::find_first_of(other.voters, record.voters) != other.voters.end();
+    };
+    // An extra voter is about to lose its replica, and then could not make the children.
+    const KeyspaceHandle keyspace = core_.keyspaces().find(record.keyspace);
+    const bool is_moving = keyspace == nullptr || !record.learners.empty() ||
+                           record.voters.size() > keyspace->info().options.replication_factor;
+    return !is_resharding_ && record.epoch != kFounding && !is_moving &&
+           std::ranges::none_of(core_.view()->map->shards(), shares_busy_node);
+}
+
+bool Resharder::tend_split(const Led& led) {
+    const cluster::SizingOptions& options = core_.options().sizing;
+    const bool may_decide = led.record.resharding.request == ReshardRequest::kNone &&
+                            !led.replica.engine.has_foreign_rows &&
+                            core_.env().clock.now() >= led.watched.retry_at;
+    const bool is_large =
+        may_decide && led.watched.bytes > cluster::split_threshold(options, led.size);
+    // More shards than cores would only make batches smaller.
+    const bool is_busy =
+        may_decide && led.watched.activity.is_busy(options) &&
+        led.keyspace.shards().size() < led.size.node_count * core_.env().cores.count();
+    if (!is_large && !is_busy && led.record.resharding.request != ReshardRequest::kSplit) {
+        return false;
+    }
+    ShardRecord record = led.record;
+    record.resharding.bytes = led.watched.bytes;
+    start_job({record.id}, reshard(led.record.id, split(record, is_busy && !is_large)));
+    return true;
+}
+
+bool Resharder::wants_merge(const Led& led) const {
+    const ShardRecord* const left = core_.view()->map->left_of(led.record);
+    if (left == nullptr || !led.keyspace.info().options.splits) {
+        return false;
+    }
+    if (led.record.resharding.request == ReshardRequest::kMerge) {
+        return true;
+    }
+    const cluster::SizingOptions& options = core_.options().sizing;
+    const auto left_here = watched_.find(left->id);
+    return led.record.resharding.has_automatic_start && led.record.wanted.empty() &&
+           led.watched.activity.is_idle(options) &&
+           (left_here == watched_.end() || left_here->second.activity.is_idle(options)) &&
+           led.watched.row_count +
+                   (left_here != watched_.end() ? left_here->second.row_count : 0) <=
+               cluster::kAutomaticallyMergedRowsMax &&
+           led.watched.bytes + left->resharding.bytes <=
+               cluster::merge_threshold(options, led.size);
+}
+
+bool Resharder::tend_merge(const Led& led) {
+    const bool is_requested = led.record.resharding.request == ReshardRequest::kMerge;
+    if (!wants_merge(led) || (!is_requested && core_.env().clock.now() < led.watched.retry_at)) {
+        return false;
+    }
+    const ShardRecord& left = *core_.view()->map->left_of(led.record);
+    const auto left_here = watched_.find(left.id);
+    const std::uint64_t left_bytes =
+        left_here != watched_.end() ? left_here->second.bytes : left.resharding.bytes;
+    const auto refuse = [&](std::string why) {
+        start_job({led.record.id}, reshard(led.record.id, refusal(std::move(why))));
+        return true;
+    };
+    const std::uint64_t left_rows = left_here != watched_.end() ? left_here->second.row_count : 0;
+    if (led.watched.bytes + left_bytes > cluster::kMergedBytesMax ||
+        led.watched.row_count + left_rows > cluster::kMergedRowsMax) {
+        return refuse(
+            "the two shards hold more than 256 MiB or 250,000 keys, and a merge would block them "
+            "while it copies");
+    }
+    if (left.voters != led.record.voters && !led.record.wanted.empty()) {
+        return refuse(
+            "`kvstore shard move` has pinned the shard to other nodes than its neighbour's");
+    }
+    if (left.voters != led.record.voters || left_here == watched_.end() ||
+        busy_.contains(left.id) || !may_reshard(left) || left_here->second.announcement != 0) {
+        return false;
+    }
+    if (std::abs(left_here->second.clock_ahead_ms - led.watched.clock_ahead_ms) >
+        kClockDistanceMsMax) {
+        return refuse(
+            "the clocks of the two shards differ, so a merge would change when keys expire");
+    }
+    start_job({left.id, led.record.id}, reshard(led.record.id, steps_.merge(left, led.record)));
+    return true;
+}
+
+void Resharder::update_record(const Led& led) {
+    const cluster::SizingOptions& options = core_.options().sizing;
+    const Resharding& recorded = led.record.resharding;
+    const std::uint64_t threshold = cluster::split_threshold(options, led.size);
+    const bool follows_left = wants_merge(led);
+    const bool is_refusal_old = core_.env().clock.now() >= led.watched.retry_at &&
+                                led.watched.bytes <= threshold &&
+                                !led.watched.activity.is_busy(options);
+    if (!cluster::has_size_drifted(recorded.bytes, led.watched.bytes, threshold) &&
+        follows_left == recorded.follows_left && (recorded.refusal.empty() || !is_refusal_old)) {
+        return;
+    }
+    Callback<bool(Resharding&)> change = [=, bytes = led.watched.bytes](Resharding& resharding) {
+        resharding.bytes = std::max<std::uint64_t>(bytes, 1);
+        resharding.follows_left = follows_left;
+        resharding.refusal = is_refusal_old ? std::string() : resharding.refusal;
+        return !resharding.is_closed();
+    };
+    start_job({led.record.id}, steps_.change_record(led.record.id, std::move(change)));
+}
+
+// ---- jobs ----
+
+void Resharder::start_job(std::vector<ShardId> shards, async::Task<Status> job) {
+    // Each job changes the map, and those that run together would mostly repeat each other's reads.
+    constexpr std::size_t kBusyShardsMax = 8;
+    if (busy_.size() < kBusyShardsMax) {
+        busy_.insert(shards.begin(), shards.end());
+        gate_.spawn(run_job(std::move(shards), std::move(job)));
+    }
+}
+
+async::Task<void> Resharder::run_job(std::vector<ShardId> shards, async::Task<Status> job) {
+    co_await async::yield(core_.env().scheduler);  // look() still uses the view and the keyspaces
+    const Status done = co_await std::move(job);
+    if (!done.ok() && !is_stopping_) {
+        log_info("a shard could not be split, merged or removed",
+                 {{"shard", shards.back().value()}, {"reason", done.to_string()}});
+        co_await core_.env().clock.sleep(kLookInterval);
+    }
+    for (const ShardId shard : shards) {
+        busy_.erase(shard);
+    }
+    wake_.set();
+}
+
+async::Task<Status> Resharder::split(ShardRecord record, bool is_for_load) {
+    Bytes key = record.resharding.requested_key;
+    if (record.resharding.request != ReshardRequest::kSplit) {
+        const ShardHandle shard = core_.keyspaces().find_shard(record.id);
+        auto finding = is_for_load && shard != nullptr
+                           ? find_key_for_load(&reader_, shard)
+                           : find_key_for_size(&core_.host(), record.id);
+        KVSTORE_CO_TRY(key, co_await std::move(finding));
+    }
+    if (!record.contains(key) || key == record.range_start || mvcc::is_page_key(key)) {
+        co_return Status(Code::kOutOfRange, "no key inside the shard was found to split at");
+    }
+    co_return co_await steps_.split(std::move(record), std::move(key));
+}
+
+// Runs a split or merge, and writes into the record why it failed.
+async::Task<Status> Resharder::reshard(ShardId shard, async::Task<Status> steps) {
+    if (std::exchange(is_resharding_, true)) {
+        co_return Status();  // another began in the same look
+    }
+    const Status done = co_await std::move(steps);
+    is_resharding_ = false;
+    if (done.ok() || done.code() == Code::kConflict || is_stopping_) {
+        co_return done;
+    }
+    if (const auto watched = watched_.find(shard); watched != watched_.end()) {
+        // Finding no key by size has read the whole shard.
+        constexpr int kHopelessFactor = 10;
+        const int factor = done.code() == Code::kOutOfRange ? kHopelessFactor : 1;
+        watched->second.retry_at =
+            core_.env().clock.now() + (factor * core_.options().sizing.split_busy_time);
+    }
+    Callback<bool(Resharding&)> refuse = [&done](Resharding& resharding) {
+        resharding.request = ReshardRequest::kNone;
+        resharding.requested_key.clear();
+        resharding.refusal = done.message();
+        return !resharding.is_closed() && !resharding.is_closing();
+    };
+    static_cast<void>(co_await steps_.change_record(shard, std::move(refuse)));
+    co_return done;
+}
+
+async::Task<Status> Resharder::retire(ShardRecord record) {
+    std::vector<cluster::MetadataChange> changes{{.key = cluster::shard_key(record.id),
+                                                  .value = std::nullopt,
+                                                  .expected = cluster::encode_shard(record)}};
+    KVSTORE_CO_TRY_OK(co_await store_.write_rows(std::move(changes)));
+    reach(Landmark::kParentRemoved);
+    log_info("closed shard removed", {{"keyspace", record.keyspace}, {"shard", record.id.value()}});
+    co_return Status();
+}
+
+}  // namespace kvstore::kv

@@ -1,0 +1,96 @@
+#include "kv/catalog/split_keys.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "mvcc/split/measure.h"
+
+namespace kvstore::kv {
+
+namespace {
+
+constexpr std::uint64_t kSampledRevisions = 512;
+constexpr double kSideShareMin = 0.25;
+constexpr double kCrossingShareMax = 0.1;
+
+// The history is the sample, so writes pay nothing for it.
+async::Task<Result<std::vector<WrittenKeys>>> sample_writes(ShardReader* reader,
+                                                            ShardHandle shard) {
+    const async::Deadline deadline = reader->core().deadline_after(std::chrono::seconds(3));
+    KVSTORE_CO_TRY(const Finding now, co_await reader->inquire(shard, Inquiry(), deadline));
+    const std::uint64_t count =
+        std::min(kSampledRevisions, now.revision.value() - now.compacted.value());
+    if (count == 0) {
+        co_return Status(
+            Code::kOutOfRange,
+            "the keyspace keeps no history, from which a split by load chooses its key");
+    }
+    const Inquiry newest{.kind = Inquiry::Kind::kChanges,
+                         .revision = Revision(now.revision.value() - count)};
+    KVSTORE_CO_TRY(const Finding found, co_await reader->inquire(shard, newest, deadline));
+    std::vector<WrittenKeys> commands;
+    Revision last;
+    for (const mvcc::Change& change : found.changes) {
+        if (change.kind != mvcc::Change::Kind::kPut && change.kind != mvcc::Change::Kind::kDelete) {
+            continue;
+        }
+        // One revision may hold the unrelated programs of a batch.
+        const std::optional<mvcc::Record> record = mvcc::decode_record(change.stored_record);
+        const bool is_of_program = record && record->kind != mvcc::ValueKind::kString;
+        if (std::exchange(last, change.revision) != change.revision || is_of_program) {
+            commands.emplace_back();
+        }
+        commands.back().push_back(mvcc::owner_of(change.key));
+    }
+    co_return commands;
+}
+
+}  // namespace
+
+Result<Bytes> choose_key_for_load(const std::vector<WrittenKeys>& earlier,
+                                  const std::vector<WrittenKeys>& later) {
+    std::vector<Bytes> samples;
+    for (const WrittenKeys& keys : earlier) {
+        samples.insert(samples.end(), keys.begin(), keys.end());
+    }
+    const std::optional<Bytes> key = mvcc::choose_split_key(std::move(samples), kSideShareMin);
+    if (!key) {
+        return Status(Code::kOutOfRange, "most writes go to one key, which a split cannot divide");
+    }
+    double lower = 0;
+    double upper = 0;
+    double crossing = 0;
+    for (const WrittenKeys& keys : later) {
+        const auto below =
+            std::ranges::count_if(keys, [&key](const Bytes& one) { return one < *key; });
+        ++(below == 0 ? upper : below == std::ssize(keys) ? lower : crossing);
+    }
+    if (crossing > kCrossingShareMax * static_cast<double>(later.size())) {
+        return Status(Code::kOutOfRange, "a split would divide many commands between two shards");
+    }
+    if (std::min(lower, upper) <= kSideShareMin * static_cast<double>(later.size())) {
+        return Status(Code::kOutOfRange,
+                      "the written keys keep rising or falling, so one half would get all writes");
+    }
+    return *key;
+}
+
+async::Task<Result<Bytes>> find_key_for_load(ShardReader* reader, ShardHandle shard) {
+    KVSTORE_CO_TRY(const auto earlier, co_await sample_writes(reader, shard));
+    co_await reader->core().env().clock.sleep(std::chrono::seconds(1));
+    KVSTORE_CO_TRY(const auto later, co_await sample_writes(reader, shard));
+    co_return choose_key_for_load(earlier, later);
+}
+
+async::Task<Result<Bytes>> find_key_for_size(replication::Host* host, ShardId shard) {
+    mvcc::Measurement measured;
+    KVSTORE_CO_TRY_OK(co_await host->measure_shard(shard, &measured));
+    if (!measured.middle) {
+        co_return Status(
+            Code::kOutOfRange,
+            "one key or collection holds nearly all of its data, and cannot be divided");
+    }
+    co_return *std::move(measured.middle);
+}
+
+}  // namespace kvstore::kv

@@ -1,0 +1,127 @@
+#include "mvcc/split/child_state.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/coding.h"
+#include "mvcc/internal/entries.h"
+#include "mvcc/internal/keys.h"
+#include "mvcc/ledger/ledger.h"
+#include "mvcc/page_key.h"
+#include "mvcc/programs/field_timers.h"
+
+namespace kvstore::mvcc {
+
+storage::RowBounds bounds_of(ByteView from, ByteView to) {
+    storage::RowBounds bounds{.records = {}, .timer_prefix = Bytes(kTimerPrefix)};
+    if (from < kPagePrefix) {
+        bounds.records.push_back(
+            {.from = Bytes(from),
+             .to = Bytes(to.empty() ? kPagePrefix : std::min(to, kPagePrefix))});
+    }
+    PageRange pages = pages_of(from, to);
+    bounds.records.push_back({.from = std::move(pages.from), .to = std::move(pages.to)});
+    if (to.empty() || to > kPagesEnd) {
+        bounds.records.push_back({.from = Bytes(std::max(from, kPagesEnd)), .to = Bytes(to)});
+    }
+    return bounds;
+}
+
+bool ChildState::contains(ByteView key) const {
+    return key >= from_ && (to_.empty() || key < to_);
+}
+
+bool ChildState::is_home_of(std::uint64_t lease) const {
+    Bytes key;
+    put_big_endian64(key, lease);
+    return contains(key) || planted_bug(PlantedBug::kSplitLeaseHasTwoHomes);
+}
+
+Status ChildState::add_parent(Shard& parent) {
+    const std::optional<SplitState>& split = parent.split_state();
+    KVSTORE_ASSERT(split && split->closing);
+    const ShardState& closed = parent.state();
+
+    RecordSums sums = RecordSums::of(closed);
+    if (!split->key.empty() && from_ == split->key) {
+        sums = split->upper;
+    } else if (!split->key.empty()) {
+        KVSTORE_ASSERT(to_ == split->key);
+        sums -= split->upper;
+    }
+    sums += RecordSums::of(state_);
+    sums.store_in(state_);
+
+    const bool is_first = !std::exchange(has_parent_, true);
+    if (is_first) {
+        state_.history_ms = split->closing->history_ms;
+        state_.clock_ahead_ms = closed.clock_ahead_ms;
+    }
+    if (is_first || !planted_bug(PlantedBug::kMergeTakesOneRevision)) {
+        state_.revision = std::max(state_.revision, closed.revision);
+    }
+    state_.compacted_revision = state_.revision;
+    state_.last_stamp = std::max(state_.last_stamp, Version(split->closing->stamp));
+    state_.level = std::max(state_.level, split->closing->level);
+
+    add_leases(parent.ledger().leases);
+    return planted_bug(PlantedBug::kSplitDropsRequests) ? Status() : add_requests(parent.engine());
+}
+
+void ChildState::add_leases(const Leases& leases) {
+    for (const auto& [id, lease] : leases.all()) {
+        const bool stays_home = !lease.is_guest() && is_home_of(id);
+        const auto first = lease.keys.lower_bound(from_);
+        const auto end = to_.empty() ? lease.keys.end() : lease.keys.lower_bound(to_);
+        if (!stays_home && first == end) {
+            continue;
+        }
+        const auto [kept, is_new] = leases_.try_emplace(id);
+        kept->second.keys.insert(first, end);
+        if (is_new || stays_home) {
+            kept->second.ttl_ms = stays_home ? lease.ttl_ms : 0;
+            kept->second.due_ms = lease.due_ms;
+            kept->second.is_revoked = lease.is_revoked;
+        }
+    }
+}
+
+// Any child may be asked for any request again, so each gets all rows.
+Status ChildState::add_requests(storage::Engine& engine) {
+    const Bytes requests = ledger_key(RowKind::kRequest, {});
+    const Bytes horizon = ledger_key(RowKind::kHorizon, {});
+    return engine.visit_ledger([&](ByteView key, ByteView value) {
+        if (key.starts_with(requests)) {
+            request_rows_.emplace(key, value);
+        } else if (key == horizon) {
+            horizon_ms_ = std::max(horizon_ms_, Decoder(value).varint());
+        }
+        return Status();
+    });
+}
+
+storage::FirstState ChildState::first_state(Index applied) const {
+    KVSTORE_ASSERT(has_parent_);
+    storage::FirstState first{.applied = applied, .bounds = bounds(), .meta = {}};
+    const auto add_number = [&first](ByteView key, std::uint64_t number) {
+        if (number != 0) {
+            put_varint(first.meta.emplace_back(key, Bytes()).second, number);
+        }
+    };
+    const auto state = internal::encode_state(state_, applied);
+    first.meta.emplace_back(internal::kStateKey, Bytes(state.data(), state.size()));
+    first.meta.emplace_back(internal::kHiddenKey, internal::encode_hidden(state_.hidden));
+    add_number(internal::kClockKey, zigzag_encode(state_.clock_ahead_ms));
+    add_number(ledger_key(RowKind::kHorizon, {}), horizon_ms_);
+    first.meta.insert(first.meta.end(), request_rows_.begin(), request_rows_.end());
+    for (const auto& [id, lease] : leases_) {
+        first.meta.emplace_back(ledger_key(RowKind::kLease, lease_name(id)), encode_terms(lease));
+        for (const Bytes& key : lease.keys) {
+            first.meta.emplace_back(ledger_key(RowKind::kLeasedKey, lease_name(id, key)), Bytes());
+        }
+    }
+    return first;
+}
+
+}  // namespace kvstore::mvcc
