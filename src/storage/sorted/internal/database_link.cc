@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <vector>
 
 #include "storage/sorted/internal/rocks_env.h"
@@ -62,9 +61,7 @@ Status link_database(Database& source, const std::string& path, const RocksOptio
     const auto target = options.keyring != nullptr
                             ? std::make_unique<RocksEnv>(*options.keyring, options.directory)
                             : std::make_unique<RocksEnv>();
-    // RocksDB logs a warning if both children disable its deletions at the same time.
-    static std::mutex linking;
-    const std::scoped_lock lock(linking);
+
     KVSTORE_TRY_OK(source.report(source.raw().DisableFileDeletions()));
     const rocksdb::Status linked = link_live_files(source, target.get(), path);
     KVSTORE_TRY_OK(source.report(source.raw().EnableFileDeletions(/*force=*/false)));

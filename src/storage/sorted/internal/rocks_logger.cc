@@ -39,6 +39,9 @@ void RocksLogger::Logv(rocksdb::InfoLogLevel level, const char* format, std::va_
     if (text.find("opened without unique ID") != std::string_view::npos) {
         return;  // true of every ingested file, and nothing to act on
     }
+    if (text.find("File Deletions ") != std::string_view::npos) {
+        return;  // both children of a split link the files at the same time
+    }
     const LogLevel ours =
         level == rocksdb::InfoLogLevel::WARN_LEVEL ? LogLevel::kWarning : LogLevel::kError;
     log(ours, "rocksdb", {{"directory", directory_}, {"text", text}});
