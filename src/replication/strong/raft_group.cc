@@ -500,8 +500,11 @@ async::Task<Status> RaftGroup::confirm_reads(async::Deadline deadline, bool fail
         co_return Status(Code::kUnavailable, "no majority has confirmed that the read is fresh");
     }
     // Only a replica that is still there confirms a read.
-    const bool has_moved = confirmed.ok() && fails_if_superseded && shard_->state().is_superseded;
-    co_return has_moved ? mvcc::moved_status() : confirmed;
+    if (!confirmed.ok()) {
+        co_return confirmed;
+    }
+    co_return fails_if_superseded && shard_->state().is_superseded ? mvcc::moved_status()
+                                                                   : Status();
 }
 
 async::Task<Result<Bytes>> RaftGroup::ask(Bytes /*request*/,

@@ -123,9 +123,13 @@ async::Task<Status> begin_read(
         const Status barrier = co_await shard->group().read_barrier(context->deadline);
         KVSTORE_CO_TRY_OK(shard->check_not_gone());
         const bool is_final = barrier.code() == Code::kMoved;
-        KVSTORE_CO_TRY_OK(is_final ? Status() : unconfirmed(barrier, shard->group()));
+        if (!barrier.ok() && !is_final) {
+            KVSTORE_CO_TRY_OK(unconfirmed(barrier, shard->group()));
+        }
         KVSTORE_CO_TRY_OK(check_is_here(*shard));
-        KVSTORE_CO_TRY_OK(is_final && as_of > shard->group().revision() ? barrier : Status());
+        if (is_final && as_of > shard->group().revision()) {
+            co_return barrier;
+        }
     }
     if (seen_by(*context, *shard) > shard->group().revision()) {
         const Revision wanted = seen_by(*context, *shard);
