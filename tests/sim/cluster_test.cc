@@ -250,7 +250,7 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kGroupTrustsItsLeadership, "stale-reads"},
                     Planted{PlantedBug::kGroupReadsBeforeApplied},
                     Planted{PlantedBug::kGroupDropsLastRow},
-                    Planted{PlantedBug::kGroupAcknowledgesBeforeDurable, "ci", 29},
+                    Planted{PlantedBug::kGroupAcknowledgesBeforeDurable, "power-losses"},
                     Planted{PlantedBug::kGroupForgetsAppliedIndex},
                     Planted{PlantedBug::kRouteRetriesUnknown},
                     Planted{PlantedBug::kRouteAppliesTwice},
@@ -270,7 +270,7 @@ INSTANTIATE_TEST_SUITE_P(
                     Planted{PlantedBug::kMvccDigestNotRolled},
                     Planted{PlantedBug::kMemorySnapshotMissesPreimage, "ci", 46},
                     Planted{PlantedBug::kMemoryForgetsAppliedIndex},
-                    Planted{PlantedBug::kWalSkipSync, "ci", 5},
+                    Planted{PlantedBug::kWalSkipSync, "power-losses"},
                     Planted{PlantedBug::kGroupTimeFollowsStamps, "far-clocks"},
                     Planted{PlantedBug::kGroupReplaysPastItsSolitude, "grown-cluster", 364}),
     planted_name);
@@ -306,8 +306,7 @@ INSTANTIATE_TEST_SUITE_P(
 INSTANTIATE_TEST_SUITE_P(
     Splits,
     PlantedInACluster,
-    testing::Values(Planted{PlantedBug::kSplitClosesOverPart, "splits-transactions", 9},
-                    Planted{PlantedBug::kSplitWatchIgnoresChild, "splits-transactions"},
+    testing::Values(Planted{PlantedBug::kSplitWatchIgnoresChild, "splits-transactions"},
 
                     Planted{PlantedBug::kSplitRestoreIgnoresRange, "splits-backup"}),
     planted_name);

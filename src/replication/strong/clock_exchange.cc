@@ -123,8 +123,9 @@ void ClockExchange::on_answer(NodeId peer, MonotonicTime asked, ByteView answer)
 }
 
 void ClockExchange::on_failed(NodeId peer, const Status& why) {
+    // The peer runs the first release, or it is still starting.
     if (why.code() == Code::kUnimplemented) {
-        next_[peer] = env_.clock.now() + kRefusedInterval;
+        next_[peer] = env_.clock.now() + kInterval;
     }
 }
 

@@ -46,8 +46,7 @@ private:
     static constexpr Duration kInterval = std::chrono::seconds(1);
     // Between two tries to reach a clock that is not known yet.
     static constexpr Duration kFirstInterval = std::chrono::milliseconds(200);
-    // A node that does not know the question learns it with its next version.
-    static constexpr Duration kRefusedInterval = std::chrono::seconds(30);
+
     static constexpr Duration kPatience = std::chrono::milliseconds(NodeClock::kDistanceMsMax);
 
     void ask(NodeId peer);

@@ -37,6 +37,32 @@ TEST(LoneClock, AJumpRightAfterTheStartIsDoubted) {
     EXPECT_LT(cluster.host(1).clock().wall_ms(), before + 2'000);
 }
 
+// A new node listens before its host serves the question. Until a node knows another clock, the
+// first read of each of its new replicas waits for a second.
+TEST(ClockExchange, APeerThatWasStillStartingIsSoonAskedAgain) {
+    testing::HostCluster cluster(1, 2, 2);
+    cluster.stop_all();
+    rpc::Options options;
+    options.self.cluster = 1;
+    options.self.node = NodeId(2);
+    options.self.store = 2;
+    options.self.name = "n2";
+    options.self.address = "n2:7070";
+    auto starting = rpc::Transport::make(
+        cluster.machine(2).env(), options, [](const auto& /*hello*/) { return Status(); });
+    ASSERT_TRUE(starting->listen({.host = "n2", .port = 7070}).ok());
+    cluster.start(1);
+    cluster.world().run_for(seconds(2));
+    ASSERT_TRUE(cluster.transport(1).is_connected(NodeId(2)));
+    cluster.run(2, starting->stop());
+    starting.reset();
+
+    cluster.start(2);
+    cluster.world().run_for(seconds(3));
+
+    EXPECT_TRUE(cluster.host(1).clock().knows_date());
+}
+
 // Three nodes that all have the shard.
 class WrongClocks : public ::testing::Test {
 protected:
