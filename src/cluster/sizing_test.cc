@@ -88,6 +88,24 @@ TEST(PlacementByBytes, FillsNewNodesAndThenMovesNothing) {
     }
 }
 
+TEST(PlacementByBytes, SpreadsTheLeadersOfOpenShardsWhateverElseTheNodesLead) {
+    PlacementWorld world = grown_cluster(3, 3, 3);
+    for (PlacementShard& shard : world.input.shards) {
+        shard.leader = NodeId(1);
+    }
+    for (const std::uint64_t leader : {2U, 2U, 3U, 3U}) {
+        world.add_shard({NodeId(leader), NodeId(1), NodeId(5 - leader)}).bytes = 0;
+    }
+    world.add_shard({NodeId(2), NodeId(1), NodeId(3)});
+    world.add_shard({NodeId(3), NodeId(1), NodeId(2)});
+
+    const std::vector<Action> actions = world.plan().actions;
+
+    ASSERT_EQ(actions.size(), 2U);
+    EXPECT_LE(std::max(actions[0].shard, actions[1].shard), ShardId(3));
+    EXPECT_NE(actions[0].node, actions[1].node);
+}
+
 // It takes over a minute with the address sanitizer.
 #if !__has_feature(address_sanitizer)
 TEST(PlacementByBytes, FillsANewNodeAmongAHundredWithTenThousandShards) {

@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <map>
 #include <ranges>
 #include <utility>
 #include <vector>
@@ -11,12 +13,48 @@ namespace {
 constexpr std::string_view kPreferred = "it is the preferred leader";
 constexpr std::string_view kBalance = "to balance leaders";
 
+// The leaders of each kind are spread on their own, so that idle shards do not make up for the
+// halves of a busy one. Closed shards have no load, and are not balanced.
+enum class Kind : std::uint8_t { kFixed, kSplitting, kClosed };
+
+Kind kind_of(const PlacementShard& shard) {
+    if (!shard.bytes) {
+        return Kind::kFixed;
+    }
+    return *shard.bytes == 0 ? Kind::kClosed : Kind::kSplitting;
+}
+
+// By node, after the transfers in `actions`.
+std::vector<std::size_t> count_leaders(const PlacementState& state,
+                                       Kind kind,
+                                       const std::vector<Action>& actions) {
+    std::map<ShardId, NodeIndex> heirs;
+    for (const Action& action : actions) {
+        if (action.kind == ActionKind::kTransferLeader) {
+            const auto heir = std::ranges::lower_bound(state.nodes, action.node, {}, &NodeView::id);
+            heirs[action.shard] = static_cast<NodeIndex>(heir - state.nodes.begin());
+        }
+    }
+    std::vector<std::size_t> counts(state.nodes.size());
+    for (const ShardView& shard : state.shards) {
+        const auto heir = heirs.find(shard.shard->id);
+        const NodeIndex leader = heir != heirs.end() ? heir->second : shard.leader;
+        if (leader != kNoNode && kind_of(*shard.shard) == kind) {
+            ++counts[leader];
+        }
+    }
+    return counts;
+}
+
 class LeaderBalancer {
 public:
-    LeaderBalancer(PlacementState& state, std::vector<Action>& actions)
-        : state_(state), actions_(actions), movable_(state.nodes.size()) {
+    LeaderBalancer(PlacementState& state, Kind kind, std::vector<Action>& actions)
+        : state_(state),
+          actions_(actions),
+          leaders_(count_leaders(state, kind, actions)),
+          movable_(state.nodes.size()) {
         for (ShardView& shard : state_.shards) {
-            if (shard.has_action || !shard.is_settled()) {
+            if (shard.has_action || !shard.is_settled() || kind_of(*shard.shard) != kind) {
                 continue;
             }
             const NodeIndex preferred = preferred_leader(shard);
@@ -56,8 +94,8 @@ private:
     }
 
     void transfer(ShardView& shard, NodeIndex to, std::string_view reason) {
-        --state_.nodes[shard.leader].leaders;
-        ++state_.nodes[to].leaders;
+        --leaders_[shard.leader];
+        ++leaders_[to];
         shard.has_action = true;
         actions_.push_back({.kind = ActionKind::kTransferLeader,
                             .shard = shard.shard->id,
@@ -69,7 +107,7 @@ private:
 
     Path shortest_path() {
         const auto load = [this](NodeIndex at) {
-            return state_.nodes[at].leaders;
+            return leaders_[at];
         };
         const auto edges_of = [this](NodeIndex at, auto visit) {
             transfers_from(at, visit);
@@ -100,6 +138,7 @@ private:
 
     PlacementState& state_;
     std::vector<Action>& actions_;
+    std::vector<std::size_t> leaders_;              // by node
     std::vector<std::vector<ShardView*>> movable_;  // by leader
 };
 
@@ -108,7 +147,9 @@ private:
 void balance_leaders(PlacementState& state,
                      const PlacementOptions& options,
                      std::vector<Action>& actions) {
-    LeaderBalancer(state, actions).balance(options.balancing_transfers_max);
+    for (const Kind kind : {Kind::kFixed, Kind::kSplitting}) {
+        LeaderBalancer(state, kind, actions).balance(options.balancing_transfers_max);
+    }
 }
 
 }  // namespace kvstore::cluster::internal

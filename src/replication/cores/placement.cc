@@ -35,7 +35,17 @@ env::CoreId Placement::place(const Shard& shard) {
         return *known;
     }
     const std::vector<Load>& loads = loads_of(shard);
-    const auto least = static_cast<std::uint32_t>(std::ranges::min_element(loads) - loads.begin());
+    // The two halves of a split have consecutive ids, and should not share a core.
+    const auto rank = [&](std::uint32_t core) {
+        const bool has_sibling =
+            shard.bytes == 0 && (find(shard.id.next()) == env::CoreId(core) ||
+                                 find(ShardId(shard.id.value() - 1)) == env::CoreId(core));
+        return std::tuple(loads[core].count, has_sibling, loads[core].bytes);
+    };
+    std::uint32_t least = 0;
+    for (std::uint32_t core = 1; core < loads.size(); ++core) {
+        least = rank(core) < rank(least) ? core : least;
+    }
     const env::CoreId core = is_at_home(shard.id) ? env::kHomeCore : env::CoreId(least);
     place_on(core, shard);
     return core;

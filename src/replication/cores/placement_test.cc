@@ -31,6 +31,22 @@ TEST(ShardPlacement, TheNamedShardsStayOnHomeAndTheNextGoesElsewhere) {
     EXPECT_FALSE(placement.is_spread());
 }
 
+TEST(ShardPlacement, TheHalvesOfASplitGetDifferentCores) {
+    Placement placement(2, {});
+    placement.deal({{.id = ShardId(20), .bytes = 900}, {.id = ShardId(30), .bytes = 1}});
+    placement.place({.id = ShardId(40)});
+    placement.place({.id = ShardId(50)});
+
+    placement.place({.id = ShardId(60)});
+    placement.place({.id = ShardId(61)});
+    placement.remove(ShardId(30));
+    placement.place({.id = ShardId(71)});
+    placement.place({.id = ShardId(70)});
+
+    EXPECT_NE(core_of(placement, 60), core_of(placement, 61));
+    EXPECT_NE(core_of(placement, 70), core_of(placement, 71));
+}
+
 TEST(ShardPlacement, AStartKeepsTheLargestApart) {
     Placement placement(3, {});
 
