@@ -169,10 +169,17 @@ async::Task<Status> Archiver::follow(TrailId id,
     copies.push_back(copy_leases(id));
     const std::vector<Status> copied =
         co_await async::all_of(&kv_.env().scheduler, std::move(copies));
+    // A keyspace that a restore is replacing answers kNotFound too, before it is dropped.
+    const auto is_removed_parent = [&newest](const Trail::Shard& shard) {
+        return shard.is_closed() && !shard.is_finished() &&
+               newest->find_closed(shard.id) == nullptr;
+    };
+    const bool lacks_parent = may_have_split && !newest->is_dropped() &&
+                              std::ranges::any_of(trail.shards, is_removed_parent);
     for (const Status& outcome : copied) {
         if (outcome.code() == Code::kCompacted) {
             (*ended)[id] = "changes could not be archived: " + std::string(outcome.message());
-        } else if (outcome.code() == Code::kNotFound && may_have_split && !newest->is_dropped()) {
+        } else if (outcome.code() == Code::kNotFound && lacks_parent) {
             (*ended)[id] = kParentRemoved;
         } else if (!outcome.ok() && outcome.code() != Code::kNotFound) {
             troubles_["keyspace '" + trail.name + "'"] = outcome;

@@ -417,6 +417,15 @@ TEST_F(Resharding, AMergeThatTakesOneRevisionIsCaught) {
     EXPECT_FALSE(merge_keeps_revision());
 }
 
+TEST_F(Resharding, ACloseOverAPreparedPartIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitClosesOverPart);
+
+    ASSERT_TRUE(split_over_prepared_part().ok());
+    pass(seconds(10));
+
+    EXPECT_NE(value("k"), "1") << "half of the transaction is lost";
+}
+
 TEST_F(Resharding, AParentThatServesReadsIsCaught) {
     const ScopedPlantedBug planted(PlantedBug::kSplitParentServesReads);
     EXPECT_EQ(read_from_closed_parent(), Code::kOk);

@@ -88,6 +88,8 @@ public:
     [[nodiscard]] Duration some(Duration least, Duration most);
     [[nodiscard]] Random& random() { return random_; }
     [[nodiscard]] std::uint32_t shards() const { return shards_; }
+    // Whether the keys of one of these shards may be in several by now.
+    [[nodiscard]] bool may_split() const { return fleet_.at(0).config.kv.defaults.splits; }
     [[nodiscard]] std::uint64_t any_shard() { return random_.below(shards_); }
     [[nodiscard]] WallTime wall_now() { return host_.env().clock.wall_now(); }
 

@@ -84,7 +84,7 @@ public:
     async::OneShot<Result<Revision>> told;
 };
 
-// Each operation of `owned` is a command. Requires: they are in one shard.
+// Each operation of `owned` is a command. Requires: they were in one shard before any split.
 async::Task<Result<std::vector<Outcome>>> submit_in_lane(Desk desk,
                                                          CommandRef owned,
                                                          std::uint16_t lane) {
@@ -98,15 +98,19 @@ async::Task<Result<std::vector<Outcome>>> submit_in_lane(Desk desk,
         }
     }
     std::vector<Outcome> outcomes;
-    std::vector<Revision> revisions;
-    for (LaneWrite& write : writes) {
-        const Result<Revision> told = co_await write.told;
+    // A keyspace that splits keeps the order of writes only for each key.
+    std::map<ByteView, Revision> last;
+    bool is_in_order = true;
+    for (std::size_t i = 0; i < writes.size(); ++i) {
+        const Result<Revision> told = co_await writes[i].told;
         outcomes.push_back(outcome_of(told.status()));
         if (told.ok()) {
-            revisions.push_back(*told);
+            const ByteView key = owned->command.operations[i].key;
+            Revision& before = last[desk.keyspace->may_have_split() ? key : ByteView()];
+            is_in_order = std::exchange(before, *told) <= *told && is_in_order;
         }
     }
-    if (!std::ranges::is_sorted(revisions)) {
+    if (!is_in_order) {
         co_return oddity("a write has passed an earlier one of its lane");
     }
     co_return outcomes;
@@ -328,8 +332,16 @@ async::Task<void> ListClients::read() {
                    : way < 3 ? caller_.call({.name = "a read"}, get_key, keys.front(), nullptr)
                              : read_together(&caller_, keys);
     const auto done = co_await std::move(reading);
-    if (done.result.ok()) {
+    if (!done.result.ok()) {
+        co_return;
+    }
+    if (way != 0 || !caller_.may_split()) {
         record(done.call, reads_of(keys, *done.result));
+        co_return;
+    }
+    // A scan is of one moment only within each shard.
+    for (const Bytes& key : keys) {
+        record(done.call, reads_of({key}, *done.result));
     }
 }
 
