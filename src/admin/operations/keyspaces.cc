@@ -176,17 +176,11 @@ Reply run_drop(Call* call) {
     co_return json::object();
 }
 
-// Resharder::split_at() or merge_at().
-template <auto Change>
+template <Reshard Change>
 Reply run_reshard(Call* call) {
-    constexpr Duration kReshardTimeout = std::chrono::minutes(10);
-    kv::Kv& store = call->services().kv;
+    const Fields& fields = call->fields();
     KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
-                   co_await find_keyspace(call, call->fields().text("name")));
-    const async::Deadline deadline{
-        .at = std::min(call->context().deadline.at, store.deadline_after(kReshardTimeout).at)};
-    KVSTORE_CO_TRY_OK(co_await (store.catalog().resharder().*Change)(
-        keyspace, call->fields().text("key"), deadline));
+                   co_await reshard(call, Change, fields.text("name"), fields.text("key")));
     co_return keyspace_body(*keyspace);
 }
 
@@ -283,6 +277,22 @@ async::Task<Status> drop_keyspace(const Call* call, std::string name) {
     co_return co_await call->services().kv.catalog().drop(call->context(), std::move(name));
 }
 
+async::Task<Result<kv::KeyspaceHandle>> reshard(const Call* call,
+                                                Reshard change,
+                                                std::string name,
+                                                Bytes key) {
+    constexpr Duration kReshardTimeout = std::chrono::minutes(10);
+    kv::Kv& store = call->services().kv;
+    KVSTORE_CO_TRY(kv::KeyspaceHandle keyspace, co_await find_keyspace(call, std::move(name)));
+    const async::Deadline deadline{
+        .at = std::min(call->context().deadline.at, store.deadline_after(kReshardTimeout).at)};
+    const auto step =
+        change == Reshard::kSplit ? &kv::Resharder::split_at : &kv::Resharder::merge_at;
+    KVSTORE_CO_TRY_OK(
+        co_await (store.catalog().resharder().*step)(keyspace, std::move(key), deadline));
+    co_return keyspace;
+}
+
 async::Task<Result<kv::RingFacts>> describe_ring(const Call* call, std::string name) {
     KVSTORE_CO_TRY_OK(call->authorize("ring " + name));
     co_return co_await kv::describe_ring(&call->services().kv, call->context(), std::move(name));
@@ -336,14 +346,12 @@ std::vector<Operation> keyspace_operations() {
          .route = "DELETE /v1/keyspaces/{name}", .command = "keyspace drop",
          .help = "Delete a keyspace and its keys", .fields = {kName}, .audits_details = true,
          .http = {.status = 204, .context = kTimeout, .ignores_unknown = true}},
-                {.name = "splitShard", .permission = kOperate,
-         .handler = run_reshard<&kv::Resharder::split_at>,
+        {.name = "splitShard", .permission = kOperate, .handler = run_reshard<Reshard::kSplit>,
          .route = "POST /v1/keyspaces/{name}/split", .command = "shard split",
          .help = "Split a shard at a key",
          .fields = {kName, required({"key", kBytes, "the first key of the upper shard"})},
          .http = {.context = kTimeout}},
-        {.name = "mergeShards", .permission = kOperate,
-         .handler = run_reshard<&kv::Resharder::merge_at>,
+        {.name = "mergeShards", .permission = kOperate, .handler = run_reshard<Reshard::kMerge>,
          .route = "POST /v1/keyspaces/{name}/merge", .command = "shard merge",
          .help = "Merge a shard with the one before it",
          .fields = {kName, required({"key", kBytes, "the first key of the upper shard"})},

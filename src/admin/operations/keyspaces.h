@@ -26,6 +26,12 @@ async::Task<Result<kv::KeyspaceHandle>> change_keyspace(const Call* call,
                                                         std::string name,
                                                         kv::KeyspaceChange change);
 async::Task<Status> drop_keyspace(const Call* call, std::string name);
+enum class Reshard : std::uint8_t { kSplit, kMerge };
+// Waits until a shard begins at `key`, or no longer does. The call was authorized when admitted.
+async::Task<Result<kv::KeyspaceHandle>> reshard(const Call* call,
+                                                Reshard change,
+                                                std::string name,
+                                                Bytes key);
 async::Task<Result<kv::RingFacts>> describe_ring(const Call* call, std::string name);
 async::Task<Result<std::uint64_t>> repair_ring(const Call* call, kv::RingRepair repair);
 

@@ -23,6 +23,9 @@ void put_keyspace(const kv::Keyspace& keyspace, v1::Keyspace& to) {
     to.set_replication_factor(options.replication_factor);
     to.set_engine(options.engine == EngineKind::kMemory ? v1::ENGINE_MEMORY : v1::ENGINE_LSM);
     to.set_history_ms(static_cast<std::uint64_t>(options.history / std::chrono::milliseconds(1)));
+    if (keyspace.may_have_split()) {
+        to.set_split(options.splits ? v1::SPLIT_AUTO : v1::SPLIT_OFF);
+    }
     if (options.cache.is_on()) {
         to.mutable_cache()->set_max_memory_bytes(options.cache.bytes_max);
         to.mutable_cache()->set_eviction(std::string(name_of(options.cache.policy)));
@@ -67,6 +70,12 @@ Result<kv::KeyspaceChange> settings_of(const Request& request) {
     if (request.cache().has_eviction()) {
         KVSTORE_TRY(change.cache_policy, admin::parse_eviction(request.cache().eviction()));
     }
+    if (!v1::Split_IsValid(request.split())) {
+        return Status(Code::kUnimplemented, "this server does not know that value of split");
+    }
+    if (request.split() != v1::SPLIT_UNSPECIFIED) {
+        change.splits = request.split() == v1::SPLIT_AUTO;
+    }
     return change;
 }
 
@@ -88,7 +97,7 @@ Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
     options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
     options.quorum = settings.quorum;
     options.cache = settings.applied_to(options.cache);
-    options.splits = options.splits && options.can_split();
+    options.splits = settings.splits.value_or(options.splits && options.can_split());
     return options;
 }
 
@@ -139,6 +148,19 @@ async::Task<Status> drop_at_home(const admin::Call* call,
     co_return co_await admin::drop_keyspace(call, request->name());
 }
 
+template <admin::Reshard Change, typename Request, typename Reply>
+async::Task<Status> reshard_at_home(const admin::Call* call, const Request* request, Reply* reply) {
+    KVSTORE_CO_TRY(const kv::KeyspaceHandle keyspace,
+                   co_await admin::reshard(call, Change, request->name(), request->key()));
+    put_keyspace(*keyspace, *reply->mutable_keyspace());
+    co_return Status();
+}
+
+constexpr auto kSplitAtHome =
+    reshard_at_home<admin::Reshard::kSplit, v1::SplitShardRequest, v1::SplitShardResponse>;
+constexpr auto kMergeAtHome =
+    reshard_at_home<admin::Reshard::kMerge, v1::MergeShardsRequest, v1::MergeShardsResponse>;
+
 async::Task<Status> ring_at_home(const admin::Call* call,
                                  const v1::GetRingRequest* request,
                                  v1::GetRingResponse* reply) {
@@ -180,6 +202,8 @@ std::vector<Method> keyspace_methods() {
         typed<list_at_home>("/kvstore.v1.KeyspaceService/ListKeyspaces", "listKeyspaces", kYes),
         typed<change_at_home>("/kvstore.v1.KeyspaceService/ChangeKeyspace", "changeKeyspace", kYes),
         typed<drop_at_home>("/kvstore.v1.KeyspaceService/DropKeyspace", "dropKeyspace", kYes),
+        typed<kSplitAtHome>("/kvstore.v1.KeyspaceService/SplitShard", "splitShard"),
+        typed<kMergeAtHome>("/kvstore.v1.KeyspaceService/MergeShards", "mergeShards"),
         typed<ring_at_home>("/kvstore.v1.KeyspaceService/GetRing", "getRing"),
         typed<repair_at_home>("/kvstore.v1.KeyspaceService/Repair", "repairRing"),
     };
