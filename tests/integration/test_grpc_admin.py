@@ -32,6 +32,26 @@ class Administration(GrpcTestCase):
         with self.fails(Code.NOT_FOUND, "NOT_FOUND"):
             third.GetKeyspace(name="a/b")
 
+    def test_shards_split_and_merge(self) -> None:
+        node = self.started("--cores", "2")
+        client = self.connect(node)
+        with self.fails(Code.INVALID_ARGUMENT, "INVALID_ARGUMENT", "--split auto"):
+            client.SplitShard(name="default", key=b"m")
+        made = client.CreateKeyspace(name="events", split="SPLIT_AUTO").keyspace
+        self.assertEqual(node.http("GET", "/v1/keyspaces/events").json()["split"], "auto")
+        self.assertEqual(client.ChangeKeyspace(name="default", split="SPLIT_AUTO").keyspace.split, made.split)
+
+        self.assertEqual(len(client.SplitShard(name="events", key=b"\xff\x00").keyspace.shards), 2)
+        with self.fails(Code.INVALID_ARGUMENT, "INVALID_ARGUMENT", "no shard begins"):
+            client.MergeShards(name="events", key=b"\xff")
+        self.assertEqual(len(client.MergeShards(name="events", key=b"\xff\x00").keyspace.shards), 1)
+
+        self.assertNotIn(client.ChangeKeyspace(name="events", split="SPLIT_OFF").keyspace.split, (0, made.split))
+        with self.fails(Code.INVALID_ARGUMENT, "INVALID_ARGUMENT"):
+            client.SplitShard(name="default")
+        with self.fails(Code.UNIMPLEMENTED, "UNIMPLEMENTED", "split"):
+            client.CreateKeyspace(name="later", split=3)
+
     def test_a_put_finds_a_keyspace_that_another_node_has_made_anew(self) -> None:
         one, other, _ = (self.connect(node) for node in self.cluster(3))
         for _ in range(5):
