@@ -133,6 +133,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no disk space for its log and cannot store writes."
           runbook_url: docs/operate/runbooks.md#kvstorediskfull
+      - alert: KvstoreShardTooLarge
+        expr: sum by (job, cluster) (kvstore_shards_oversized) > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "A shard is large enough to split. Run `kvstore keyspace change NAME --split auto`."
+          runbook_url: docs/operate/runbooks.md#kvstoreshardtoolarge
       - alert: KvstoreSlowSync
         expr: histogram_quantile(0.99, rate(kvstore_wal_sync_seconds_bucket[5m])) > 0.5
         for: 10m

@@ -265,6 +265,21 @@ tests:
       - {series: 'kvstore_wal_disk_full{instance="a"}', values: '1 0'}
     alert_rule_test: [{alertname: KvstoreDiskFull, eval_time: 1m, exp_alerts: []}]
 
+  - name: KvstoreShardTooLarge fires
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_shards_oversized{instance="a"}', values: '1x30 0x30'}
+      - {series: 'kvstore_shards_oversized{instance="b"}', values: '0x30 1x30'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="KvstoreShardTooLarge",alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{value: 1}]
+  - name: KvstoreShardTooLarge is silent
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_shards_oversized{instance="a"}', values: '1x30 0x31'}
+    alert_rule_test: [{alertname: KvstoreShardTooLarge, eval_time: 61m, exp_alerts: []}]
+
   - name: KvstoreSlowSync fires
     interval: 1m
     input_series:
