@@ -163,7 +163,15 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "split-watch-skips-parent",
     "split-watch-ignores-child",
     "split-restore-ignores-range",
+    "split-publishes-early",
+    "split-publishes-twice",
+    "split-parent-takes-writes",
+    "split-closes-with-old-sums",
+    "split-records-before-links",
+    "split-retires-unsettled",
     "merge-takes-one-revision",
+    "merge-waits-for-partner",
+    "merge-watch-enters-early",
 };
 static_assert(!kNames.back().empty(), "every planted bug has a name");
 

@@ -187,7 +187,15 @@ enum class PlantedBug : std::uint8_t {
     kSplitWatchSkipsParent,     // a watch enters the children before it has read the parent
     kSplitWatchIgnoresChild,    // a watch sends a transaction without its part in a child
     kSplitRestoreIgnoresRange,  // a restore gives a child all rows of its parent
+    kSplitPublishesEarly,       // the children get their records before the close
+    kSplitPublishesTwice,       // a parent that has children gets further ones
+    kSplitParentTakesWrites,    // a closed parent applies commands
+    kSplitClosesWithOldSums,    // a close may name an earlier announcement
+    kSplitRecordsBeforeLinks,   // a child's shard file is durable before its data
+    kSplitRetiresUnsettled,     // a parent is removed while a transaction needs its decision
     kMergeTakesOneRevision,     // a merged shard continues the revisions of its first parent
+    kMergeWaitsForPartner,      // a closed shard gets no child if the other close fails
+    kMergeWatchEntersEarly,     // a watch enters the child after one of its parents
     kCount,
 };
 

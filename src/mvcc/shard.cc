@@ -91,7 +91,7 @@ async::Task<Result<std::unique_ptr<Shard>>> Shard::open(storage::Engine* engine,
 }
 
 bool Shard::refuse_if_superseded(ByteView encoded, ApplySink* sink) const {
-    if (!state_.is_superseded) {
+    if (!state_.is_superseded || planted_bug(PlantedBug::kSplitParentTakesWrites)) {
         return false;
     }
     Command command;

@@ -9,6 +9,7 @@
 
 #include "base/crc32c.h"
 #include "base/parse.h"
+#include "base/planted_bug.h"
 #include "base/reason.h"
 #include "env/twin_file.h"
 
@@ -246,6 +247,10 @@ async::Task<Status> create_shard_folder(env::Disk* disk, ShardDescription descri
     KVSTORE_CO_TRY(const bool found, std::move(exists));
     if (found) {
         co_return Status(Code::kAlreadyExists, path + " exists already");
+    }
+    if (description.is_seeded && planted_bug(PlantedBug::kSplitRecordsBeforeLinks)) {
+        KVSTORE_CO_TRY_OK(co_await write_shard_file(disk, description));
+        KVSTORE_CO_TRY_OK(co_await disk->sync_directory(std::string(kShardsFolder)));
     }
     // Without an engine's folder, opening the shard takes the received one.
     auto making = description.is_seeded

@@ -6,6 +6,7 @@
 #include "base/fields.h"
 #include "base/landmark.h"
 #include "base/log.h"
+#include "base/planted_bug.h"
 #include "kv/types/keyspace_record.h"
 
 namespace kvstore::kv {
@@ -100,6 +101,11 @@ async::Task<Status> ReshardSteps::run(Parents parents, Bytes key) {
     }
     if (done.ok()) {
         done = co_await drain(&parents);
+    }
+    if (done.ok() && planted_bug(PlantedBug::kSplitPublishesEarly)) {
+        Parents open = parents;
+        open.front().closed = mvcc::SplitState{.key = key};
+        done = co_await publish(&open);
     }
     for (std::size_t i = 0; i < parents.size() && done.ok(); ++i) {
         done = co_await close(&parents[i]);
@@ -273,7 +279,8 @@ async::Task<Status> ReshardSteps::finish(Parents* parents) {
         first = first.ok() ? withdrawn : first;
     }
     std::erase_if(*parents, [](const Parent& parent) { return !parent.closed; });
-    if (parents->empty()) {
+    if (parents->empty() || (planted_bug(PlantedBug::kMergeWaitsForPartner) &&
+                             parents->size() == 1 && parents->front().closed->key.empty())) {
         co_return first;
     }
     KVSTORE_CO_TRY_OK(co_await wait_until_durable(parents));
@@ -310,7 +317,8 @@ std::vector<MetadataChange> ReshardSteps::plan_children(const Parents& closed) c
     std::vector<ShardRecord> children;
     for (const Parent& parent : closed) {
         const ShardRecord* const open = view.map->find(parent.record.id);
-        if (open == nullptr || open->resharding.is_closed()) {
+        if (open == nullptr ||
+            (open->resharding.is_closed() && !planted_bug(PlantedBug::kSplitPublishesTwice))) {
             continue;  // its keyspace was dropped, or another node was faster
         }
         const mvcc::SplitState split = parent.closed.value_or(mvcc::SplitState());

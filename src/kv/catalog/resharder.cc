@@ -220,7 +220,8 @@ bool Resharder::may_retire(const Led& led) const {
         return true;
     }
     const bool is_needed =
-        !led.replica.state.is_superseded || led.replica.has_unsettled_decisions ||
+        !led.replica.state.is_superseded ||
+        (led.replica.has_unsettled_decisions && !planted_bug(PlantedBug::kSplitRetiresUnsettled)) ||
         std::ranges::any_of(
             view.map->shards(led.record.keyspace),
             [&led](const ShardRecord& child) { return is_being_made_from(child, led.record.id); });

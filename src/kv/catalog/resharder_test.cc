@@ -6,6 +6,7 @@
 
 #include <gmock/gmock.h>
 
+#include "base/fields.h"
 #include "base/planted_bug.h"
 #include "base/random.h"
 #include "kv/catalog/split_keys.h"
@@ -241,6 +242,98 @@ protected:
         return change("j");
     }
 
+    Result<CommandOutcome> propose_to(ShardId id, const mvcc::Operation& operation) {
+        const mvcc::Command command{.operations = {operation}};
+        return run(await_own(kv_.get(), id, &command));
+    }
+
+    static async::Task<Status> propose_both(Kv* kv,
+                                            ShardId id,
+                                            mvcc::Operation first,
+                                            mvcc::Operation second) {
+        auto& proposer = kv->transactions().proposer();
+        const async::Deadline never = async::Deadline::never();
+        const Pending earlier = proposer.propose_own(id, {.operations = {first}}, never);
+        const Pending later = proposer.propose_own(id, {.operations = {second}}, never);
+        KVSTORE_CO_TRY_OK((co_await earlier->done()).status());
+        co_return (co_await later->done()).status();
+    }
+
+    // Announces a split of an empty shard, or a merge if `bound` is empty. Returns: its close.
+    mvcc::Operation announce(ByteView key, ByteView bound) {
+        static const Bytes no_sums = encode_fields(mvcc::RecordSums());
+        const auto announced =
+            propose_to(shard(key), {.kind = mvcc::OperationKind::kAnnounceSplit, .key = bound});
+        return {.kind = mvcc::OperationKind::kClose,
+                .argument = no_sums,
+                .delta = announced->operations.at(0).number};
+    }
+
+    // The write enters the log before the close is applied.
+    Code write_behind_close() {
+        const mvcc::Operation closing = announce("k", "j");
+        return run(propose_both(kv_.get(), shard("k"), closing, put_of("k", "v"))).code();
+    }
+
+    // A leader has measured the empty shard, and its close comes after the next announcement.
+    Status close_with_old_sums() {
+        const mvcc::Operation closing = announce("k", "j");
+        put("k", values_["k"] = "v");
+        announce("k", "j");
+        EXPECT_TRUE(propose_to(shard("k"), closing).ok());
+        pass(seconds(10));
+        return check_keys();
+    }
+
+    // Returns: the value that the transaction writes in its other shard.
+    std::optional<Bytes> retire_deciding_shard() {
+        prepare(1, "k");
+        commit(1, "a");
+        EXPECT_TRUE(change("b").ok());
+        const async::Deadline deadline = kv_->deadline_after(seconds(60));
+        EXPECT_EQ(run(kv_->catalog().resharder().retire_parents(keyspace_, deadline)).to_string(),
+                  "ok");
+        pass(seconds(10));
+        return value("k");
+    }
+
+    // Only the lower shard of a merge is closed. Returns: the outcome of a later write to it.
+    Status close_half_of_merge() {
+        EXPECT_TRUE(propose_to(shard("a"), announce("a", "")).ok());
+        pass(seconds(10));
+        return execute(put_of("a", "v")).status();
+    }
+
+    // Each power loss comes later than the one before, until a split and a merge were faster.
+    Status lose_power_during_changes() {
+        use_new_keyspace("crashing", Duration());
+        fill(20);
+        std::size_t interrupted = 0;
+        std::size_t done_count = 0;
+        for (int us = 0; done_count < 2; us += 500) {
+            const std::size_t before = keyspace_->shards().size();
+            begin_change(key_of(10));
+            pass(std::chrono::microseconds(us));
+            interrupted += keyspace_->has_closing_shard() ? 1U : 0U;
+            const bool was_done = outcome_.has_value();
+            done_count += was_done ? 1U : 0U;
+            keyspace_ = nullptr;
+            crash();
+            KVSTORE_TRY_OK(open());
+            keyspace_ = kv_->keyspaces().find("crashing");
+            pass(seconds(7));
+            const std::string when = "after " + std::to_string(us) + " us";
+            if (keyspace_->has_closing_shard() ||
+                (was_done && keyspace_->shards().size() == before)) {
+                return {Code::kInternal, "not finished " + when};
+            }
+            KVSTORE_TRY_OK(check_keys().with_context(when));
+            fill(20, static_cast<std::size_t>(us / 1'000));
+        }
+        EXPECT_GT(interrupted, 2U);
+        return {};
+    }
+
     Values values_;
     LeaseId lease_ = 0;
     std::optional<Status> outcome_;
@@ -257,23 +350,23 @@ TEST_F(Resharding, KeysSnapshotsAndWatchesSurviveRandomSplitsAndMerges) {
 }
 
 TEST_F(Resharding, APowerLossAtAnyMomentLosesNoKeyAndTheChangeIsFinished) {
-    use_new_keyspace("crashing", Duration());
-    fill(20);
-    std::size_t interrupted = 0;
-    for (int ms = 0; ms < 200; ms += 3) {
-        const std::size_t before = keyspace_->shards().size();
-        begin_change(key_of(10));
-        pass(milliseconds(ms));
-        interrupted += keyspace_->has_closing_shard() ? 1U : 0U;
-        const bool was_done = outcome_.has_value();
-        restart(/*loses_power=*/true);
-        pass(seconds(7));
-        ASSERT_FALSE(keyspace_->has_closing_shard()) << ms;
-        ASSERT_TRUE(!was_done || keyspace_->shards().size() != before) << ms;
-        ASSERT_EQ(check_keys().to_string(), "ok") << ms;
-        fill(20, static_cast<std::size_t>(ms));
-    }
-    EXPECT_GT(interrupted, 2U);
+    EXPECT_EQ(lose_power_during_changes().to_string(), "ok");
+}
+
+TEST_F(Resharding, AClosedParentTakesNoWrite) {
+    EXPECT_EQ(write_behind_close(), Code::kMoved);
+}
+
+TEST_F(Resharding, ACloseForAnEarlierAnnouncementIsRefused) {
+    EXPECT_EQ(close_with_old_sums().to_string(), "ok");
+}
+
+TEST_F(Resharding, AParentStaysUntilItsDecisionsAreSettled) {
+    EXPECT_EQ(retire_deciding_shard(), "1");
+}
+
+TEST_F(Resharding, AClosedShardGetsAChildWithoutItsPartner) {
+    EXPECT_EQ(close_half_of_merge().to_string(), "ok");
 }
 
 TEST_F(Resharding, AMergedShardContinuesTheHigherRevision) {
@@ -401,7 +494,8 @@ TEST_F(Resharding, PlantedBugsAreCaught) {
                                  PlantedBug::kSplitCursorIgnoresBounds,
                                  PlantedBug::kSplitSumsSkipWrites,
                                  PlantedBug::kSplitWatchSkipsParent,
-
+                                 PlantedBug::kSplitPublishesEarly,
+                                 PlantedBug::kMergeWatchEntersEarly,
                                  PlantedBug::kSplitRetiresEarly}) {
         const ScopedPlantedBug planted(bug);
         bool is_caught = false;
@@ -429,6 +523,31 @@ TEST_F(Resharding, ACloseOverAPreparedPartIsCaught) {
 TEST_F(Resharding, AParentThatServesReadsIsCaught) {
     const ScopedPlantedBug planted(PlantedBug::kSplitParentServesReads);
     EXPECT_EQ(read_from_closed_parent(), Code::kOk);
+}
+
+TEST_F(Resharding, AParentThatTakesWritesIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitParentTakesWrites);
+    EXPECT_EQ(write_behind_close(), Code::kOk);
+}
+
+TEST_F(Resharding, ACloseWithOldSumsIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitClosesWithOldSums);
+    EXPECT_FALSE(close_with_old_sums().ok());
+}
+
+TEST_F(Resharding, ARemovedDecisionIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitRetiresUnsettled);
+    EXPECT_NE(retire_deciding_shard(), "1");
+}
+
+TEST_F(Resharding, AClosedShardWithoutAChildIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kMergeWaitsForPartner);
+    EXPECT_FALSE(close_half_of_merge().ok());
+}
+
+TEST_F(Resharding, AShardFileBeforeTheLinksIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitRecordsBeforeLinks);
+    EXPECT_FALSE(lose_power_during_changes().ok());
 }
 
 TEST_F(Resharding, ChildrenWithoutRequestIdsAreCaught) {

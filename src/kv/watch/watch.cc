@@ -198,7 +198,8 @@ private:
         for (const cluster::ShardParent& each : children.front()->resharding().parents) {
             const Cursor* const cursor = find_cursor(each.id);
             if (is_in_range(each.range_start, each.range_end) &&
-                (cursor == nullptr || !cursor->is_finished())) {
+                (cursor == nullptr || !cursor->is_finished()) &&
+                !planted_bug(PlantedBug::kMergeWatchEntersEarly)) {
                 return false;
             }
             finished.insert(each.id);

@@ -40,7 +40,8 @@ Status Applier::close_for_split(const Operation& operation) {
     std::optional<SplitState> split = writer_.split().state();
     const auto base = decode_fields<RecordSums>(operation.argument, "the base of a split");
     if (!split || !base.ok() || state_.is_closed() ||
-        split->announcement != static_cast<std::uint64_t>(operation.delta)) {
+        (split->announcement != static_cast<std::uint64_t>(operation.delta) &&
+         !planted_bug(PlantedBug::kSplitClosesWithOldSums))) {
         refuse(Code::kConflict);
         return {};
     }
