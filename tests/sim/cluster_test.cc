@@ -307,7 +307,7 @@ INSTANTIATE_TEST_SUITE_P(
     Splits,
     PlantedInACluster,
     testing::Values(Planted{PlantedBug::kSplitWatchIgnoresChild, "splits-transactions"},
-
+                    Planted{PlantedBug::kSplitPublishesTwice, "splits", 10},
                     Planted{PlantedBug::kSplitRestoreIgnoresRange, "splits-backup"}),
     planted_name);
 
