@@ -289,7 +289,7 @@ private:
             return {Urgency::kGrow, "there are enough nodes for more replicas"};
         }
         if (shard_.is_fixed) {
-            return {Urgency::kImprove, "an operator requested this placement"};
+            return {Urgency::kImprove, "an operator or a merge requested this placement"};
         }
         return {Urgency::kImprove, "to spread replicas over zones and nodes"};
     }

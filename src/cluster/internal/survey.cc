@@ -21,6 +21,23 @@ Liveness liveness_of(wire::MemberState state) {
     return Liveness::kDead;
 }
 
+// A merge moves the upper shard to the nodes of the lower one. That must stay on its `voters`, or
+// the balancer would move it away again.
+std::vector<NodeId> nodes_for_merge(const ShardMap& map,
+                                    const ShardRecord& record,
+                                    const std::vector<NodeId>& voters) {
+    if (record.resharding.bytes == 0 || record.resharding.is_closed()) {
+        return {};
+    }
+    const ShardRecord* const left = record.resharding.follows_left ? map.left_of(record) : nullptr;
+    if (left != nullptr) {
+        return left->voters;
+    }
+    const ShardRecord* const right =
+        record.range_end.empty() ? nullptr : map.find(record.keyspace, record.range_end);
+    return right != nullptr && right->resharding.follows_left ? voters : std::vector<NodeId>();
+}
+
 }  // namespace
 
 async::Task<Status> Survey::read() {
@@ -104,16 +121,15 @@ PlacementShard Survey::shard_of(const ShardRecord& record) {
     if (const Resharding& resharding = record.resharding; resharding.bytes != 0) {
         shard.bytes = resharding.is_closed() ? 0 : resharding.bytes;
     }
-    if (record.resharding.follows_left && record.wanted.empty()) {
-        const ShardRecord* const left = view_->map->left_of(record);
-        shard.wanted = left != nullptr ? left->voters : shard.wanted;
-    }
     if (const LedShard* const group = find_group(record.id); group != nullptr) {
         shard.voters = group->voters;
         shard.learners = group->learners;
         shard.caught_up = group->caught_up;
         shard.leader = leader_of(record.id);
         shard.is_changing = group->is_changing;
+    }
+    if (shard.wanted.empty()) {
+        shard.wanted = nodes_for_merge(*view_->map, record, shard.voters);
     }
     return shard;
 }
