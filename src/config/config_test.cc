@@ -210,6 +210,13 @@ TEST_F(Configuration, TakesSizesWithAFraction) {
     }
 }
 
+TEST_F(Configuration, TakesFalseForTheChoiceOff) {
+    ASSERT_TRUE(set("default_split", "auto").ok());
+    ASSERT_TRUE(set("default_split", "false").ok());
+    EXPECT_EQ(shown("default_split"), "off");
+    EXPECT_FALSE(set("log.format", "false").ok());
+}
+
 TEST_F(Configuration, ShowsWhatWasSetAndTakesWhatItShows) {
     for (const Sample& sample : kSamples) {
         EXPECT_NE(shown(sample.name), sample.shown) << sample.name << ": the sample is the default";

@@ -56,7 +56,9 @@ struct Choice {
     std::vector<Word> words;
 
     [[nodiscard]] std::optional<T> parse(std::string_view text) const {
-        const auto found = std::ranges::find(words, text, &Word::first);
+        // Tools that read YAML 1.1, such as Helm, turn an unquoted off into false.
+        const std::string_view word = text == "false" ? "off" : text;
+        const auto found = std::ranges::find(words, word, &Word::first);
         return found == words.end() ? std::nullopt : std::make_optional(found->second);
     }
     [[nodiscard]] std::string format(T value) const {
