@@ -14,16 +14,25 @@ constexpr Duration kRequestPause = std::chrono::milliseconds(10);
 
 Status check_request(const Keyspace& keyspace, ByteView key, const Limits& limits) {
     KVSTORE_TRY_OK(keyspace.check_not_dropped());
+    if (!keyspace.info().options.can_split()) {
+        return {Code::kInvalidArgument,
+                "keyspace '" + keyspace.info().name +
+                    "' cannot split; that needs strong replication and the engine lsm, without "
+                    "cache mode"};
+    }
     if (!keyspace.info().options.splits) {
         return {Code::kInvalidArgument,
                 "keyspace '" + keyspace.info().name +
                     "' does not split; run `kvstore keyspace change " + keyspace.info().name +
                     " --split auto` first"};
     }
-    if (key.empty() || key.size() > limits.key_bytes_max || mvcc::is_page_key(key)) {
+    if (key.empty() || key.size() > limits.key_bytes_max) {
         return {Code::kInvalidArgument,
-                "the key must have 1 to " + std::to_string(limits.key_bytes_max) +
-                    " bytes, and must not begin with the reserved prefix of collections"};
+                "the key must have 1 to " + std::to_string(limits.key_bytes_max) + " bytes"};
+    }
+    if (mvcc::is_page_key(key)) {
+        return {Code::kInvalidArgument,
+                "the key begins with the reserved prefix of collections; choose another"};
     }
     return {};
 }

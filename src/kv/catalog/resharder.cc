@@ -26,6 +26,8 @@ constexpr Duration kLookPause = std::chrono::milliseconds(10);
 // How long another node has to finish a split or merge that it has begun.
 constexpr Duration kClosedPatience = std::chrono::milliseconds(500);
 constexpr Duration kAnnouncedPatience = std::chrono::seconds(5);
+// After this, a child's missing replica is reported as the reason why it does not split or merge.
+constexpr Duration kFoundingPatience = std::chrono::seconds(10);
 // Expiry times are of the shard's clock, and a merge keeps them.
 constexpr std::int64_t kClockDistanceMsMax = 100;
 
@@ -258,8 +260,8 @@ bool Resharder::tend_split(const Led& led) {
     const bool may_decide = led.record.resharding.request == ReshardRequest::kNone &&
                             !led.replica.engine.has_foreign_rows &&
                             core_.env().clock.now() >= led.watched.retry_at;
-    const bool is_large =
-        may_decide && led.watched.bytes > cluster::split_threshold(options, led.size);
+    const bool is_large = may_decide && led.watched.row_count > 0 &&
+                          led.watched.bytes > cluster::split_threshold(options, led.size);
     // More shards than cores would only make batches smaller.
     const bool is_busy =
         may_decide && led.watched.activity.is_busy(options) &&
@@ -335,17 +337,30 @@ void Resharder::update_record(const Led& led) {
     const Resharding& recorded = led.record.resharding;
     const std::uint64_t threshold = cluster::split_threshold(options, led.size);
     const bool follows_left = wants_merge(led);
-    const bool is_refusal_old = core_.env().clock.now() >= led.watched.retry_at &&
-                                led.watched.bytes <= threshold &&
-                                !led.watched.activity.is_busy(options);
+    const bool splits = led.keyspace.info().options.splits;
+    const bool is_requested = recorded.request != ReshardRequest::kNone;
+    const bool is_due = led.watched.bytes > threshold || led.watched.activity.is_busy(options);
+    std::optional<std::string> refusal;
+    if (splits && (is_due || is_requested) && led.record.epoch == kFounding &&
+        core_.now_ms() >= recorded.born_ms + milliseconds(kFoundingPatience)) {
+        refusal = "a node has not created its replica yet; see `kvstore doctor`";
+    } else if (!is_due && core_.env().clock.now() >= led.watched.retry_at) {
+        refusal = "";
+    }
+    const bool cancels = is_requested && !splits;
     if (!cluster::has_size_drifted(recorded.bytes, led.watched.bytes, threshold) &&
-        follows_left == recorded.follows_left && (recorded.refusal.empty() || !is_refusal_old)) {
+        follows_left == recorded.follows_left && !cancels &&
+        refusal.value_or(recorded.refusal) == recorded.refusal) {
         return;
     }
     Callback<bool(Resharding&)> change = [=, bytes = led.watched.bytes](Resharding& resharding) {
         resharding.bytes = std::max<std::uint64_t>(bytes, 1);
         resharding.follows_left = follows_left;
-        resharding.refusal = is_refusal_old ? std::string() : resharding.refusal;
+        resharding.refusal = refusal.value_or(resharding.refusal);
+        if (cancels) {
+            resharding.request = ReshardRequest::kNone;
+            resharding.requested_key.clear();
+        }
         return !resharding.is_closed();
     };
     start_job({led.record.id}, steps_.change_record(led.record.id, std::move(change)));

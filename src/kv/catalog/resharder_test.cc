@@ -27,8 +27,12 @@ protected:
 
     Resharding() : ThreeShardsFixture(KeyspaceOptions()) {
         wait_for_shard_levels();
+        set_splits(/*splits=*/true);
+    }
+
+    void set_splits(bool splits) {
         KeyspaceChange change;
-        change.splits = true;
+        change.splits = splits;
         KVSTORE_ASSERT(run(kv_->catalog().change({}, "parts", change)).ok());
     }
 
@@ -261,11 +265,11 @@ protected:
 
     // Announces a split of an empty shard, or a merge if `bound` is empty. Returns: its close.
     mvcc::Operation announce(ByteView key, ByteView bound) {
-        static const Bytes no_sums = encode_fields(mvcc::RecordSums());
+        static const Bytes kNoSums = encode_fields(mvcc::RecordSums());
         const auto announced =
             propose_to(shard(key), {.kind = mvcc::OperationKind::kAnnounceSplit, .key = bound});
         return {.kind = mvcc::OperationKind::kClose,
-                .argument = no_sums,
+                .argument = kNoSums,
                 .delta = announced->operations.at(0).number};
     }
 
@@ -484,7 +488,23 @@ TEST_F(Resharding, RefusesWrongKeysAndKeyspacesThatDoNotSplit) {
     EXPECT_THAT(run(resharder.merge_at(keyspace_, "i", never)).message(),
                 HasSubstr("no shard begins"));
     EXPECT_THAT(run(resharder.split_at(kv_->keyspaces().default_keyspace(), "k", never)).message(),
+                HasSubstr("engine lsm"));
+    set_splits(/*splits=*/false);
+    EXPECT_THAT(run(resharder.split_at(keyspace_, "k", never)).message(),
                 HasSubstr("--split auto"));
+}
+
+TEST_F(Resharding, TurningSplitsOffCancelsARequest) {
+    const async::Deadline soon = kv_->deadline_after(milliseconds(5));
+    ASSERT_FALSE(run(kv_->catalog().resharder().split_at(keyspace_, "j", soon)).ok());
+    set_splits(/*splits=*/false);
+    ASSERT_EQ(keyspace_->shard_of("j")->resharding().request, cluster::ReshardRequest::kSplit);
+    pass(seconds(2));
+
+    set_splits(/*splits=*/true);
+    pass(seconds(10));
+
+    EXPECT_EQ(keyspace_->shards().size(), 3U);
 }
 
 #if defined(KVSTORE_PLANTED_BUGS)
