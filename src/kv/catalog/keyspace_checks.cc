@@ -30,7 +30,7 @@ Status check_may_split(const KeyspaceOptions& options, Level level) {
     if (!options.can_split()) {
         return {Code::kInvalidArgument,
                 "split 'auto' needs the engine lsm, and cannot be combined with cache mode; use "
-                "split 'off', and choose the shards with split_at"};
+                "split 'off', and choose the shards with split_at when you create a keyspace"};
     }
     if (level < mvcc::kSplitLevel) {
         return {

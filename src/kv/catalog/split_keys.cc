@@ -55,7 +55,8 @@ Result<Bytes> choose_key_for_load(const std::vector<WrittenKeys>& earlier,
     }
     const std::optional<Bytes> key = mvcc::choose_split_key(std::move(samples), kSideShareMin);
     if (!key) {
-        return Status(Code::kOutOfRange, "most writes go to one key, which a split cannot divide");
+        return Status(Code::kOutOfRange,
+                      "most writes go to one key, or to keys that begin with the same 1,024 bytes");
     }
     double lower = 0;
     double upper = 0;
@@ -86,9 +87,9 @@ async::Task<Result<Bytes>> find_key_for_size(replication::Host* host, ShardId sh
     mvcc::Measurement measured;
     KVSTORE_CO_TRY_OK(co_await host->measure_shard(shard, &measured));
     if (!measured.middle) {
-        co_return Status(
-            Code::kOutOfRange,
-            "one key or collection holds nearly all of its data, and cannot be divided");
+        co_return Status(Code::kOutOfRange,
+                         "one key or collection holds nearly all of its data, or the keys begin "
+                         "with the same 1,024 bytes");
     }
     co_return *std::move(measured.middle);
 }
