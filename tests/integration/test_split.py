@@ -187,6 +187,36 @@ class Split(BackupTestCase, GrpcTestCase, ProgramTestCase):
         self.eventually(is_even, seconds=240)
         self.assertEqual(self.client(nodes[4])("MGET", *values), list(values.values()))
 
+    def test_a_merge_moves_only_the_upper_shard(self) -> None:
+        nodes = self.cluster(6, *AUTO, "--default-history", "0", "--sharding-parent-lifetime", "1s")
+        self.client(nodes[0])("MSET", "a", os.urandom(100_000), "z", os.urandom(100_000))
+        self.change(nodes[0], "split", "m")
+
+        def voters() -> list[list[int]]:
+            return [sorted(shard["voters"]) for shard in shard_records(nodes[0]) if shard["keyspace"] == "default"]
+
+        self.reach(lambda: sorted(itertools.chain(*voters())) == [1, 2, 3, 4, 5, 6], "a replica on each node", 120)
+        lower, _ = voters()
+
+        self.change(nodes[0], "merge", "m")
+
+        self.eventually(lambda: voters() == [lower])
+
+    def test_the_list_says_why_a_child_with_a_missing_replica_does_not_split(self) -> None:
+        nodes = self.cluster(3, *AUTO)
+        wait_settled(*nodes)
+        [parent] = (shard for shard in shard_records(nodes[0]) if shard["keyspace"] == "default")
+        other = next(node for node in nodes if status(node)["node_number"] != parent["leader"])
+        obstacle = other.data_dir / "shards" / str(parent["id"] + 1)
+        obstacle.touch()  # where the lower child's directory belongs
+        self.change(nodes[0], "split", "m")
+
+        nodes[0].http("POST", "/v1/keyspaces/default/split", {"key": "c"}, {"Kvstore-Timeout": "1s"})
+
+        self.eventually(lambda: "has not created its replica" in self.cli(nodes[0], "shard", "list"), seconds=60)
+        obstacle.unlink()
+        self.eventually(lambda: bounds_of(nodes[0]) == ["c", "m"], seconds=60)
+
     def test_backups_around_splits_restore_and_an_erasure_reaches_every_file(self) -> None:
         node = self.node("one", *AUTO, "--lsm-compression", "none", "--wal-segment-bytes", "1MiB").start()
         client = self.client(node)
