@@ -93,6 +93,22 @@ TEST(Controller, ReplacesANodeThatIsDeadForSoLongAndNoSooner) {
     EXPECT_EQ(cluster.truth.violations, kNone);
 }
 
+TEST(Controller, ReplacesNoNodeThatIsConnectedThoughGossipHasItDead) {
+    MemberWorld cluster(3);
+    grow(cluster, 3, 6);
+    cluster.world.run_for(seconds(10));
+    const std::uint64_t silent = cluster.controller_host() == 2 ? 3 : 2;
+    const std::size_t held = cluster.node(silent).replicas.size();
+    ASSERT_GT(held, 0U);
+
+    cluster.node(silent).gossip.stop();
+    cluster.world.run_for(seconds(60));
+
+    const Gossip& gossip = cluster.node(cluster.controller_host()).gossip;
+    ASSERT_EQ(gossip.find(cluster.id(silent))->state, wire::MemberState::kDead);
+    EXPECT_EQ(cluster.node(silent).replicas.size(), held);
+}
+
 // One of its founders may not have heard of it yet.
 TEST(Controller, MovesNoShardThatIsBeingFoundedUnlessAFounderIsDead) {
     MemberWorld cluster(32);

@@ -115,6 +115,12 @@ async::Task<Status> Members::act(
     co_return answer.status();
 }
 
+bool Members::is_connected(NodeId node) const {
+    return std::ranges::any_of(parts_.transport.peers(), [node](const rpc::PeerStatus& peer) {
+        return peer.id == node && peer.is_connected;
+    });
+}
+
 async::Task<Result<ShardReport>> Members::shard_report(NodeId node, async::Deadline deadline) {
     if (node == parts_.self) {
         co_return own_report();

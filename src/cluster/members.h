@@ -141,6 +141,7 @@ public:
     // those of a call.
     async::Task<Status> act(
         NodeId node, ActionKind kind, ShardId shard, NodeId about, async::Deadline deadline);
+    [[nodiscard]] bool is_connected(NodeId node) const;
     // What `node` leads, and what is damaged on it. Errors: those of a call.
     async::Task<Result<ShardReport>> shard_report(NodeId node, async::Deadline deadline);
     // The software of `node`, after it has marked its data directory with `rise_to` (0: no mark).

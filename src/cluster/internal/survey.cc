@@ -62,7 +62,10 @@ void Survey::take(std::shared_ptr<const ClusterView> view) {
             node.liveness = Liveness::kAlive;
         } else if (const auto known = parts_.gossip.find(record.id); known.has_value()) {
             node.liveness = liveness_of(known->state);
-            node.dead_since = known->since;
+            // Gossip takes seconds to learn of a return. Meanwhile the node must keep its votes.
+            const bool is_back =
+                node.liveness == Liveness::kDead && parts_.members.is_connected(record.id);
+            node.dead_since = is_back ? parts_.env.clock.now() : known->since;
         }
         nodes_.push_back(std::move(node));
     }
