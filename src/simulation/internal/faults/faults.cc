@@ -497,6 +497,13 @@ bool Faults::may_lose_data(const Member* member) const {
     return member != nullptr && fleet_.all_up() && !is_needed(*member);
 }
 
+// A dead voter may be removed between may_lose_data() and the end of the member's stop.
+bool Faults::has_lost_a_voter_meanwhile(const Member& stopped) const {
+    return stopped.is_damaged && std::ranges::any_of(fleet_.members(), [](const auto& member) {
+               return member->is_up() && is_needed(*member);
+           });
+}
+
 // A machine that is never seen again, nor its disk.
 void Faults::lose_one(FaultKind kind) {
     const bool is_regret = kind == FaultKind::kJoinRegret;

@@ -87,6 +87,7 @@ private:
     void restart_next(std::size_t number);
     void send_away(FaultKind kind, Duration span);
     [[nodiscard]] bool may_lose_data(const Member* member) const;
+    [[nodiscard]] bool has_lost_a_voter_meanwhile(const Member& stopped) const;
     void lose_one(FaultKind kind);
     void change_addresses(FaultKind kind, Duration span);
 

@@ -186,8 +186,8 @@ void Faults::send_clock_ahead(Duration span) {
 
 void Faults::work_on_stopped(Member& member, Duration span, Callback<void()> work) {
     fleet_.stop(member);
-    later(kStopSpan, [&member, act = std::move(work)]() mutable {
-        if (member.state == Member::State::kDown) {
+    later(kStopSpan, [this, &member, act = std::move(work)]() mutable {
+        if (member.state == Member::State::kDown && !has_lost_a_voter_meanwhile(member)) {
             act();
         }
     });
