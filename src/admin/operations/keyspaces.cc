@@ -121,13 +121,7 @@ Result<kv::KeyspaceOptions> options_of(const Fields& fields, kv::KeyspaceOptions
         return bad_request("'engine' must be lsm or memory");
     }
     KVSTORE_TRY(const kv::KeyspaceChange settings, settings_of(fields));
-    options.history = settings.history.value_or(options.history);
-    options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
-    options.quorum = settings.quorum;
-
-    options.cache = settings.applied_to(options.cache);
-    options.splits = settings.splits.value_or(options.splits && options.can_split());
-    return options;
+    return with_settings(options, settings);
 }
 
 Reply run_list(Call* call) {
@@ -222,6 +216,15 @@ Result<mvcc::CachePolicy> parse_eviction(std::string_view name) {
         return *policy;
     }
     return bad_request("'eviction' must be one of " + mvcc::list_cache_policies());
+}
+
+kv::KeyspaceOptions with_settings(kv::KeyspaceOptions options, const kv::KeyspaceChange& settings) {
+    options.history = settings.history.value_or(options.history);
+    options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
+    options.quorum = settings.quorum;
+    options.cache = settings.applied_to(options.cache);
+    options.splits = settings.splits.value_or(options.splits && options.can_split());
+    return options;
 }
 
 async::Task<std::vector<kv::KeyspaceHandle>> list_keyspaces(const Call* call) {

@@ -14,6 +14,10 @@ namespace kvstore::admin {
 // Errors: kInvalidArgument, which lists the policies.
 Result<mvcc::CachePolicy> parse_eviction(std::string_view name);
 
+// The options of a new keyspace: `options`, with what its creator has set.
+[[nodiscard]] kv::KeyspaceOptions with_settings(kv::KeyspaceOptions options,
+                                                const kv::KeyspaceChange& settings);
+
 // If the catalog cannot be read, these two return what this node knows.
 async::Task<std::vector<kv::KeyspaceHandle>> list_keyspaces(const Call* call);
 async::Task<Result<kv::KeyspaceHandle>> find_keyspace(const Call* call, std::string name);

@@ -93,12 +93,7 @@ Result<kv::KeyspaceOptions> options_of(const v1::CreateKeyspaceRequest& request,
             request.engine() == v1::ENGINE_MEMORY ? EngineKind::kMemory : EngineKind::kLsm;
     }
     KVSTORE_TRY(const kv::KeyspaceChange settings, settings_of(request));
-    options.history = settings.history.value_or(options.history);
-    options.replication_factor = settings.replication_factor.value_or(options.replication_factor);
-    options.quorum = settings.quorum;
-    options.cache = settings.applied_to(options.cache);
-    options.splits = settings.splits.value_or(options.splits && options.can_split());
-    return options;
+    return admin::with_settings(options, settings);
 }
 
 async::Task<Status> create_at_home(const admin::Call* call,
