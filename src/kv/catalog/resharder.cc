@@ -332,22 +332,29 @@ bool Resharder::tend_merge(const Led& led) {
     return true;
 }
 
-void Resharder::update_record(const Led& led) {
+std::optional<std::string> Resharder::current_refusal(const Led& led) const {
     const cluster::SizingOptions& options = core_.options().sizing;
     const Resharding& recorded = led.record.resharding;
-    const std::uint64_t threshold = cluster::split_threshold(options, led.size);
-    const bool follows_left = wants_merge(led);
-    const bool splits = led.keyspace.info().options.splits;
-    const bool is_requested = recorded.request != ReshardRequest::kNone;
-    const bool is_due = led.watched.bytes > threshold || led.watched.activity.is_busy(options);
-    std::optional<std::string> refusal;
-    if (splits && (is_due || is_requested) && led.record.epoch == kFounding &&
+    const bool is_due = led.watched.bytes > cluster::split_threshold(options, led.size) ||
+                        led.watched.activity.is_busy(options);
+    if (led.keyspace.info().options.splits &&
+        (is_due || recorded.request != ReshardRequest::kNone) && led.record.epoch == kFounding &&
         core_.now_ms() >= recorded.born_ms + milliseconds(kFoundingPatience)) {
-        refusal = "a node has not created its replica yet; see `kvstore doctor`";
-    } else if (!is_due && core_.env().clock.now() >= led.watched.retry_at) {
-        refusal = "";
+        return "a node has not created its replica yet; see `kvstore doctor`";
     }
-    const bool cancels = is_requested && !splits;
+    if (!is_due && core_.env().clock.now() >= led.watched.retry_at) {
+        return "";
+    }
+    return std::nullopt;
+}
+
+void Resharder::update_record(const Led& led) {
+    const Resharding& recorded = led.record.resharding;
+    const std::uint64_t threshold = cluster::split_threshold(core_.options().sizing, led.size);
+    const bool follows_left = wants_merge(led);
+    const std::optional<std::string> refusal = current_refusal(led);
+    const bool cancels =
+        recorded.request != ReshardRequest::kNone && !led.keyspace.info().options.splits;
     if (!cluster::has_size_drifted(recorded.bytes, led.watched.bytes, threshold) &&
         follows_left == recorded.follows_left && !cancels &&
         refusal.value_or(recorded.refusal) == recorded.refusal) {

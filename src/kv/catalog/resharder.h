@@ -5,7 +5,9 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
+#include <string>
 
 #include "cluster/sizing.h"
 #include "kv/catalog/reshard_steps.h"
@@ -84,6 +86,8 @@ private:
     // Both return whether they have started a job.
     bool tend_split(const Led& led);
     bool tend_merge(const Led& led);
+    // Why the shard does not split. Empty: nothing keeps it. Nullopt: the recorded reason stays.
+    [[nodiscard]] std::optional<std::string> current_refusal(const Led& led) const;
     void update_record(const Led& led);
     void start_job(std::vector<ShardId> shards, async::Task<Status> job);
     async::Task<void> run_job(std::vector<ShardId> shards, async::Task<Status> job);

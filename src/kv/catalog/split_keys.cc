@@ -13,6 +13,10 @@ constexpr std::uint64_t kSampledRevisions = 512;
 constexpr double kSideShareMin = 0.25;
 constexpr double kCrossingShareMax = 0.1;
 
+std::string same_prefix_text() {
+    return "begin with the same " + std::to_string(mvcc::kSampleBytesMax) + " bytes";
+}
+
 // The history is the sample, so writes pay nothing for it.
 async::Task<Result<std::vector<WrittenKeys>>> sample_writes(ShardReader* reader,
                                                             ShardHandle shard) {
@@ -56,7 +60,7 @@ Result<Bytes> choose_key_for_load(const std::vector<WrittenKeys>& earlier,
     const std::optional<Bytes> key = mvcc::choose_split_key(std::move(samples), kSideShareMin);
     if (!key) {
         return Status(Code::kOutOfRange,
-                      "most writes go to one key, or to keys that begin with the same 1,024 bytes");
+                      "most writes go to one key, or to keys that " + same_prefix_text());
     }
     double lower = 0;
     double upper = 0;
@@ -88,8 +92,8 @@ async::Task<Result<Bytes>> find_key_for_size(replication::Host* host, ShardId sh
     KVSTORE_CO_TRY_OK(co_await host->measure_shard(shard, &measured));
     if (!measured.middle) {
         co_return Status(Code::kOutOfRange,
-                         "one key or collection holds nearly all of its data, or the keys begin "
-                         "with the same 1,024 bytes");
+                         "one key or collection holds nearly all of its data, or the keys " +
+                             same_prefix_text());
     }
     co_return *std::move(measured.middle);
 }

@@ -10,8 +10,6 @@ namespace kvstore::mvcc {
 namespace {
 
 constexpr std::size_t kSamplesMax = 1024;
-// A split key is stored in several records, which every node receives.
-constexpr std::size_t kSampleBytesMax = 1024;
 constexpr double kSizeShareMin = 0.1;
 
 // The key up to the end of its hash tag; the whole key if it has none.

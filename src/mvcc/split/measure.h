@@ -11,6 +11,9 @@
 
 namespace kvstore::mvcc {
 
+// Longer samples are cut: a split key is stored in several records, which every node receives.
+inline constexpr std::size_t kSampleBytesMax = 1024;
+
 // A key that divides the samples most evenly, shortened as far as it divides them in the same way.
 // It keeps the keys of one Redis hash tag together where it can.
 // Returns: nullopt if one side would get less than `share_min` of the samples.
