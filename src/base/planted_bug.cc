@@ -169,6 +169,8 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(PlantedBug::kCou
     "split-closes-with-old-sums",
     "split-records-before-links",
     "split-retires-unsettled",
+    "split-links-at-each-start",
+    "split-erasure-skips-sibling",
     "merge-takes-one-revision",
     "merge-waits-for-partner",
     "merge-watch-enters-early",

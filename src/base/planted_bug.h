@@ -193,6 +193,8 @@ enum class PlantedBug : std::uint8_t {
     kSplitClosesWithOldSums,    // a close may name an earlier announcement
     kSplitRecordsBeforeLinks,   // a child's shard file is durable before its data
     kSplitRetiresUnsettled,     // a parent is removed while a transaction needs its decision
+    kSplitLinksAtEachStart,     // a child is made again from its parent when its node starts
+    kSplitErasureSkipsSibling,  // an erasure leaves the erased rows in the files of a sibling
     kMergeTakesOneRevision,     // a merged shard continues the revisions of its first parent
     kMergeWaitsForPartner,      // a closed shard gets no child if the other close fails
     kMergeWatchEntersEarly,     // a watch enters the child after one of its parents

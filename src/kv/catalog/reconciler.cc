@@ -2,6 +2,7 @@
 
 #include "async/all_of.h"
 #include "base/log.h"
+#include "base/planted_bug.h"
 #include "env/retry.h"
 #include "kv/types/keyspace_record.h"
 
@@ -35,6 +36,9 @@ bool Reconciler::is_here(ShardId shard) const {
 async::Task<Status> Reconciler::reconcile_once() {
     if (!core_.exclusion().ok()) {
         co_return co_await put_away();
+    }
+    if (planted_bug(PlantedBug::kSplitLinksAtEachStart) && !std::exchange(has_relinked_, true)) {
+        co_await relink_children();
     }
     if (!differs()) {
         co_return Status();
@@ -163,6 +167,17 @@ async::Task<Status> Reconciler::make_child(const ShardRecord* record) {
                     {{"shard", record->id.value()}, {"reason", made.to_string()}});
     }
     co_return made;
+}
+
+async::Task<void> Reconciler::relink_children() {
+    const std::shared_ptr<const ClusterView> view = core_.view();
+    for (const ShardRecord& record : view->map->shards()) {
+        const std::vector<cluster::ShardParent>& parents = record.resharding.parents;
+        if (parents.size() == 1 && is_here(parents[0].id) && !record.resharding.is_closed()) {
+            co_await remove_shard(record.id);
+            static_cast<void>(co_await make_child(&record));
+        }
+    }
 }
 
 bool Reconciler::is_listed(const ShardRecord& record) const {

@@ -60,6 +60,7 @@ private:
     async::Task<Status> make_child(const cluster::ShardRecord* record);
     async::Task<Status> seed_child(const cluster::ShardRecord* record,
                                    replication::ChildSeed* seed);
+    async::Task<void> relink_children();  // a planted bug
     async::Task<Status> remove_unlisted();
     async::Task<Status> put_away();
     async::Task<void> remove_shard(ShardId shard);
@@ -68,6 +69,7 @@ private:
     SystemStore& store_;
     async::Semaphore running_;
     std::vector<ShardId> unrecorded_;  // replicas that have no record yet
+    bool has_relinked_ = false;
 };
 
 }  // namespace kvstore::kv

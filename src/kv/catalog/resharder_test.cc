@@ -111,13 +111,17 @@ protected:
         return {};
     }
 
-    // Each key's changes, from the position up to now. A delete is "-".
-    Result<std::map<Bytes, Bytes>> changes_since(const Position& position) {
+    // A position, and each key's changes after it. A delete is "-".
+    using Resumption = std::pair<Position, Values>;
+
+    // The changes from the position up to now. Adds each further position to `passed`.
+    Result<Values> changes_since(const Position& position,
+                                 std::vector<Resumption>* passed = nullptr) {
         KVSTORE_TRY(auto watch,
                     run(kv_->watches().open({}, keyspace_, {.position = position}, [] {})));
         KVSTORE_TRY(const Position goal, run(kv_->snapshots().take({}, keyspace_, {}, {})));
         on_core([&] { watch->add_mark(goal, 1); });
-        std::map<Bytes, Bytes> changes;
+        std::vector<Resumption> all{{position, {}}};
         WatchBatch batch;
         Result<bool> taken = false;
         for (int idle = 0; taken.ok() && !batch.mark && idle < 1'000; idle += *taken ? 0 : 1) {
@@ -125,16 +129,36 @@ protected:
             pass(milliseconds(1));
             on_core([&] { taken = watch->take(batch); });
             for (const WatchEvent& event : batch.events) {
-                changes[Bytes(event.key)] +=
-                    event.kind == mvcc::Change::Kind::kPut ? event.record.value : "-";
+                for (auto& [from, changes] : all) {
+                    changes[Bytes(event.key)] +=
+                        event.kind == mvcc::Change::Kind::kPut ? event.record.value : "-";
+                }
             }
             if (!taken.ok()) {
                 break;
             }
+            if (passed != nullptr && watch->position().text() != all.back().first.text()) {
+                all.emplace_back(*Position::parse(watch->position().text()), Values());
+            }
         }
         on_core([&] { watch.reset(); });
         KVSTORE_TRY_OK(taken.status());
-        return changes;
+        if (passed != nullptr) {
+            passed->assign(all.begin() + 1, all.end());
+        }
+        return all.front().second;
+    }
+
+    // Requires: check_random_changes() has run.
+    void check_every_position() {
+        std::vector<Resumption> passed;
+        ASSERT_EQ(*changes_since(watched_.front().first, &passed), watched_.front().second);
+        EXPECT_GT(passed.size(), 100U);
+        for (const auto& [position, changes] : passed) {
+            const Result<Values> resumed = changes_since(position);
+            ASSERT_TRUE(resumed.ok()) << position.text() << ": " << resumed.status().to_string();
+            ASSERT_EQ(*resumed, changes) << position.text();
+        }
     }
 
     Status write_one(Random& random) {
@@ -308,13 +332,34 @@ protected:
         return execute(put_of("a", "v")).status();
     }
 
-    // Each power loss comes later than the one before, until a split and a merge were faster.
+    // Returns: whether the upper child's files still hold the lower one's rows after an erasure.
+    bool sibling_keeps_rows() {
+        put("i", "erased");
+        EXPECT_TRUE(change("j").ok());
+        auto* const upper = dynamic_cast<replication::LocalGroup*>(host_->find_group(shard("k")));
+        storage::Engine& engine = upper->shard().engine();
+        EXPECT_TRUE(engine.statistics().has_foreign_rows);
+        EXPECT_TRUE(run(engine.scrub()).ok());
+        return engine.statistics().has_foreign_rows;
+    }
+
+    // Returns: what a restart leaves of a key that a child has overwritten.
+    std::optional<Bytes> restart_child() {
+        put("k", "old");
+        EXPECT_TRUE(change("j").ok());
+        put("k", "new");
+        restart(/*loses_power=*/false);
+        pass(seconds(2));
+        return value("k");
+    }
+
+    // Each power loss comes later than the one before, until two changes were faster.
     Status lose_power_during_changes() {
         use_new_keyspace("crashing", Duration());
         fill(20);
         std::size_t interrupted = 0;
         std::size_t done_count = 0;
-        for (int us = 0; done_count < 2; us += 500) {
+        for (int us = 0; done_count < 2 && us < 1'000'000; us += 500) {
             const std::size_t before = keyspace_->shards().size();
             begin_change(key_of(10));
             pass(std::chrono::microseconds(us));
@@ -334,6 +379,7 @@ protected:
             KVSTORE_TRY_OK(check_keys().with_context(when));
             fill(20, static_cast<std::size_t>(us / 1'000));
         }
+        EXPECT_EQ(done_count, 2U);
         EXPECT_GT(interrupted, 2U);
         return {};
     }
@@ -343,7 +389,7 @@ protected:
     std::optional<Status> outcome_;
 
 private:
-    std::vector<std::pair<Position, Values>> watched_;
+    std::vector<Resumption> watched_;
     std::map<Bytes, Revision> revisions_;
 };
 
@@ -351,6 +397,19 @@ TEST_F(Resharding, KeysSnapshotsAndWatchesSurviveRandomSplitsAndMerges) {
     for (std::uint64_t seed = 1; seed <= 4; ++seed) {
         ASSERT_EQ(check_random_changes(seed).to_string(), "ok") << seed;
     }
+}
+
+TEST_F(Resharding, AWatchResumesFromEveryPositionThatItPassed) {
+    ASSERT_EQ(check_random_changes(5).to_string(), "ok");
+    check_every_position();
+}
+
+TEST_F(Resharding, AChildKeepsItsOwnWritesOverARestart) {
+    EXPECT_EQ(restart_child(), "new");
+}
+
+TEST_F(Resharding, AnErasureWaitsUntilTheSiblingHasTrimmedItsFiles) {
+    EXPECT_FALSE(sibling_keeps_rows());
 }
 
 TEST_F(Resharding, APowerLossAtAnyMomentLosesNoKeyAndTheChangeIsFinished) {
@@ -568,6 +627,16 @@ TEST_F(Resharding, AClosedShardWithoutAChildIsCaught) {
 TEST_F(Resharding, AShardFileBeforeTheLinksIsCaught) {
     const ScopedPlantedBug planted(PlantedBug::kSplitRecordsBeforeLinks);
     EXPECT_FALSE(lose_power_during_changes().ok());
+}
+
+TEST_F(Resharding, LinkingAtEachStartIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitLinksAtEachStart);
+    EXPECT_EQ(restart_child(), "old");
+}
+
+TEST_F(Resharding, AnErasureThatSkipsTheSiblingIsCaught) {
+    const ScopedPlantedBug planted(PlantedBug::kSplitErasureSkipsSibling);
+    EXPECT_TRUE(sibling_keeps_rows());
 }
 
 TEST_F(Resharding, ChildrenWithoutRequestIdsAreCaught) {

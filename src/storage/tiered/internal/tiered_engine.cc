@@ -246,7 +246,9 @@ async::Task<Status> TieredEngine::scrub() {
     constexpr Duration kBatchLook = std::chrono::milliseconds(5);
     const async::GateGuard inside(gate_);
     is_compaction_cancelled_ = false;
-    KVSTORE_CO_TRY_OK(co_await wait_for_trim());
+    if (!planted_bug(PlantedBug::kSplitErasureSkipsSibling)) {
+        KVSTORE_CO_TRY_OK(co_await wait_for_trim());
+    }
     while (!gate_.is_closing() && !is_compaction_cancelled_ && tables_.batch_is_open()) {
         co_await env_.clock.sleep(kBatchLook);
     }
