@@ -8,7 +8,9 @@ import http.client
 import itertools
 import json
 import os
+import pathlib
 import random
+import runpy
 import subprocess
 import threading
 import unittest
@@ -24,6 +26,7 @@ from test_erasure import PRIVATE, files_with
 from test_grpc import GrpcTestCase
 
 AUTO = ("--default-split", "auto")
+FRAMEWORKS = pathlib.Path(__file__).resolve().parents[1] / "conformance/redis/frameworks.py"
 KEY_COUNT = 200
 MOVE = "redis.call('decrby', KEYS[1], 3); redis.call('incrby', KEYS[2], 3); return 1"
 
@@ -62,7 +65,25 @@ class Split(BackupTestCase, GrpcTestCase, ProgramTestCase):
                 end.result()
 
     def test_no_request_fails_during_fifty_splits_and_twenty_merges(self) -> None:
+        self.check_changes_under_load(self.cluster(3, *AUTO, "--cores", "2"), [])
+
+    @unittest.skipUnless(os.environ.get("KVSTORE_LONG") == "1", "KVSTORE_LONG=1 runs it, after `./dev ci redis`")
+    def test_bullmq_runs_each_job_once_during_the_same_changes(self) -> None:
         nodes = self.cluster(3, *AUTO, "--cores", "2")
+        frameworks = runpy.run_path(str(FRAMEWORKS))
+        worker, producer = (f"redis://127.0.0.1:{node.resp_port}" for node in nodes[:2])
+        queue = self.enterContext(frameworks["RunningQueue"](frameworks["QUEUES"]["BullMQ"], worker, [producer]))
+        queue.run(1, 1)
+
+        bounds = [f"bull:mail:{letter}" for letter in "2acefimnsw"]
+        self.check_changes_under_load(nodes, bounds, lambda _: queue.run(4, 4))
+
+        self.assertEqual(sorted(map(int, queue.reports["sent"])), list(range(queue.count)))
+        self.assertEqual(queue.other_lines, [])
+        self.assertGreater(queue.count, 70)
+
+    def check_changes_under_load(self, nodes: list[Server], bounds: list[str], *more: Callable[[int], None]) -> None:
+        """Splits 50 times, also at `bounds`, and merges 20 times. `more` are further clients."""
         counting, banking, queueing = (self.client(node) for node in nodes)
         rpc = self.connect(nodes[1])
         start = nodes[0].http("POST", "/v1/snapshot").json()["position"]
@@ -98,8 +119,10 @@ class Split(BackupTestCase, GrpcTestCase, ProgramTestCase):
             rpc.Put(key=f"{key}-rpc".encode(), value=b"v")
             self.assertEqual(nodes[0].http("POST", f"/v1/leases/{lease}/keep").status, 200)
 
-        keys = [key_of(number) for number in random.Random(1).sample(range(KEY_COUNT), 50)]
-        with self.running(count, transfer, queue, put):
+        chooser = random.Random(1)
+        keys = [*bounds, *map(key_of, chooser.sample(range(KEY_COUNT), 50 - len(bounds)))]
+        chooser.shuffle(keys)
+        with self.running(count, transfer, queue, put, *more):
             for number, key in enumerate(keys):
                 self.change(nodes[number % 3], "split", key)
                 if number % 5 >= 3:
@@ -276,6 +299,21 @@ class Split(BackupTestCase, GrpcTestCase, ProgramTestCase):
 
         self.change(survivor, "split", "t")
         self.assertEqual(self.contents(survivor), {"a": "2", "z": "2"})
+
+    def test_the_commands_select_a_keyspace_and_merge_at_a_binary_bound(self) -> None:
+        node = self.node("one").start()
+        self.create([node], "other", split="auto")
+        self.assertEqual(node.http("POST", "/v1/keyspaces/other/split", {"key_base64": "AP8A"}).status, 200)
+        listed = json.loads(self.cli(node, "shard", "list", "--keyspace", "other", "-o", "json"))
+        lower, upper = (str(shard["id"]) for shard in listed["shards"])
+
+        self.assertNotIn("closed", self.cli(node, "shard", "list", "--keyspace", "default"))
+        self.assertIn("keyspace list", self.cli(node, "shard", "list", "--keyspace", "none", expect=1))
+        self.assertIn("first of its keyspace", self.cli(node, "shard", "merge", "--shard", lower, expect=1))
+        self.assertIn("either", self.cli(node, "shard", "merge", "m", "--shard", upper, expect=2))
+        elsewhere = self.cli(node, "shard", "merge", "--shard", upper, "--keyspace", "default", expect=1)
+        self.assertIn(f"no shard {upper} in keyspace 'default'", elsewhere)
+        self.assertIn("other: 1", self.cli(node, "shard", "merge", "--shard", upper))
 
     def test_the_commands_say_what_to_do(self) -> None:
         node = self.node("one", "--sharding-split-bytes", "1MiB").start()

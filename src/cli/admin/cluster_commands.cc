@@ -309,15 +309,75 @@ std::string shard_count_text(const json::object& keyspace) {
            std::to_string(texts_of(keyspace, "shards").size()) + "\n";
 }
 
-// `shard split` and `shard merge`.
-CommandTask change_bound(ClientSession* session) {
+// Only those of one keyspace if the command has --keyspace.
+JsonAnswer load_shards(ClientSession* session) {
+    KVSTORE_CO_TRY(json::object answer, co_await ask(session, kShards));
+    const std::optional<std::string> keyspace = session->arguments.value("keyspace");
+    if (!keyspace) {
+        co_return answer;
+    }
+    for (const std::string_view list : {"shards", "closed"}) {
+        json::array kept;
+        for (const json::object* const shard : items_of(answer, list)) {
+            if (bytes_of(*shard, "keyspace") == keyspace) {
+                kept.push_back(*shard);
+            }
+        }
+        if (kept.empty()) {
+            answer.erase(list);
+        } else {
+            answer[list] = std::move(kept);
+        }
+    }
+    if (!answer.contains("shards")) {
+        co_return Status(Code::kNotFound,
+                         "no strong keyspace '" + *keyspace + "'; see `kvstore keyspace list`");
+    }
+    co_return answer;
+}
+
+CommandTask list_shards(ClientSession* session) {
+    return print_response(session, load_shards(session), shard_list_text);
+}
+
+// The name of the subcommand is also the end of its route.
+CommandTask change_bound(ClientSession* session, std::string_view keyspace, ByteView key) {
     json::object body;
-    set_bytes(body, "key", session->word(0));
-    const std::string path = "/v1/keyspaces/" +
-                             http::percent_encode(session->api.options().keyspace) +
-                             (session->row.words == "shard split" ? "/split" : "/merge");
-    co_return co_await print_response(
-        session, ask_desk(session, http::Method::kPost, path, body), shard_count_text);
+    set_bytes(body, "key", key);
+    std::string path = "/v1/keyspaces/" + http::percent_encode(keyspace) + "/" +
+                       std::string(session->row.last_word());
+    return print_response(
+        session, ask_desk(session, http::Method::kPost, std::move(path), body), shard_count_text);
+}
+
+CommandTask split_shard(ClientSession* session) {
+    return change_bound(session, session->api.options().keyspace, session->word(0));
+}
+
+CommandTask merge_shards(ClientSession* session) {
+    const std::optional<std::string> id = session->arguments.value("shard");
+    if (id.has_value() != session->arguments.words().empty()) {
+        co_return report_usage(*session, "use either KEY or --shard ID");
+    }
+    if (!id) {
+        co_return co_await change_bound(session, session->api.options().keyspace, session->word(0));
+    }
+    KVSTORE_CO_TRY(const json::object answer, co_await load_shards(session));
+    for (const json::object* const shard : items_of(answer, "shards")) {
+        if (text_of(*shard, "id") != *id) {
+            continue;
+        }
+        const Bytes start = bytes_of(*shard, "start").value_or("");
+        if (start.empty()) {
+            co_return usage_error("shard " + *id +
+                                  " is the first of its keyspace; name the one after it");
+        }
+        co_return co_await change_bound(session, bytes_of(*shard, "keyspace").value_or(""), start);
+    }
+    const std::optional<std::string> keyspace = session->arguments.value("keyspace");
+    co_return Status(Code::kNotFound,
+                     "no shard " + *id + (keyspace ? " in keyspace '" + *keyspace + "'" : "") +
+                         "; see `kvstore shard list`");
 }
 
 CommandTask move_shard(ClientSession* session) {
@@ -509,25 +569,29 @@ Commands shard_commands() {
          .description = "A shard is a range of keys that one Raft group replicates.",
          .tolerated_flags = {"from", "to", "automatic", "wait"}},
         {.words = "shard list",
-         .summary = "List all shards",
+         .summary = "List the shards",
          .description = "Lists each shard with its key range, leader and replicas. Nodes appear as "
-                        "numbers, which `kvstore member list` shows with their names.",
-         .examples = {{"List all shards.", "kvstore shard list"}},
-         .handler = with_operation<shard_list_text>()},
+                        "numbers, which `kvstore member list` shows with their names. The flag "
+                        "--keyspace selects one keyspace; KVSTORE_KEYSPACE does not.",
+         .examples = {{"List all shards.", "kvstore shard list"},
+                      {"List those of one keyspace.", "kvstore shard list --keyspace default"}},
+         .handler = with_client<list_shards>()},
         {.words = "shard split",
          .summary = "Split a shard at a key",
          .arguments = "KEY",
          .description = "Splits the shard that contains KEY, so that a shard begins at KEY. The "
                         "keyspace must have `--split auto`. This bound stays until you merge it.",
          .examples = {{"Split at the key m.", "kvstore shard split m --keyspace orders"}},
-         .handler = with_client<change_bound>()},
+         .handler = with_client<split_shard>()},
         {.words = "shard merge",
          .summary = "Merge a shard with the one before it",
-         .arguments = "KEY",
+         .arguments = "[KEY]",
+         .flags = {{"shard", "ID", "name the shard by its ID instead, as for a binary KEY"}},
          .description = "Merges the shard that begins at KEY with the one before it. Together they "
                         "may hold up to 256 MiB and 250,000 keys.",
-         .examples = {{"Remove the bound at m.", "kvstore shard merge m --keyspace orders"}},
-         .handler = with_client<change_bound>()},
+         .examples = {{"Remove the bound at m.", "kvstore shard merge m --keyspace orders"},
+                      {"Merge shard 18 with the one before it.", "kvstore shard merge --shard 18"}},
+         .handler = with_client<merge_shards>()},
         {.words = "shard move",
          .summary = "Move a replica to another node",
          .arguments = "ID",
