@@ -1,10 +1,14 @@
 #include "cluster/directory.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace kvstore::cluster {
 
 Result<std::shared_ptr<const ClusterView>> ClusterView::build(SystemRows rows) {
+    if (!std::ranges::is_sorted(rows.rows)) {  // they may come from a file or from another node
+        std::ranges::sort(rows.rows);
+    }
     auto view = std::make_shared<ClusterView>();
     for (const auto& [key, value] : rows.rows) {
         KVSTORE_TRY_OK(view->metadata.add_row(key, value));

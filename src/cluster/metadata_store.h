@@ -2,6 +2,7 @@
 // conditions. The node implements it over kv; tests keep a map.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -23,12 +24,10 @@ struct SystemRows {
 
     // What stands under `key`, as it was read.
     [[nodiscard]] std::optional<Bytes> find(ByteView key) const {
-        for (const auto& [stands, value] : rows) {
-            if (stands == key) {
-                return value;
-            }
-        }
-        return std::nullopt;
+        const auto found = std::ranges::lower_bound(
+            rows, key, {}, [](const auto& row) { return ByteView(row.first); });
+        return found != rows.end() && found->first == key ? std::optional(found->second)
+                                                          : std::nullopt;
     }
 
     friend bool operator==(const SystemRows&, const SystemRows&) = default;
