@@ -124,6 +124,8 @@ void set_tables(const RocksOptions& options, rocksdb::Options& to) {
     to.table_factory = std::make_shared<TableChooser>(table, options.cache);
     // Every file stays open, so that the cache tier always knows its files (see Database::find_cached()).
     to.max_open_files = -1;
+    // Each open starts these threads, also without files. The default of 16 slows a start with many shards.
+    to.max_file_opening_threads = 4;
     to.compression = to_compression(options.compression);
 }
 
