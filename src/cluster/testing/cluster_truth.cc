@@ -212,7 +212,6 @@ Status ClusterTruth::write(const std::vector<MetadataChange>& changes) {
             return {Code::kConflict, "another row than expected"};
         }
     }
-    const auto before = rows_;
     for (const MetadataChange& change : changes) {
         if (change.value.has_value()) {
             rows_[change.key] = *change.value;
@@ -221,49 +220,42 @@ Status ClusterTruth::write(const std::vector<MetadataChange>& changes) {
         }
     }
     ++version_;
-    check_rows(before);
+    for (const MetadataChange& change : changes) {
+        if (change.key.starts_with(kShardKeyPrefix) && change.expected && change.value) {
+            check_changed(decode_shard(*change.expected).value(),
+                          decode_shard(*change.value).value());
+        }
+    }
     count_step();
     return {};
 }
 
-void ClusterTruth::check_rows(const std::map<Bytes, Bytes>& before) {
-    const Metadata known = metadata();
-    for (const auto& [key, value] : rows_) {
-        const auto old = before.find(key);
-        if (!key.starts_with(kShardKeyPrefix) || old == before.end() || old->second == value) {
-            continue;
-        }
-        const auto was = decode_shard(old->second);
-        const auto is = decode_shard(value);
-        KVSTORE_ASSERT(was.ok() && is.ok());
-        const bool is_same_state =
-            was->epoch == is->epoch && was->voters == is->voters && was->learners == is->learners;
-        if (is->epoch != was->epoch.next() && !is_same_state) {
-            violate(text(was->id) + " did not go to the next epoch");
-        }
-        for (const NodeId learner : is->learners) {
-            const NodeRecord* node = known.find_node(learner);
-            if (!holds(was->learners, learner) && node->state != NodeState::kActive) {
-                violate(text(learner) + ", which leaves, is given a replica of " + text(is->id));
-            }
+void ClusterTruth::check_changed(const ShardRecord& was, const ShardRecord& is) {
+    const bool is_same_state =
+        was.epoch == is.epoch && was.voters == is.voters && was.learners == is.learners;
+    if (is.epoch != was.epoch.next() && !is_same_state) {
+        violate(text(was.id) + " did not go to the next epoch");
+    }
+    for (const NodeId learner : is.learners) {
+        if (!holds(was.learners, learner) &&
+            decode_node(rows_.at(node_key(learner)))->state != NodeState::kActive) {
+            violate(text(learner) + ", which leaves, is given a replica of " + text(is.id));
         }
     }
-    check_listed();
+    check_listed(is.id);
 }
 
-void ClusterTruth::check_listed() {
-    const Metadata known = metadata();
-    for (const auto& [id, group] : groups_) {
-        const auto record = std::ranges::find(known.shards, id, &ShardRecord::id);
-        for (const NodeId node : group.led.voters) {
-            if (!holds(record->voters, node) && !holds(record->learners, node)) {
-                violate(text(node) + " votes in " + text(id) + ", which does not list it");
-            }
+void ClusterTruth::check_listed(ShardId id) {
+    const ShardRecord record = decode_shard(rows_.at(shard_key(id))).value();
+    const LedShard& led = group(id).led;
+    for (const NodeId node : led.voters) {
+        if (!holds(record.voters, node) && !holds(record.learners, node)) {
+            violate(text(node) + " votes in " + text(id) + ", which does not list it");
         }
-        for (const NodeId node : group.led.learners) {
-            if (!holds(record->voters, node) && !holds(record->learners, node)) {
-                strays.push_back(text(node) + " of " + text(id));
-            }
+    }
+    for (const NodeId node : led.learners) {
+        if (!holds(record.voters, node) && !holds(record.learners, node)) {
+            strays.push_back(text(node) + " of " + text(id));
         }
     }
 }
@@ -290,7 +282,7 @@ void ClusterTruth::carry_out(ShardId id, Group::Change change) {
     if (had_majority && !is_believed_to_have_majority(at)) {
         violate(text(id) + " was left without a live majority");
     }
-    check_listed();
+    check_listed(id);
     count_step();
 }
 
@@ -333,11 +325,10 @@ async::Task<Status> TruthStore::write(std::vector<MetadataChange> changes,
 
 std::optional<SystemRows> TruthStore::read_local(MapVersion known) {
     const Group& system = truth_.group(kSystemShardId);
-    SystemRows rows = truth_.rows();
-    if (!holds(system.led.voters, self_) || rows.version <= known) {
+    if (!holds(system.led.voters, self_) || truth_.version() <= known) {
         return std::nullopt;
     }
-    return rows;
+    return truth_.rows();
 }
 
 bool TruthStore::is_leader() const {
@@ -381,8 +372,8 @@ std::vector<ReplicaLevel> TruthShards::levels() const {
 
 std::vector<ShardId> TruthShards::damaged_shards() const {
     std::vector<ShardId> damaged;
-    for (const auto& [id, group] : truth_.groups()) {
-        if (truth_.is_damaged(id, self_)) {
+    for (const auto& [id, node] : truth_.damaged()) {
+        if (node == self_) {
             damaged.push_back(id);
         }
     }

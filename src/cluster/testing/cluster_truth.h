@@ -57,6 +57,7 @@ public:
     void put(Bytes key, Bytes value);
     void add_shard(const ShardRecord& record);
     [[nodiscard]] SystemRows rows() const;
+    [[nodiscard]] MapVersion version() const { return MapVersion(version_); }
     [[nodiscard]] Metadata metadata() const;
     [[nodiscard]] Group& group(ShardId id) { return groups_.at(id); }
     [[nodiscard]] const std::map<ShardId, Group>& groups() const { return groups_; }
@@ -86,6 +87,7 @@ public:
     [[nodiscard]] bool is_damaged(ShardId shard, NodeId node) const {
         return damaged_.contains({shard, node});
     }
+    [[nodiscard]] const std::set<std::pair<ShardId, NodeId>>& damaged() const { return damaged_; }
     // Whether a member of a group is.
     [[nodiscard]] bool has_damaged() const;
     // What the node says of its disk.
@@ -116,8 +118,8 @@ public:
     void violate(std::string what) { violations.push_back(std::move(what)); }
 
 private:
-    void check_rows(const std::map<Bytes, Bytes>& before);
-    void check_listed();
+    void check_changed(const ShardRecord& was, const ShardRecord& is);
+    void check_listed(ShardId id);
     void count_step();
     void lead(Group& group, NodeId leader);
 

@@ -30,8 +30,9 @@ std::uint32_t factor_of(std::string_view keyspace, const SystemRows& /*rows*/) {
     return keyspace == "system" ? kSystemReplicationFactor : 3U;
 }
 
-ControllerOptions controller_options() {
+ControllerOptions controller_options(PlacementOptions placement) {
     ControllerOptions options;
+    options.placement = placement;
     options.interval = milliseconds(200);
     options.factor_of = &factor_of;
     return options;
@@ -61,7 +62,8 @@ MemberNode::MemberNode(env::Env& env,
                        NodeId id,
                        NodeFacts facts,
                        std::uint64_t incarnation,
-                       SystemRows rows)
+                       SystemRows rows,
+                       PlacementOptions placement)
     : self(id),
       transport(rpc::Transport::make(env,
                                      transport_options(id, facts, incarnation),
@@ -86,7 +88,7 @@ MemberNode::MemberNode(env::Env& env,
                    [this](Level level) {
                        return rise(level);
                    }}),
-      controller(env, store, members, gossip, id, controller_options()),
+      controller(env, store, members, gossip, id, controller_options(placement)),
       administration({.env = env,
                       .store = store,
                       .members = members,
@@ -196,6 +198,38 @@ void MemberWorld::bootstrap(std::uint64_t shards) {
     begin(number, truth.rows());
 }
 
+void MemberWorld::bootstrap_spread(std::uint64_t nodes, std::uint64_t shards) {
+    constexpr std::uint64_t kShardBytes = std::uint64_t{16} << 30U;
+    truth.put(Bytes(kClusterKey), encode_cluster(cluster_record(nodes + 1)));
+    while (size() < nodes) {
+        const std::uint64_t number = add_host();
+        slots_.back().id = NodeId(number);
+        truth.homes[NodeId(number)] = &host(number);
+        truth.put(node_key(NodeId(number)), encode_node(node_record(number)));
+    }
+    truth.add_shard(shard_record(1, "system", {id(1), id(2), id(3), id(4), id(5)}));
+    const auto bound = [shards](std::uint64_t at) {
+        return at % shards == 0 ? Bytes() : "customer:" + std::to_string(1'000'000 + at);
+    };
+    for (std::uint64_t at = 0; at < shards; ++at) {
+        const NodeId leader = id(1 + (at % nodes));
+        // Each node shares shards with many others.
+        const std::uint64_t step = 1 + (at / nodes % ((nodes - 1) / 2));
+        std::vector<NodeId> voters{
+            leader, id(1 + ((at + step) % nodes)), id(1 + ((at + (2 * step)) % nodes))};
+        std::ranges::sort(voters);
+        ShardRecord record = shard_record(16 + at, "large", std::move(voters));
+        record.range_start = bound(at);
+        record.range_end = bound(at + 1);
+        record.resharding.bytes = kShardBytes;
+        truth.add_shard(record);
+        truth.group(record.id).leader = leader;
+    }
+    for (std::uint64_t number = 1; number <= nodes; ++number) {
+        begin(number, truth.rows());
+    }
+}
+
 std::uint64_t MemberWorld::add_host() {
     const std::uint64_t number = size() + 1;
     Slot slot;
@@ -260,8 +294,13 @@ void MemberWorld::start(std::uint64_t number, const Joined& joined) {
 
 void MemberWorld::begin(std::uint64_t number, SystemRows rows) {
     Slot& slot = slots_[number - 1];
-    slot.node = std::make_unique<MemberNode>(
-        host(number).env(), truth, slot.id, facts(number), ++slot.incarnation, std::move(rows));
+    slot.node = std::make_unique<MemberNode>(host(number).env(),
+                                             truth,
+                                             slot.id,
+                                             facts(number),
+                                             ++slot.incarnation,
+                                             std::move(rows),
+                                             placement);
     slot.node->start();
 }
 
@@ -311,10 +350,11 @@ bool MemberWorld::is_settled(std::size_t replicas, std::size_t system_replicas) 
             return false;
         }
     }
+    const SystemRows rows = truth.rows();
     return std::ranges::all_of(slots_, [&](const Slot& slot) {
         const NodeRecord* record = known.find_node(slot.id);
         return slot.node == nullptr || record == nullptr || !is_member(record->state) ||
-               slot.node->directory.view()->rows == truth.rows();
+               slot.node->directory.view()->rows == rows;
     });
 }
 

@@ -29,7 +29,8 @@ public:
                NodeId self,
                NodeFacts facts,
                std::uint64_t incarnation,
-               SystemRows rows);
+               SystemRows rows,
+               PlacementOptions placement);
     void start();
     async::Task<void> stop();
 
@@ -65,6 +66,8 @@ public:
 
     // Node 1 with the system shard and `shards` others on it.
     void bootstrap(std::uint64_t shards);
+    // A running cluster, whose keyspace "large" has its `shards` spread evenly. Requires: nodes >= 5.
+    void bootstrap_spread(std::uint64_t nodes, std::uint64_t shards);
     // The next host, on which nothing runs yet.
     std::uint64_t add_host();
     // Asks `targets` (hosts) to take host `number` in, as its own program would.
@@ -104,6 +107,7 @@ public:
     ClusterTruth truth;
     // What the programs understand that are started from now on.
     Level program = kFirstLevel;
+    PlacementOptions placement;  // of the same
 
 private:
     struct Slot {
